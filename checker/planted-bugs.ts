@@ -63,7 +63,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   "missing-gap": {
     violates: "no silent loss",
-    edits: [{ file: "src/core/straight/published-topics.ts", from: "pending.set(topic, tally)", to: "void tally" }],
+    edits: [{ file: "src/core/fanout/published-topics.ts", from: "pending.set(topic, tally)", to: "void tally" }],
   },
   "leaked-stream": {
     needs: (plan) =>
@@ -135,7 +135,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     violates: "result or stated error",
     edits: [
       {
-        file: "src/core/broadcast/publisher.ts",
+        file: "src/core/publish/publisher.ts",
         from: "(request.allowAlone || !this.#parts.hasSilentSuspect())",
         to: "true",
       },

@@ -5,22 +5,22 @@
 
 import { AntiEntropy, type AntiEntropyEvent } from "../../src/core/anti-entropy/anti-entropy.js";
 import { noDigests } from "../../src/core/anti-entropy/digest-index.js";
-import { Broadcast, type BroadcastEvent } from "../../src/core/broadcast/broadcast.js";
 import type { ComponentContext } from "../../src/core/component.js";
 import { type HistoryConfig, type HistoryLimits, peerDefaults, type ReconcileConfig } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
-import { Fetch } from "../../src/core/history/fetch.js";
 import { Gaps, type GapsEvent } from "../../src/core/history/gaps.js";
 import { History } from "../../src/core/history/history.js";
 import { Inventory } from "../../src/core/history/inventory.js";
+import { RepairFetcher } from "../../src/core/history/repair-fetcher.js";
+import { RepairSender, type RepairSenderEvent } from "../../src/core/history/repair-sender.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
-import { Serve, type ServeEvent } from "../../src/core/history/serve.js";
 import type { Address } from "../../src/core/model/address.js";
 import type { Batch } from "../../src/core/model/batch.js";
 import type { Neighbor } from "../../src/core/model/identity.js";
 import { type PeerId, parsePeerId } from "../../src/core/model/identity.js";
 import type { Message } from "../../src/core/model/message.js";
 import type { Gap } from "../../src/core/peer-events.js";
+import { Plumtree, type PlumtreeEvent } from "../../src/core/plumtree/plumtree.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 import { Timers } from "../../src/core/timing/timers.js";
 import { createTiming } from "../../src/core/timing/timing.js";
@@ -48,7 +48,7 @@ const nothing = { versionsFor: () => noDigests, isOver: () => true, tell: () => 
 export class ReconcilePeer {
   readonly history: History;
   readonly sequencer: Sequencer;
-  readonly fetch: Fetch;
+  readonly fetch: RepairFetcher;
   readonly ordered: Batch[] = [];
   readonly gaps: Gap[] = [];
   /** Messages by number and gaps as text, in the order in which the application got them. */
@@ -59,8 +59,8 @@ export class ReconcilePeer {
   readonly timers = new Timers();
   readonly #world: ReconcileWorld;
   readonly #neighbors: Neighbor[] = [];
-  readonly #broadcast: Broadcast;
-  readonly #serve: Serve;
+  readonly #broadcast: Plumtree;
+  readonly #serve: RepairSender;
   readonly #gaps: Gaps;
   readonly #inventory: Inventory;
   readonly #comparison: AntiEntropy;
@@ -77,7 +77,7 @@ export class ReconcilePeer {
       giveUp: (now, publisher, hole) => this.#gaps.giveUp(now, publisher, hole),
     });
     const config = { ...peerDefaults.reconcile, ...options.reconcile };
-    const io: ComponentContext<BroadcastEvent | GapsEvent | ServeEvent | AntiEntropyEvent> = {
+    const io: ComponentContext<PlumtreeEvent | GapsEvent | RepairSenderEvent | AntiEntropyEvent> = {
       ...createTiming(this.timers),
       random,
       neighbors: this.#neighbors,
@@ -86,10 +86,10 @@ export class ReconcilePeer {
       close: () => {},
       emit: (now, event) => this.#on(now, event),
     };
-    this.fetch = new Fetch(this.history, io);
+    this.fetch = new RepairFetcher(this.history, io);
     const self = idOf(random.below(0x1_0000_0000));
-    this.#broadcast = new Broadcast(self, peerDefaults.broadcast, this.history, this.fetch, io);
-    this.#serve = new Serve(this.history, io);
+    this.#broadcast = new Plumtree(self, peerDefaults.broadcast, this.history, this.fetch, io);
+    this.#serve = new RepairSender(this.history, io);
     this.#gaps = new Gaps({ ...peerDefaults, reconcile: config }, this.history, this.fetch, () => false, io);
     const parts = { history: this.history, fetch: this.fetch, gaps: this.#gaps, isCaughtUp: () => true };
     this.#inventory = new Inventory(parts, io);
@@ -168,7 +168,7 @@ export class ReconcilePeer {
     this.timers.run(now);
   }
 
-  #on(now: number, event: BroadcastEvent | GapsEvent | ServeEvent | AntiEntropyEvent): void {
+  #on(now: number, event: PlumtreeEvent | GapsEvent | RepairSenderEvent | AntiEntropyEvent): void {
     if (event.type === "delivered") this.sequencer.arrived(now, event.batch);
     else if (event.type === "duplicate") this.duplicates++;
     else if (event.type === "skipped") this.sequencer.skipped(event.origin, event.epoch);

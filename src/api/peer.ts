@@ -571,17 +571,17 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     this.#mustBeOpen();
     const { interests } = filter;
     return this.#runner.call((core, now) => {
-      const { straight } = core;
+      const { fanout } = core;
       let { isExact } = filter;
       let isEnded = false;
       let ready: ReturnType<typeof deferred<void>> | undefined;
       const failReady = (): void =>
         ready?.reject(signal?.aborted ? abortError(signal) : new HearsayError("closed", `the ${reader} has ended`));
       const unsubscribe = (): void => {
-        for (const topic of interests) straight.unsubscribed(topic, isExact);
+        for (const topic of interests) fanout.unsubscribed(topic, isExact);
         this.#inbox.announceSoon();
       };
-      for (const topic of interests) straight.subscribed(now, topic, isExact);
+      for (const topic of interests) fanout.subscribed(now, topic, isExact);
       const interest: ReaderInterest = {
         end() {
           isEnded = true;
@@ -591,7 +591,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
         markApproximate() {
           unsubscribe();
           isExact = false;
-          for (const topic of interests) straight.subscribed(now, topic, isExact);
+          for (const topic of interests) fanout.subscribed(now, topic, isExact);
         },
         ready: (options) => {
           warnOfUnknown(`${reader}.ready`, options, {}, this.#runner.warn);
@@ -602,7 +602,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
             else this.#until(() => !core.isSkippingHistory, ["caught-up"], signal).then(ready!.resolve, failReady);
           });
           if (isEnded) failReady();
-          else this.#runner.call((_core, later) => straight.tellAll(later, told));
+          else this.#runner.call((_core, later) => fanout.tellAll(later, told));
           return ready.promise;
         },
       };

@@ -3,7 +3,6 @@
  * and cost nothing unless they are used.
  */
 
-import { isInUse, type Tree } from "./broadcast/trees.js";
 import { countOf } from "./collections/ranges.js";
 import type { PeerConfig } from "./config.js";
 import type { LinkId } from "./effects.js";
@@ -12,6 +11,7 @@ import type { MessageId } from "./model/batch.js";
 import { type Contact, isCapable, type PeerId } from "./model/identity.js";
 import { type Entry, straightCapability } from "./model/message.js";
 import type { Accusation } from "./model/record.js";
+import { isInUse, type Tree } from "./plumtree/trees.js";
 import type { Components } from "./wiring/components.js";
 
 /** A peer's place in one broadcast tree. A snapshot. */
@@ -78,13 +78,13 @@ export class Inspection {
    * full uplink take trees even then.
    */
   get sendsStraight(): boolean {
-    const { straight, overlay, isDirectoryKnown } = this.#parts;
-    if (!straight.isSmall || !isDirectoryKnown || straight.needsTree) return false;
+    const { fanout, overlay, isDirectoryKnown } = this.#parts;
+    if (!fanout.isSmall || !isDirectoryKnown || fanout.needsTree) return false;
     return overlay.neighbors.every((one) => isCapable(one, straightCapability));
   }
 
   trees(now: number): TreeState[] {
-    return Array.from(this.#parts.broadcast.trees.all(), (tree) => treeState(now, tree));
+    return Array.from(this.#parts.plumtree.trees.all(), (tree) => treeState(now, tree));
   }
 
   inventory(): EpochState[] {

@@ -7,14 +7,19 @@
  * ends with the handling of their events.
  */
 
-import type { PublishRequest } from "./broadcast/publisher.js";
 import type { ClassicMessage, MakeClassicSide } from "./classic.js";
 import type { PeerConfig } from "./config.js";
 import type { Core, Dialect, DownReason, LinkId } from "./effects.js";
+import type { DirectFanout } from "./fanout/direct-fanout.js";
 import type { SyncWait } from "./history/final-sync.js";
 import { inReleaseOrder } from "./history/sequencer.js";
 import { Inspection } from "./inspection.js";
-import { type LinkOwner, type StandingLink, type StandingLinks, transferPauseMs } from "./links/standing-links.js";
+import {
+  type ConnectionPool,
+  type LinkOwner,
+  type PooledConnection,
+  transferPauseMs,
+} from "./links/connection-pool.js";
 import type { EntryRequest } from "./maps/replica.js";
 import type { ReplicatedMaps } from "./maps/replicated-maps.js";
 import { streamNonceMin } from "./maps/replication-stream.js";
@@ -35,11 +40,11 @@ import {
 import type { PeerProfile, PeerState } from "./model/record.js";
 import { maxPauseMsOf, relaysOf } from "./model/reserved-tags.js";
 import type { Beginning, NeighborState, PeerCounters, PeerSelf } from "./peer-events.js";
+import type { PublishRequest } from "./publish/publisher.js";
 import type { Random } from "./random.js";
-import type { Questions } from "./session/questions.js";
+import type { PendingRequests } from "./session/pending-requests.js";
 import { questionAckDelayMs } from "./session/reliable-lane.js";
 import type { DirectRequest, Sessions } from "./session/sessions.js";
-import type { StraightWay } from "./straight/straight.js";
 import type { AckTiming } from "./timing/ack-delay.js";
 import type { SheddableWork } from "./timing/admission.js";
 import type { Alarms } from "./timing/alarms.js";
@@ -129,7 +134,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   leave(now: number): void {
     this.#hasLeft = true;
     this.#parts.publisher.leave(now);
-    this.#parts.straight.leave(now);
+    this.#parts.fanout.leave(now);
     this.#parts.sessions.leave(now);
     this.#router.drain(now);
     this.#linksAt(now).leave();
@@ -187,7 +192,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   /** The open questions. Ending one is no input. */
-  get questions(): Pick<Questions, "delete" | "withdraw"> {
+  get questions(): Pick<PendingRequests, "delete" | "withdraw"> {
     return this.#parts.sessions.context.questions;
   }
 
@@ -198,8 +203,8 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   /** What this peer subscribes to, and its last batches. The methods that take the time are inputs, but emit nothing. */
-  get straight(): Pick<StraightWay, "subscribed" | "unsubscribed" | "tellAll" | "drain"> {
-    return this.#parts.straight;
+  get fanout(): Pick<DirectFanout, "subscribed" | "unsubscribed" | "tellAll" | "drain"> {
+    return this.#parts.fanout;
   }
 
   /** Who serves what. The methods that take the time are inputs, but emit nothing. */
@@ -370,7 +375,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   /** Every input that may dial or close tells the links its time first. */
-  #linksAt(now: number): StandingLinks {
+  #linksAt(now: number): ConnectionPool {
     this.#parts.timers.beginInput(now);
     this.#parts.links.now = now;
     return this.#parts.links;
@@ -378,7 +383,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Routes the events of the links to the parts. */
   #linkOwner(): LinkOwner {
-    const { links, overlay, keepalive, straight, reverseDials, relays, directory } = this.#parts;
+    const { links, overlay, keepalive, fanout, reverseDials, relays, directory } = this.#parts;
     return {
       linkUp: (now, link, remote) => this.#userOf(link).linkUp(now, link, remote),
       linkDown: (now, link, reason) => this.#userOf(link).linkDown(now, link, reason),
@@ -388,11 +393,11 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         else this.#userOf(link).receive(now, link, message);
       },
       congested: (now, link, isCongested) => this.#congested(now, link, isCongested),
-      standingChanged: (now, standing) => {
-        const { id } = standing.hello.self;
-        if (links.isOpen(standing)) reverseDials.outdate(now, id);
-        else if (links.to(id, standing.hello.epoch) === undefined) relays.doubt(now, id);
-        straight.linkChanged(now, standing);
+      standingChanged: (now, connection) => {
+        const { id } = connection.hello.self;
+        if (links.isOpen(connection)) reverseDials.outdate(now, id);
+        else if (links.to(id, connection.hello.epoch) === undefined) relays.doubt(now, id);
+        fanout.linkChanged(now, connection);
       },
       heard: (now, link) => {
         const neighbor = overlay.neighborOn(link);
@@ -403,12 +408,12 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         if (neighbor === undefined) return;
         keepalive.progressed(now, neighbor);
         if (direction === "out") keepalive.uploaded(now, neighbor);
-        this.#parts.serve.progressed(now, neighbor);
+        this.#parts.repairSender.progressed(now, neighbor);
       },
-      receiveStanding: (now, standing, message) => this.#receiveStanding(now, standing, message),
+      receiveStanding: (now, connection, message) => this.#receiveStanding(now, connection, message),
       needsCall: (id) => relaysOf(directory.table.get(id)).length > 0,
       call: (now, id) => reverseDials.want(now, id),
-      isWanted: (hello) => straight.wants(links.now, hello) || relays.has(hello.self.id) || this.#isRelayOf(hello),
+      isWanted: (hello) => fanout.wants(links.now, hello) || relays.has(hello.self.id) || this.#isRelayOf(hello),
       mayPauseBehindNat: ({ self: { id }, epoch }) => {
         const record = directory.table.isPresent(id) ? directory.table.get(id) : undefined;
         return record?.epoch === epoch && relaysOf(record).length > 0 && maxPauseMsOf(record) > 0;
@@ -423,20 +428,20 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return directory.table.isPresent(id) && relaysOf(directory.table.get(id)).includes(self.contact.address);
   }
 
-  #receiveStanding(now: number, standing: StandingLink, message: Message): boolean {
-    const { straight, sessions, requestedDials, dialability, reverseDials } = this.#parts;
+  #receiveStanding(now: number, connection: PooledConnection, message: Message): boolean {
+    const { fanout, sessions, requestedDials, dialability, reverseDials } = this.#parts;
     const { type } = message;
     if (type === "direct" || type === "receipt") {
       // Older releases send these on a channel.
-      if ((standing.hello.capabilities & sessionCapability) === 0) return false;
-      sessions.receive(now, standing, standing.hello.self.id, message);
-    } else if (type === "straight" || type === "straight-receipt") straight.receive(now, standing, message);
-    else if (type === "timed-receipt") sessions.receiveTimed(now, standing, message);
-    else if (type === "interest" || type === "dropped" || type === "spread") straight.receive(now, standing, message);
-    else if (type === "dial-request") requestedDials.test(now, standing, message);
-    else if (type === "dial-report") dialability.reported(now, standing, message);
-    else if (type === "call") requestedDials.called(now, standing, message);
-    else if (type === "call-failed") reverseDials.refused(now, standing, message);
+      if ((connection.hello.capabilities & sessionCapability) === 0) return false;
+      sessions.receive(now, connection, connection.hello.self.id, message);
+    } else if (type === "straight" || type === "straight-receipt") fanout.receive(now, connection, message);
+    else if (type === "timed-receipt") sessions.receiveTimed(now, connection, message);
+    else if (type === "interest" || type === "dropped" || type === "spread") fanout.receive(now, connection, message);
+    else if (type === "dial-request") requestedDials.test(now, connection, message);
+    else if (type === "dial-report") dialability.reported(now, connection, message);
+    else if (type === "call") requestedDials.called(now, connection, message);
+    else if (type === "call-failed") reverseDials.refused(now, connection, message);
     else return false;
     return true;
   }
@@ -444,16 +449,16 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   #congested(now: number, link: LinkId, isCongested: boolean): void {
     const neighbor = this.#parts.overlay.neighborOn(link);
     if (neighbor === undefined) return;
-    const { keepalive, serve, comparison, topics, effects, publisher } = this.#parts;
+    const { keepalive, repairSender, comparison, topics, effects, publisher } = this.#parts;
     neighbor.isCongested = isCongested;
     keepalive.congested(now, neighbor, isCongested);
     if (!isCongested) {
-      serve.timeout(now);
+      repairSender.timeout(now);
       comparison.compare(neighbor);
-      topics.roomMade(now);
+      topics.onCapacity(now);
     }
     effects.notify({ type: "slow", neighbor: keepalive.stateOf(neighbor), isSlow: isCongested });
-    if (!isCongested) publisher.roomMade(now);
+    if (!isCongested) publisher.onCapacity(now);
   }
 
   renew(now: number, link: LinkId): boolean {
@@ -514,7 +519,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
         return;
       }
     }
-    this.#parts.broadcast.receive(now, neighbor, message);
+    this.#parts.plumtree.receive(now, neighbor, message);
   }
 
   #postpone(neighbor: Neighbor, message: NativeGossip | Repair): void {
@@ -532,7 +537,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Releases the messages of peers whose records have arrived. */
   #takeEarly(now: number, { records, ended }: News): void {
-    const { directory, overlay, broadcast } = this.#parts;
+    const { directory, overlay, plumtree } = this.#parts;
     this.#router.drain(now);
     for (const { id } of [...records, ...ended.map(({ record }) => record)]) {
       const early = this.#early.get(id);
@@ -540,7 +545,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       this.#early.delete(id);
       for (const { neighbor, message } of early) {
         this.#earlyBytes -= weightOf(message.batch);
-        if (overlay.neighbors.includes(neighbor)) broadcast.receive(now, neighbor, message);
+        if (overlay.neighbors.includes(neighbor)) plumtree.receive(now, neighbor, message);
         // The sequencer must get each batch before the history takes the next one.
         this.#router.drain(now);
       }
@@ -567,17 +572,17 @@ export class PeerCore implements Core<Message | ClassicMessage> {
       case "beacons":
       case "graft":
       case "prune":
-        parts.broadcast.receive(now, neighbor, message);
+        parts.plumtree.receive(now, neighbor, message);
         break;
       case "want":
-        parts.serve.wanted(now, neighbor, parts.straight.unqueued(neighbor, message));
+        parts.repairSender.wanted(now, neighbor, parts.fanout.unqueued(neighbor, message));
         break;
       case "inventory":
         if (parts.inventory.told(now, neighbor, message)) {
           parts.catchUp.told(now, message);
           parts.finalSync.told(now, neighbor, message);
-          parts.serve.told(neighbor, message);
-          parts.straight.told(neighbor, message);
+          parts.repairSender.told(neighbor, message);
+          parts.fanout.told(neighbor, message);
           parts.publisher.told(now, message);
         } else this.#router.drop(now, neighbor, "misbehaved");
         break;

@@ -3,12 +3,12 @@
 import { PeerInbox } from "../../src/api/peer-services.js";
 import { Peer } from "../../src/api/peer.js";
 import type { PeerRequests } from "../../src/api/runner.js";
-import type { PublishRequest } from "../../src/core/broadcast/publisher.js";
 import type { Address } from "../../src/core/model/address.js";
 import { type Batch, type Envelope, NewBatch } from "../../src/core/model/batch.js";
 import type { PeerId } from "../../src/core/model/identity.js";
 import type { PeerState, Tags } from "../../src/core/model/record.js";
 import type { NeighborState, PeerEvent } from "../../src/core/peer-events.js";
+import type { PublishRequest } from "../../src/core/publish/publisher.js";
 import type { DirectRequest } from "../../src/core/session/sessions.js";
 
 export const address = "10.0.0.1:5000" as Address;

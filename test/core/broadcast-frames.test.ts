@@ -1,15 +1,15 @@
 /** One peer's part in the broadcast, message by message: what it sends when it is told what. */
 import { describe, expect, test } from "vitest";
-import { announcementsMax } from "../../src/core/broadcast/announcements.js";
-import { Broadcast, type BroadcastEvent } from "../../src/core/broadcast/broadcast.js";
-import { treesMax } from "../../src/core/broadcast/trees.js";
 import { peerDefaults } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
-import { Fetch, untreed } from "../../src/core/history/fetch.js";
 import { History } from "../../src/core/history/history.js";
+import { noTree, RepairFetcher } from "../../src/core/history/repair-fetcher.js";
 import type { Address } from "../../src/core/model/address.js";
 import { type Batch, NewBatch } from "../../src/core/model/batch.js";
 import type { Announcement, Beacon } from "../../src/core/model/message.js";
+import { announcementsMax } from "../../src/core/plumtree/announcements.js";
+import { Plumtree, type PlumtreeEvent } from "../../src/core/plumtree/plumtree.js";
+import { treesMax } from "../../src/core/plumtree/trees.js";
 import { spreadIdOf as idOf, neighborOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 
@@ -30,12 +30,12 @@ function beacon(root: number, distance = 1): Beacon {
 /** Peer 0, with neighbors 0, 1, … in the slots of these numbers. */
 function peerWith(count: number) {
   const delivered: number[] = [];
-  const { io, sent, run, neighbors } = partIo<BroadcastEvent>((_now, event) => {
+  const { io, sent, run, neighbors } = partIo<PlumtreeEvent>((_now, event) => {
     if (event.type === "delivered") delivered.push(event.batch.seq);
   });
   const history = new History(peerDefaults.history);
-  const fetch = new Fetch(history, io);
-  const broadcast = new Broadcast(idOf(0), peerDefaults.broadcast, history, fetch, io);
+  const fetch = new RepairFetcher(history, io);
+  const broadcast = new Plumtree(idOf(0), peerDefaults.broadcast, history, fetch, io);
   for (let slot = 0; slot < count; slot++) {
     neighbors.push(neighborOf(slot, (100 + slot) as LinkId));
     broadcast.neighborUp(neighbors[slot]!);
@@ -49,7 +49,7 @@ function peerWith(count: number) {
     neighbors,
     delivered,
     take,
-    receive: (now: number, slot: number, message: Parameters<Broadcast["receive"]>[2]) =>
+    receive: (now: number, slot: number, message: Parameters<Plumtree["receive"]>[2]) =>
       broadcast.receive(now, neighbors[slot]!, message),
     /** Publishes a message, and tells the slots that it was sent to. */
     publish: (now: number, one: Batch) => broadcast.publish(now, one).map(({ slot }) => slot),
@@ -220,13 +220,13 @@ describe("announcements", () => {
 describe("what came by reconciliation", () => {
   test("is announced to those who have not announced it, and they ask for it at once", () => {
     const { delivered, ihave, receive, runTo } = peerWith(4);
-    ihave(5, 2, entry(9, 1, { tree: untreed }));
+    ihave(5, 2, entry(9, 1, { tree: noTree }));
     const want = { type: "want", origin: idOf(9), epoch: 1, seqs: [1, 1] };
     expect(runTo(5)).toEqual([{ slot: 2, message: want }]);
-    ihave(6, 1, entry(9, 1, { tree: untreed }));
+    ihave(6, 1, entry(9, 1, { tree: noTree }));
     for (const slot of [2, 1]) receive(50, slot, { type: "repair", ageMs: 0, round: 2, batch: batch(9, 1) });
     expect(delivered).toEqual([1]);
-    const entries = [entry(9, 1, { tree: untreed })];
+    const entries = [entry(9, 1, { tree: noTree })];
     expect(runTo(10_000)).toEqual([0, 3].map((slot) => ({ slot, message: { type: "ihave", entries } })));
   });
 });

@@ -1,14 +1,14 @@
 /** Peers that are nothing but their part in the broadcast. Links are given, and stay until they break. */
 
-import { Broadcast, type BroadcastEvent } from "../../src/core/broadcast/broadcast.js";
 import { peerDefaults } from "../../src/core/config.js";
 import type { Effects, LinkId } from "../../src/core/effects.js";
-import { Fetch } from "../../src/core/history/fetch.js";
 import { History } from "../../src/core/history/history.js";
+import { RepairFetcher } from "../../src/core/history/repair-fetcher.js";
 import type { Address } from "../../src/core/model/address.js";
 import { NewBatch } from "../../src/core/model/batch.js";
 import type { Neighbor, PeerId } from "../../src/core/model/identity.js";
 import type { Message } from "../../src/core/model/message.js";
+import { Plumtree, type PlumtreeEvent } from "../../src/core/plumtree/plumtree.js";
 import { seededRandom } from "../../src/core/random.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 import { addressOf, neighborOf, spreadIdOf } from "../support/numbered.js";
@@ -16,7 +16,7 @@ import { ToyCore } from "../support/toy-cores.js";
 import { type Member, World } from "../support/world.js";
 
 class TreeCore extends ToyCore {
-  readonly broadcast: Broadcast;
+  readonly broadcast: Plumtree;
   /** The hops of each message that has arrived. */
   readonly delivered = new Map<string, number>();
   duplicates = 0;
@@ -29,15 +29,15 @@ class TreeCore extends ToyCore {
   constructor(index: number, effects: Effects<AnyMessage, never>) {
     super(effects);
     this.#self = spreadIdOf(index);
-    const fetch = new Fetch(this.#history, this.timing);
-    const io = this.partIo<BroadcastEvent>(seededRandom(index), (_now, event) => this.#on(event));
-    this.broadcast = new Broadcast(this.#self, peerDefaults.broadcast, this.#history, fetch, {
+    const fetch = new RepairFetcher(this.#history, this.timing);
+    const io = this.partIo<PlumtreeEvent>(seededRandom(index), (_now, event) => this.#on(event));
+    this.broadcast = new Plumtree(this.#self, peerDefaults.broadcast, this.#history, fetch, {
       ...io,
       neighbors: this.#bySlot,
     });
   }
 
-  #on(event: BroadcastEvent): void {
+  #on(event: PlumtreeEvent): void {
     if (event.type === "duplicate") this.duplicates++;
     if (event.type !== "delivered") return;
     const key = `${event.batch.origin}/${event.batch.seq}`;
@@ -79,7 +79,7 @@ class TreeCore extends ToyCore {
   override receive(now: number, link: LinkId, message: Message): void {
     const neighbor = this.#neighbors.get(link);
     if (neighbor === undefined) return;
-    if (message.type !== "want") this.broadcast.receive(now, neighbor, message as Parameters<Broadcast["receive"]>[2]);
+    if (message.type !== "want") this.broadcast.receive(now, neighbor, message as Parameters<Plumtree["receive"]>[2]);
     else {
       const { origin, epoch, seqs } = message;
       for (let i = 0; i < seqs.length; i += 2) {

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { Publisher, type PublisherEvent } from "../../src/core/broadcast/publisher.js";
 import { type PublishConfig, peerDefaults } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
+import { BandwidthEstimator } from "../../src/core/fanout/bandwidth-estimator.js";
 import { type Batch, NewBatch } from "../../src/core/model/batch.js";
 import type { PeerId } from "../../src/core/model/identity.js";
-import { Uplink } from "../../src/core/straight/uplink.js";
+import { Publisher, type PublisherEvent } from "../../src/core/publish/publisher.js";
 import { neighborOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 import { runUnder } from "./timing/loads.js";
@@ -41,7 +41,7 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
         next: (_at, contents) => new NewBatch({ ...own(++seq), publishedAt: 0, address: "a:1" as never }, contents),
         has: ({ origin }) => origin === ("0" as PeerId),
       },
-      broadcast: {
+      plumtree: {
         publish(_now, batch) {
           log.push(`spread #${batch.seq}`);
           return neighbors();
@@ -49,8 +49,8 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
         keep() {},
         resend: (_now, { slot }, batch) => log.push(`resend #${batch.seq} to ${slot}`),
       },
-      straight: {
-        uplink: new Uplink(5),
+      fanout: {
+        uplink: new BandwidthEstimator(5),
         dispatch: { hasRoom: () => true, inTransfer: () => new Set() },
         publish: () => undefined,
         publishUnretained: () => 0,

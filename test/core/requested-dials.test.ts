@@ -1,8 +1,8 @@
 /** Which dials a member may ask for. The dials are only recorded. */
 import { expect, test } from "vitest";
 import type { ComponentContext } from "../../src/core/component.js";
+import type { PooledConnection } from "../../src/core/links/connection-pool.js";
 import { helloOf } from "../../src/core/links/handshake.js";
-import type { StandingLink } from "../../src/core/links/standing-links.js";
 import { type Address, parseAddress } from "../../src/core/model/address.js";
 import { RequestedDials, type RequestedDialsSources } from "../../src/core/nat/requested-dials.js";
 import { idOf } from "../support/numbered.js";
@@ -20,7 +20,7 @@ function asked(remote: string, inHello: string) {
   const dial = (address: Address) => done.push(address);
   const links = {
     meet: dial,
-    sendStraight: (_to: unknown, { outcome }: { outcome: string }) => done.push(outcome),
+    sendOnConnection: (_to: unknown, { outcome }: { outcome: string }) => done.push(outcome),
     sendTo: () => done.push("passed on") > 0,
   };
   const sources = {
@@ -34,7 +34,7 @@ function asked(remote: string, inHello: string) {
     sources as unknown as RequestedDialsSources,
     io as unknown as ComponentContext<never>,
   );
-  const standing = { remote: at(remote), hello: helloOf(selfOf(2, inHello)) } as StandingLink;
+  const standing = { remote: at(remote), hello: helloOf(selfOf(2, inHello)) } as PooledConnection;
   return {
     done,
     test: (host: string) => part.test(0, standing, { type: "dial-request", address: at(host) }),

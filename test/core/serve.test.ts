@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { peerDefaults } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
 import { History } from "../../src/core/history/history.js";
-import { Serve, type ServeEvent } from "../../src/core/history/serve.js";
+import { RepairSender, type RepairSenderEvent } from "../../src/core/history/repair-sender.js";
 import type { Want } from "../../src/core/model/message.js";
 import { noSignatures } from "../../src/core/model/signatures.js";
 import { batch, idOf, neighborOf } from "../support/numbered.js";
@@ -19,11 +19,11 @@ function scene(bytes = payloadBytes, signatures = noSignatures) {
   }
   const sent: number[] = [];
   const probes: number[] = [];
-  const { io } = partIo<ServeEvent>((now, event) => {
+  const { io } = partIo<RepairSenderEvent>((now, event) => {
     if (event.type === "served") sent.push(event.batch.seq);
     else probes.push(now);
   });
-  const serve = new Serve(history, io, signatures);
+  const serve = new RepairSender(history, io, signatures);
   const neighbor = neighborOf(0, 1 as LinkId);
   serve.neighborUp(neighbor);
   return {

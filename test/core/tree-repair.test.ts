@@ -1,6 +1,6 @@
 /** How trees repair themselves while neighbors change, without any message to show where they are broken. */
 import { expect, test } from "vitest";
-import { Trees } from "../../src/core/broadcast/trees.js";
+import { Trees } from "../../src/core/plumtree/trees.js";
 import { seededRandom } from "../../src/core/random.js";
 import { Timers } from "../../src/core/timing/timers.js";
 import { seededRuns } from "../seeded.js";

@@ -17,7 +17,7 @@ const refused: readonly Planted[] = [
   ["src/cli/commands/peer/out.ts", 'import "../../../../test/x.js";', "plugin"],
   ["src/unlisted/any.ts", 'import "../core/x.js";', "plugin"],
   ["src/core/links/down.ts", 'import "../directory/x.js";', "plugin"],
-  ["src/core/session/down.ts", 'import "../broadcast/x.js";', "plugin"],
+  ["src/core/session/down.ts", 'import "../plumtree/x.js";', "plugin"],
   ["src/core/timing/up.ts", 'import "../links/x.js";', "plugin"],
   ["src/core/links/load.ts", "if (io.load.isOverloaded) wait();", "plugin"],
   ["src/net/lag.ts", "export const { lagMs } = load;", "plugin"],
@@ -30,7 +30,7 @@ const refused: readonly Planted[] = [
   ["src/legacy/wire/beside.ts", 'import "../api/x.js";', "plugin"],
   ["src/legacy/core/maps/out.ts", 'import "../../../api/x.js";', "plugin"],
   ["src/legacy/core/maps/beside.ts", 'import "../session/x.js";', "plugin"],
-  ["src/legacy/core/session/down.ts", 'import "../../../core/broadcast/x.js";', "plugin"],
+  ["src/legacy/core/session/down.ts", 'import "../../../core/plumtree/x.js";', "plugin"],
   ["src/legacy/core/session/owner.ts", 'import "../../../core/peer-core.js";', "plugin"],
   ["src/legacy/core/session/clock.ts", "Date.now();", "noRestrictedGlobals"],
   ["src/legacy/wire/node.ts", 'import "node:buffer";', "noRestrictedImports"],
@@ -52,8 +52,8 @@ const refused: readonly Planted[] = [
 
 const accepted = {
   "src/core/timing/fine.ts": "if (load.isOverloaded) wait();",
-  "src/core/broadcast/fine.ts": 'import "../links/x.js";\nimport "../random.js";\nimport "./x.js";',
-  "src/core/straight/old.ts": 'import "../../legacy/core/session/x.js";',
+  "src/core/plumtree/fine.ts": 'import "../links/x.js";\nimport "../random.js";\nimport "./x.js";',
+  "src/core/fanout/old.ts": 'import "../../legacy/core/session/x.js";',
   "src/legacy/api/fine.ts": 'import "../../api/calls/x.js";\nimport "../../core/x.js";\nimport "../core/maps/x.js";',
   "src/legacy/core/maps/fine.ts": 'import "../../../core/maps/x.js";\nimport "../../../core/anti-entropy/x.js";',
   "src/net/security/fine.ts": 'import "node:tls";\nimport "../../wire/x.js";\nimport "../x.js";\nDate.now();',

@@ -5,14 +5,14 @@ import { connect, createServer } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { Publisher } from "../../src/core/broadcast/publisher.js";
 import { peerDefaults } from "../../src/core/config.js";
+import { BandwidthEstimator } from "../../src/core/fanout/bandwidth-estimator.js";
 import { History } from "../../src/core/history/history.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
 import type { Address } from "../../src/core/model/address.js";
 import { type Batch, NewBatch } from "../../src/core/model/batch.js";
 import type { Neighbor, PeerId } from "../../src/core/model/identity.js";
-import { Uplink } from "../../src/core/straight/uplink.js";
+import { Publisher } from "../../src/core/publish/publisher.js";
 import { createTiming } from "../../src/core/timing/timing.js";
 import { NativeConnection } from "../../src/net/connections/native-connection.js";
 import { encodeBatch, sealedBatch } from "../../src/wire/native/batch.js";
@@ -73,7 +73,7 @@ test("batches without an acknowledgement keep their bytes, for the next neighbor
   const history = new History(config);
   const [lost, next] = [{ slot: 0 }, { slot: 1 }] as Neighbor[];
   const resent: unknown[] = [];
-  const broadcast = {
+  const plumtree = {
     publish: () => [lost!],
     keep() {},
     resend: (_now: number, _to: Neighbor, batch: Batch) => void resent.push(numberOf(batch)),
@@ -82,12 +82,12 @@ test("batches without an acknowledgement keep their bytes, for the next neighbor
   const own = { next: () => latest, has: () => true };
   const parts = {
     own,
-    broadcast,
-    straight: {
+    plumtree,
+    fanout: {
       dispatch: { hasRoom: () => true, inTransfer: () => new Set() },
       publish: () => undefined,
       publishUnretained: () => 0,
-      uplink: new Uplink(5),
+      uplink: new BandwidthEstimator(5),
     },
     keepalive: { request() {} },
     isAlone: () => false,

@@ -7,7 +7,7 @@
  * A batch closes sooner when it has 64 KiB, or no room for the next message.
  */
 
-import type { PublishRequest } from "../../core/broadcast/publisher.js";
+import type { PublishRequest } from "../../core/publish/publisher.js";
 import {
   type Batch,
   batchMax,

@@ -3,7 +3,7 @@
  * that can't go at once waits in the `SendLine` of its destination. From there:
  *
  * - **To all.** `Publications` collects a batch, and the core's `Publisher` numbers and signs it. It then takes the
- *   drop-oldest lane of each reader's session, or a tree: `core/straight/straight.ts` says which. At a reader, the
+ *   drop-oldest lane of each reader's session, or a tree: `core/fanout/direct-fanout.ts` says which. At a reader, the
  *   `Sequencer` puts retained batches in order, and the `PeerInbox` finds the subscriptions.
  * - **To one.** `Requests` gives it to the reliable lane of that peer's session, which takes its link or a neighbor:
  *   `core/session/remote-process.ts` says which. It arrives in order, and goes straight to the `PeerInbox`.

@@ -187,8 +187,8 @@ export class LastWork {
   get #unconfirmed(): number {
     const { publications, requests, sender, schedule } = this.#inbox;
     if (schedule.isEnded) return 0;
-    const straight = this.#runner.call((core, now) => core.straight.drain(now));
-    return sender.waiting + publications.size + requests.unconfirmed + straight;
+    const fanout = this.#runner.call((core, now) => core.fanout.drain(now));
+    return sender.waiting + publications.size + requests.unconfirmed + fanout;
   }
 
   /** Lets listeners get the messages and events that wait for a slice. These also come after the core has ended. */

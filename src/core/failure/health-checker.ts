@@ -16,9 +16,9 @@ import { lruSet } from "../collections/lru.js";
 import type { ComponentContext } from "../component.js";
 import type { DirectoryConfig } from "../config.js";
 import type { DownReason, LinkId } from "../effects.js";
-import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
+import { type ConnectionPool, isChannel } from "../links/connection-pool.js";
+import { type Exchange, type HelloSelf, PendingExchanges } from "../links/handshake.js";
 import type { Keepalive } from "../links/keepalive.js";
-import { isChannel, type StandingLinks } from "../links/standing-links.js";
 import type { Address } from "../model/address.js";
 import type { Contact, Neighbor, PeerId } from "../model/identity.js";
 import { smallNetworkMax } from "../model/members.js";
@@ -49,10 +49,10 @@ export interface HealthCheckSources extends SuspicionSources {
   readonly suspicion: Suspicion;
   readonly keepalive: Keepalive;
   readonly stillness: IdleDetector;
-  readonly links: Pick<StandingLinks, "now" | "isConnecting" | "isStandingTo" | "lastProgressWith" | "wasHeardSince">;
+  readonly links: Pick<ConnectionPool, "now" | "isConnecting" | "isStandingTo" | "lastProgressWith" | "wasHeardSince">;
 }
 
-interface Check extends Conversation {
+interface Check extends Exchange {
   readonly record: PeerRecord;
   readonly begunAt: number;
   /** If this check fails, neighbors are asked to check the peer too. */
@@ -106,7 +106,7 @@ const stepsMax = 64;
 const silences: ReadonlySet<DownReason> = new Set(["timeout", "unreachable", "reset", "closed"] as const);
 
 /** Runs one peer's checks of other peers. */
-export class HealthChecker extends Conversations<Check, HealthCheckEvent> {
+export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   /** Checks begun since the start. */
   checkCount = 0;
   readonly #config: DirectoryConfig;

@@ -10,8 +10,8 @@
 
 import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { DirectoryConfig } from "../config.js";
+import type { ConnectionPool } from "../links/connection-pool.js";
 import type { Keepalive } from "../links/keepalive.js";
-import type { StandingLinks } from "../links/standing-links.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import type { Members } from "../model/members.js";
 import { smallNetworkMax } from "../model/members.js";
@@ -45,7 +45,7 @@ export type SuspicionEvent =
 export interface SuspicionSources {
   readonly members: Members;
   readonly keepalive: Pick<Keepalive, "lastHeardAt">;
-  readonly links: Pick<StandingLinks, "lastProgressWith">;
+  readonly links: Pick<ConnectionPool, "lastProgressWith">;
   readonly untested: UntestedPeers;
   isDirectoryKnown(): boolean;
 }

@@ -45,7 +45,7 @@ interface CatchUpParts extends HistoryParts {
 }
 
 /** The past of one epoch: its numbers up to `last`. */
-export interface Past extends EpochId {
+export interface CatchUpTarget extends EpochId {
   readonly last: number;
 }
 
@@ -54,7 +54,7 @@ export class CatchUp extends InitialSync {
   readonly #config: ReconcileConfig;
   readonly #parts: CatchUpParts;
   readonly #io: ComponentContext<CatchUpEvent>;
-  readonly #past = new Map<string, Past>();
+  readonly #past = new Map<string, CatchUpTarget>();
   readonly #listed = new WeakSet<Neighbor>();
   /** Time since a message of the past has come, counted in checks, because this process may be stopped. */
   #stalledMs = 0;
@@ -88,7 +88,7 @@ export class CatchUp extends InitialSync {
   }
 
   /** Notes what a neighbor keeps of an epoch, unless that is here or noted already. @returns whether it was noted */
-  addMissing(missing: Map<string, Past>, { origin, epoch, kept }: EpochInventory): boolean {
+  addMissing(missing: Map<string, CatchUpTarget>, { origin, epoch, kept }: EpochInventory): boolean {
     const past = { origin, epoch, last: lastOf(kept) };
     const key = epochKey(past);
     const isHigher = past.last > (missing.get(key)?.last ?? 0);
@@ -108,7 +108,7 @@ export class CatchUp extends InitialSync {
     this.#stalledMs += checkMs;
     if (this.#stalledMs % askMs === 0) {
       const past = [...this.#past.values()];
-      const mayCome = (one: Past): boolean =>
+      const mayCome = (one: CatchUpTarget): boolean =>
         gaps.expected(one).length > 0 && gaps.isProgressing(now, one, this.#stalledMs);
       if (this.#stalledMs >= this.#config.holeAfterMs && !past.some(mayCome)) this.#reportMissing(now);
       else gaps.askAbout(past);
@@ -144,13 +144,13 @@ export class CatchUp extends InitialSync {
     this.#parts.collectHeld(now, (then) => this.#parts.inventory.tell(then, neighbor, [], true, true));
   }
 
-  #missingOf(past: Past): Ranges {
+  #missingOf(past: CatchUpTarget): Ranges {
     const { history, gaps } = this.#parts;
     return subtract(subtract([1, past.last], history.seen(past.origin, past.epoch)), gaps.settled(past));
   }
 
   /** Whether each of these messages was released to subscribers, has expired, or was reported as a gap. */
-  isHere(past: Past): boolean {
+  isHere(past: CatchUpTarget): boolean {
     return this.#missingOf(past).length === 0 && !this.#parts.sequencer.holdsUpTo(past, past.last);
   }
 

@@ -1,7 +1,7 @@
 import type { ComponentContext } from "../component.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import type { InventoryList } from "../model/message.js";
-import type { CatchUp, Past } from "./catch-up.js";
+import type { CatchUp, CatchUpTarget } from "./catch-up.js";
 import type { HistoryParts } from "./gaps.js";
 
 /** A frozen neighbor is dead before this time. */
@@ -30,7 +30,7 @@ export interface SyncWait {
 export class FinalSync {
   readonly #parts: FinalSyncParts;
   readonly #io: ComponentContext<never>;
-  readonly #missing = new Map<string, Past>();
+  readonly #missing = new Map<string, CatchUpTarget>();
   /** The origins that each neighbor has yet to list. */
   readonly #asked = new Map<Neighbor, Set<PeerId>>();
   #isPolling = false;

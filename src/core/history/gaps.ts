@@ -22,8 +22,8 @@ import type { Neighbor, PeerId } from "../model/identity.js";
 import { type EpochInventory, epochKey, listMax, type Ranges } from "../model/message.js";
 import type { Gap } from "../peer-events.js";
 import type { Timer } from "../timing/timers.js";
-import type { Fetch } from "./fetch.js";
 import { type EpochView, gapOf, type History, holeLookMs } from "./history.js";
+import type { RepairFetcher } from "./repair-fetcher.js";
 
 /** Events about messages that will never arrive. */
 export type GapsEvent =
@@ -38,7 +38,7 @@ export type GapsEvent =
 /** What inventories, watermarks and catching up all use. */
 export interface HistoryParts {
   readonly history: History;
-  readonly fetch: Fetch;
+  readonly fetch: RepairFetcher;
   readonly gaps: Gaps;
   /** Whether this peer has the past. */
   isCaughtUp(): boolean;
@@ -70,7 +70,7 @@ export class Gaps {
   isNew: boolean;
   readonly #config: PeerConfig;
   readonly #history: History;
-  readonly #fetch: Fetch;
+  readonly #fetch: RepairFetcher;
   readonly #isRunning: IsRunning;
   readonly #io: ComponentContext<GapsEvent>;
   readonly #timer: Timer;
@@ -81,7 +81,7 @@ export class Gaps {
   constructor(
     config: PeerConfig,
     history: History,
-    fetch: Fetch,
+    fetch: RepairFetcher,
     isRunning: IsRunning,
     io: ComponentContext<GapsEvent>,
   ) {

@@ -20,7 +20,7 @@ import type { Neighbor, PeerId } from "../model/identity.js";
 import { epochKey, type Ranges } from "../model/message.js";
 import type { Gap } from "../peer-events.js";
 import { type Timer, Timers } from "../timing/timers.js";
-import { Reserve, reserveMs } from "./reserve.js";
+import { EvictionBuffer, reserveMs } from "./eviction-buffer.js";
 import { TopicIndex } from "./topic-index.js";
 
 /** A kept batch, and how it arrived. */
@@ -127,7 +127,7 @@ export class History {
   readonly #lost: (now: number, gap: Gap) => void;
   readonly #gaps: Gap[] = [];
   readonly #dropped: Dropped;
-  readonly #reserve: Reserve<Retained>;
+  readonly #reserve: EvictionBuffer<Retained>;
   /** Made for the first reader that wants the past of a topic. Many processes have none. */
   #byTopic: TopicIndex<Kept> | undefined;
   #added = 0;
@@ -143,7 +143,7 @@ export class History {
     dropped: Dropped = () => {},
   ) {
     this.#dropped = dropped;
-    this.#reserve = new Reserve(config.retainedMaxBytes / 2);
+    this.#reserve = new EvictionBuffer(config.retainedMaxBytes / 2);
     this.#expiryTimer = timers.add("expire-history", (now) => this.wake(now));
     this.#holeTimer = timers.get("give-up-holes");
     this.#lost = lost;
@@ -172,7 +172,7 @@ export class History {
     return reserved === undefined || (kept !== undefined && kept.batch.seq < reserved.batch.seq) ? kept : reserved;
   }
 
-  /** The numbers that a neighbor can fetch: the kept ones, and those in the {@link Reserve}. */
+  /** The numbers that a neighbor can fetch: the kept ones, and those in the {@link EvictionBuffer}. */
   offered(origin: PeerId, epoch: number, neighbor: Pick<Neighbor, "since" | "epoch">): Ranges {
     // A burst can break the link, so the start of the process counts, unless its clock is ahead.
     const startedAt = Math.min(neighbor.since, neighbor.epoch);

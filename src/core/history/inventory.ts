@@ -9,9 +9,9 @@ import { isRanges, lastOf, noRanges, subtract } from "../collections/ranges.js";
 import type { ComponentContext } from "../component.js";
 import { isCapable, type Neighbor, type PeerId } from "../model/identity.js";
 import { type EpochInventory, historyCapability, type InventoryList, listMax } from "../model/message.js";
-import { untreed } from "./fetch.js";
 import type { GapsEvent, HistoryParts } from "./gaps.js";
 import type { History } from "./history.js";
+import { noTree } from "./repair-fetcher.js";
 
 /** A message that a neighbor has may still arrive by itself for this long. Then this peer asks for it. */
 const waitMs = 300;
@@ -104,7 +104,7 @@ export class Inventory implements ReplicatedSet {
     const lacking = subtract(kept, history.seen(origin, epoch));
     const heardAt = history.epoch(origin, epoch)?.heardAt ?? Number.NEGATIVE_INFINITY;
     const isOld = now - neighbor.since < youngMs && now - heardAt > quietMs;
-    fetch.add(now, neighbor, item, lacking, untreed, isOld ? 0 : waitMs);
+    fetch.add(now, neighbor, item, lacking, noTree, isOld ? 0 : waitMs);
   }
 }
 

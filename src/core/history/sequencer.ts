@@ -13,8 +13,8 @@ import { type Batch, type EpochId, lastOfBatch } from "../model/batch.js";
 import type { PeerId } from "../model/identity.js";
 import { epochKey, type Ranges } from "../model/message.js";
 import type { Timer, Timers } from "../timing/timers.js";
+import { reserveMs } from "./eviction-buffer.js";
 import type { History, Retained } from "./history.js";
-import { reserveMs } from "./reserve.js";
 
 /** Callbacks of a {@link Sequencer}. */
 export interface SequencerOwner {

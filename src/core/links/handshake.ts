@@ -29,7 +29,7 @@ export function helloOf({ contact, epoch, network, capabilities = 0 }: HelloSelf
 }
 
 /** One link, and its progress. */
-export interface Conversation {
+export interface Exchange {
   /** One link. During a dial there may be several, of which the first one that is up stays. */
   links: readonly LinkId[];
   /** `parting`: the other side must close the link. If this side did, a reset could destroy the last message. */
@@ -42,7 +42,7 @@ export interface Conversation {
 }
 
 /** The conversations of one part of a peer. `Reason`: why they may fail although their link works. */
-export abstract class Conversations<One extends Conversation, Event = never, Reason = never> {
+export abstract class PendingExchanges<One extends Exchange, Event = never, Reason = never> {
   /** Oldest first. Read-only outside. */
   readonly all: One[] = [];
   protected readonly self: HelloSelf;
@@ -133,8 +133,8 @@ export abstract class Conversations<One extends Conversation, Event = never, Rea
   }
 
   /** By default the link is being dialed, and has the usual time. */
-  protected begin(now: number, link: LinkId, fields: Omit<One, keyof Conversation> & Partial<Conversation>): One {
-    const one = { links: [link], state: "dialing", ...fields } as Conversation as One;
+  protected begin(now: number, link: LinkId, fields: Omit<One, keyof Exchange> & Partial<Exchange>): One {
+    const one = { links: [link], state: "dialing", ...fields } as Exchange as One;
     this.wait(now, one, fields.timeoutMs);
     this.all.push(one);
     this.setTimer();
@@ -192,7 +192,7 @@ const dialedMax = 16;
 export type Purpose = "search" | "recall" | "call" | "near" | "shuffle" | "identify" | "accepted";
 
 /** A link that may become a neighbor's. */
-export interface Handshake extends Conversation {
+export interface Handshake extends Exchange {
   readonly link: LinkId;
   readonly purpose: Purpose;
   /** The address that was dialed, or that an incoming link comes from. */
@@ -215,7 +215,7 @@ export interface Handshake extends Conversation {
 export type HelloFailure = "mismatched" | "self" | "seed";
 
 /** All links between peers that are not neighbors yet, or no longer. */
-export class Handshakes extends Conversations<Handshake, never, HelloFailure> {
+export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure> {
   protected readonly failed: (now: number, handshake: Handshake, reason: DownReason | HelloFailure) => void;
   /** Limits dials to contacts named by others, who may have invented them. Even many new peers at once need fewer. */
   readonly #searches = new TokenBucket(10, 100);

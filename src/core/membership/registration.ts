@@ -9,7 +9,7 @@
 
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
+import { type Exchange, type HelloSelf, PendingExchanges } from "../links/handshake.js";
 import { type Address, isWildcard } from "../model/address.js";
 import type { Contact } from "../model/identity.js";
 import { type Hello, type Message, type Registered, seedCapability } from "../model/message.js";
@@ -70,14 +70,14 @@ interface Seed {
 }
 
 /** A link to a seed. */
-interface Question extends Conversation {
+interface Question extends Exchange {
   readonly seed: Seed;
   /** Whether the link only tells the seed that this peer leaves. */
   readonly isGoodbye: boolean;
 }
 
 /** One peer's registrations. */
-export class Registration extends Conversations<Question, RegistrationEvent> {
+export class Registration extends PendingExchanges<Question, RegistrationEvent> {
   /** The last failure of a seed, to be added to an error message. Empty after a seed has answered. Read-only outside. */
   failure = "";
   /** In random order. Empty after this peer has left. */

@@ -9,8 +9,8 @@
 
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
-import type { StandingLink } from "../links/standing-links.js";
+import type { PooledConnection } from "../links/connection-pool.js";
+import { type Exchange, type HelloSelf, PendingExchanges } from "../links/handshake.js";
 import { type Address, isLoopback, splitAddress } from "../model/address.js";
 import { type Contact, isCapable, type Neighbor } from "../model/identity.js";
 import type { Members } from "../model/members.js";
@@ -35,7 +35,7 @@ export interface DialabilitySources extends Pick<RequestedDialsSources, "links">
   anyRelay(): Contact | undefined;
 }
 
-interface Test extends Conversation {
+interface Test extends Exchange {
   readonly tester: Contact;
 }
 
@@ -47,7 +47,7 @@ const retestMinMs = 5_000;
 const retestMaxMs = 300_000;
 
 /** One peer's tests of its own address. */
-export class Dialability extends Conversations<Test, DialabilityEvent> {
+export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
   readonly #sources: DialabilitySources;
   readonly #sites = new Set<string>();
   readonly #extraTests = new TokenBucket(0.1, 2);
@@ -109,11 +109,11 @@ export class Dialability extends Conversations<Test, DialabilityEvent> {
       this.close(test);
       return;
     }
-    this.#sources.links.sendStraight(standing, { type: "dial-request", address: this.self.contact.address });
+    this.#sources.links.sendOnConnection(standing, { type: "dial-request", address: this.self.contact.address });
     this.say(now, test, "asked");
   }
 
-  reported(now: number, standing: StandingLink, { address, outcome }: DialReport): void {
+  reported(now: number, standing: PooledConnection, { address, outcome }: DialReport): void {
     const test = this.all.find(({ tester, state }) => state === "asked" && tester.id === standing.hello.self.id);
     if (test === undefined || address !== this.self.contact.address) return;
     this.close(test);

@@ -9,7 +9,7 @@
 import { lruSet } from "../collections/lru.js";
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
+import { type Exchange, type HelloSelf, PendingExchanges } from "../links/handshake.js";
 import type { Address } from "../model/address.js";
 import { type Contact, isCapable, type Neighbor, type PeerId } from "../model/identity.js";
 import type { Members } from "../model/members.js";
@@ -32,7 +32,7 @@ export interface RelaysSources {
   isObserver(record: PeerRecord): boolean;
 }
 
-interface Greeting extends Conversation {
+interface Greeting extends Exchange {
   readonly relay: Contact;
 }
 
@@ -44,7 +44,7 @@ const shunnedMs = 30_000;
 const shunnedMax = 1_024;
 
 /** One peer's relays. */
-export class Relays extends Conversations<Greeting, RelaysEvent> {
+export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
   readonly #sources: RelaysSources;
   readonly #relays = new Map<PeerId, Contact>();
   readonly #shunnedUntil = new Map<PeerId, number>();

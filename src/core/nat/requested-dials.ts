@@ -7,8 +7,8 @@
 
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId, MeetingEffects } from "../effects.js";
-import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
-import type { StandingLink, StandingLinks } from "../links/standing-links.js";
+import type { ConnectionPool, PooledConnection } from "../links/connection-pool.js";
+import { type Exchange, type HelloSelf, PendingExchanges } from "../links/handshake.js";
 import { type Address, isLinkLocal, isLoopback, isWildcard, splitAddress } from "../model/address.js";
 import type { PeerId } from "../model/identity.js";
 import type { Members } from "../model/members.js";
@@ -17,20 +17,20 @@ import { TokenBucket } from "../timing/rate-limits.js";
 
 /** What the requested dials need of the other parts. */
 export interface RequestedDialsSources {
-  readonly links: StandingLinks;
+  readonly links: ConnectionPool;
   readonly members: Pick<Members, "get">;
   readonly meetings: MeetingEffects | undefined;
   readonly checkTimeoutMs: number;
 }
 
-interface RequestedDial extends Conversation {
+interface RequestedDial extends Exchange {
   readonly asker: PeerId;
   readonly address: Address;
   readonly since: number;
   /** Undefined for a test. */
   readonly isMeeting?: boolean;
   /** The link that gets the report of a test. Undefined for a call back. */
-  readonly reportTo: StandingLink | undefined;
+  readonly reportTo: PooledConnection | undefined;
 }
 
 const callTimeoutMs = 3_000;
@@ -43,7 +43,7 @@ const lingerMs = 250;
 const dialsMax = 128;
 
 /** The dials that other peers have asked this one for. */
-export class RequestedDials extends Conversations<RequestedDial> {
+export class RequestedDials extends PendingExchanges<RequestedDial> {
   readonly #sources: RequestedDialsSources;
   /** A member names the addresses, and may have invented them. */
   readonly #tests = new TokenBucket(10, 100);
@@ -56,7 +56,7 @@ export class RequestedDials extends Conversations<RequestedDial> {
   }
 
   /** A peer wants to know whether it can be dialed. */
-  test(now: number, standing: StandingLink, { address }: DialRequest): void {
+  test(now: number, standing: PooledConnection, { address }: DialRequest): void {
     if (!this.#isAddressOf(standing, address)) return;
     if (!mayName(standing, address)) {
       // It may advertise that address by mistake, and then needs relays.
@@ -71,14 +71,14 @@ export class RequestedDials extends Conversations<RequestedDial> {
   }
 
   /** A call for this peer, or for one whose relay it is. */
-  called(now: number, standing: StandingLink, call: Call): void {
+  called(now: number, standing: PooledConnection, call: Call): void {
     const { links, meetings } = this.#sources;
     const { to, from, meeting } = call;
     const isFromCaller = from.id === standing.hello.self.id;
     if (isFromCaller && !this.#isAddressOf(standing, from.address)) return;
     if (to === this.self.contact.id) this.#callBack(now, standing, call);
     else if (!isFromCaller) return;
-    else if (!links.sendTo(to, call)) links.sendStraight(standing, { type: "call-failed", to });
+    else if (!links.sendTo(to, call)) links.sendOnConnection(standing, { type: "call-failed", to });
     else if (meeting !== undefined) meetings?.host(meeting);
   }
 
@@ -110,11 +110,11 @@ export class RequestedDials extends Conversations<RequestedDial> {
   }
 
   /** The hello is out of date if the peer has moved. */
-  #isAddressOf({ hello: { self } }: StandingLink, address: Address): boolean {
+  #isAddressOf({ hello: { self } }: PooledConnection, address: Address): boolean {
     return address === self.address || address === this.#sources.members.get(self.id)?.address;
   }
 
-  #callBack(now: number, relay: StandingLink, { from, meeting }: Call): void {
+  #callBack(now: number, relay: PooledConnection, { from, meeting }: Call): void {
     const address = meeting === undefined ? from.address : relay.hello.self.address;
     if (!mayName(relay, address)) return;
     const isMeeting = meeting !== undefined;
@@ -130,12 +130,13 @@ export class RequestedDials extends Conversations<RequestedDial> {
   }
 
   #report({ reportTo, address }: Pick<RequestedDial, "reportTo" | "address">, outcome: DialOutcome): void {
-    if (reportTo !== undefined) this.#sources.links.sendStraight(reportTo, { type: "dial-report", address, outcome });
+    if (reportTo !== undefined)
+      this.#sources.links.sendOnConnection(reportTo, { type: "dial-report", address, outcome });
   }
 }
 
 /** Loopback and link-local addresses mean something else on each machine. Only a peer that is there may name them. */
-function mayName({ remote }: StandingLink, address: Address): boolean {
+function mayName({ remote }: PooledConnection, address: Address): boolean {
   const [from, to] = [splitAddress(remote).ip, splitAddress(address).ip];
   if (isLoopback(to) || isWildcard(address)) return isLoopback(from);
   return !isLinkLocal(to) || to === from;

@@ -14,8 +14,8 @@
 import { lruSet } from "../collections/lru.js";
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import { type Conversation, Conversations, type HelloSelf } from "../links/handshake.js";
-import type { StandingLink } from "../links/standing-links.js";
+import type { PooledConnection } from "../links/connection-pool.js";
+import { type Exchange, type HelloSelf, PendingExchanges } from "../links/handshake.js";
 import type { Address } from "../model/address.js";
 import type { PeerId } from "../model/identity.js";
 import { type Call, type CallFailed, type Message, relayCapability } from "../model/message.js";
@@ -47,7 +47,7 @@ interface Search {
 }
 
 /** A call on its way through one relay, or a dial to the peer's own address. */
-interface Ask extends Conversation {
+interface Ask extends Exchange {
   readonly search: Search;
   readonly address: Address;
   readonly isRelay: boolean;
@@ -63,7 +63,7 @@ const headStartMs = 100;
 const addressesMax = 1_024;
 
 /** One peer's calls to peers that can't be dialed. */
-export class ReverseDials extends Conversations<Ask> {
+export class ReverseDials extends PendingExchanges<Ask> {
   readonly #sources: ReverseDialsSources;
   readonly #searches = new Map<PeerId, Search>();
   /** Failures that each address has left. Invented peers may all name the address of a victim. */
@@ -113,14 +113,14 @@ export class ReverseDials extends Conversations<Ask> {
     // If plain calls bring nothing, the cause may be that this peer can't be dialed, and does not know it yet.
     const plainMax = this.#sources.isUntested() ? 1 : relaysMax;
     const meeting = links.isUndialable || ask.search.asks > plainMax ? this.#newMeeting() : undefined;
-    links.sendStraight(standing, this.#callTo(ask.search.id, meeting));
+    links.sendOnConnection(standing, this.#callTo(ask.search.id, meeting));
     if (meeting !== undefined) meetings?.accept(ask.address, meeting);
     ask.search.nextAt = now + this.#stepMs(now, ask.search);
     this.say(now, ask, "asked");
   }
 
   /** A relay has no link to the peer. */
-  refused(now: number, standing: StandingLink, { to }: CallFailed): void {
+  refused(now: number, standing: PooledConnection, { to }: CallFailed): void {
     const { links } = this.#sources;
     const ask = this.all.find(
       (one) => one.search.id === to && one.isRelay && links.standingOf(one.links[0]!) === standing,

@@ -20,7 +20,7 @@ import type { ReliableLane } from "./reliable-lane.js";
 import type { LaneContext, RemoteProcess } from "./remote-process.js";
 
 /** A batch on its way to its readers. All their lanes share it. */
-export interface Parcel {
+export interface OutboundBatch {
   /** Its frame while it is new, without an ack and without a request for one. */
   readonly frame: Straight;
   readonly publishedAt: number;
@@ -38,7 +38,7 @@ export interface Parcel {
   isAcked: boolean;
   /** Whether its readers announce it: they were asked to, or its audience lacks a peer. */
   isSpread: boolean;
-  /** The bytes of all copies up to its own, and those of them that had no ack then: see `straight/uplink.ts`. */
+  /** The bytes of all copies up to its own, and those of them that had no ack then: see `fanout/bandwidth-estimator.ts`. */
   uplinkPlace: number;
   underWayBytes: number;
 }
@@ -46,9 +46,9 @@ export interface Parcel {
 /** Is told what becomes of parcels. */
 export interface ParcelObserver {
   /** A parcel has its first ack. `by` is undefined if it was relayed. */
-  acked(now: number, parcel: Parcel, by: BroadcastLane | undefined): void;
+  acked(now: number, parcel: OutboundBatch, by: BroadcastLane | undefined): void;
   /** One of its possible readers does not subscribe to a parcel, or is gone. */
-  unwanted(now: number, parcel: Parcel): void;
+  unwanted(now: number, parcel: OutboundBatch): void;
   /** More is known of which parcels a process wants. */
   interestChanged(now: number, remote: RemoteProcess): void;
 }
@@ -72,7 +72,7 @@ export function parcelBytesOf({ payloadBytes, count }: Batch): number {
 
 /** The drop-oldest lane of one session. */
 export class BroadcastLane {
-  readonly queue = new Lane<Parcel>();
+  readonly queue = new Lane<OutboundBatch>();
   /** Since when an ack is expected, and how long the process may delay it. */
   waitingSince = never;
   expectedDelayMs = 0;
@@ -91,7 +91,7 @@ export class BroadcastLane {
   readonly #reliable: ReliableLane;
   readonly #context: Context;
   /** The queued parcels that the process gets only for retention, in whole or in part, and how much of each. */
-  readonly #unsubscribed = new Map<Parcel, number>();
+  readonly #unsubscribed = new Map<OutboundBatch, number>();
   #unsubscribedBytes = 0;
   /** What the table had of the process at the last {@link reads}. */
   #known: TopicSet | undefined;
@@ -229,7 +229,7 @@ export class BroadcastLane {
   // Sending
 
   /** Adds a parcel. It may be held back if the process need not read, confirm or forward it. @returns whether it is */
-  add(now: number, parcel: Parcel): boolean {
+  add(now: number, parcel: OutboundBatch): boolean {
     const { queue } = this;
     const { number, isRetained, batch, forward } = parcel.frame;
     const isSubscribed = !isRetained || this.reads(batch.topics, true);
@@ -293,7 +293,7 @@ export class BroadcastLane {
       const wantsReceipt = isAwaited && (asked === this || asked === undefined);
       const heard = this.ackAt === never ? 0 : this.#takeAck();
       const isShared = ageMs === 0 && heard === 0 && !wantsReceipt;
-      this.#context.links.sendStraight(link, isShared ? frame : { ...frame, heard, ageMs, wantsReceipt });
+      this.#context.links.sendOnConnection(link, isShared ? frame : { ...frame, heard, ageMs, wantsReceipt });
     }
   }
 
@@ -328,7 +328,7 @@ export class BroadcastLane {
 
   /** Sends a control frame, if there is a link. */
   send(frame: StraightMessage): void {
-    if (this.remote.link !== undefined) this.#context.links.sendStraight(this.remote.link, frame);
+    if (this.remote.link !== undefined) this.#context.links.sendOnConnection(this.remote.link, frame);
   }
 
   /** Asks for the ack of all written parcels, once. @returns whether it has asked */
@@ -352,7 +352,7 @@ export class BroadcastLane {
    * Moves an unretained parcel to the reliable lane, which a neighbor can relay, and which release 0.2 reads. Its
    * `about` is the batch's first number, so that a batch that has come both ways is delivered once.
    */
-  relay(now: number, parcel: Parcel): void {
+  relay(now: number, parcel: OutboundBatch): void {
     const { isCapable, isListed, isPresent } = this.remote;
     const { seq, messages: contents, publishedAt } = parcel.frame.batch;
     const ended = (then: number, isAcked: boolean): void => {
@@ -375,7 +375,7 @@ export class BroadcastLane {
   }
 
   /** An unretained parcel will not be sent again. The reader works out whether it has come. */
-  lose({ frame: { number, batch } }: Parcel, wasRelayed = false): void {
+  lose({ frame: { number, batch } }: OutboundBatch, wasRelayed = false): void {
     this.#isDropUrgent ||= !wasRelayed;
     this.#settledCount += batch.count;
     // A refused parcel ends before those that are under way.
@@ -490,13 +490,13 @@ export class BroadcastLane {
     return true;
   }
 
-  #shift(): Parcel {
+  #shift(): OutboundBatch {
     const parcel = this.queue.shift();
     this.#forget(parcel);
     return parcel;
   }
 
-  #forget(parcel: Parcel): void {
+  #forget(parcel: OutboundBatch): void {
     if (this.#unsubscribed.size > 0) {
       this.#unsubscribedBytes -= this.#unsubscribed.get(parcel) ?? 0;
       this.#unsubscribed.delete(parcel);
@@ -504,7 +504,7 @@ export class BroadcastLane {
     if (--parcel.lanes === 0) parcel.frame.batch.release?.();
   }
 
-  #countUnsubscribed(parcel: Parcel, bytes: number): void {
+  #countUnsubscribed(parcel: OutboundBatch, bytes: number): void {
     this.#unsubscribed.set(parcel, bytes);
     this.#unsubscribedBytes += bytes;
   }
@@ -516,7 +516,7 @@ export class BroadcastLane {
   }
 
   /** Removes the unwritten parcels that match. */
-  #discard(matches: (frame: Straight) => boolean): Parcel[] {
+  #discard(matches: (frame: Straight) => boolean): OutboundBatch[] {
     const parcels = this.queue.takeUnwritten(({ frame }) => matches(frame));
     for (const parcel of parcels) this.#forget(parcel);
     return parcels;

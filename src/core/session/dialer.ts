@@ -1,11 +1,11 @@
 /**
  * Gives sessions their links: one that stands, or else a dial. If a link stands but seems stuck, the dial is a channel
- * of it, and `links/standing-links.ts` makes a new connection only if that channel is not accepted.
+ * of it, and `links/connection-pool.ts` makes a new connection only if that channel is not accepted.
  */
 
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import { type Conversation, Conversations } from "../links/handshake.js";
+import { type Exchange, PendingExchanges } from "../links/handshake.js";
 import type { Contact } from "../model/identity.js";
 import { type Hello, type Message, sessionCapability, straightCapability } from "../model/message.js";
 import { backoffMs } from "../timing/backoff.js";
@@ -15,7 +15,7 @@ import type { Session, SessionContext } from "./session.js";
 /** A peer that should be present could not be dialed. */
 export type DialerEvent = { readonly type: "dial-failed"; readonly contact: Contact; readonly reason: DownReason };
 
-interface Dial extends Conversation {
+interface Dial extends Exchange {
   readonly session: Session;
 }
 
@@ -37,7 +37,7 @@ const usefulMs = 20_000;
 const acceptPauseMs = 150;
 
 /** The dials of all sessions. */
-export class Dialer extends Conversations<Dial, DialerEvent> {
+export class Dialer extends PendingExchanges<Dial, DialerEvent> {
   readonly #context: SessionContext;
   #hasLeft = false;
 
@@ -49,9 +49,9 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
   /** Whether a link to a process stands. The session uses it from now on. */
   isLinked(now: number, session: Session): boolean {
     if (session.link !== undefined) return true;
-    const standing = this.#context.links.to(session.process.id, session.process.epoch);
-    if (standing !== undefined) session.attach(now, standing);
-    return standing !== undefined;
+    const connection = this.#context.links.to(session.process.id, session.process.epoch);
+    if (connection !== undefined) session.attach(now, connection);
+    return connection !== undefined;
   }
 
   /** Whether a session still waits for its first dial. */
@@ -121,13 +121,13 @@ export class Dialer extends Conversations<Dial, DialerEvent> {
       this.fail(now, dial, "closed");
       return;
     }
-    const standing = links.standingOf(link);
+    const connection = links.standingOf(link);
     // A relayed frame that was too large to wait will come again.
     const isUsed = session.hasReliableWork || session.reliableUsedAt >= session.dialedAt;
-    const keepsLink = isUsed && (!standing || (message.capabilities & sessionCapability) === 0);
+    const keepsLink = isUsed && (!connection || (message.capabilities & sessionCapability) === 0);
     const isIdle = !session.hasReliableWork && !session.broadcast.isAwaited;
     if (keepsLink) directLinks.adopt(now, link, session.process);
-    session.dialSucceeded(now, standing);
+    session.dialSucceeded(now, connection);
     // The first frame tells both sides that the connection has a use. It would end with its channel otherwise.
     if (this.isLinked(now, session) && isIdle) {
       session.broadcast.sendAck("nothing");

@@ -14,7 +14,7 @@
 import { questionFloorOf } from "../../legacy/core/session/direct-links.js";
 import { Queue } from "../collections/queue.js";
 import { broken } from "../invariant.js";
-import type { StandingLink } from "../links/standing-links.js";
+import type { PooledConnection } from "../links/connection-pool.js";
 import { type Batch, type Content, lastOfBatch, NewBatch } from "../model/batch.js";
 import { ackDelayCapability, type Direct, type DirectKind, sessionCapability } from "../model/message.js";
 import type { DirectFailure } from "../peer-events.js";
@@ -106,7 +106,7 @@ function blockedKeyOf({ kind, orderingKey }: ReliableMessages): OrderingKey {
 }
 
 /** Whether the other end of a route sends and reads timed receipts. */
-function hasAckDelay(route: Route | undefined): route is StandingLink {
+function hasAckDelay(route: Route | undefined): route is PooledConnection {
   return typeof route === "object" && (route.hello.capabilities & ackDelayCapability) !== 0;
 }
 
@@ -371,7 +371,7 @@ export class ReliableLane {
     if (!this.#coversSlice && !isLateBurst) return false;
     // A relay would take the ack for its own.
     if (!hasAckDelay(link) || link.hello.self.id !== this.#remote.process.id) return false;
-    this.#context.links.sendStraight(link, { type: "timed-receipt", seq: this.#ackSeq, sentAt: now, delayMs });
+    this.#context.links.sendOnConnection(link, { type: "timed-receipt", seq: this.#ackSeq, sentAt: now, delayMs });
     return true;
   }
 

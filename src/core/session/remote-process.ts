@@ -3,7 +3,7 @@
  * 1. Its standing link, which `dialer.ts` finds or dials.
  * 2. Without one that works, a neighbor relays the reliable lane. Unretained broadcasts then move to that lane.
  *
- * Before that, `straight/straight.ts` decides whether a retained broadcast takes sessions at all, or a tree.
+ * Before that, `fanout/direct-fanout.ts` decides whether a retained broadcast takes sessions at all, or a tree.
  */
 
 import type { DirectLinks } from "../../legacy/core/session/direct-links.js";
@@ -12,14 +12,14 @@ import { hashOf } from "../anti-entropy/digest-index.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { Directory } from "../directory/directory.js";
 import type { LinkId } from "../effects.js";
-import { lastProgressAt, type StandingLink, type StandingLinks } from "../links/standing-links.js";
+import { type ConnectionPool, lastProgressAt, type PooledConnection } from "../links/connection-pool.js";
 import type { Contact, Neighbor, PeerId } from "../model/identity.js";
 import { type Direct, epochKey, type Receipt, sessionCapability } from "../model/message.js";
 import type { DirectFailure } from "../peer-events.js";
 import { sample } from "../random.js";
 import { never } from "../timing/timers.js";
 import type { Topics } from "../topics/topics.js";
-import type { Questions } from "./questions.js";
+import type { PendingRequests } from "./pending-requests.js";
 
 /** One process of a peer, and where it listens. */
 export interface PeerProcess extends Contact {
@@ -27,7 +27,7 @@ export interface PeerProcess extends Contact {
 }
 
 /** Where frames of the reliable lane go: a standing link, or the link of a part, such as a neighbor's. */
-export type Route = StandingLink | LinkId;
+export type Route = PooledConnection | LinkId;
 
 /**
  * - `fine`: it acknowledges broadcasts in time.
@@ -39,7 +39,7 @@ export type Reach = "fine" | "stalled" | "unreachable" | "legacy";
 
 /** What sessions need of the other parts. */
 export interface SessionSources {
-  readonly links: StandingLinks;
+  readonly links: ConnectionPool;
   readonly members: Directory["table"];
   readonly topics: Topics;
   readonly maxPayloadBytes: number;
@@ -49,7 +49,7 @@ export interface SessionSources {
 export interface LaneContext extends SessionSources {
   readonly self: ComponentSelf;
   readonly io: Omit<ComponentContext<never>, "dial" | "send" | "close" | "emit">;
-  readonly questions: Questions;
+  readonly questions: PendingRequests;
   readonly ownInterest: OwnInterest;
   readonly directLinks: DirectLinks;
   send(route: Route, frame: Direct | Receipt): void;
@@ -78,7 +78,7 @@ export abstract class RemoteProcess {
   readonly key: string;
   /** Its hash in the checksum of a broadcast's recipients. */
   readonly fingerprint: number;
-  link: StandingLink | undefined = undefined;
+  link: PooledConnection | undefined = undefined;
   reach: Reach = "fine";
   /** Whether it has shown that it has standing links. */
   isCapable = false;

@@ -1,6 +1,6 @@
 /** Finds the session of a process, knows which processes are present, and forgets those that have ended. */
 
-import { lastProgressAt, type StandingLink, transferPauseMs } from "../links/standing-links.js";
+import { lastProgressAt, type PooledConnection, transferPauseMs } from "../links/connection-pool.js";
 import { isCapable, type PeerId } from "../model/identity.js";
 import { straightCapability } from "../model/message.js";
 import { never } from "../timing/timers.js";
@@ -26,7 +26,7 @@ export class SessionTable {
   audience = 0;
   readonly #context: SessionContext;
   readonly #byId = new Map<PeerId, Session[]>();
-  readonly #byLink = new WeakMap<StandingLink, Session>();
+  readonly #byLink = new WeakMap<PooledConnection, Session>();
   readonly #forgotten = new Map<string, readonly [sentSeq: number, receivedSeq: number]>();
   /** The highest number that `#forgotten` had no more room for. */
   #forgottenSeq = 0;
@@ -67,17 +67,17 @@ export class SessionTable {
   }
 
   /** The session to which a frame on this link belongs. A newer link replaces a quiet one, which may be dead. */
-  onLink(now: number, standing: StandingLink): Session {
-    let session = this.#byLink.get(standing);
+  onLink(now: number, connection: PooledConnection): Session {
+    let session = this.#byLink.get(connection);
     // An absent session may have been forgotten.
     if (session === undefined || !session.isPresent) {
-      session = this.open({ ...standing.hello.self, epoch: standing.hello.epoch });
-      this.#byLink.set(standing, session);
+      session = this.open({ ...connection.hello.self, epoch: connection.hello.epoch });
+      this.#byLink.set(connection, session);
     }
     if (session.reach === "legacy") session.reach = "fine";
     const { link } = session;
-    if (link === undefined || (link.link < standing.link && now >= lastProgressAt(link) + transferPauseMs))
-      session.attach(now, standing);
+    if (link === undefined || (link.link < connection.link && now >= lastProgressAt(link) + transferPauseMs))
+      session.attach(now, connection);
     return session;
   }
 

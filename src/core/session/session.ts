@@ -8,7 +8,7 @@
  * numbering would also make a call wait for the broadcasts before it, and releases 0.2 and 0.3 expect these two.
  */
 import { broken } from "../invariant.js";
-import type { StandingLink } from "../links/standing-links.js";
+import type { PooledConnection } from "../links/connection-pool.js";
 import type { Direct, Receipt } from "../model/message.js";
 import type { AckTiming } from "../timing/ack-delay.js";
 import { never } from "../timing/timers.js";
@@ -78,7 +78,7 @@ export class Session extends RemoteProcess {
   }
 
   /** Uses this link from now on, and writes on it all that is unacknowledged. */
-  attach(now: number, link: StandingLink): void {
+  attach(now: number, link: PooledConnection): void {
     const { self, epoch } = link.hello;
     if (self.id !== this.process.id || epoch !== this.process.epoch) broken("a link leads to its session's process");
     this.link = link;
@@ -97,7 +97,7 @@ export class Session extends RemoteProcess {
   }
 
   /** A frame of the reliable lane has come on a link. If processors are short, that link was slow and is not stuck. */
-  heardOn(now: number, link: StandingLink): void {
+  heardOn(now: number, link: PooledConnection): void {
     this.reliableUsedAt = now;
     if (link.link <= this.stuckUpTo && !this.#context.io.admission.permits("optional")) this.#useAgain(now, link);
   }
@@ -110,14 +110,14 @@ export class Session extends RemoteProcess {
     if (this.reliable.acked(now, seq, timing) && typeof route === "object") this.#useAgain(now, route);
   }
 
-  #useAgain(now: number, link: StandingLink): void {
+  #useAgain(now: number, link: PooledConnection): void {
     if (link !== this.link || link.link > this.stuckUpTo) return;
     this.stuckUpTo = -never;
     this.routeChanged(now);
   }
 
   /** A dial has got through, on this link if that stands. */
-  dialSucceeded(now: number, link: StandingLink | undefined): void {
+  dialSucceeded(now: number, link: PooledConnection | undefined): void {
     const isStuck = this.link !== undefined && this.link.link <= this.stuckUpTo;
     this.stuckUpTo = -never;
     this.provenAt = now;

@@ -5,7 +5,7 @@ import { OwnInterest } from "../../legacy/core/session/interest.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { LinkId } from "../effects.js";
 import { broken } from "../invariant.js";
-import type { StandingLink } from "../links/standing-links.js";
+import type { PooledConnection } from "../links/connection-pool.js";
 import { NewBatch } from "../model/batch.js";
 import type { PeerId } from "../model/identity.js";
 import { type Direct, epochKey, type Hello, type Receipt, type TimedReceipt } from "../model/message.js";
@@ -15,7 +15,7 @@ import { never, type Timer } from "../timing/timers.js";
 import { Dialer, type DialerEvent } from "./dialer.js";
 import { reliableLimits } from "./lane.js";
 import { lossReportNumber } from "./loss-report.js";
-import { Questions } from "./questions.js";
+import { PendingRequests } from "./pending-requests.js";
 import { isReply, type ReliableMessages } from "./reliable-lane.js";
 import { type PeerProcess, type Route, reliableIdleMs, type SessionSources } from "./remote-process.js";
 import type { Session, SessionContext } from "./session.js";
@@ -52,7 +52,7 @@ export class Sessions {
   readonly dialer: Dialer;
   readonly #io: ComponentContext<SessionEvent>;
   readonly #timer: Timer;
-  readonly #questions = new Questions();
+  readonly #questions = new PendingRequests();
   /** Sessions whose reliable lane has a deadline. */
   readonly #scheduled = new Set<Session>();
   /** Sessions that may have parked replies, the longest absent first. */
@@ -86,7 +86,7 @@ export class Sessions {
       },
       connect: (now, session) => this.dialer.connect(now, session),
       send: (route, frame) =>
-        typeof route === "number" ? io.send(route, frame) : sources.links.sendStraight(route, frame),
+        typeof route === "number" ? io.send(route, frame) : sources.links.sendOnConnection(route, frame),
       schedule: (session) => {
         this.#scheduled.add(session);
         this.#timer.setBy(session.reliable.dueAt);
@@ -145,10 +145,10 @@ export class Sessions {
   }
 
   /** A standing link has come up, has ended, or takes bytes again. */
-  linkChanged(now: number, standing: StandingLink): void {
-    const session = this.table.find(standing.hello.self.id, standing.hello.epoch);
+  linkChanged(now: number, connection: PooledConnection): void {
+    const session = this.table.find(connection.hello.self.id, connection.hello.epoch);
     if (session === undefined || this.#hasLeft) return;
-    if (session.link === standing && !this.context.links.isOpen(standing)) {
+    if (session.link === connection && !this.context.links.isOpen(connection)) {
       this.context.observer.linkLost(now, session);
       session.detach(now);
     }
@@ -209,7 +209,7 @@ export class Sessions {
   }
 
   /** The process at the other end of a link has acknowledged frames, and says how long that took. */
-  receiveTimed(now: number, link: StandingLink, receipt: TimedReceipt): void {
+  receiveTimed(now: number, link: PooledConnection, receipt: TimedReceipt): void {
     if (this.#hasLeft) return;
     const session = this.table.onLink(now, link);
     session.heardOn(now, link);

@@ -20,7 +20,7 @@ const timerNames = [
   "test-own-address",
   "greet-relays", // IDLE if this peer can't be dialed: every second (`probeIntervalMs`)
 
-  // broadcast/publisher.ts
+  // publish/publisher.ts
   "ask-all-holders",
   "expire-publishes",
 
@@ -57,7 +57,7 @@ const timerNames = [
   "check-copy",
   "expire-flushes",
 
-  // broadcast/, history/
+  // plumtree/, history/
   "send-announcements",
   "prune-former-parents",
   "fetch-missing",
@@ -70,11 +70,11 @@ const timerNames = [
   "release-slice",
   "look-at-watermarks",
 
-  // links/standing-links.ts
+  // links/connection-pool.ts
   "tend-links", // IDLE: 1 s after a shuffle or a check has opened a channel
   "close-idle-links", // IDLE while a standing link has no channel: every 10 s
 
-  // straight/, session/dialer.ts
+  // fanout/, session/dialer.ts
   "tell-interest",
   "write-held",
   "ask-all-readers",

@@ -10,7 +10,7 @@
 import { lruSet } from "../collections/lru.js";
 import type { ComponentContext } from "../component.js";
 import type { DirectoryTable } from "../directory/table.js";
-import { type StandingLinks, transferPauseMs } from "../links/standing-links.js";
+import { type ConnectionPool, transferPauseMs } from "../links/connection-pool.js";
 import type { EpochId } from "../model/batch.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import type { Poll, PollAck, PollKind, TopicHead } from "../model/message.js";
@@ -57,7 +57,7 @@ export interface PollSources {
   offerMessages(now: number, to: Neighbor, origins: readonly PeerId[]): void;
   /** Whether a process may subscribe to anything. */
   isSubscriber(process: TopicHead): boolean;
-  readonly links: Pick<StandingLinks, "now" | "lastProgressWith">;
+  readonly links: Pick<ConnectionPool, "now" | "lastProgressWith">;
   /** The time in which gossip reaches all peers, if none is stopped. */
   spreadMs(): number;
   /** How long a peer may hold a change back, unless a poll asks for it. */

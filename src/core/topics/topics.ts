@@ -229,7 +229,7 @@ export class Topics implements ReplicatedSet {
   }
 
   /** The link to a neighbor is no longer congested. */
-  roomMade(now: number): void {
+  onCapacity(now: number): void {
     this.#feed.sendSoon(now);
   }
 

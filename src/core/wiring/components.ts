@@ -1,8 +1,6 @@
 /** Makes the parts of a peer. Inputs come in at `peer-core.ts`, and `event-router.ts` passes events between parts. */
 
 import { AntiEntropy, type AntiEntropyEvent } from "../anti-entropy/anti-entropy.js";
-import { Broadcast, type BroadcastEvent } from "../broadcast/broadcast.js";
-import { OwnEpoch, Publisher, type PublisherEvent } from "../broadcast/publisher.js";
 import type { ClassicMessage, ClassicSide, ClassicSideEvent, MakeClassicSide } from "../classic.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { PeerConfig } from "../config.js";
@@ -14,17 +12,18 @@ import { FlapDamping, type FlapDampingEvent } from "../failure/flap-damping.js";
 import { type HealthCheckEvent, HealthChecker } from "../failure/health-checker.js";
 import { Suspicion, type SuspicionEvent } from "../failure/suspicion.js";
 import { UntestedPeers } from "../failure/untested-peers.js";
+import { DirectFanout, type FanoutEvent } from "../fanout/direct-fanout.js";
 import { CatchUp, type CatchUpEvent } from "../history/catch-up.js";
-import { Fetch, type IsComing } from "../history/fetch.js";
 import { FinalSync } from "../history/final-sync.js";
 import { Gaps, type GapsEvent, type IsRunning } from "../history/gaps.js";
 import { History } from "../history/history.js";
 import { Inventory } from "../history/inventory.js";
+import { type IsComing, RepairFetcher } from "../history/repair-fetcher.js";
+import { RepairSender, type RepairSenderEvent } from "../history/repair-sender.js";
 import { Sequencer } from "../history/sequencer.js";
-import { Serve, type ServeEvent } from "../history/serve.js";
 import { Watermarks, type WatermarksEvent } from "../history/watermarks.js";
+import { ConnectionPool } from "../links/connection-pool.js";
 import { Keepalive, type KeepaliveEvent } from "../links/keepalive.js";
-import { StandingLinks } from "../links/standing-links.js";
 import { type MapsEvent, ReplicatedMaps } from "../maps/replicated-maps.js";
 import { Overlay, type OverlayEvent } from "../membership/overlay.js";
 import { Registration, type RegistrationEvent } from "../membership/registration.js";
@@ -40,9 +39,10 @@ import { Relays, type RelaysEvent } from "../nat/relays.js";
 import { RequestedDials } from "../nat/requested-dials.js";
 import { ReverseDials } from "../nat/reverse-dials.js";
 import type { PeerEvent, PeerSelf } from "../peer-events.js";
+import { Plumtree, type PlumtreeEvent } from "../plumtree/plumtree.js";
+import { OwnEpoch, Publisher, type PublisherEvent } from "../publish/publisher.js";
 import type { Random } from "../random.js";
 import { type SessionEvent, Sessions } from "../session/sessions.js";
-import { type StraightEvent, StraightWay } from "../straight/straight.js";
 import { Alarms } from "../timing/alarms.js";
 import { IdleDetector } from "../timing/idle-detector.js";
 import { Timers } from "../timing/timers.js";
@@ -77,7 +77,7 @@ export type ComponentEvent =
   | OverlayEvent
   | DialabilityEvent
   | RelaysEvent
-  | BroadcastEvent
+  | PlumtreeEvent
   | PublisherEvent
   | ClassicSideEvent
   | HealthCheckEvent
@@ -91,8 +91,8 @@ export type ComponentEvent =
   | GapsEvent
   | CatchUpEvent
   | JoinEvent
-  | StraightEvent
-  | ServeEvent
+  | FanoutEvent
+  | RepairSenderEvent
   | WatermarksEvent
   /** The batches that publishers held have come. `end` needs them in the history, so it waits behind their events. */
   | { readonly type: "held-collected"; readonly end: (now: number) => void };
@@ -100,12 +100,12 @@ export type ComponentEvent =
 /** The parts of one peer. */
 export class Components {
   readonly overlay: Overlay;
-  readonly links: StandingLinks;
+  readonly links: ConnectionPool;
   readonly reverseDials: ReverseDials;
   readonly requestedDials: RequestedDials;
   readonly dialability: Dialability;
   readonly relays: Relays;
-  readonly straight: StraightWay;
+  readonly fanout: DirectFanout;
   readonly keepalive: Keepalive;
   readonly timers = new Timers();
   readonly timing: Timing = createTiming(this.timers, () => this.directory.table.present);
@@ -114,13 +114,13 @@ export class Components {
   readonly outbox: ComponentEvent[] = [];
   /** See {@link ComponentContext.neighbors}. The router keeps it up to date. */
   readonly neighbors: Neighbor[] = [];
-  readonly broadcast: Broadcast;
+  readonly plumtree: Plumtree;
   readonly comparison: AntiEntropy;
   readonly inventory: Inventory;
   readonly catchUp: CatchUp;
   readonly finalSync: FinalSync;
   readonly watermarks: Watermarks;
-  readonly serve: Serve;
+  readonly repairSender: RepairSender;
   readonly gaps: Gaps;
   readonly directory: Directory;
   /** Undefined if the directory holds only neighbors. */
@@ -158,7 +158,7 @@ export class Components {
     this.effects = effects;
     // Logs count only behind their records, so a peer without the whole directory can pass none on.
     const capabilities = peerCapabilities & ~(this.holdsAll ? 0 : topicsCapability);
-    const links = new StandingLinks({ ...self, capabilities }, effects, this.timing);
+    const links = new ConnectionPool({ ...self, capabilities }, effects, this.timing);
     this.links = links;
     this.history = new History(
       config.history,
@@ -190,10 +190,10 @@ export class Components {
     const isLarge = () => this.holdsAll && this.directory.table.present > smallNetworkMax;
     this.keepalive = new Keepalive(config.links, io, isLarge);
     const { history, sequencer, keepalive, own } = this;
-    const isComing: IsComing = (id, knownSince) => this.straight.isComing(links.now, id, knownSince);
-    const fetch = new Fetch(history, io, isComing, (id) => links.lastDownloadFrom(id));
-    this.broadcast = new Broadcast(self.contact.id, config.broadcast, history, fetch, io);
-    this.serve = new Serve(history, io, signatures, links);
+    const isComing: IsComing = (id, knownSince) => this.fanout.isComing(links.now, id, knownSince);
+    const fetch = new RepairFetcher(history, io, isComing, (id) => links.lastDownloadFrom(id));
+    this.plumtree = new Plumtree(self.contact.id, config.broadcast, history, fetch, io);
+    this.repairSender = new RepairSender(history, io, signatures, links);
     const isRunning: IsRunning = ({ origin, epoch }) =>
       this.directory.table.isPresent(origin) && this.directory.table.get(origin)?.epoch === epoch;
     this.gaps = new Gaps(config, history, fetch, isRunning, io);
@@ -201,7 +201,7 @@ export class Components {
     const past = { history, fetch, gaps: this.gaps, sequencer, isSearching, isCaughtUp: () => this.catchUp.isDone };
     this.inventory = new Inventory(past, io);
     const collectHeld = (now: number, end: (now: number) => void) =>
-      this.straight.rounds.collectHeld(now, (then) => emit(then, { type: "held-collected", end }));
+      this.fanout.rounds.collectHeld(now, (then) => emit(then, { type: "held-collected", end }));
     this.catchUp = new CatchUp(config.reconcile, { ...past, inventory: this.inventory, collectHeld }, io);
     this.watermarks = new Watermarks(self, config, past, io);
     const { contact, epoch } = self;
@@ -238,7 +238,7 @@ export class Components {
         ...past,
         catchUp: this.catchUp,
         origins: () => this.directory.table.ids(),
-        isSubscribed: () => this.straight.subscriptionTimes.isSubscribed,
+        isSubscribed: () => this.fanout.subscriptionTimes.isSubscribed,
         hasDistantPeers: () => this.topics.knowsPeers && members.present > io.neighbors.length + 1,
         poll: (now, end) => this.topics.poll(now, "drain", end),
       },
@@ -259,13 +259,13 @@ export class Components {
     this.sessions = new Sessions(self, { links, members, topics: this.topics, maxPayloadBytes }, io);
     this.flapDamping = new FlapDamping(config.directory, keepalive, io);
     // Soon all batches will go straight, so no tree grows for these.
-    const chooseTree = (now: number) => this.broadcast.trees.choose(now, epoch, false).id;
-    this.straight = new StraightWay(config, { ...shared, sessions: this.sessions, chooseTree }, io);
-    const { broadcast, straight } = this;
+    const chooseTree = (now: number) => this.plumtree.trees.choose(now, epoch, false).id;
+    this.fanout = new DirectFanout(config, { ...shared, sessions: this.sessions, chooseTree }, io);
+    const { plumtree, fanout } = this;
     const isAlone = () => this.overlay.isAlone;
     const listsOthers = () => members.present > 1;
     const hasSilentSuspect = () => this.suspicion.hasSilentSuspect;
-    const publishing = { ...shared, own, broadcast, straight, isAlone, listsOthers, hasSilentSuspect };
+    const publishing = { ...shared, own, plumtree, fanout, isAlone, listsOthers, hasSilentSuspect };
     this.publisher = new Publisher(config.publish, publishing, io);
     this.registration = new Registration(self, io);
     this.overlay = new Overlay(
@@ -275,7 +275,7 @@ export class Components {
         answerTo: (now, message) => this.states.answer(now, message),
         isWaitingForSeeds: () => !this.registration.isSettled,
         listsOthers,
-        usesOf: (now, neighbor) => this.broadcast.trees.usesOf(now, neighbor),
+        usesOf: (now, neighbor) => this.plumtree.trees.usesOf(now, neighbor),
         known: () => this.#known(),
         isUndialable: (id) => isUndialable(members.get(id)),
         knowsAll: this.holdsAll,

@@ -87,7 +87,7 @@ export class EventRouter {
       case "first-hand":
         if (!parts.history.add(now, event.batch, 1, firstHand, event.ageMs)) parts.counters.duplicates++;
         else this.#arrived(now, event.batch, 1, now - event.ageMs);
-        if (!event.isForAll) parts.broadcast.announce(now, event.batch);
+        if (!event.isForAll) parts.plumtree.announce(now, event.batch);
         break;
       case "unretained":
         parts.counters[parts.own.has(event.batch) ? "published" : "delivered"] += event.batch.count;
@@ -97,7 +97,7 @@ export class EventRouter {
         parts.publisher.confirmed(now, event.batch, event.readers);
         break;
       case "readers-have-room":
-        parts.publisher.roomMade(now);
+        parts.publisher.onCapacity(now);
         break;
       case "taken":
         parts.publisher.taken(now, event.neighbor, event.mark);
@@ -123,13 +123,13 @@ export class EventRouter {
         parts.counters.duplicates++;
         break;
       case "relay":
-        parts.broadcast.relay(now, event.id, event.tree, event.isFor);
+        parts.plumtree.relay(now, event.id, event.tree, event.isFor);
         break;
       case "incomplete":
-        parts.broadcast.announce(now, event);
+        parts.plumtree.announce(now, event);
         break;
       case "classic-message":
-        if (!parts.history.has(event.batch)) parts.broadcast.publish(now, event.batch);
+        if (!parts.history.has(event.batch)) parts.plumtree.publish(now, event.batch);
         break;
 
       // Repairs and the past
@@ -274,7 +274,7 @@ export class EventRouter {
         break;
       case "accused":
         parts.directory.accused(now, event);
-        if (parts.neighbors.length === 0) parts.publisher.roomMade(now);
+        if (parts.neighbors.length === 0) parts.publisher.onCapacity(now);
         if (event.from !== undefined)
           parts.keepalive.accused(now, event.record.id, parts.config.directory.checkTimeoutMs);
         break;
@@ -309,9 +309,9 @@ export class EventRouter {
         if (event.hasRestarted) {
           parts.timing.delays.joined(now, event.record.id, parts.directory.table.present, now - parts.startedAt);
           parts.timing.delays.started(now, event.record.epoch);
-          parts.straight.moved(now);
+          parts.fanout.moved(now);
           parts.flapDamping.restarted(event.record.id);
-          if (parts.isDirectoryKnown) parts.straight.subscriptionTimes.appeared(now, event.record.id);
+          if (parts.isDirectoryKnown) parts.fanout.subscriptionTimes.appeared(now, event.record.id);
         }
         parts.state.moved(now, event.record.id);
         this.#findWay(now, event);
@@ -323,7 +323,7 @@ export class EventRouter {
       case "changed":
         this.#stir(now);
         parts.overlay.memberChanged(now, event.change, event.record);
-        parts.straight.moved(now);
+        parts.fanout.moved(now);
         if (event.change === "join") this.#plantTree(now);
         parts.state.moved(now, event.record.id);
         parts.topics.memberChanged(now, event.record.id);
@@ -334,16 +334,16 @@ export class EventRouter {
           parts.effects.notify({ type: event.change, peer: parts.states.stateOf(event.record) });
           parts.hasFoundNetwork ||= !isObserver(event.record);
         }
-        if (event.change === "alive") parts.straight.subscriptionTimes.appeared(now, event.record.id);
+        if (event.change === "alive") parts.fanout.subscriptionTimes.appeared(now, event.record.id);
         else if (event.change === "dead" || event.change === "leave") {
-          parts.straight.subscriptionTimes.ended(event.record.id);
+          parts.fanout.subscriptionTimes.ended(event.record.id);
           this.#checkLastMember(now);
         }
         break;
       case "distrusted":
         parts.suspicion.clear();
         parts.topics.distrusted(now);
-        parts.straight.moved(now);
+        parts.fanout.moved(now);
         break;
       case "differs":
         if (event.set === "directory") this.#stir(now);
@@ -358,10 +358,10 @@ export class EventRouter {
 
       // Who serves what
       case "topics-changed":
-        parts.straight.topicsChanged(now, event.id);
+        parts.fanout.topicsChanged(now, event.id);
         break;
       case "mixed-changed":
-        parts.straight.mixedChanged(now);
+        parts.fanout.mixedChanged(now);
         break;
 
       // Shared maps
@@ -375,7 +375,7 @@ export class EventRouter {
       // Direct messages
       case "direct":
         if (event.message.about === 0) parts.effects.notify(event);
-        else parts.straight.receiveRelayed(now, event.message);
+        else parts.fanout.receiveRelayed(now, event.message);
         break;
       case "corresponds":
         parts.sessions.accept(now, event.link, event.contact, event.message);
@@ -401,9 +401,9 @@ export class EventRouter {
    * first publishers would find no tree, and flood. With the straight way turned off, trees grow as in Plumtree.
    */
   #plantTree(now: number): void {
-    const { directory, broadcast, straight, self } = this.#parts;
-    if (!straight.isSmall || directory.table.present <= smallNetworkMax) return;
-    broadcast.trees.plant(now, self.epoch, () => directory.partitions.hasLowestId);
+    const { directory, plumtree, fanout, self } = this.#parts;
+    if (!fanout.isSmall || directory.table.present <= smallNetworkMax) return;
+    plumtree.trees.plant(now, self.epoch, () => directory.partitions.hasLowestId);
   }
 
   #setRelays(now: number, relays: readonly Address[] | undefined): void {
@@ -447,9 +447,9 @@ export class EventRouter {
     parts.firstCopy?.neighborUp(now, neighbor);
     parts.topics.neighborUp(neighbor, !parts.isDirectoryKnown);
     parts.keepalive.neighborUp(now, neighbor);
-    parts.broadcast.neighborUp(neighbor);
-    parts.straight.moved(now);
-    parts.serve.neighborUp(neighbor);
+    parts.plumtree.neighborUp(neighbor);
+    parts.fanout.moved(now);
+    parts.repairSender.neighborUp(neighbor);
     parts.watermarks.neighborUp(now, neighbor);
     parts.effects.notify({ type: "link", neighbor: parts.keepalive.stateOf(neighbor) });
     parts.publisher.neighborUp(now);
@@ -472,9 +472,9 @@ export class EventRouter {
     const hasSpoken = how === "closed" || parts.keepalive.isUnresponsive(now, neighbor);
     parts.firstCopy?.neighborDown(neighbor);
     parts.keepalive.neighborDown(now, neighbor);
-    parts.broadcast.neighborDown(now, neighbor);
-    parts.straight.moved(now);
-    parts.serve.neighborDown(neighbor);
+    parts.plumtree.neighborDown(now, neighbor);
+    parts.fanout.moved(now);
+    parts.repairSender.neighborDown(neighbor);
     parts.watermarks.neighborDown(now, neighbor, isSilent);
     parts.comparison.neighborDown(neighbor);
     parts.catchUp.neighborDown(neighbor);
@@ -510,7 +510,7 @@ export class EventRouter {
     const parts = this.#parts;
     parts.firstCopy?.acked(now, neighbor);
     parts.watermarks.confirmed(now, neighbor, askedAt);
-    parts.serve.confirmed(now, neighbor, askedAt);
+    parts.repairSender.confirmed(now, neighbor, askedAt);
     parts.flapDamping.acked(now, neighbor, isInTime);
   }
 

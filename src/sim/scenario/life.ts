@@ -174,7 +174,7 @@ export class Life {
       (event) => owner.told(this, event),
     );
     this.call((core, now) => core.start(now, { seeds, peers: entrances }));
-    if (owner.readsWorkload?.()) this.call((core, now) => core.straight.subscribed(now, workloadTopic));
+    if (owner.readsWorkload?.()) this.call((core, now) => core.fanout.subscribed(now, workloadTopic));
   }
 
   /** Whether the process runs, frozen or not. */

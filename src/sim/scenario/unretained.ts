@@ -128,7 +128,7 @@ export class Unretained {
   #toggle(life: Life, pattern: string): void {
     const subscriptions = entryOf(this.#subscriptions, life, () => new Map<string, Subscription>());
     if (subscriptions.delete(pattern)) {
-      life.core.straight.unsubscribed(pattern);
+      life.core.fanout.unsubscribed(pattern);
       return;
     }
     // Retained messages need no wait. Their topic only decides who gets them first.
@@ -136,10 +136,10 @@ export class Unretained {
     subscriptions.set(pattern, subscription);
     const before = this.#world.lives.filter((other) => isAliveTo(life, other));
     const incarnations = before.map(({ id }) => life.core.peer(id)!.incarnation);
-    life.call(({ straight }, now) => {
-      straight.subscribed(now, pattern);
+    life.call(({ fanout }, now) => {
+      fanout.subscribed(now, pattern);
       if (pattern === workloadTopic) return;
-      straight.tellAll(now, () => {
+      fanout.tellAll(now, () => {
         subscription.knownTo = before.filter(
           (other, i) => isAliveTo(life, other) && life.core.peer(other.id)!.incarnation === incarnations[i],
         );

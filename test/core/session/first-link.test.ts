@@ -1,9 +1,9 @@
 /** The time limit of a message that waits for the first link to its reader. */
 import { expect, test } from "vitest";
-import { OwnEpoch, Publisher } from "../../../src/core/broadcast/publisher.js";
 import { peerDefaults } from "../../../src/core/config.js";
 import { helloOf } from "../../../src/core/links/handshake.js";
 import { straightCapability } from "../../../src/core/model/message.js";
+import { OwnEpoch, Publisher } from "../../../src/core/publish/publisher.js";
 import { codeOf, peersOf } from "../../sim/calls/scene.js";
 import { processOf, sessionsWith } from "./scene.js";
 
@@ -14,12 +14,12 @@ function failureAt(isOverloaded: boolean, linkedAt: number, { others = 1, isConn
   const of = (id) => ({ match: () => Number(id === reader.id) });
   const topics = { isFresh: true, refreshOnce() {}, isLegacy: () => false, of };
   const numbers = Array.from({ length: others }, (_, index) => 2 + index);
-  const { io, run, events, neighbors, sessions, straight } = sessionsWith(numbers, topics);
+  const { io, run, events, neighbors, sessions, fanout } = sessionsWith(numbers, topics);
   io.delays.joined(0, reader.id, others, 60_000);
   io.isConnecting = () => isConnecting;
   const { self, links } = sessions.context;
   neighbors.push({ contact: reader, epoch: 1, link: 100, capabilities: straightCapability });
-  const publisher = new Publisher(peerDefaults.publish, { own: new OwnEpoch(self), straight, links }, io);
+  const publisher = new Publisher(peerDefaults.publish, { own: new OwnEpoch(self), fanout, links }, io);
   if (isOverloaded) io.timers.load.penalize(0);
   publisher.publish(0, { token: 1, contents: [{ topic: "t", payload: new Uint8Array(1) }], retain: false });
   for (let second = 1; second <= 100; second++) {

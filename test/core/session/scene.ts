@@ -1,10 +1,10 @@
 /** The sessions of one peer, without a network. The test plays the driver and the other peers. */
 import { peerConfig } from "../../../src/core/config.js";
 import { DirectoryTable } from "../../../src/core/directory/table.js";
-import { StandingLinks } from "../../../src/core/links/standing-links.js";
+import { DirectFanout } from "../../../src/core/fanout/direct-fanout.js";
+import { ConnectionPool } from "../../../src/core/links/connection-pool.js";
 import { noSignatures } from "../../../src/core/model/signatures.js";
 import { Sessions } from "../../../src/core/session/sessions.js";
-import { StraightWay } from "../../../src/core/straight/straight.js";
 import { Timers } from "../../../src/core/timing/timers.js";
 import { OwnTopics } from "../../../src/core/topics/own-topics.js";
 import { addressOf, idOf } from "../../support/numbered.js";
@@ -22,9 +22,9 @@ export function sessionsWith(others: readonly number[], topics = {}) {
   const events = [];
   const part = partIo((_now, event) => events.push(event));
   const { io } = part;
-  const links = new StandingLinks(self, { ...io, dial: (address) => io.dial(address) }, io);
+  const links = new ConnectionPool(self, { ...io, dial: (address) => io.dial(address) }, io);
   const sources = { links, members, topics: { own: new OwnTopics(), ...topics }, maxPayloadBytes: 100 };
   const sessions = new Sessions(self, sources, io);
-  const straight = new StraightWay(config, { sessions, isDirectoryKnown: () => true }, io);
-  return { ...part, members, events, sessions, straight };
+  const fanout = new DirectFanout(config, { sessions, isDirectoryKnown: () => true }, io);
+  return { ...part, members, events, sessions, fanout };
 }

@@ -1,6 +1,6 @@
 /** A narrow uplink hands the fan-out to others. A busy processor or a slow reader is no narrow uplink. */
 import { expect, test } from "vitest";
-import { holdMs } from "../../../src/core/straight/dispatch.js";
+import { holdMs } from "../../../src/core/fanout/sender.js";
 import { settled, upTo } from "./streams.js";
 
 /** Eight peers, of which one publishes 3 MB a second, and some get a turn only now and then. */

@@ -4,14 +4,14 @@ import { expect, test } from "vitest";
 import { AntiEntropy } from "../../../src/core/anti-entropy/anti-entropy.js";
 import { noDigests } from "../../../src/core/anti-entropy/digest-index.js";
 import { InitialSync } from "../../../src/core/anti-entropy/initial-sync.js";
-import { Broadcast } from "../../../src/core/broadcast/broadcast.js";
 import { peerDefaults } from "../../../src/core/config.js";
 import { DirectoryGossip } from "../../../src/core/directory/gossip.js";
-import { Fetch, untreed } from "../../../src/core/history/fetch.js";
 import { Gaps } from "../../../src/core/history/gaps.js";
 import { History } from "../../../src/core/history/history.js";
 import { Inventory } from "../../../src/core/history/inventory.js";
+import { noTree, RepairFetcher } from "../../../src/core/history/repair-fetcher.js";
 import { topicsCapability } from "../../../src/core/model/message.js";
+import { Plumtree } from "../../../src/core/plumtree/plumtree.js";
 import { TopicFeed } from "../../../src/core/topics/topic-feed.js";
 import { addressOf, batch, idOf, neighborOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";
@@ -37,8 +37,8 @@ function topicPages(io) {
 
 function broadcastOf(io) {
   const history = new History(peerDefaults.history);
-  const fetch = new Fetch(history, io);
-  const broadcast = new Broadcast(idOf(0), peerDefaults.broadcast, history, fetch, io);
+  const fetch = new RepairFetcher(history, io);
+  const broadcast = new Plumtree(idOf(0), peerDefaults.broadcast, history, fetch, io);
   for (const one of io.neighbors) broadcast.neighborUp(one);
   return { broadcast, fetch, history };
 }
@@ -54,7 +54,7 @@ function announcements(io) {
 
 function fetches(io) {
   const { fetch } = broadcastOf(io);
-  return (now) => fetch.add(now, neighbor, { origin: idOf(now + 1), epoch: 1 }, [1, 1], untreed, 300);
+  return (now) => fetch.add(now, neighbor, { origin: idOf(now + 1), epoch: 1 }, [1, 1], noTree, 300);
 }
 
 function antiEntropy(io) {

@@ -17,7 +17,7 @@ export interface Mutation {
 export const mutations: readonly Mutation[] = [
   {
     name: "what comes twice on a tree is delivered twice",
-    file: "core/broadcast/broadcast.js",
+    file: "core/plumtree/plumtree.js",
     from: "if (!this.#history.add(now, batch, round, neighbor.slot)) {",
     to: "if (!this.#history.add(now, batch, round, neighbor.slot) && now < 0) {",
     promise: "once",
@@ -26,7 +26,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "what is repaired is delivered, known or not",
-    file: "core/broadcast/broadcast.js",
+    file: "core/plumtree/plumtree.js",
     from: "if (!this.#history.add(now, batch, round, neighbor.slot, ageMs))",
     to: "if (!this.#history.add(now, batch, round, neighbor.slot, ageMs) && now < 0)",
     promise: "once",
@@ -67,7 +67,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "the last range of a repair is left out",
-    file: "core/history/serve.js",
+    file: "core/history/repair-sender.js",
     from: "intersect(want.seqs, offered)",
     to: "intersect(want.seqs, offered).slice(0, -2)",
     promise: "all of it, or told",
@@ -75,7 +75,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "nobody answers who asks for what is missing",
-    file: "core/history/serve.js",
+    file: "core/history/repair-sender.js",
     from: "wants.set(key, { ...want, seqs: union(",
     to: "if (now < 0) wants.set(key, { ...want, seqs: union(",
     promise: "all of it, or told",
@@ -215,7 +215,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "an answer is taken for that of the next question",
-    file: "core/session/questions.js",
+    file: "core/session/pending-requests.js",
     from: "return this.#byName.get(processKey)?.current.get(seq);",
     to: "return this.#byName.get(processKey)?.current.get(seq + 1) ?? this.#byName.get(processKey)?.current.get(seq);",
     promise: "questions are answered",
@@ -263,7 +263,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "a batch that comes straight may be in any name",
-    file: "core/straight/straight.js",
+    file: "core/fanout/direct-fanout.js",
     from: "if (batch.origin !== origin || batch.epoch !== epoch)",
     to: "if (now < 0)",
     promise: "own name only",
@@ -271,7 +271,7 @@ export const mutations: readonly Mutation[] = [
   },
   {
     name: "a reader that was taken for dead is not told what it has missed",
-    file: "core/straight/dispatch.js",
+    file: "core/fanout/sender.js",
     from: "broadcast.lose(parcel);",
     to: ";",
     promise: "all of it, or told",

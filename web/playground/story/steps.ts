@@ -123,7 +123,7 @@ export const steps: readonly StoryStep[] = [
           "broke down halfway, the rest would never hear.",
       },
     ],
-    code: "src/core/broadcast/publisher.ts",
+    code: "src/core/publish/publisher.ts",
     papers: [{ name: "Epidemic algorithms, 1987", address: "https://doi.org/10.1145/41840.41841" }],
   },
   {
@@ -172,7 +172,7 @@ export const steps: readonly StoryStep[] = [
           "Each peer hears the news from exactly one other.",
       },
     ],
-    code: "src/core/broadcast/trees.ts",
+    code: "src/core/plumtree/trees.ts",
     papers: [plumtree],
   },
   {
@@ -197,7 +197,7 @@ export const steps: readonly StoryStep[] = [
           "got the news after all, a moment later. The tree does not use the thin lines: they are for such cases.",
       },
     ],
-    code: "src/core/broadcast/broadcast.ts",
+    code: "src/core/plumtree/plumtree.ts",
     papers: [plumtree],
   },
   {

@@ -5,15 +5,15 @@
 
 import type { ComponentContext } from "../../../core/component.js";
 import type { LinkId } from "../../../core/effects.js";
-import { type Conversation, Conversations, type HelloSelf } from "../../../core/links/handshake.js";
-import type { StandingLinks } from "../../../core/links/standing-links.js";
+import type { ConnectionPool } from "../../../core/links/connection-pool.js";
+import { type Exchange, type HelloSelf, PendingExchanges } from "../../../core/links/handshake.js";
 import type { PeerId } from "../../../core/model/identity.js";
 import type { Direct, Message, Receipt } from "../../../core/model/message.js";
 import type { PeerRecord } from "../../../core/model/record.js";
 
 type Process = Pick<PeerRecord, "id" | "epoch">;
 
-interface DirectLink extends Conversation {
+interface DirectLink extends Exchange {
   readonly process: Process;
 }
 
@@ -35,11 +35,11 @@ export function questionFloorOf(epoch: number): number {
 }
 
 /** The links of all sessions with older releases. */
-export class DirectLinks extends Conversations<DirectLink> {
-  readonly #links: StandingLinks;
+export class DirectLinks extends PendingExchanges<DirectLink> {
+  readonly #links: ConnectionPool;
   readonly #owner: DirectLinkOwner;
 
-  constructor(self: HelloSelf, links: StandingLinks, io: ComponentContext<never>, owner: DirectLinkOwner) {
+  constructor(self: HelloSelf, links: ConnectionPool, io: ComponentContext<never>, owner: DirectLinkOwner) {
     super("close-direct-links", idleMs, self, io);
     this.#links = links;
     this.#owner = owner;

@@ -11,16 +11,16 @@ import { Queue } from "../collections/queue.js";
 import { includes } from "../collections/ranges.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { PublishConfig } from "../config.js";
+import type { DirectFanout } from "../fanout/direct-fanout.js";
 import type { History } from "../history/history.js";
+import type { ConnectionPool } from "../links/connection-pool.js";
 import type { Keepalive } from "../links/keepalive.js";
-import type { StandingLinks } from "../links/standing-links.js";
 import { type Batch, type Content, type EpochId, lastOfBatch, NewBatch, unretainedSeqMin } from "../model/batch.js";
 import type { Neighbor } from "../model/identity.js";
 import type { InventoryList } from "../model/message.js";
 import type { PeerEventOf, PublishFailure } from "../peer-events.js";
-import type { StraightWay } from "../straight/straight.js";
+import type { Plumtree } from "../plumtree/plumtree.js";
 import { never, type Timer } from "../timing/timers.js";
-import type { Broadcast } from "./broadcast.js";
 
 /** First one neighbor is asked for an acknowledgement. After this time all are asked that were sent the batch. */
 const askAllAfterMs = 250;
@@ -52,10 +52,10 @@ export type PublisherEvent = PeerEventOf<"published" | "publish-failed">;
 /** The parts that the publisher uses. */
 export interface PublisherParts {
   readonly own: Pick<OwnEpoch, "next" | "has">;
-  readonly broadcast: Pick<Broadcast, "publish" | "keep" | "resend">;
-  readonly straight: Pick<StraightWay, "dispatch" | "publish" | "publishUnretained" | "uplink">;
+  readonly plumtree: Pick<Plumtree, "publish" | "keep" | "resend">;
+  readonly fanout: Pick<DirectFanout, "dispatch" | "publish" | "publishUnretained" | "uplink">;
   readonly keepalive: Pick<Keepalive, "request">;
-  readonly links: Pick<StandingLinks, "progressAt" | "standingOf">;
+  readonly links: Pick<ConnectionPool, "progressAt" | "standingOf">;
   /** Whether there is no other peer. */
   isAlone(): boolean;
   /** Whether the directory lists another peer as alive or suspect, with or without a link to it. */
@@ -160,7 +160,7 @@ export class Publisher {
     }
     // While other batches are open, the timer may be too early, which does no harm.
     if (this.#sent.size === 0) this.#clearIdleTimer();
-    this.roomMade(now);
+    this.onCapacity(now);
   }
 
   /** A peer has a batch that went straight to `readers` peers. */
@@ -181,7 +181,7 @@ export class Publisher {
     if (kept === undefined || this.#sent.size === 0) return;
     for (const sent of this.#sent.values())
       if (sent.holders.length > 0 && includes(kept, sent.batch.seq)) this.#acked(now, sent);
-    this.roomMade(now);
+    this.onCapacity(now);
   }
 
   /**
@@ -200,7 +200,7 @@ export class Publisher {
   /** A new neighbor gets the batches that no other neighbor may have. */
   neighborUp(now: number): void {
     this.#resendOrphans(now);
-    this.roomMade(now);
+    this.onCapacity(now);
   }
 
   /** A neighbor is gone. Batches that only it may have are sent again. */
@@ -216,7 +216,7 @@ export class Publisher {
   }
 
   /** There may be room for waiting messages. */
-  roomMade(now: number): void {
+  onCapacity(now: number): void {
     while (this.#waiting.first !== undefined && this.#mayGo(now, this.#waiting.first)) this.#go(now, this.#takeFirst());
   }
 
@@ -253,13 +253,13 @@ export class Publisher {
       if (dueAt <= now && unretained !== undefined) {
         const { publishTimeoutMs } = this.#config;
         const since = sent.deadline - publishTimeoutMs;
-        dueAt = this.#parts.straight.dispatch.readersDeadline(sent.batch, since, publishTimeoutMs);
+        dueAt = this.#parts.fanout.dispatch.readersDeadline(sent.batch, since, publishTimeoutMs);
         unretained.extendedTo = dueAt;
       }
       if (dueAt <= now) this.#giveUp(now, sent);
       else this.#deadlineTimer.setBy(this.#io.load.coalesce(dueAt));
     }
-    this.roomMade(now);
+    this.onCapacity(now);
   }
 
   /** If a neighbor has not acknowledged a batch in time, asks the other holders. */
@@ -316,7 +316,7 @@ export class Publisher {
     const { windowMax, windowMaxBytes } = this.#config;
     const { neighbors } = this.#io;
     if (neighbors.length === 0 && (request.allowAlone || !this.#parts.hasSilentSuspect())) return request.allowAlone;
-    if (!this.#parts.straight.dispatch.hasRoom(now)) return false;
+    if (!this.#parts.fanout.dispatch.hasRoom(now)) return false;
     if (request.retain === false) return true;
     const { size } = this.#sent;
     if (neighbors.length > 0 && !neighbors.some(hasRoom)) return false;
@@ -338,7 +338,7 @@ export class Publisher {
   }
 
   #go(now: number, { request, deadline }: Waiting): void {
-    const { own, broadcast, straight } = this.#parts;
+    const { own, plumtree, fanout } = this.#parts;
     const { contents, allowAlone, retain = true, publishedAt = now } = request;
     // Without a neighbor, only an ack can show that the batch has left. This peer may be the one that is cut off.
     const ack = request.ack !== false || (!allowAlone && this.#io.neighbors.length === 0);
@@ -351,8 +351,8 @@ export class Publisher {
     const { windowMax, windowMaxBytes } = this.#config;
     const isHalfFull =
       2 * (this.#sent.size + 1) > windowMax || 2 * (this.#sentBytes + batch.payloadBytes) > windowMaxBytes;
-    const readers = straight.publish(now, batch, ack || isHalfFull);
-    if (readers !== undefined) broadcast.keep(now, batch);
+    const readers = fanout.publish(now, batch, ack || isHalfFull);
+    if (readers !== undefined) plumtree.keep(now, batch);
     const holders = readers === undefined ? this.#gossip(now, batch) : [];
     const isAlone = allowAlone && this.#io.neighbors.length === 0;
     if (isAlone || !ack) {
@@ -388,17 +388,17 @@ export class Publisher {
 
   /** Sends a batch on a tree. Over a narrow uplink only one neighbor gets it, and announces it. @returns its holders */
   #gossip(now: number, batch: Batch): readonly Neighbor[] {
-    const { broadcast, straight } = this.#parts;
+    const { plumtree, fanout } = this.#parts;
     const neighbor = this.#lastTaker ?? this.#io.neighbors[0];
-    if (neighbor === undefined || !straight.uplink.isNarrow(now)) return broadcast.publish(now, batch);
-    broadcast.keep(now, batch);
-    broadcast.resend(now, neighbor, batch);
+    if (neighbor === undefined || !fanout.uplink.isNarrow(now)) return plumtree.publish(now, batch);
+    plumtree.keep(now, batch);
+    plumtree.resend(now, neighbor, batch);
     return [neighbor];
   }
 
   #goUnretained(now: number, unretained: Unretained & { readonly token: number }, ack: boolean): void {
     const { token, batch, deadline } = unretained;
-    const neighbors = this.#parts.straight.publishUnretained(now, batch, ack);
+    const neighbors = this.#parts.fanout.publishUnretained(now, batch, ack);
     if (neighbors === 0 || !ack) this.#io.emit(now, { type: "published", token, batch, neighbors });
     else {
       this.#unretained.set(batch.seq, unretained);
@@ -420,7 +420,7 @@ export class Publisher {
     const orphans = [...this.#sent.values()].filter(({ holders, resendAt }) => holders.length === 0 && now >= resendAt);
     if (orphans.length === 0) return;
     // These wait for a full uplink, and second copies would keep it full.
-    const inTransfer = this.#parts.straight.dispatch.inTransfer(now);
+    const inTransfer = this.#parts.fanout.dispatch.inTransfer(now);
     // Readers deliver in order, and hold only so much behind a missing batch.
     orphans.sort((a, b) => a.batch.seq - b.batch.seq);
     for (const sent of orphans) if (!inTransfer.has(sent.batch)) this.#resend(now, sent);
@@ -430,7 +430,7 @@ export class Publisher {
   #resend(now: number, sent: Sent): void {
     const neighbor = this.#io.neighbors[0]!;
     sent.neighbors = 1;
-    this.#parts.broadcast.resend(now, neighbor, sent.batch);
+    this.#parts.plumtree.resend(now, neighbor, sent.batch);
     this.#markAnew(now, sent, neighbor);
   }
 
@@ -451,9 +451,9 @@ export class Publisher {
     const { token, batch, neighbors, sentAt } = sent;
     this.#settle(sent);
     const upload = { bytes: batch.payloadBytes, readers: sent.holders.length, publishedAt: sentAt, isAwaited: true };
-    const { links, straight } = this.#parts;
+    const { links, fanout } = this.#parts;
     const isBusy = sent.holders.every(({ link }) => links.standingOf(link)?.queue.isWaitingForProcess);
-    straight.uplink.carried(now, { ...upload, uplinkPlace: 0, underWayBytes: 0 }, this.#sentBytes, isBusy);
+    fanout.uplink.carried(now, { ...upload, uplinkPlace: 0, underWayBytes: 0 }, this.#sentBytes, isBusy);
     if (token !== undefined) this.#io.emit(now, { type: "published", token, batch, neighbors });
   }
 

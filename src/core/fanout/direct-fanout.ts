@@ -8,7 +8,7 @@
 
 import type { ComponentContext } from "../component.js";
 import type { PeerConfig } from "../config.js";
-import type { StandingLink } from "../links/standing-links.js";
+import type { PooledConnection } from "../links/connection-pool.js";
 import { type Batch, type EpochId, lastOfBatch, type MessageId, unretainedSeqMin } from "../model/batch.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import { smallNetworkMax } from "../model/members.js";
@@ -31,18 +31,18 @@ import type { SessionTable } from "../session/session-table.js";
 import { gridMs, type Sessions } from "../session/sessions.js";
 import { never, type Timer } from "../timing/timers.js";
 import { bitsOf } from "../topics/topic-set.js";
-import { Dispatch, type DispatchEvent, holdMs } from "./dispatch.js";
+import { BandwidthEstimator } from "./bandwidth-estimator.js";
 import { InterestRounds } from "./interest-rounds.js";
 import { PublishedTopics } from "./published-topics.js";
+import { FanoutSender, type FanoutSenderEvent, holdMs } from "./sender.js";
 import { SubscriptionTimes } from "./subscription-times.js";
-import { Uplink } from "./uplink.js";
 
 /** Events of the straight way. */
-export type StraightEvent =
+export type FanoutEvent =
   /** A batch has come from its origin. `isForAll`: the origin sends it to all peers that this one knows. */
   | { readonly type: "first-hand"; readonly batch: Batch; readonly ageMs: number; readonly isForAll: boolean }
   | { readonly type: "unretained"; readonly batch: Batch; readonly arrivedAt: number }
-  | DispatchEvent
+  | FanoutSenderEvent
   /** Queues have become shorter, or a slow reader is no longer waited for. */
   | { readonly type: "readers-have-room" }
   /** Some peer may lack these messages, so they must be announced. */
@@ -57,7 +57,7 @@ export type StraightEvent =
   | { readonly type: "gap"; readonly gap: Gap };
 
 /** What the straight way needs of the other parts. */
-export interface StraightSources {
+export interface FanoutSources {
   readonly sessions: Sessions;
   /** The tree for a batch of this peer. */
   chooseTree(now: number): PeerId;
@@ -77,32 +77,32 @@ const recentMs = 60_000;
 const earlyMaxBytes = 16_777_216;
 
 /** One peer's part in the straight way. */
-export class StraightWay {
-  readonly uplink: Uplink;
-  readonly dispatch: Dispatch;
+export class DirectFanout {
+  readonly uplink: BandwidthEstimator;
+  readonly dispatch: FanoutSender;
   readonly rounds: InterestRounds;
   readonly subscriptionTimes = new SubscriptionTimes();
   readonly #published: PublishedTopics;
   readonly #config: PeerConfig;
-  readonly #sources: StraightSources;
+  readonly #sources: FanoutSources;
   readonly #context: SessionContext;
   readonly #table: SessionTable;
-  readonly #io: ComponentContext<StraightEvent>;
+  readonly #io: ComponentContext<FanoutEvent>;
   readonly #checkTimer: Timer;
-  readonly #early = new Map<StandingLink, StraightMessage[]>();
+  readonly #early = new Map<PooledConnection, StraightMessage[]>();
   #earlyBytes = 0;
   #hasUsedTable = false;
   #hasLeft = false;
 
-  constructor(config: PeerConfig, sources: StraightSources, io: ComponentContext<StraightEvent>) {
+  constructor(config: PeerConfig, sources: FanoutSources, io: ComponentContext<FanoutEvent>) {
     const { sessions } = sources;
     this.#config = config;
     this.#sources = sources;
     this.#context = sessions.context;
     this.#table = sessions.table;
     this.#io = io;
-    this.uplink = new Uplink(config.overlay.activeViewMax);
-    this.dispatch = new Dispatch(sessions, this.uplink, io);
+    this.uplink = new BandwidthEstimator(config.overlay.activeViewMax);
+    this.dispatch = new FanoutSender(sessions, this.uplink, io);
     this.#published = new PublishedTopics(sessions);
     this.rounds = new InterestRounds(sessions);
     this.#checkTimer = io.timers.add("check-readers", (now) => this.#check(now));
@@ -293,15 +293,15 @@ export class StraightWay {
     return retainedSeq > 0 && seq > retainedSeq && now < since + this.#io.load.scale(3 * holdMs);
   }
 
-  receive(now: number, standing: StandingLink, frame: StraightMessage): void {
+  receive(now: number, connection: PooledConnection, frame: StraightMessage): void {
     const { self, members, links, topics, ownInterest } = this.#context;
-    const { self: sender, epoch } = standing.hello;
+    const { self: sender, epoch } = connection.hello;
     const origin = sender.id;
     // Without a secret, anybody can greet in this peer's name.
     if (this.#hasLeft || origin === self.contact.id) return;
     const isEarly = frame.type === "straight" && members.get(origin) === undefined;
-    if ((isEarly || this.#early.size > 0) && this.#postpones(standing, frame, isEarly)) return;
-    const session = this.#table.onLink(now, standing);
+    if ((isEarly || this.#early.size > 0) && this.#postpones(connection, frame, isEarly)) return;
+    const session = this.#table.onLink(now, connection);
     const { broadcast, interest } = session;
     const queuedBytes = broadcast.queue.bytes;
     session.broadcastUsedAt = now;
@@ -310,7 +310,7 @@ export class StraightWay {
       case "straight": {
         const { batch, ageMs, forward } = frame;
         // The link proves only who has sent the batch.
-        if (batch.origin !== origin || batch.epoch !== epoch) links.cut(standing.link);
+        if (batch.origin !== origin || batch.epoch !== epoch) links.cut(connection.link);
         else if (broadcast.receive(now, frame)) {
           if (frame.isRetained) {
             this.#table.present(now);
@@ -334,7 +334,7 @@ export class StraightWay {
         if (frame.version > 0) interest.acked(now, frame.version);
         broadcast.acked(now, frame.heard);
         if (frame.wants === "receipt") broadcast.sendAck("nothing");
-        else if (frame.wants === "interest" && !(standing.isCongested && interest.isWatching)) interest.tell(now);
+        else if (frame.wants === "interest" && !(connection.isCongested && interest.isWatching)) interest.tell(now);
         break;
       case "interest":
         interest.receive(now, frame);
@@ -385,9 +385,9 @@ export class StraightWay {
   // Other inputs
 
   /** A standing link has come up, has ended, or takes bytes again. */
-  linkChanged(now: number, standing: StandingLink): void {
-    if (!this.#context.links.isOpen(standing)) this.#takeEarly(standing);
-    this.#sources.sessions.linkChanged(now, standing);
+  linkChanged(now: number, connection: PooledConnection): void {
+    if (!this.#context.links.isOpen(connection)) this.#takeEarly(connection);
+    this.#sources.sessions.linkChanged(now, connection);
   }
 
   /** The directory or the neighbors have changed. */
@@ -411,19 +411,19 @@ export class StraightWay {
   }
 
   /** An application must know a peer before it gets its messages. So they wait for the record, with all behind them. */
-  #postpones(standing: StandingLink, frame: StraightMessage, isEarly: boolean): boolean {
-    const early = this.#early.get(standing);
+  #postpones(connection: PooledConnection, frame: StraightMessage, isEarly: boolean): boolean {
+    const early = this.#early.get(connection);
     if (early === undefined && !isEarly) return false;
-    if (early === undefined) this.#early.set(standing, [frame]);
+    if (early === undefined) this.#early.set(connection, [frame]);
     else early.push(frame);
     this.#earlyBytes += earlyBytesOf(frame);
-    if (this.#earlyBytes > earlyMaxBytes) this.#context.links.cut(standing.link);
+    if (this.#earlyBytes > earlyMaxBytes) this.#context.links.cut(connection.link);
     return true;
   }
 
-  #takeEarly(standing: StandingLink): StraightMessage[] {
-    const early = this.#early.get(standing) ?? [];
-    this.#early.delete(standing);
+  #takeEarly(connection: PooledConnection): StraightMessage[] {
+    const early = this.#early.get(connection) ?? [];
+    this.#early.delete(connection);
     for (const frame of early) this.#earlyBytes -= earlyBytesOf(frame);
     return early;
   }
@@ -444,9 +444,9 @@ export class StraightWay {
   /** Sends the acks that could not be piggybacked, and gives up on readers that acknowledge nothing. */
   #check(now: number): void {
     const { dialer } = this.#sources.sessions;
-    for (const standing of [...this.#early.keys()]) {
-      if (this.#context.members.get(standing.hello.self.id) === undefined) continue;
-      for (const frame of this.#takeEarly(standing)) this.receive(now, standing, frame);
+    for (const connection of [...this.#early.keys()]) {
+      if (this.#context.members.get(connection.hello.self.id) === undefined) continue;
+      for (const frame of this.#takeEarly(connection)) this.receive(now, connection, frame);
     }
     this.#table.refresh(now);
     if (this.#hasUsedTable) this.#published.meetAll(now);

@@ -4,7 +4,7 @@
  */
 
 import { includes, intersect, noRanges, rangesMax, subtract, union } from "../collections/ranges.js";
-import { transferPauseMs } from "../links/standing-links.js";
+import { transferPauseMs } from "../links/connection-pool.js";
 import type { Batch, EpochId, MessageId } from "../model/batch.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import { epochKey, type Ranges } from "../model/message.js";
@@ -29,7 +29,7 @@ const extensionsMax = 10;
 const rangesHeldMax = 100_000;
 
 /** Stands for "no tree". Such batches are announced to all neighbors, and sent to those that ask. */
-export const untreed = "f".repeat(32) as PeerId;
+export const noTree = "f".repeat(32) as PeerId;
 
 /** Batches of one epoch (one run of an origin's process) that a neighbor has and this peer lacks. */
 interface Source {
@@ -78,7 +78,7 @@ export type Request = EpochId & Pick<Source, "neighbor" | "seqs" | "tree" | "kno
 export type IsComing = (id: MessageId, knownSince?: number) => boolean;
 
 /** The batches that one peer lacks, and the neighbors that have them. */
-export class Fetch {
+export class RepairFetcher {
   readonly #history: History;
   readonly #timing: Timing;
   readonly #timer: Timer;
@@ -137,7 +137,7 @@ export class Fetch {
   /**
    * A neighbor has these numbers of an epoch. This peer has seen none of them.
    *
-   * @param tree - the tree that should deliver them; {@link untreed} for none
+   * @param tree - the tree that should deliver them; {@link noTree} for none
    * @param forMs - how long to wait before asking for them
    */
   add(now: number, neighbor: Neighbor, { origin, epoch }: EpochId, seqs: Ranges, tree: PeerId, forMs: number): void {
@@ -165,11 +165,11 @@ export class Fetch {
     const asked = this.#asked.get(from);
     if (asked !== undefined && !sources.some(({ neighbor }) => neighbor === from)) asked.otherAt = now;
     if (missing === undefined || sources.length === 0) return undefined;
-    const { tree, knownSince } = sources.find((source) => source.tree !== untreed) ?? sources[0]!;
+    const { tree, knownSince } = sources.find((source) => source.tree !== noTree) ?? sources[0]!;
     const isAsked = sources.some(({ askedAt }) => askedAt !== undefined);
     const askedAt = sources.find(({ neighbor }) => neighbor === from)?.askedAt;
     if (askedAt !== undefined) this.#asked.get(from)!.sentAt = now;
-    if (askedAt !== undefined || tree !== untreed) {
+    if (askedAt !== undefined || tree !== noTree) {
       this.#latenessMs = Math.max(now - (askedAt ?? knownSince), this.#latenessMs * (63 / 64));
     }
     this.#tidy(missing);
@@ -281,7 +281,7 @@ export class Fetch {
       const seqs = subtract(source.seqs, open).slice(0, 2 * rangesMax);
       source.dueAt = openUntil;
       if (seqs.length === 0) continue;
-      if (tree === untreed && this.#isComing({ origin, epoch, seq: seqs[0]! }, knownSince)) continue;
+      if (tree === noTree && this.#isComing({ origin, epoch, seq: seqs[0]! }, knownSince)) continue;
       // Others are asked for the rest. This neighbor may be asked for it later.
       const rest = subtract(source.seqs, seqs);
       if (rest.length > 0) missing.sources.push({ ...source, seqs: rest });
@@ -291,7 +291,7 @@ export class Fetch {
       source.dueAt = now + answerMs;
       this.#asked.set(neighbor, { open: this.#openAt(neighbor) + 1, sentAt: this.#asked.get(neighbor)?.sentAt ?? now });
       // An urgent request has not waited for the tree, so it does not show that the tree is broken.
-      requests.push({ neighbor, origin, epoch, seqs, tree: source.isUrgent ? untreed : tree, knownSince });
+      requests.push({ neighbor, origin, epoch, seqs, tree: source.isUrgent ? noTree : tree, knownSince });
       open = union(open, seqs);
     }
     missing.dueAt = missing.sources.reduce((first, { dueAt }) => Math.min(first, dueAt), Number.POSITIVE_INFINITY);

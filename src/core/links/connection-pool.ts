@@ -35,7 +35,7 @@ import type { HelloSelf } from "./handshake.js";
 import { type Backlog, SendQueue } from "./send-queue.js";
 
 /** A connection to a peer that knows channels, as other parts see it. */
-export interface StandingLink
+export interface PooledConnection
   extends Readonly<Pick<Connection, "link" | "remote" | "isCongested" | "progressAt" | "receivingAt" | "isDialed">> {
   /** The other side's hello. With encryption, the driver has checked who sent it. */
   readonly hello: Hello;
@@ -52,9 +52,9 @@ export interface LinkOwner extends Required<Pick<Core<Message>, "linkDown" | "re
   /** Bulk data moves on the connection that carries this link, in either direction. */
   progressed(now: number, link: LinkId, direction: "in" | "out"): void;
   /** A standing link has come up, has ended, or is no longer congested. */
-  standingChanged(now: number, standing: StandingLink): void;
+  standingChanged(now: number, connection: PooledConnection): void;
   /** Takes a frame that needs no channel. @returns false for any other frame */
-  receiveStanding(now: number, standing: StandingLink, message: Message): boolean;
+  receiveStanding(now: number, connection: PooledConnection, message: Message): boolean;
   /** Whether a peer must be called, because it can't be dialed. */
   needsCall(id: PeerId): boolean;
   /** A link waits for a connection from this peer. The only event that comes during a call of a part. */
@@ -157,7 +157,7 @@ const progressIntervalMs = 500;
 export const transferPauseMs = 2_000;
 
 /** When bulk data last moved on a link, in either direction. Deadlines for answers run from then. */
-export function lastProgressAt({ progressAt, receivingAt }: StandingLink | Connection): number {
+export function lastProgressAt({ progressAt, receivingAt }: PooledConnection | Connection): number {
   return Math.max(progressAt, receivingAt);
 }
 
@@ -167,7 +167,7 @@ export function isChannel(link: LinkId): boolean {
 }
 
 /** All native links of one peer. */
-export class StandingLinks {
+export class ConnectionPool {
   /** Connections dialed since the start. A channel is no connection. */
   dialCount = 0;
   /** When any peer last reported that it reads bulk data, or acknowledged a slice. */
@@ -273,9 +273,9 @@ export class StandingLinks {
   }
 
   /** The best standing link to a process, if there is one. */
-  to(id: PeerId, epoch: number): StandingLink | undefined {
+  to(id: PeerId, epoch: number): PooledConnection | undefined {
     const connection = this.#usable(id);
-    return connection?.hello?.epoch === epoch ? (connection as StandingLink) : undefined;
+    return connection?.hello?.epoch === epoch ? (connection as PooledConnection) : undefined;
   }
 
   /** Whether a link to this peer would be a channel, and need no handshake. */
@@ -331,15 +331,15 @@ export class StandingLinks {
     return this.#effects.stalledMs?.() ?? 0;
   }
 
-  isOpen({ link }: Pick<StandingLink, "link">): boolean {
+  isOpen({ link }: Pick<PooledConnection, "link">): boolean {
     return this.#connections.has(link);
   }
 
-  sendStraight(
-    standing: StandingLink,
+  sendOnConnection(
+    connection: PooledConnection,
     message: StraightMessage | RelayMessage | Direct | Receipt | TimedReceipt,
   ): void {
-    this.#write(standing, message);
+    this.#write(connection, message);
   }
 
   /** Sends on all standing links to a peer, because any of them may be dead. @returns false if there is none */
@@ -350,9 +350,9 @@ export class StandingLinks {
   }
 
   /** The standing link that carries a part's link, if there is one. */
-  standingOf(link: LinkId): StandingLink | undefined {
+  standingOf(link: LinkId): PooledConnection | undefined {
     const connection = this.#places.get(link)?.connection;
-    return connection?.isStanding ? (connection as StandingLink) : undefined;
+    return connection?.isStanding ? (connection as PooledConnection) : undefined;
   }
 
   /** A dialable peer with this address, to which a link stands. */
@@ -411,7 +411,7 @@ export class StandingLinks {
   }
 
   /** A standing link has left something unanswered. It gets no new users until anything arrives on it. */
-  doubt({ link }: Pick<StandingLink, "link">): void {
+  doubt({ link }: Pick<PooledConnection, "link">): void {
     const connection = this.#connections.get(link);
     if (connection !== undefined) connection.isDoubted = true;
   }
@@ -474,7 +474,7 @@ export class StandingLinks {
     this.#heard(now, connection);
     // Many small frames delay a reply as one large frame does.
     if (connection.isStanding && "batch" in message) this.#timing.delays.receiving(now, connection.hello!.self.id);
-    if (connection.isStanding && this.owner.receiveStanding(now, connection as StandingLink, message)) return true;
+    if (connection.isStanding && this.owner.receiveStanding(now, connection as PooledConnection, message)) return true;
     if (connection.isStanding && message.type === "channel") this.#channel(now, connection, message);
     else if (connection.isStanding && message.type === "progress") this.#uploaded(now, connection);
     else if (message.type === "hello" && connection.hello === undefined) this.#hello(now, connection, message);
@@ -539,7 +539,7 @@ export class StandingLinks {
     if (isCongested === wasCongested) return;
     connection.wasCongested = isCongested;
     for (const user of [...connection.channels.values()]) this.owner.congested(now, user, isCongested);
-    if (connection.isStanding && !isCongested) this.owner.standingChanged(now, connection as StandingLink);
+    if (connection.isStanding && !isCongested) this.owner.standingChanged(now, connection as PooledConnection);
   }
 
   /** A connection must be replaced. Idle ones go with it, as they cost only a dial. @returns the links that it carries */
@@ -581,7 +581,7 @@ export class StandingLinks {
     this.#stand(connection, hello);
     if (!connection.isStanding || !this.isOpen(connection)) return;
     for (const [link, target] of this.#takeCalled(hello.self.id)) this.#open(link, connection, target);
-    this.owner.standingChanged(now, connection as StandingLink);
+    this.owner.standingChanged(now, connection as PooledConnection);
   }
 
   #takeCalled(id: PeerId): [LinkId, Target][] {
@@ -638,7 +638,7 @@ export class StandingLinks {
 
   #tellDown(now: number, connection: Connection, reason: DownReason): void {
     for (const link of connection.channels.values()) this.#end(now, link, reason);
-    if (connection.isStanding) this.owner.standingChanged(now, connection as StandingLink);
+    if (connection.isStanding) this.owner.standingChanged(now, connection as PooledConnection);
   }
 
   #usable(id: PeerId): Connection | undefined {
@@ -744,7 +744,7 @@ export class StandingLinks {
     this.#write(connection, { type: "channel", action, number });
   }
 
-  #write({ link }: Pick<StandingLink, "link">, message: Message, channel?: number): void {
+  #write({ link }: Pick<PooledConnection, "link">, message: Message, channel?: number): void {
     const connection = this.#connections.get(link);
     if (connection === undefined) return;
     connection.queue.send(this.now, message, channel);

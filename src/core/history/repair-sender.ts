@@ -7,7 +7,7 @@
 
 import { intersect, noRanges, subtract, union } from "../collections/ranges.js";
 import type { ComponentContext } from "../component.js";
-import type { StandingLinks } from "../links/standing-links.js";
+import type { ConnectionPool } from "../links/connection-pool.js";
 import { type Batch, lastOfBatch } from "../model/batch.js";
 import type { Neighbor } from "../model/identity.js";
 import { epochKey, type InventoryList, type Ranges, type Repair, type Want } from "../model/message.js";
@@ -16,13 +16,13 @@ import type { Timer } from "../timing/timers.js";
 import { firstHand, type History, type Retained } from "./history.js";
 
 /** Events of serving. */
-export type ServeEvent =
+export type RepairSenderEvent =
   /** A neighbor was sent a batch that it had asked for. */
   | { readonly type: "served"; readonly neighbor: Neighbor; readonly batch: Batch }
-  /** Many bytes are under way to a neighbor. It must be probed, and {@link Serve.confirmed} told of the ack. */
+  /** Many bytes are under way to a neighbor. It must be probed, and {@link RepairSender.confirmed} told of the ack. */
   | { readonly type: "unconfirmed"; readonly neighbor: Neighbor };
 
-type ServedLinks = Pick<StandingLinks, "backlogOn" | "isSpareCopy">;
+type ServedLinks = Pick<ConnectionPool, "backlogOn" | "isSpareCopy">;
 
 interface Asker {
   /** What to send, by epoch. Only kept messages are added, which limits the size. */
@@ -65,9 +65,9 @@ const overheadBytes = 100;
 const signatureBytes = 8_192;
 
 /** Serves the neighbors of one peer. */
-export class Serve {
+export class RepairSender {
   readonly #history: History;
-  readonly #io: ComponentContext<ServeEvent>;
+  readonly #io: ComponentContext<RepairSenderEvent>;
   readonly #timer: Timer;
   /** The neighbor that was served last comes last. */
   readonly #askers = new Map<Neighbor, Asker>();
@@ -79,7 +79,7 @@ export class Serve {
 
   constructor(
     history: History,
-    io: ComponentContext<ServeEvent>,
+    io: ComponentContext<RepairSenderEvent>,
     signatures: Signatures = noSignatures,
     links?: ServedLinks,
   ) {

@@ -5,17 +5,17 @@
  */
 
 import type { ComponentContext } from "../component.js";
-import { transferPauseMs } from "../links/standing-links.js";
+import { transferPauseMs } from "../links/connection-pool.js";
 import type { Batch } from "../model/batch.js";
 import type { Forward } from "../model/message.js";
 import { isObserver } from "../model/reserved-tags.js";
-import { type BroadcastLane, type Parcel, parcelBytesOf } from "../session/broadcast-lane.js";
+import { type BroadcastLane, type OutboundBatch, parcelBytesOf } from "../session/broadcast-lane.js";
 import { broadcastLimits } from "../session/lane.js";
 import type { RemoteProcess } from "../session/remote-process.js";
 import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
 import { never, type Timer } from "../timing/timers.js";
-import type { Uplink } from "./uplink.js";
+import type { BandwidthEstimator } from "./bandwidth-estimator.js";
 
 /** How long a batch is held for a peer that does not read it. */
 export const holdMs = 250;
@@ -25,25 +25,25 @@ const askAllAfterMs = 250;
 const readingMs = 500;
 
 /** A reader has a batch of this peer. `readers` is 0 if nobody subscribes to an unretained one. */
-export type DispatchEvent = { readonly type: "reader-confirmed"; readonly batch: Batch; readonly readers: number };
+export type FanoutSenderEvent = { readonly type: "reader-confirmed"; readonly batch: Batch; readonly readers: number };
 
 /** The publishing side of the straight way. */
-export class Dispatch {
+export class FanoutSender {
   readonly #sessions: Sessions;
-  readonly #uplink: Uplink;
-  readonly #io: ComponentContext<DispatchEvent>;
+  readonly #uplink: BandwidthEstimator;
+  readonly #io: ComponentContext<FanoutSenderEvent>;
   readonly #holdTimer: Timer;
   readonly #askTimer: Timer;
   readonly #checkTimer: Timer;
   /** Parcels for which only one reader was asked, oldest first. */
-  readonly #awaited = new Set<Parcel>();
+  readonly #awaited = new Set<OutboundBatch>();
   /** Readers that may be far behind, and since when. Before that, they were free to be lazy with acks. */
   readonly #behind = new Map<BroadcastLane, number>();
   #lastNumber = 0;
   /** The reader that sent the last awaited ack: it is alive and quick. */
   #quickest: BroadcastLane | undefined;
 
-  constructor(sessions: Sessions, uplink: Uplink, io: ComponentContext<DispatchEvent>) {
+  constructor(sessions: Sessions, uplink: BandwidthEstimator, io: ComponentContext<FanoutSenderEvent>) {
     this.#sessions = sessions;
     this.#uplink = uplink;
     this.#io = io;
@@ -104,7 +104,7 @@ export class Dispatch {
     const isAwaited = wantsAck || (isRetained && this.#uplink.needsReceipt(batch.payloadBytes * readers.length));
     const asked = isAwaited ? this.#whomToAsk(readers, batch, isRetained) : undefined;
     const number = ++this.#lastNumber;
-    const parcel: Parcel = {
+    const parcel: OutboundBatch = {
       frame: {
         type: "straight",
         number,
@@ -140,7 +140,7 @@ export class Dispatch {
     }
   }
 
-  #give(now: number, lane: BroadcastLane, parcel: Parcel): void {
+  #give(now: number, lane: BroadcastLane, parcel: OutboundBatch): void {
     const { isRetained } = parcel.frame;
     const reader = lane.remote;
     if (reader.reach === "legacy" || reader.reach === "unreachable") {
@@ -153,7 +153,7 @@ export class Dispatch {
   }
 
   /** See `BroadcastObserver`. */
-  readonly acked = (now: number, parcel: Parcel, by: BroadcastLane | undefined): void => {
+  readonly acked = (now: number, parcel: OutboundBatch, by: BroadcastLane | undefined): void => {
     if (by !== undefined) {
       if (parcel.isAwaited && by !== this.#quickest && !this.#isObserver(by.remote)) this.#quickest = by;
       this.#uplink.carried(now, parcel, by.queue.bytes, by.remote.link?.queue.isWaitingForProcess);
@@ -162,7 +162,7 @@ export class Dispatch {
   };
 
   /** See `BroadcastObserver`. */
-  readonly unwanted = (now: number, parcel: Parcel): void => {
+  readonly unwanted = (now: number, parcel: OutboundBatch): void => {
     if (--parcel.readers === 0) this.#settle(now, parcel);
   };
 
@@ -218,7 +218,7 @@ export class Dispatch {
     for (const { broadcast, reach } of others) if (left > 0 && broadcast.askForAck() && reach === "fine") left--;
   }
 
-  #settle(now: number, parcel: Parcel): void {
+  #settle(now: number, parcel: OutboundBatch): void {
     if (parcel.isAcked) return;
     parcel.isAcked = true;
     parcel.isAwaited = false;

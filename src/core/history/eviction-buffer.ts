@@ -35,7 +35,7 @@ interface OfEpoch<Retained> {
 }
 
 /** The reserve of one history. An epoch is named by the object that the history has for it. */
-export class Reserve<Retained extends WithBatch> {
+export class EvictionBuffer<Retained extends WithBatch> {
   readonly #maxBytes: number;
   readonly #epochs = new Map<object, OfEpoch<Retained>>();
   readonly #queue = new Queue<Reserved>();

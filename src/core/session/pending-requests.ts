@@ -18,7 +18,7 @@ export interface Question {
 }
 
 /** One peer's open questions. */
-export class Questions {
+export class PendingRequests {
   readonly #byToken = new BusyMap<number, Question>();
   /** By process, then by number. */
   readonly #byName = new Map<string, BusyMap<number, Question>>();

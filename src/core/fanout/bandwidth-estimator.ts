@@ -1,5 +1,5 @@
 /** Tells from the delay of receipts how many copies of a batch the publisher's uplink carries. */
-import type { Parcel } from "../session/broadcast-lane.js";
+import type { OutboundBatch } from "../session/broadcast-lane.js";
 
 /** The uplink is full if a receipt takes this long while this many bytes wait. */
 const tardyMs = 500;
@@ -28,10 +28,13 @@ const windowMinBytes = 1_048_576;
 const windowWaitMs = 2 * tardyMs;
 
 /** A batch whose copies have left, or wait to. */
-export type Upload = Pick<Parcel, "bytes" | "readers" | "isAwaited" | "publishedAt" | "uplinkPlace" | "underWayBytes">;
+export type Upload = Pick<
+  OutboundBatch,
+  "bytes" | "readers" | "isAwaited" | "publishedAt" | "uplinkPlace" | "underWayBytes"
+>;
 
 /** A time in which no batch goes straight. */
-interface Relief {
+interface TreeFallback {
   readonly since: number;
   /** The measured speed of the uplink. */
   readonly bytesPerMs: number;
@@ -44,12 +47,12 @@ interface Relief {
 }
 
 /** The uplink of one publisher. */
-export class Uplink {
+export class BandwidthEstimator {
   /** The most copies that a publisher sends on a tree. */
   readonly neighborsMax: number;
   /** Since when receipts are tardy, and the bytes of all copies that they have confirmed. */
   #tardy: { readonly since: number; bytes: number } | undefined;
-  #relief: Relief | undefined;
+  #relief: TreeFallback | undefined;
   /** The bytes of all copies since the last prompt receipt was asked for. */
   #untimedBytes = 0;
   /** The bytes of all retained copies so far, and up to the last one with a receipt. */
@@ -108,7 +111,7 @@ export class Uplink {
     return true;
   }
 
-  sent(now: number, parcel: Parcel): void {
+  sent(now: number, parcel: OutboundBatch): void {
     // With one or two readers, no other way needs fewer copies.
     if (!this.#isFull) this.#movedAt = parcel.readers > 2 ? now : Number.NEGATIVE_INFINITY;
     this.#sentAt = now;
@@ -154,7 +157,7 @@ export class Uplink {
   }
 
   /** A stall of the readers looks like a narrow uplink. Prompt receipts at twice the measured speed show the mistake. */
-  #checkNarrow(now: number, relief: Relief, bytes: number): void {
+  #checkNarrow(now: number, relief: TreeFallback, bytes: number): void {
     relief.promptBytes += bytes;
     if (relief.promptBytes >= 2 * relief.bytesPerMs * (now - relief.since + tardyMs)) this.#relief = undefined;
   }

@@ -8,9 +8,9 @@
 import { intersect, subtract } from "../collections/ranges.js";
 import type { ComponentContext } from "../component.js";
 import type { BroadcastConfig } from "../config.js";
-import { type Expected, type Fetch, untreed } from "../history/fetch.js";
 import type { History } from "../history/history.js";
-import { repairOf } from "../history/serve.js";
+import { type Expected, noTree, type RepairFetcher } from "../history/repair-fetcher.js";
+import { repairOf } from "../history/repair-sender.js";
 import { type Batch, lastOfBatch, type MessageId } from "../model/batch.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import type { Announcement, Beacons, Graft, IHave, NativeGossip, Prune, Repair } from "../model/message.js";
@@ -19,7 +19,7 @@ import { Announcements } from "./announcements.js";
 import { type Tree, Trees } from "./trees.js";
 
 /** Events of the broadcast. */
-export type BroadcastEvent =
+export type PlumtreeEvent =
   /** A new batch, received or published here. `round`: hops so far. `arrivedAt`: when it entered the network. */
   | { readonly type: "delivered"; readonly batch: Batch; readonly round: number; readonly arrivedAt: number }
   /** Another copy of a known batch arrived. */
@@ -29,13 +29,13 @@ export type BroadcastEvent =
 const inquiriesMax = 3;
 
 /** One peer's part in the broadcast. */
-export class Broadcast {
+export class Plumtree {
   readonly trees: Trees;
   readonly #history: History;
-  readonly #io: ComponentContext<BroadcastEvent>;
+  readonly #io: ComponentContext<PlumtreeEvent>;
   readonly #inquiryTimer: Timer;
   readonly #announcements: Announcements;
-  readonly #fetch: Fetch;
+  readonly #fetch: RepairFetcher;
   /** How many more times neighbors are asked for missing messages. */
   #inquiriesLeft = 0;
 
@@ -43,8 +43,8 @@ export class Broadcast {
     self: PeerId,
     config: BroadcastConfig,
     history: History,
-    fetch: Fetch,
-    io: ComponentContext<BroadcastEvent>,
+    fetch: RepairFetcher,
+    io: ComponentContext<PlumtreeEvent>,
   ) {
     this.#history = history;
     this.#fetch = fetch;
@@ -119,7 +119,7 @@ export class Broadcast {
     const others = this.#io.neighbors.filter(({ contact }) => contact.id !== origin);
     if (kept.length > 0) this.#announcements.unrest(now);
     for (let i = 0; i < kept.length; i += 2) {
-      this.#announce(now, others, { origin, epoch, seq: kept[i]!, count: kept[i + 1]! - kept[i]! + 1 }, untreed);
+      this.#announce(now, others, { origin, epoch, seq: kept[i]!, count: kept[i + 1]! - kept[i]! + 1 }, noTree);
     }
   }
 
@@ -161,11 +161,11 @@ export class Broadcast {
     const expected = this.#fetch.arrived(now, neighbor, batch);
     this.trees.othersPublished();
     this.#io.emit(now, { type: "delivered", batch, round, arrivedAt: now - ageMs });
-    if (expected?.isAsked && expected.tree !== untreed) {
+    if (expected?.isAsked && expected.tree !== noTree) {
       this.#spread(now, this.trees.use(now, expected.tree), batch, round, neighbor, expected);
     } else {
       const lacking = this.#io.neighbors.filter((other) => other !== neighbor && !expected?.holders.includes(other));
-      this.#announce(now, lacking, batch, untreed);
+      this.#announce(now, lacking, batch, noTree);
       // Peers behind this one most likely lack the same messages.
       this.#announcements.unrest(now);
     }
@@ -237,7 +237,7 @@ export class Broadcast {
       const lacking = subtract([seq, last], this.#history.seen(origin, epoch));
       if (lacking.length > 0) {
         // Messages without a tree are sent only on request, so there is nothing to wait for.
-        const isDue = tree === untreed || this.#hasBypassed(tree, neighbor);
+        const isDue = tree === noTree || this.#hasBypassed(tree, neighbor);
         this.#fetch.add(now, neighbor, entry, lacking, tree, isDue ? 0 : this.#fetch.waitMs);
       }
     }
@@ -256,7 +256,7 @@ export class Broadcast {
   #ask(now: number): void {
     const grafted = new Set<PeerId>();
     for (const { neighbor, origin, epoch, seqs, tree: id, knownSince } of this.#fetch.takeDue(now)) {
-      const needsNoGraft = id === untreed || grafted.has(id) || this.#hasBypassed(id, neighbor);
+      const needsNoGraft = id === noTree || grafted.has(id) || this.#hasBypassed(id, neighbor);
       const tree = needsNoGraft ? undefined : this.trees.use(now, id);
       if (tree !== undefined && this.trees.isBroken(now, tree, knownSince)) {
         grafted.add(id);
