@@ -20,7 +20,7 @@ const folder = tempFolder();
 /** A copy of the built code with a bug in it. */
 function planted({ file, from, to }: Mutation, index: number): string {
   const copy = join(folder, String(index));
-  for (const part of ["core", "seed", "classic", "wire", "api", "legacy", "sim"])
+  for (const part of ["core", "seed", "classic", "wire", "api", "compat", "sim"])
     cpSync(`dist/${part}`, join(copy, part), { recursive: true });
   cpSync("node_modules/@noble/hashes", join(copy, "node_modules/@noble/hashes"), { recursive: true });
   writeFileSync(join(copy, "package.json"), '{"type":"module"}');

@@ -1,13 +1,13 @@
 /** Reads the answer of a responder that streams. The responder pushes pieces against this reader's credit in bytes. */
 
+import { pullsAheadOf } from "../../compat/api/pulled-pieces.js";
 import { Queue } from "../../core/collections/queue.js";
 import type { PeerId } from "../../core/model/identity.js";
-import { pullsAheadOf } from "../../legacy/api/pulled-pieces.js";
 import { abortError, HearsayError, withCurrentStack } from "../errors.js";
-import { type Note, writeNote } from "../messages/message-note.js";
-import { checkWhole } from "../outbound/multipart.js";
-import { type Bytes, joined } from "../messages/payload.js";
 import type { NativePeerState } from "../membership/peer-filter.js";
+import { type Note, writeNote } from "../messages/message-note.js";
+import { type Bytes, joined } from "../messages/payload.js";
+import { checkWhole } from "../outbound/multipart.js";
 import { Answer } from "../outbound/unicast.js";
 import { onAbort } from "../scheduling/waiting.js";
 import { type CallRequest, type CallSources, errorOf } from "./call.js";

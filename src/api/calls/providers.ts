@@ -1,9 +1,9 @@
 /** The peers that may take this peer's requests and jobs. The table of topics says what each of them offers. */
 
+import { OfferWatch } from "../../compat/api/offer-watch.js";
 import { lruSet } from "../../core/collections/lru.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { TopicSet } from "../../core/topics/topic-set.js";
-import { OfferWatch } from "../../legacy/api/offer-watch.js";
 import type { NativePeerState } from "../membership/peer-filter.js";
 import type { Miss } from "../outbound/unicast.js";
 import type { CallContext } from "./context.js";

@@ -1,14 +1,16 @@
 /** The answering side of a peer: its responders and workers, and which of them gets a question. */
 
+import { OwnOffers } from "../../compat/api/own-offers.js";
+import { RoomTickets } from "../../compat/api/room-tickets.js";
 import { saysGone } from "../../core/failure/suspicion.js";
 import type { Batch } from "../../core/model/batch.js";
 import type { PeerId } from "../../core/model/identity.js";
 import { epochKey, type TopicRole } from "../../core/model/message.js";
 import { workersMax } from "../../core/topics/own-topics.js";
 import { exact } from "../../core/topics/topic-set.js";
-import { OwnOffers } from "../../legacy/api/own-offers.js";
-import { RoomTickets } from "../../legacy/api/room-tickets.js";
 import { HearsayError } from "../errors.js";
+import { Isolation } from "../jobs/isolation.js";
+import { WorkerSlots } from "../jobs/worker-slots.js";
 import { json } from "../messages/payload.js";
 import { isBroad, isInternal } from "../topics/topic.js";
 import type { TopicState } from "../topics/topic-counts.js";
@@ -23,11 +25,9 @@ import {
   type OfferList,
   readControl,
 } from "./control.js";
-import { Isolation } from "../jobs/isolation.js";
 import { LiveQuestion, type QuestionHandler, type Worker } from "./inbound-call.js";
 import { HandlerCost } from "./run-queue.js";
 import { type Handler, Runs } from "./runs.js";
-import { WorkerSlots } from "../jobs/worker-slots.js";
 
 /** What the server needs of its peer. */
 export interface ServerSources extends CallContext {

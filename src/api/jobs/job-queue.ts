@@ -2,7 +2,7 @@
  * The jobs of one topic at their dispatcher. A job stays here until a worker gives a credit for it: see
  * `worker-slots.ts`. The queue tells its demand to as few workers as may cover it, and to more while these are full.
  */
-import { PushedJobs } from "../../legacy/api/pushed-jobs.js";
+import { PushedJobs } from "../../compat/api/pushed-jobs.js";
 import type { CallSources } from "../calls/call.js";
 import { contentOf } from "../calls/control.js";
 import type { Provider } from "../calls/providers.js";

@@ -5,7 +5,7 @@
  * what gets lost. `replica.ts` decides which entry wins.
  */
 
-import { LegacyCopy } from "../../legacy/core/maps/legacy-copy.js";
+import { LegacyCopy } from "../../compat/core/maps/legacy-copy.js";
 import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
 import type { DigestSource } from "../anti-entropy/digest-index.js";
 import type { ComponentContext } from "../component.js";

@@ -5,7 +5,7 @@
  * Gossip repairs a retained batch that is dropped here. For unretained ones, the reader is told how many it has lost.
  */
 
-import { InterestExchange } from "../../legacy/core/session/interest-exchange.js";
+import { InterestExchange } from "../../compat/core/session/interest-exchange.js";
 import { includes, subtract } from "../collections/ranges.js";
 import { broken } from "../invariant.js";
 import { type Batch, lastOfBatch, NewBatch, unretainedSeqMin } from "../model/batch.js";

@@ -11,7 +11,7 @@
  * message until its sender has dropped it. Releases up to 0.4 ignore the reply, and fail the message at the goodbye.
  */
 
-import { questionFloorOf } from "../../legacy/core/session/direct-links.js";
+import { questionFloorOf } from "../../compat/core/session/direct-links.js";
 import { Queue } from "../collections/queue.js";
 import { broken } from "../invariant.js";
 import type { PooledConnection } from "../links/connection-pool.js";

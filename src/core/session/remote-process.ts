@@ -6,8 +6,8 @@
  * Before that, `fanout/direct-fanout.ts` decides whether a retained broadcast takes sessions at all, or a tree.
  */
 
-import type { DirectLinks } from "../../legacy/core/session/direct-links.js";
-import type { OwnInterest } from "../../legacy/core/session/interest.js";
+import type { DirectLinks } from "../../compat/core/session/direct-links.js";
+import type { OwnInterest } from "../../compat/core/session/interest.js";
 import { hashOf } from "../anti-entropy/digest-index.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { Directory } from "../directory/directory.js";

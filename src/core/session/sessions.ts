@@ -1,7 +1,7 @@
 /** The sessions of a peer as one part: takes requests and frames to their session, and reports the outcomes. */
 
-import { DirectLinks } from "../../legacy/core/session/direct-links.js";
-import { OwnInterest } from "../../legacy/core/session/interest.js";
+import { DirectLinks } from "../../compat/core/session/direct-links.js";
+import { OwnInterest } from "../../compat/core/session/interest.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { LinkId } from "../effects.js";
 import { broken } from "../invariant.js";

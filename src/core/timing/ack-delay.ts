@@ -9,7 +9,7 @@
  * other direction, or unread at the sender. Its timestamp shows that wait, without synchronized clocks.
  */
 
-import { AckSpacing } from "../../legacy/core/timing/ack-spacing.js";
+import { AckSpacing } from "../../compat/core/timing/ack-spacing.js";
 
 /** What a receiver says about the time of an ack. */
 export interface AckTiming {

@@ -46,7 +46,7 @@ const timerNames = [
   "fetch-topics",
   "send-topics",
 
-  // session/, legacy/
+  // session/, compat/
   "close-direct-links",
   "retransmit",
 

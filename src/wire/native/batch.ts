@@ -2,8 +2,10 @@
  * A batch as bytes. Its publisher encodes it once, and all others keep these bytes and pass them on. The messages are
  * checked when the batch arrives, and read only when they are needed.
  *
- * A note is a field of its message. For older releases there is a second form: see `legacy/wire/notes-in-topics.ts`.
+ * A note is a field of its message. For older releases there is a second form: see `compat/wire/notes-in-topics.ts`.
  */
+
+import { lengthWithNotes, notesIn, withNotes } from "../../compat/wire/notes-in-topics.js";
 import type { Address } from "../../core/model/address.js";
 import {
   type Batch,
@@ -16,7 +18,6 @@ import {
 } from "../../core/model/batch.js";
 import type { PeerId } from "../../core/model/identity.js";
 import { proofBytes } from "../../core/model/record.js";
-import { lengthWithNotes, notesIn, withNotes } from "../../legacy/wire/notes-in-topics.js";
 import { address as addressField } from "./address.js";
 import type { ByteReader } from "./byte-reader.js";
 import { ByteWriter, putVarint } from "./byte-writer.js";

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
+import { applyPage, OwnInterest } from "../../../src/compat/core/session/interest.js";
 import { straightCapability } from "../../../src/core/model/message.js";
 import { OwnTopics } from "../../../src/core/topics/own-topics.js";
 import { TopicSet } from "../../../src/core/topics/topic-set.js";
-import { applyPage, OwnInterest } from "../../../src/legacy/core/session/interest.js";
 import { stateOf } from "../../support/api-world.js";
 import { StraightWorld, settled, trees, upTo } from "./streams.js";
 
