@@ -46,7 +46,7 @@ const slow = [
   ...under("web/queues-page"),
   // Experiments, long simulations and planted bugs.
   ...under("lab/experiments", "lab/fleet-promises", "lab/run", "lab/stalls", "released/experiment"),
-  ...under("sim/scenario-faults", "sim/swarm", "sim/mutations", "checker/"),
+  ...under("sim/scenario-faults", "sim/swarm", "tools/fingerprint", "checker/"),
   // Large simulated networks, models and fuzzing.
   ...under("classic/bridge", "classic/overlay", "classic/slow-seed"),
   ...under("core/bootstrap", "core/directory.", "core/directory-", "core/directory/partitions"),

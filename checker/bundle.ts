@@ -2,7 +2,7 @@
 import { relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build } from "rolldown";
-import type { PlantedBug } from "./planted-bugs.js";
+import { applyEdits, type Edit } from "./edits.js";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const watcher = fileURLToPath(new URL("rate-limits.ts", import.meta.url));
@@ -15,16 +15,13 @@ const rateLimit = /(\w+)((?: =|:) (?:[^=:\n]*\?\? )?)(new (?:TokenBucket|Throttl
  * @param entry - a path from the root of the repository
  * @returns the names of those rate limits
  */
-export async function bundle(entry: string, file: string, bug?: PlantedBug): Promise<string[]> {
+export async function bundle(entry: string, file: string, edits: readonly Edit[] = []): Promise<string[]> {
   const limits: string[] = [];
-  const unplanted = new Set(bug?.edits);
+  const unpatched = new Set(edits.map((edit) => edit.file));
   const transform = (source: string, id: string): string => {
     const path = relative(root, id).replaceAll("\\", "/");
-    let code = source;
-    for (const edit of unplanted) {
-      if (edit.file === path && code.split(edit.from).length === 2 && unplanted.delete(edit))
-        code = code.replace(edit.from, () => edit.to);
-    }
+    const code = applyEdits(path, source, edits);
+    unpatched.delete(path);
     const count = path.startsWith("src/core/") ? (code.match(/new (?:TokenBucket|Throttle)\(/g)?.length ?? 0) : 0;
     if (count === 0) return code;
     if (code.match(rateLimit)?.length !== count) throw new Error(`a rate limit in ${path} is not assigned to a name`);
@@ -42,6 +39,6 @@ export async function bundle(entry: string, file: string, bug?: PlantedBug): Pro
     plugins: [{ name: "checker", transform }],
     output: { file },
   });
-  for (const { file: path, from } of unplanted) throw new Error(`${path} must contain this exactly once: ${from}`);
+  for (const path of unpatched) throw new Error(`cannot patch ${path}: ${entry} does not import it`);
   return limits.sort();
 }

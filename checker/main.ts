@@ -55,7 +55,7 @@ process.on("exit", () => rmSync(folder, { recursive: true }));
 const script = join(folder, "thread.mjs");
 const bug = plantedBugs[options.plant ?? ""];
 /** For each rate limit, the number of runs that have exhausted it. */
-const limits = new Map((await bundle("checker/thread.ts", script, bug)).map((name) => [name, 0]));
+const limits = new Map((await bundle("checker/thread.ts", script, bug?.edits)).map((name) => [name, 0]));
 const total = { runs: 0, failed: 0, calls: 0, excusedCalls: 0 };
 let isFound = false;
 let allJobs: Outcome["jobs"];

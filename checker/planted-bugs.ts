@@ -1,6 +1,7 @@
 /** Bugs that the checker must find from random seeds. Each one reverts a fix, or drops a rule of durable queues. */
 import type { Guarantee } from "../src/sim/checker/checks/violation.js";
 import type { Call, Plan } from "../src/sim/checker/plan.js";
+import type { Edit } from "./edits.js";
 import type { Workload } from "./workloads.js";
 
 /** A change to the sources, and the guarantee that it violates. */
@@ -10,7 +11,7 @@ export interface PlantedBug {
   readonly workload?: Workload;
   /** What a plan must have to show it. The search skips other plans, which would only cost time. */
   readonly needs?: (plan: Plan) => boolean;
-  readonly edits: readonly { readonly file: string; readonly from: string; readonly to: string }[];
+  readonly edits: readonly Edit[];
 }
 
 function queueBug(violates: Guarantee, file: string, from: string, to: string): PlantedBug {
@@ -53,12 +54,18 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   starvation: {
     violates: "no starvation",
-    edits: [{ file: "src/api/scheduling/handler-queue.ts", from: "this.#order.charge(tookMs)", to: "this.#order.charge(0)" }],
+    edits: [
+      { file: "src/api/scheduling/handler-queue.ts", from: "this.#order.charge(tookMs)", to: "this.#order.charge(0)" },
+    ],
   },
   "dropped-send": {
     violates: "acknowledged means delivered",
     edits: [
-      { file: "src/api/subscribe/listeners.ts", from: "this.#all) listener.unsubscribe();", to: "this.#all) listener.end();" },
+      {
+        file: "src/api/subscribe/listeners.ts",
+        from: "this.#all) listener.unsubscribe();",
+        to: "this.#all) listener.end();",
+      },
     ],
   },
   "missing-gap": {
@@ -145,7 +152,9 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "double-stall": {
     needs: (plan) => callsOf(plan).some(({ computeMs = 0 }) => computeMs >= 2_000),
     violates: "alive means alive",
-    edits: [{ file: "src/api/scheduling/handler-slices.ts", from: "hasBlocked && this.#handlersMs >= sliceMs", to: "false" }],
+    edits: [
+      { file: "src/api/scheduling/handler-slices.ts", from: "hasBlocked && this.#handlersMs >= sliceMs", to: "false" },
+    ],
   },
   "ack-before-replication": queueBug("no job lost", "replication/replication", "await this.commit()", "this.commit()"),
   "ack-before-sync": queueBug(

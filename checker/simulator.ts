@@ -2,6 +2,7 @@
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import type { Plan } from "../src/sim/checker/plan.js";
+import type { Scenario } from "../src/sim/scenario/scenario.js";
 import type { Outcome } from "./report.js";
 
 /** One thread. It is replaced after a run that has hung or crashed it. */
@@ -12,7 +13,7 @@ export class Simulator {
   #worker: Worker | undefined;
 
   /**
-   * @param script - the bundle of `thread.ts`
+   * @param script - the bundle of `thread.ts` for plans, or of `explore/swarm-thread.ts` for scenarios
    * @param hangMs - real time without a turn of the thread's event loop that counts as an endless loop
    */
   constructor(script: string, hangMs = 20_000) {
@@ -21,7 +22,7 @@ export class Simulator {
   }
 
   /** @param trace - a file for the history */
-  async run(plan: Plan, trace?: string): Promise<Outcome> {
+  async run(plan: Plan | Scenario, trace?: string): Promise<Outcome> {
     this.#worker ??= new Worker(this.#script, { workerData: this.#heartbeats, execArgv: [] });
     const hang = new AbortController();
     const watchdog = setInterval(() => Atomics.exchange(this.#heartbeats, 0, 0) === 0 && hang.abort(), this.#hangMs);

@@ -1,7 +1,6 @@
 /** Runs plans one after the other, and saves each one that fails. */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Plan } from "../../src/sim/checker/plan.js";
 import type { Outcome } from "../report.js";
 import { Simulator } from "../simulator.js";
 import { type AnyPlan, targets } from "./targets.js";
@@ -70,8 +69,7 @@ export class Explorer {
   async #run(workload: string, plan: AnyPlan): Promise<Outcome["violations"]> {
     const { thread } = targets[workload]!;
     if (!this.#simulators.has(thread)) this.#simulators.set(thread, new Simulator(this.#settings.scripts.get(thread)!));
-    // A simulator only passes the plan on to its thread.
-    return (await this.#simulators.get(thread)!.run(plan as Plan)).violations;
+    return (await this.#simulators.get(thread)!.run(plan)).violations;
   }
 
   #save(

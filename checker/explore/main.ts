@@ -106,7 +106,7 @@ print("started", { firstSeed, workloads: names }, `exploring ${names.join(", ")}
 const scripts = new Map<string, string>();
 for (const thread of new Set(names.map((name) => targets[name]!.thread))) {
   scripts.set(thread, join(folder, `thread-${scripts.size}.mjs`));
-  await bundle(thread, scripts.get(thread)!, bug);
+  await bundle(thread, scripts.get(thread)!, bug?.edits);
 }
 const endAt = performance.now() + (options.for ?? (options.runs === undefined ? defaultMs : Number.POSITIVE_INFINITY));
 

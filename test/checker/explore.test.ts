@@ -67,7 +67,7 @@ test("a failure of the swarm is shrunk, and saved as a scenario that the simulat
   const script = join(tempFolder(), "thread.mjs");
   const from = "const run = new ScenarioRun(plan, {});";
   const to = `if (plan.steps.length > 0) throw new Error("planted"); ${from}`;
-  await bundle(thread, script, { violates: "host keeps running", edits: [{ file: thread, from, to }] });
+  await bundle(thread, script, [{ file: thread, from, to }]);
   const scripts = new Map([[thread, script]]);
   const explorer = closedAtEnd(new Explorer({ scripts, out, shrinkMs: 3_600_000, progress() {} }));
   const failure = (await explorer.explore("swarm", 3))!;

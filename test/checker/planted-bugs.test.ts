@@ -41,10 +41,7 @@ test.each([
 ])("a run that ends in %s is a violation", async (text, code) => {
   const script = join(tempFolder(), "thread.mjs");
   const from = "drainHooks.begin(limitMs!);";
-  await bundle("checker/thread.ts", script, {
-    violates: "host keeps running",
-    edits: [{ file: "src/api/shutdown/graceful-shutdown.ts", from, to: code + from }],
-  });
+  await bundle("checker/thread.ts", script, [{ file: "src/api/shutdown/graceful-shutdown.ts", from, to: code + from }]);
   const simulator = new Simulator(script, 5_000);
   atEnd(() => simulator.close());
   const plan = { randomSeed: 1, latencyMaxMs: 1, seeds: 0, contacts: 1, slots: [{ concurrency: 1 }], steps: [] };

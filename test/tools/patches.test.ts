@@ -1,0 +1,29 @@
+/** Planted bugs quote the sources. This notices at once when a refactoring has changed a quoted line. */
+import { readFileSync } from "node:fs";
+import { transformSync } from "esbuild";
+import { expect, test } from "vitest";
+import { applyEdits } from "../../checker/edits.js";
+import { plantedBugs } from "../../checker/planted-bugs.js";
+import { swarmBugs } from "../../checker/swarm-bugs.js";
+import { silentChanges } from "./silent-changes.js";
+
+test.each([
+  ...Object.entries(plantedBugs).map(([name, { edits }]) => [name, edits] as const),
+  ...[...swarmBugs, ...silentChanges].map((bug) => [bug.name, [bug]] as const),
+])("a planted bug still applies, and leaves valid syntax: %s", (_name, edits) => {
+  for (const { file } of edits) {
+    const source = readFileSync(file, "utf8");
+    const patched = applyEdits(file, source, edits);
+    expect(patched).not.toBe(source);
+    transformSync(patched, { loader: "ts", sourcefile: file });
+  }
+});
+
+test.each(["b", "a a"])("an edit that does not match exactly once is rejected: %s", (source) => {
+  expect(() => applyEdits("x.ts", source, [{ file: "x.ts", from: "a", to: "c" }])).toThrow("exactly once: a");
+});
+
+test("the slow tests search for six of the swarm's bugs", () => {
+  expect(swarmBugs.length).toBeGreaterThanOrEqual(12);
+  expect(swarmBugs.filter(({ isShort }) => isShort)).toHaveLength(6);
+});

@@ -1,0 +1,37 @@
+/** Bugs that change what peers send or report, but not when. The simulator's own hash misses them. */
+import type { Edit } from "../../checker/edits.js";
+import type { Run } from "../../tools/fingerprint/record.js";
+
+interface SilentChange extends Edit {
+  readonly name: string;
+  readonly workload: Run["workload"];
+  /** Matches the first record of the original run that the bug changes. */
+  readonly record: RegExp;
+}
+
+export const silentChanges: readonly SilentChange[] = [
+  {
+    name: "a missing dead event",
+    file: "src/core/wiring/event-router.ts",
+    from: "notify({ type: event.change,",
+    to: 'notify({ type: event.change === "dead" ? "update" : event.change,',
+    workload: "scenarios",
+    record: /"event":"dead"/,
+  },
+  {
+    name: "a wrong hop count",
+    file: "src/core/plumtree/plumtree.ts",
+    from: "round: round + 1, batch",
+    to: "round: round + 2, batch",
+    workload: "scenarios",
+    record: / gossip /,
+  },
+  {
+    name: "a wrong attempt number",
+    file: "src/api/jobs/dispatched-job.ts",
+    from: "attempt: this.#attempts + 1",
+    to: "attempt: this.#attempts + 2",
+    workload: "peers",
+    record: /"attempt":1/,
+  },
+];
