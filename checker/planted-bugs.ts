@@ -26,9 +26,7 @@ function callsOf({ steps }: Plan): Call[] {
 export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   freeze: {
     violates: "host keeps running",
-    edits: [
-      { file: "src/core/wiring/event-router.ts", from: "parts.overlay.fallBackOn(now,", to: "parts.overlay.meet(now," },
-    ],
+    edits: [{ file: "src/core/wiring/join-routes.ts", from: "overlay.fallBackOn(now,", to: "overlay.meet(now," }],
   },
   "stalled-queue": {
     violates: "no idle worker",
@@ -146,7 +144,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
         from: "(request.allowAlone || !this.#parts.hasSilentSuspect())",
         to: "true",
       },
-      { file: "src/core/membership/overlay.ts", from: " && !this.#ask.listsOthers?.()", to: "" },
+      { file: "src/core/membership/overlay.ts", from: " && !this.#sources.listsOthers?.()", to: "" },
     ],
   },
   "double-stall": {

@@ -100,9 +100,9 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "nobody is ever buried",
-    file: "src/core/wiring/event-router.ts",
-    from: "parts.directory.table.bury(now, record, accusations);",
-    to: "parts.directory.table.clear(now, record);",
+    file: "src/core/wiring/failure-routes.ts",
+    from: "directory.table.bury(now, record, accusations);",
+    to: "directory.table.clear(now, record);",
     violates: "everyone agrees",
     foundBy: 1_920,
   },
@@ -255,7 +255,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "the signature of a repair is not checked",
-    file: "src/core/peer-core.ts",
+    file: "src/core/wiring/batch-verifier.ts",
     from: "const verdict = self.signatures.judge(batch);",
     to: 'const verdict = message.type === "repair" ? "believed" : self.signatures.judge(batch);',
     violates: "own name only",

@@ -12,6 +12,7 @@ import { type Contact, isCapable, type PeerId } from "./model/identity.js";
 import { type Entry, straightCapability } from "./model/message.js";
 import type { Accusation } from "./model/record.js";
 import { isInUse, type Tree } from "./plumtree/trees.js";
+import { longAgo } from "./timing/timers.js";
 import type { Components } from "./wiring/components.js";
 
 /** A peer's place in one broadcast tree. A snapshot. */
@@ -59,7 +60,7 @@ export class Inspection {
 
   /** Whether this peer has ever known another member, or a seed has confirmed that it is the first one. */
   get hasFoundNetwork(): boolean {
-    return this.#parts.hasFoundNetwork;
+    return this.#parts.joinStatus.hasFoundNetwork;
   }
 
   get config(): PeerConfig {
@@ -138,7 +139,7 @@ function treeState(now: number, tree: Readonly<Tree>): TreeState {
     parent: tree.parent?.contact,
     eager: tree.edges.filter(({ isEager }) => isEager).map(({ neighbor }) => neighbor.contact),
     lazy: tree.edges.filter(({ isEager }) => !isEager).map(({ neighbor }) => neighbor.contact),
-    activeAt: activeAt === Number.NEGATIVE_INFINITY ? undefined : activeAt,
+    activeAt: activeAt === longAgo ? undefined : activeAt,
   };
 }
 

@@ -3,7 +3,8 @@
 import { type OverlayConfig, peerDefaults } from "../../src/core/config.js";
 import type { DownReason, Effects, LinkId } from "../../src/core/effects.js";
 import type { HelloSelf } from "../../src/core/links/handshake.js";
-import { Overlay, type OverlayEvent } from "../../src/core/membership/overlay.js";
+import { Overlay } from "../../src/core/membership/overlay.js";
+import type { OverlayEvent } from "../../src/core/membership/overlay-context.js";
 import type { Address } from "../../src/core/model/address.js";
 import type { Contact, PeerId } from "../../src/core/model/identity.js";
 import type { Message } from "../../src/core/model/message.js";

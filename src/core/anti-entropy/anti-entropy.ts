@@ -23,6 +23,7 @@ import {
 import { nearly } from "../random.js";
 import { IdleDetector } from "../timing/idle-detector.js";
 import type { Timer } from "../timing/timers.js";
+import { longAgo } from "../timing/timers.js";
 import type { Digest, DigestSource } from "./digest-index.js";
 
 /** A set that neighbors compare. */
@@ -270,7 +271,7 @@ export class AntiEntropy {
 }
 
 function wasToldAll(now: number, { toldAllAt }: Side, set: SetName): boolean {
-  return now - (toldAllAt.get(set) ?? Number.NEGATIVE_INFINITY) < toldAllMs;
+  return now - (toldAllAt.get(set) ?? longAgo) < toldAllMs;
 }
 
 /** Whether there are prefixes, all of the same length and without duplicates. */

@@ -90,6 +90,11 @@ export class Directory implements ReplicatedSet {
     });
   }
 
+  /** Whether all other peers have died or left. A directory that holds only neighbors cannot tell. */
+  get isLastMember(): boolean {
+    return this.#holdsAll && this.table.present === 1 && !this.own.hasLeft;
+  }
+
   get own(): PeerRecord {
     return this.#own.record;
   }

@@ -11,6 +11,7 @@
 
 import type { Neighbor } from "../model/identity.js";
 import { TokenBucket } from "../timing/rate-limits.js";
+import { longAgo } from "../timing/timers.js";
 
 /** New peers per neighbor and second, on average. */
 const perSecond = 20;
@@ -24,7 +25,7 @@ export class JoinRateLimiter {
   readonly #budgets = new Map<Neighbor, TokenBucket>();
   /** Budgets of former neighbors. New neighbors inherit them, so an attacker gains nothing by connecting again. */
   readonly #freeBudgets: TokenBucket[] = [];
-  #newUntil = Number.NEGATIVE_INFINITY;
+  #newUntil = longAgo;
   /** The neighbor without a limit while this peer is new: the first one that reports a peer. */
   #guide: Neighbor | undefined;
 

@@ -2,10 +2,12 @@
  * A peer's own record. If others say something wrong about the peer, it refutes: it renews the record, with a higher
  * incarnation than any that was claimed for it.
  */
+
 import type { ComponentSelf } from "../component.js";
 import { type PeerProfile, type PeerRecord, profileOf } from "../model/record.js";
 import type { Signatures } from "../model/signatures.js";
 import type { Timer, Timers } from "../timing/timers.js";
+import { longAgo } from "../timing/timers.js";
 
 /** The shortest pause between two refutations. It must be shorter than the time to refute an accusation. */
 const pauseMinMs = 100;
@@ -18,7 +20,7 @@ export class OwnRecord {
   record: PeerRecord;
   readonly #signatures: Signatures;
   readonly #refuteTimer: Timer;
-  #refutedAt = Number.NEGATIVE_INFINITY;
+  #refutedAt = longAgo;
   #pauseMs = pauseMinMs;
   /** The highest incarnation of a wrong claim. A refutation must exceed it. */
   #above = 0;

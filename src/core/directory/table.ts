@@ -14,6 +14,7 @@ import type { Summary } from "../model/message.js";
 import { type Accusation, isNewer, type PeerRecord, type PeerStatus } from "../model/record.js";
 import { applicationTags, isUndialable } from "../model/reserved-tags.js";
 import type { Timer, Timers } from "../timing/timers.js";
+import { longAgo } from "../timing/timers.js";
 
 /** What happened to an entry. */
 export type ChangeType = "join" | "update" | "suspect" | "alive" | "dead" | "leave";
@@ -51,7 +52,7 @@ export class DirectoryTable implements Members {
   /** How long neighbors are told of a peer that has died or left. */
   readonly endedMaxAgeMs: number;
   /** When an entry last changed. A new incarnation without other changes does not count. */
-  changedAt = Number.NEGATIVE_INFINITY;
+  changedAt = longAgo;
   readonly #config: DirectoryConfig;
   readonly #doubtTimer: Timer;
   readonly #forgetTimer: Timer;

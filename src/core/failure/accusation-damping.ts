@@ -1,7 +1,9 @@
 /** Defenses against false accusers, this peer included. */
+
 import { lruSet } from "../collections/lru.js";
 import type { PeerId } from "../model/identity.js";
 import { backoffMs } from "../timing/backoff.js";
+import { longAgo } from "../timing/timers.js";
 
 /** How long this peer accuses nobody of silence after a wrong accusation. It doubles with each further one. */
 const muteFirstMs = 2_000;
@@ -27,11 +29,11 @@ const refutersMax = 64;
  * minute.
  */
 export class AccusationDamping {
-  #goneRefutedAt = Number.NEGATIVE_INFINITY;
+  #goneRefutedAt = longAgo;
   /** When each peer last refuted. */
   readonly #refuters = new Map<PeerId, number>();
   #mistakes = 0;
-  #mistakenAt = Number.NEGATIVE_INFINITY;
+  #mistakenAt = longAgo;
 
   /** Whether this peer may accuse others of silence. */
   mayAccuse(now: number): boolean {

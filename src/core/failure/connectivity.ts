@@ -5,8 +5,9 @@
  * Its answer has to be as recent as a neighbor's would be, because the network can fail at any moment, and leases are
  * renewed far too seldom for that. So the seeds are probed for as long as all peers are silent.
  */
+
 import type { Keepalive } from "../links/keepalive.js";
-import { never } from "../timing/timers.js";
+import { longAgo } from "../timing/timers.js";
 
 /** A peer that receives nothing for this long is cut off: normally something arrives every second. */
 const unheardMs = 5_000;
@@ -16,11 +17,11 @@ const seedProbeIntervalMs = unheardMs / 2;
 /** What one peer knows about its own network. */
 export class Connectivity {
   readonly #keepalive: Pick<Keepalive, "lastHeardAt">;
-  #seedsProbedAt = -never;
-  #seedAnsweredAt = -never;
+  #seedsProbedAt = longAgo;
+  #seedAnsweredAt = longAgo;
   #unansweredSince: number | undefined;
   /** When the answer of a seed last ended a time of being cut off. */
-  #restoredAt = -never;
+  #restoredAt = longAgo;
 
   constructor(keepalive: Pick<Keepalive, "lastHeardAt">) {
     this.#keepalive = keepalive;

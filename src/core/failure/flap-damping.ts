@@ -15,8 +15,11 @@ import type { ComponentContext } from "../component.js";
 import type { DirectoryConfig } from "../config.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
+import type { Members } from "../model/members.js";
 import type { PeerRecord } from "../model/record.js";
+import { maxPauseMsOf } from "../model/reserved-tags.js";
 import { backoffMs } from "../timing/backoff.js";
+import { saysUnresponsive } from "./suspicion.js";
 
 /** A neighbor that was declared dead counts as alive again. */
 export interface FlapDampingEvent {
@@ -129,4 +132,12 @@ export class FlapDamping {
     const { flapDampingMs } = this.#config;
     return wasUnresponsive && count > 1 ? backoffMs(count - 2, flapDampingMs, flapDampingMs * 2 ** doublingsMax) : 0;
   }
+}
+
+/**
+ * Whether a dead peer was accused of sending without answering. For a peer that may pause, the same evidence means only
+ * that its machine was unreachable, so it does not count.
+ */
+export function diedUnresponsive(members: Pick<Members, "accusationsOf">, record: PeerRecord): boolean {
+  return maxPauseMsOf(record) === 0 && members.accusationsOf(record.id).some(saysUnresponsive);
 }

@@ -1,7 +1,8 @@
 /** Tracks the peers that are new at their address. Such a peer may be behind a NAT, and not have found out yet. */
+
 import { lruSet } from "../collections/lru.js";
 import type { PeerId } from "../model/identity.js";
-import { never } from "../timing/timers.js";
+import { longAgo } from "../timing/timers.js";
 
 const rememberedMax = 4_096;
 
@@ -17,12 +18,12 @@ export class UntestedPeers {
 
   /** When a peer stops counting as untested. */
   until(id: PeerId): number {
-    return this.#times.get(id)?.until ?? -never;
+    return this.#times.get(id)?.until ?? longAgo;
   }
 
   /** Like {@link until}, without an allowance for load. */
   unloadedUntil(id: PeerId): number {
-    return this.#times.get(id)?.unloadedUntil ?? -never;
+    return this.#times.get(id)?.unloadedUntil ?? longAgo;
   }
 
   /** Frees the entries that have expired. */

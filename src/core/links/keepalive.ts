@@ -1,24 +1,11 @@
-/**
- * Keepalive checks whether neighbors still answer on their links, and how far away they are.
- *
- * Everything that arrives on a link is a sign of life, so a busy link needs few probes. A silent neighbor is probed,
- * and given up after three silent probes in a row. An *unresponsive* neighbor sends messages but answers no probe: it
- * is given up after a longer time. Links keep their order. So the ack of a probe also confirms everything sent before
- * the probe.
- *
- * In a large network a peer probes its neighbors in turn, and marks those probes. Each neighbor then knows when the next
- * one is due, and probes back only if it is late. So in every interval some neighbor would miss a frozen peer, at the
- * cost of one probe instead of one per link.
- *
- * `failure/checker.ts` checks peers by new connections.
- */
-
 import type { ComponentContext } from "../component.js";
 import type { LinkConfig } from "../config.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import type { Ack, Probe } from "../model/message.js";
 import type { NeighborState } from "../peer-events.js";
-import { never, type Timer } from "../timing/timers.js";
+import { longAgo, never, type Timer } from "../timing/timers.js";
+import { LinkBarrier } from "./link-barrier.js";
+import { isRoundRobinNonce, noncesMax } from "./probe-nonces.js";
 
 /** Neighbors due within this share of `probeIntervalMs` are probed early, to save wake-ups. */
 const earlyShare = 0.2;
@@ -34,8 +21,6 @@ const backoffFactor = 3;
  * Without a limit, a neighbor that streams and never reads would stay.
  */
 const transferFactor = 20;
-/** Probes are numbered from 1 to this, and then from 1 again. A probe in turn adds this to its number. */
-const noncesMax = 0x1fff_ffff;
 /** A link that carries messages is still probed after this many intervals, to see whether the neighbor reads. */
 const busyIntervals = 3;
 /** One round of turns lasts this many intervals. With fewer neighbors, the gaps between turns would be too long. */
@@ -59,7 +44,7 @@ export type KeepaliveEvent =
   | { readonly type: "doubted"; readonly neighbor: Neighbor }
   /** A probe was not answered in time, and another peer's check has failed too. */
   | { readonly type: "confirmed-silent"; readonly neighbor: Neighbor }
-  /** The neighbor must be given up: it is silent, reads too slowly, or answers no probe. */
+  /** The neighbor must be dropped: it is silent, reads too slowly, or answers no probe. */
   | { readonly type: "silent" | "slow" | "unresponsive"; readonly neighbor: Neighbor }
   /** This process was stopped or blocked for this long. */
   | { readonly type: "was-away"; readonly forMs: number };
@@ -84,24 +69,35 @@ interface Watched {
   nonce: number;
   /** Probes in a row after which nothing arrived. */
   silences: number;
-  /** The mark that the next ack confirms; 0 for none. */
-  mark: number;
-  /** The mark that the ack after the next one confirms; 0 for none. */
-  nextMark: number;
+  readonly barrier: LinkBarrier;
   rttMs: number;
   /** When it is this neighbor's turn to be probed. */
   turnAt: number;
   /** Whether the neighbor probes in turn, and when its next such probe is overdue. Until then, silence is normal. */
   takesTurns: boolean;
   expectedAt: number;
-  /** Whether another peer has accused it since its last ack, of a silence that this peer has seen too. */
+  /** Whether, since its last ack, another peer has accused it while it was silent on this link too. */
   isAccused: boolean;
 }
 
-/** Keepalive for all neighbors of one peer. */
+/**
+ * Probes neighbors, to see whether they still answer and how far away they are.
+ *
+ * Any frame is a sign of life, so a busy link needs few probes. A neighbor is dropped when it is:
+ * - `silent`: nothing has arrived after three probes in a row. The first miss starts a health check.
+ * - `unresponsive`: it sends frames, but has answered no probe for `unresponsiveMaxMs`.
+ * - `slow`: its link has been congested for `slowMaxMs`.
+ *
+ * In a large network a peer probes its neighbors round-robin (they "take turns"), and says so in the nonce. Each
+ * neighbor then knows when the next probe is due, and probes back only if it is late. So in every interval some
+ * neighbor would notice a frozen peer, at the cost of one probe instead of one per link.
+ *
+ * Each neighbor has at most one nonce outstanding. Its ack also completes the {@link LinkBarrier}.
+ *
+ * Specification: docs/internals/protocol/connections.md, "Keepalive".
+ */
 export class Keepalive {
-  /** When any neighbor last sent something. */
-  lastHeardAt = -never;
+  #lastHeardAt = longAgo;
   readonly #all = new Map<Neighbor, Watched>();
   readonly #config: LinkConfig;
   readonly #io: ComponentContext<KeepaliveEvent>;
@@ -116,6 +112,11 @@ export class Keepalive {
     this.#config = config;
     this.#io = io;
     this.#timer = io.timers.add("probe-neighbors", (now) => this.timeout(now));
+  }
+
+  /** When any neighbor last sent something. */
+  get lastHeardAt(): number {
+    return this.#lastHeardAt;
   }
 
   stateOf(neighbor: Neighbor): NeighborState {
@@ -141,12 +142,11 @@ export class Keepalive {
       congestedSince: never,
       nonce: 0,
       silences: 0,
-      mark: 0,
-      nextMark: 0,
+      barrier: new LinkBarrier(),
       rttMs: never,
       turnAt: never,
       takesTurns: false,
-      expectedAt: -never,
+      expectedAt: longAgo,
       isAccused: false,
     };
     this.#all.set(neighbor, watched);
@@ -163,11 +163,11 @@ export class Keepalive {
 
   heard(now: number, neighbor: Neighbor): void {
     const watched = this.#all.get(neighbor);
-    // Hundreds of messages may arrive within a millisecond.
+    // Fast path: hundreds of frames may arrive within one millisecond.
     if (watched === undefined || watched.heardAt === now) return;
     watched.heardAt = now;
     if (now - watched.unansweredSince >= unresponsiveSignMs) watched.spokeSince = Math.min(watched.spokeSince, now);
-    this.lastHeardAt = now;
+    this.#lastHeardAt = now;
   }
 
   /** Bulk data moves on a neighbor's link. A probe or its ack may wait behind that. */
@@ -178,7 +178,7 @@ export class Keepalive {
     watched.unansweredSince = now;
     watched.spokeSince = never;
     watched.silences = 0;
-    // The backlog of a dropped neighbor would still take the uplink, beside that of the next one.
+    // Keep a congested neighbor while data moves. If it were replaced, both backlogs would compete for the uplink.
     if (isCongested(watched)) watched.congestedSince = now;
   }
 
@@ -191,13 +191,21 @@ export class Keepalive {
 
   /** When the neighbor last sent something; −Infinity if it is not a neighbor. */
   heardAt(neighbor: Neighbor): number {
-    return this.#all.get(neighbor)?.heardAt ?? Number.NEGATIVE_INFINITY;
+    return this.#all.get(neighbor)?.heardAt ?? longAgo;
   }
 
   /** Whether none of several neighbors answers. The fault is then most likely this peer's own. */
   get isIsolated(): boolean {
     const since = this.#io.timers.ranAt - this.#config.probeIntervalMs - this.#config.probeTimeoutMs / 2;
     return this.#holdsForAll(({ nonce, heardAt, silences }) => nonce !== 0 && (silences > 0 || heardAt < since));
+  }
+
+  /**
+   * Whether no working neighbor rules out a fault in this peer's own network. The seeds are probed only then, because a
+   * wakeup for each late neighbor would add load to a saturated fleet.
+   */
+  get mayBeIsolated(): boolean {
+    return this.#io.neighbors.length <= 1 || this.isIsolated;
   }
 
   /** Whether a neighbor has confirmed nothing for longer than on any working link, so that one end was away. */
@@ -217,7 +225,7 @@ export class Keepalive {
     const watched = [...this.#all.values()].find(({ neighbor }) => neighbor.contact.id === id);
     if (watched === undefined || !watched.takesTurns || watched.isAccused) return;
     watched.isAccused = now - watched.heardAt >= this.#config.probeTimeoutMs + checkTimeoutMs;
-    watched.expectedAt = -never;
+    watched.expectedAt = longAgo;
     if (watched.isAccused && watched.silences > 0)
       this.#io.emit(now, { type: "confirmed-silent", neighbor: watched.neighbor });
     this.#setTimer(now);
@@ -248,14 +256,9 @@ export class Keepalive {
    */
   request(now: number, neighbor: Neighbor, mark: number): void {
     const watched = this.#all.get(neighbor);
-    if (watched === undefined) return;
-    if (watched.mark !== 0) {
-      watched.nextMark = mark;
-      return;
-    }
-    // A probe without a mark is replaced.
+    if (watched === undefined || !watched.barrier.request(mark)) return;
+    // A pending probe predates this data, so its ack cannot confirm delivery. Send a new one.
     watched.nonce = 0;
-    watched.mark = mark;
     this.#probe(now, watched);
   }
 
@@ -263,51 +266,52 @@ export class Keepalive {
     const watched = this.#all.get(neighbor);
     if (message.type === "probe") {
       this.#io.send(neighbor.link, { type: "ack", nonce: message.nonce });
-      if (watched !== undefined && message.nonce > noncesMax && message.nonce <= 2 * noncesMax) {
+      if (watched !== undefined && isRoundRobinNonce(message.nonce)) {
         const { probeIntervalMs } = this.#config;
         watched.takesTurns = true;
         watched.expectedAt =
           now + this.#roundMs + this.#io.delays.timeoutMs(neighbor.contact.id, now, slackShare * probeIntervalMs);
         this.#setTimer(now);
       }
-    } else if (watched !== undefined && message.nonce === watched.nonce) this.#answered(now, watched);
+    } else if (watched !== undefined && message.nonce === watched.nonce) this.#onAck(now, watched);
     this.#probeEarly(now);
   }
 
-  /** Probes silent neighbors, and gives up those that have been silent for too long. */
+  /** Probes silent neighbors, and drops those that have been silent for too long. */
   timeout(now: number): void {
     const forMs = this.#io.load.stalledMs(this.#timer.dueAt);
     if (forMs > 0) this.#io.emit(now, { type: "was-away", forMs });
     if (this.#takesTurns !== this.#mayTakeTurns) this.#planTurns(now);
     for (const watched of this.#all.values()) {
       if (watched.turnAt <= now) this.#takeTurn(now, watched);
-      const why = this.#look(now, watched);
+      const why = this.#evaluate(now, watched);
       if (why !== undefined) this.#io.emit(now, { type: why, neighbor: watched.neighbor });
     }
     this.#probeEarly(now);
     this.#setTimer(now);
   }
 
-  #answered(now: number, watched: Watched): void {
-    const { mark, nextMark, askedAt, neighbor } = watched;
+  #onAck(now: number, watched: Watched): void {
+    const { barrier, askedAt, neighbor } = watched;
     const { delays } = this.#io;
     // TCP loses nothing, so this ack answers the first copy of the probe.
     const rttMs = now - askedAt;
     if (watched.sentAt === askedAt || watched.rttMs === never) watched.rttMs = rttMs;
     const isInTime = delays.measured(now, neighbor.contact.id, rttMs) && watched.silences === 0;
     neighbor.rttMs = delays.baseRttMs(neighbor.contact.id)!;
-    watched.nonce = watched.silences = watched.mark = watched.nextMark = 0;
+    watched.nonce = watched.silences = 0;
     watched.ackedAt = now;
     watched.confirmedAt = Math.max(watched.confirmedAt, askedAt);
     watched.isAccused = false;
     watched.unansweredSince = watched.spokeSince = never;
     this.#setTimer(now);
-    if (nextMark !== 0) this.request(now, neighbor, nextMark);
-    if (mark !== 0) this.#io.emit(now, { type: "taken", neighbor, mark });
+    const mark = barrier.onAck();
+    if (barrier.isPending) this.#probe(now, watched);
+    if (mark !== undefined) this.#io.emit(now, { type: "taken", neighbor, mark });
     this.#io.emit(now, { type: "acked", neighbor, isInTime, askedAt });
   }
 
-  /** Probes give way to the application, but less than other maintenance does: a verdict waits for them. */
+  /** Under overload the interval only doubles, unlike other maintenance, because failure detection depends on it. */
   #intervalMs(since?: number): number {
     const { probeIntervalMs } = this.#config;
     return Math.min(2 * probeIntervalMs, this.#io.load.scale(probeIntervalMs, since));
@@ -332,14 +336,14 @@ export class Keepalive {
   }
 
   #takeTurn(now: number, watched: Watched): void {
-    // Whole rounds, or a stall would bring all turns together.
+    // Advance by whole rounds. Otherwise all neighbors would be probed at the same moment after a stall.
     watched.turnAt += this.#roundMs * (1 + Math.floor((now - watched.turnAt) / this.#roundMs));
     if (watched.nonce === 0) this.#probe(now, watched, noncesMax);
   }
 
-  /** A probe has gone unanswered. More links may be broken, so none is expected to be silent. */
-  #missed(now: number, { neighbor, isAccused }: Watched): void {
-    for (const other of this.#all.values()) other.expectedAt = -never;
+  /** More links may be broken, so stop waiting for round-robin probes, and probe every silent neighbor. */
+  #onProbeMissed(now: number, { neighbor, isAccused }: Watched): void {
+    for (const other of this.#all.values()) other.expectedAt = longAgo;
     this.#io.emit(now, { type: "doubted", neighbor });
     if (isAccused) this.#io.emit(now, { type: "confirmed-silent", neighbor });
   }
@@ -351,9 +355,9 @@ export class Keepalive {
     }
   }
 
-  /** @returns why a neighbor must be given up; undefined if it stays */
-  #look(now: number, watched: Watched): "silent" | "slow" | "unresponsive" | undefined {
-    if (this.#givenUpAt(watched) <= now) {
+  /** @returns why a neighbor must be dropped; undefined if it stays */
+  #evaluate(now: number, watched: Watched): "silent" | "slow" | "unresponsive" | undefined {
+    if (this.#dropAt(watched) <= now) {
       if (isCongested(watched)) {
         if (!this.#holdsForAll(isCongested)) return "slow";
       } else if (isUnresponsive(watched.heardAt, watched)) return "unresponsive";
@@ -361,7 +365,7 @@ export class Keepalive {
     if (this.#dueAt(watched) > now) return undefined;
     if (watched.nonce !== 0 && watched.heardAt < watched.sentAt) {
       watched.silences++;
-      if (watched.silences === 1) this.#missed(now, watched);
+      if (watched.silences === 1) this.#onProbeMissed(now, watched);
       if (watched.silences >= this.#config.silencesMax) return "silent";
     }
     this.#probe(now, watched);
@@ -371,15 +375,15 @@ export class Keepalive {
   #setTimer(now: number): void {
     let next = never;
     for (const watched of this.#all.values()) {
-      const givenUpAt = this.#givenUpAt(watched);
-      next = Math.min(next, this.#dueAt(watched), watched.turnAt, givenUpAt > now ? givenUpAt : never);
+      const dropAt = this.#dropAt(watched);
+      next = Math.min(next, this.#dueAt(watched), watched.turnAt, dropAt > now ? dropAt : never);
     }
     // A deadline can move into the past when a delay ends. A timer set to that time would look like a stall.
     this.#timer.set(Math.max(next, Math.min(now, this.#timer.at)));
   }
 
-  /** When a neighbor is given up as slow or unresponsive, if nothing changes. */
-  #givenUpAt(watched: Watched): number {
+  /** When a neighbor is dropped as slow or unresponsive, if nothing changes. */
+  #dropAt(watched: Watched): number {
     const { neighbor, congestedSince, unansweredSince } = watched;
     if (isCongested(watched)) return this.#io.load.after(congestedSince, this.#config.slowMaxMs);
     if (unansweredSince === never) return never;

@@ -1,6 +1,8 @@
 /** Finds out when this peer's writes are at another peer. */
+
 import type { LocalLoad } from "../timing/local-load.js";
 import type { Timer } from "../timing/timers.js";
+import { longAgo } from "../timing/timers.js";
 import type { StoredEntry } from "./entry.js";
 import type { ReplicationStream } from "./replication-stream.js";
 
@@ -37,7 +39,7 @@ export class Flushes {
   readonly #sources: FlushSources;
   /** The oldest comes first. */
   readonly #open = new Set<Flush>();
-  #progressAt = Number.NEGATIVE_INFINITY;
+  #progressAt = longAgo;
 
   constructor(sources: FlushSources) {
     this.#sources = sources;

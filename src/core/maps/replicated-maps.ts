@@ -13,6 +13,7 @@ import type { Neighbor, PeerId } from "../model/identity.js";
 import type { Copy, CopyOffer, CopyRequest, Entries, Entry } from "../model/message.js";
 import type { PeerEventOf, PeerSelf } from "../peer-events.js";
 import type { Timer, TimerHandler, TimerName } from "../timing/timers.js";
+import { longAgo } from "../timing/timers.js";
 import { costs, type Job, WorkScheduler } from "../timing/work-scheduler.js";
 import { MapBootstrap } from "./bootstrap.js";
 import { rosterMap, type StoredEntry } from "./entry.js";
@@ -79,8 +80,8 @@ export class ReplicatedMaps implements ReplicatedSet {
   /** Copies that wait until the files are read. */
   readonly #postponed = new Map<ReplicationStream, CopyRequest["scope"]>();
   #filesUnread = 0;
-  #toldAt = Number.NEGATIVE_INFINITY;
-  #legacyAt = Number.NEGATIVE_INFINITY;
+  #toldAt = longAgo;
+  #legacyAt = longAgo;
 
   constructor({ contact, epoch }: PeerSelf, sources: MapsSources, io: ComponentContext<MapsEvent>) {
     this.#id = contact.id;

@@ -6,13 +6,13 @@
  */
 
 import { Queue } from "../collections/queue.js";
+import { streamNonceMin } from "../links/probe-nonces.js";
 import { isCapable, type Neighbor } from "../model/identity.js";
 import { copiesCapability, type Entry, type Message } from "../model/message.js";
+import { longAgo } from "../timing/timers.js";
 import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.js";
 import { bytesOf, pageMaxBytes, rosterMap, StoredEntry } from "./entry.js";
 
-/** Probes of feeds are numbered from here on. Keepalive uses the numbers below. */
-export const streamNonceMin = 2 ** 30;
 /** Limit for unconfirmed bytes. It is far below the size at which a link counts as congested. */
 const windowMaxBytes = 262_144;
 /** A small entry takes this much of the window: the reader's time depends on the count, too. */
@@ -51,7 +51,7 @@ export class ReplicationStream {
   writtenPosition = 0;
   confirmedPosition = 0;
   /** When the neighbor last confirmed something. */
-  confirmedAt = Number.NEGATIVE_INFINITY;
+  confirmedAt = longAgo;
   /** Number of entries so far in the copy that the neighbor sends. */
   receivedCount = 0;
   readonly #sources: StreamSources;
@@ -61,7 +61,7 @@ export class ReplicationStream {
   /** The position after the writes that waited when the link came up. */
   readonly #backlogPosition: number;
   #copy: CopySource | undefined;
-  #copyAt = Number.NEGATIVE_INFINITY;
+  #copyAt = longAgo;
   readonly #marks: Mark[] = [];
   #lastMark: Mark = { nonce: streamNonceMin, position: 0, bytes: 0, writes: [] };
   #writes: [StoredEntry, Entry][] = [];

@@ -14,6 +14,7 @@ import { bySlot, type Neighbor, type PeerId } from "../model/identity.js";
 import type { Beacon } from "../model/message.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import type { Timer } from "../timing/timers.js";
+import { longAgo } from "../timing/timers.js";
 
 /** A peer grows its own tree if all roots are farther away than this, in links of average length. */
 const borrowLinksMax = 3;
@@ -48,7 +49,7 @@ const missingLongMs = 1_000;
 /** A missing message is forgotten after this time: the next one starts {@link missingLongMs} again. */
 const missingForgottenMs = 10_000;
 
-/** The link to one neighbor, as a part of one tree. Times are −Infinity for "never". */
+/** The link to one neighbor, as a part of one tree. Times are `longAgo` until the event has happened. */
 export interface Edge {
   readonly neighbor: Neighbor;
   /** Whether the neighbor gets whole messages. Otherwise it gets announcements. */
@@ -63,7 +64,7 @@ export interface Edge {
   prunedAt: number;
 }
 
-/** One tree, as one peer sees it. Times are −Infinity for "never". */
+/** One tree, as one peer sees it. Times are `longAgo` until the event has happened. */
 export interface Tree {
   /** The root. */
   readonly id: PeerId;
@@ -88,8 +89,6 @@ export interface Tree {
   /** A counter over all trees. The tree with the lowest value was unused for longest. */
   usedAt: number;
 }
-
-const never = Number.NEGATIVE_INFINITY;
 
 /** All trees that one peer knows. */
 export class Trees {
@@ -251,7 +250,7 @@ export class Trees {
     if (tree.activeAt <= announcedAt) return true;
     if (now - tree.missedAt > missingForgottenMs) tree.missedAt = now;
     if (now - tree.missedAt < this.#io.load.scale(missingLongMs)) return false;
-    tree.missedAt = never;
+    tree.missedAt = longAgo;
     return true;
   }
 
@@ -266,7 +265,7 @@ export class Trees {
       edge.isEager = true;
       edge.isChild = true;
       edge.distance = Number.POSITIVE_INFINITY;
-      edge.prunedAt = never;
+      edge.prunedAt = longAgo;
       if (tree.parent !== neighbor) continue;
       tree.parent = undefined;
       lost.push(tree);
@@ -380,7 +379,7 @@ export class Trees {
   #ask(now: number, tree: Tree, edge: Edge): void {
     edge.isEager = true;
     edge.isChild = false;
-    edge.prunedAt = never;
+    edge.prunedAt = longAgo;
     edge.graftedAt = now;
     this.#io.send(edge.neighbor.link, { type: "graft", tree: tree.id });
   }
@@ -466,9 +465,9 @@ export class Trees {
       distance: Number.POSITIVE_INFINITY,
       parent: undefined,
       readyAt,
-      activeAt: never,
-      publishedAt: never,
-      missedAt: never,
+      activeAt: longAgo,
+      publishedAt: longAgo,
+      missedAt: longAgo,
       heardAt: readyAt,
       usedAt: ++this.#uses,
     };
@@ -483,7 +482,7 @@ export class Trees {
  * announcements for its repair.
  */
 function acceptsAnyPath({ parent, activeAt, publishedAt }: Tree): boolean {
-  return parent === undefined && activeAt === never && publishedAt === never;
+  return parent === undefined && activeAt === longAgo && publishedAt === longAgo;
 }
 
 /** The edge with the shortest path to the root, if any path is known. */
@@ -500,7 +499,7 @@ function latencyMs({ rttMs }: Neighbor): number {
 
 function newEdge(neighbor: Neighbor, isEager: boolean): Edge {
   const distance = Number.POSITIVE_INFINITY;
-  return { neighbor, isEager, isChild: false, distance, graftedAt: never, prunedAt: never };
+  return { neighbor, isEager, isChild: false, distance, graftedAt: longAgo, prunedAt: longAgo };
 }
 
 function edgeTo({ edges }: Tree, neighbor: Neighbor): Edge {

@@ -5,7 +5,7 @@ import { DialQueue } from "./dial-queue.js";
 import type { LocalLoad } from "./local-load.js";
 import type { PeerDelays } from "./peer-delays.js";
 import { TokenBucket } from "./rate-limits.js";
-import { never, type Timers } from "./timers.js";
+import { longAgo, type Timers } from "./timers.js";
 import { UplinkWindow } from "./uplink-window.js";
 
 /**
@@ -42,7 +42,7 @@ export class Admission {
   readonly #peerCount: () => number;
   readonly #hedges = new TokenBucket(hedgesPerSecond, hedgesBurst);
   readonly #unpaced = new TokenBucket(unpacedPerSecond, unpacedBurst);
-  #publishedAt = -never;
+  #publishedAt = longAgo;
 
   constructor(timers: Timers, delays: PeerDelays, peerCount: () => number) {
     this.#load = timers.load;

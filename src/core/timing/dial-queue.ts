@@ -2,9 +2,10 @@
  * Dials wait here for a permit. A handshake takes some 3 ms of CPU time on both sides, so dials that all began at once
  * would delay probes, messages and each other.
  */
+
 import type { PeerDelays } from "./peer-delays.js";
 import { Throttle } from "./rate-limits.js";
-import { never, type Timer, type Timers } from "./timers.js";
+import { longAgo, never, type Timer, type Timers } from "./timers.js";
 
 /** What waits for a dial, the most urgent first. */
 export type DialPriority = "check" | "call" | "broadcast" | "maintenance";
@@ -55,7 +56,7 @@ export class DialQueue {
    *
    * @param notBefore - the end of a backoff. It causes no wakeup unless a permit is free by then
    */
-  request(now: number, key: unknown, priority: DialPriority, start: DialStart, notBefore = -never): void {
+  request(now: number, key: unknown, priority: DialPriority, start: DialStart, notBefore = longAgo): void {
     const lane = this.#lanes[priority];
     for (const other of this.#byUrgency) if (other !== lane) other.waiting.delete(key);
     const at = Math.max(notBefore, this.#permitAt(lane, now));

@@ -5,6 +5,7 @@
  * the last of many receivers then hears nothing for seconds, and takes the sender for dead. So only two such windows
  * are written at once. Other flows start with one slice, whose ack shows how long the queue is.
  */
+import { longAgo } from "./timers.js";
 
 /** About the initial window of TCP (RFC 6928). */
 export const firstWindowBytes = 16_384;
@@ -25,7 +26,7 @@ export class InFlight {
   untrackedBytes = 0;
   /** What its acks admit, and until when. */
   admittedBytes = 0;
-  admittedUntil = Number.NEGATIVE_INFINITY;
+  admittedUntil = longAgo;
 }
 
 /** The initial windows of all flows of one peer. */

@@ -1,4 +1,5 @@
 /** Periodic maintenance slows down while nothing changes. */
+import { longAgo } from "./timers.js";
 
 /** A peer counts as still if nothing has changed for this long. */
 const stillAfterMs = 30_000;
@@ -7,7 +8,7 @@ export const idleFactor = 4;
 
 /** Whether anything has changed lately. If not, directories, histories and views need fewer comparisons. */
 export class IdleDetector {
-  #activeAt = Number.NEGATIVE_INFINITY;
+  #activeAt = longAgo;
 
   /** Something has changed here, or is different elsewhere. @returns whether the peer was still before */
   markActive(now: number): boolean {

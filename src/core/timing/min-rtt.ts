@@ -1,5 +1,7 @@
 /** The round trip to a peer that is not probed, from the acks of its calls. */
+
 import { backoffMs } from "./backoff.js";
+import { longAgo } from "./timers.js";
 
 /** One sample may show a stall instead of the path, so it expires soon. Each further one doubles that time. */
 const validMinMs = 2_000;
@@ -11,7 +13,7 @@ const riseGain = 1 / 32;
 export class MinRttEstimator {
   #rttMs = Number.POSITIVE_INFINITY;
   #samples = 0;
-  #measuredAt = Number.NEGATIVE_INFINITY;
+  #measuredAt = longAgo;
 
   measured(now: number, rttMs: number): void {
     this.#rttMs = rttMs < this.#rttMs ? rttMs : this.#rttMs + riseGain * (rttMs - this.#rttMs);

@@ -13,7 +13,7 @@ import { smallNetworkMax } from "../model/members.js";
 import type { LocalLoad } from "./local-load.js";
 import { TokenBucket } from "./rate-limits.js";
 import { RoundTrip } from "./round-trip.js";
-import { never, type Timers } from "./timers.js";
+import { longAgo, type Timers } from "./timers.js";
 import { TreeDelay } from "./tree-delay.js";
 
 const capFactor = 4;
@@ -137,7 +137,7 @@ export class PeerDelays {
 
   /** When a peer stops counting as a newcomer. */
   startupEndsAt(id: PeerId): number {
-    return this.#newcomers.get(id) ?? -never;
+    return this.#newcomers.get(id) ?? longAgo;
   }
 
   /** When a newcomer has had time to fetch the history. A peer that has just started itself does not wait. */

@@ -1,11 +1,12 @@
 /** Rate limits. They take the time as an argument, and need no timer. */
+import { longAgo } from "./timers.js";
 
 /** A token bucket: limits the average rate per second, and the size of a burst. */
 export class TokenBucket {
   readonly #perSecond: number;
   readonly #burst: number;
   #left: number;
-  #filledAt = Number.NEGATIVE_INFINITY;
+  #filledAt = longAgo;
 
   constructor(perSecond: number, burst: number) {
     this.#perSecond = perSecond;
@@ -44,7 +45,7 @@ export class TokenBucket {
 export class Throttle {
   readonly #burst: number;
   /** When all steps so far are paid for. */
-  #emptyAt = Number.NEGATIVE_INFINITY;
+  #emptyAt = longAgo;
   #pauseMs = 0;
 
   constructor(burst: number) {

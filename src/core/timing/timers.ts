@@ -96,8 +96,11 @@ export type TimerName = (typeof timerNames)[number];
 /** Runs when a timer is due. The timer is off by then. */
 export type TimerHandler = (now: number) => void;
 
-/** The time of what is not due at all. */
+/** Later than any time: the deadline of something that is not scheduled. */
 export const never = Number.POSITIVE_INFINITY;
+
+/** Earlier than any time: when something last happened that has not happened yet. */
+export const longAgo = Number.NEGATIVE_INFINITY;
 
 /** Periodic work may run early by this share of its pause, and at most by the longest gap between two probes in turn. */
 const slackShare = 0.25;
@@ -111,7 +114,7 @@ class Schedule {
   /** The earliest time. After that timer was moved to a later time, `isStale` is set and this is too early. */
   next = never;
   isStale = false;
-  inputAt = -never;
+  inputAt = longAgo;
 }
 
 /** One timer. Times are milliseconds of the core's own clock. */

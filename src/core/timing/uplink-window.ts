@@ -8,8 +8,10 @@
  * A delay that only one flow sees is on its own path, and lowers only that flow's cap. The time that data waits for a
  * busy process is no delay of the link at all: see `ack-delay.ts`.
  */
+
 import { FlowStartLimiter, firstWindowBytes, InFlight, sliceMinBytes } from "./flow-start-limiter.js";
 import type { LocalLoad } from "./local-load.js";
+import { longAgo } from "./timers.js";
 
 /** Half a second at 128 kbit/s, which control frames on the same uplink can wait. */
 const windowMinBytes = 8_192;
@@ -40,12 +42,12 @@ export class UplinkWindow {
   activeCount = 0;
   /** The last flow whose ack has shown no queue, and the time of that ack. */
   promptFlow: Flow | undefined;
-  promptAt = Number.NEGATIVE_INFINITY;
+  promptAt = longAgo;
   /** Whether acks have shown a long or lasting queue, and have not proved room for bursts since. */
   isSlow = false;
   /** When the window last had to shrink, and since when it has had to again and again. */
   queuedSince = 0;
-  queuedAt = Number.NEGATIVE_INFINITY;
+  queuedAt = longAgo;
   readonly fanOut = new FlowStartLimiter();
   readonly load: Pick<LocalLoad, "lagMs">;
 
@@ -67,14 +69,14 @@ export class Flow {
   #capBytes = firstWindowBytes;
   #isPathSlow = false;
   #isWaitingForProcess = false;
-  #queuedAt = Number.NEGATIVE_INFINITY;
+  #queuedAt = longAgo;
   #baseDelayMs = baseDelayMaxMs;
-  #baseMeasuredAt = Number.NEGATIVE_INFINITY;
+  #baseMeasuredAt = longAgo;
   /** Whether the oldest unacknowledged slice has found the uplink idle. */
   #isUnqueued = false;
   /** The last two arrivals of acks. */
-  #ackedAt = Number.NEGATIVE_INFINITY;
-  #ackedBeforeAt = Number.NEGATIVE_INFINITY;
+  #ackedAt = longAgo;
+  #ackedBeforeAt = longAgo;
 
   constructor(uplink: UplinkWindow, maxBytes: number) {
     this.#uplink = uplink;

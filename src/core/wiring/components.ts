@@ -1,4 +1,4 @@
-/** Makes the parts of a peer. Inputs come in at `peer-core.ts`, and `event-router.ts` passes events between parts. */
+/** Constructs the components of a peer. Inputs enter at `peer-core.ts`, and `event-router.ts` delivers events. */
 
 import { AntiEntropy, type AntiEntropyEvent } from "../anti-entropy/anti-entropy.js";
 import type { ClassicMessage, ClassicSide, ClassicSideEvent, MakeClassicSide } from "../classic.js";
@@ -25,7 +25,9 @@ import { Watermarks, type WatermarksEvent } from "../history/watermarks.js";
 import { ConnectionPool } from "../links/connection-pool.js";
 import { Keepalive, type KeepaliveEvent } from "../links/keepalive.js";
 import { type MapsEvent, ReplicatedMaps } from "../maps/replicated-maps.js";
-import { Overlay, type OverlayEvent } from "../membership/overlay.js";
+import { JoinStatus } from "../membership/join-status.js";
+import { Overlay } from "../membership/overlay.js";
+import type { OverlayEvent } from "../membership/overlay-context.js";
 import { Registration, type RegistrationEvent } from "../membership/registration.js";
 import type { Address } from "../model/address.js";
 import type { Batch } from "../model/batch.js";
@@ -60,7 +62,7 @@ export interface PeerEffects extends Effects<Message | ClassicMessage, PeerEvent
   arrived(batch: Batch, round: number, arrivedAt: number): void;
   /** Called for the same batch when all earlier messages of its origin were delivered or given up. */
   ordered(batch: Batch, arrivedAt: number): void;
-  /** Called for each batch that no peer keeps, in the order of its origin. Own batches are included. */
+  /** Called for each batch that no peer retains, in the order of its origin. Own batches are included. */
   unretained?(batch: Batch, arrivedAt: number): void;
   /** Reads the machine's clock, which may be set back. Default: the time of the input. */
   readonly clockMs?: () => number;
@@ -70,7 +72,7 @@ export interface PeerEffects extends Effects<Message | ClassicMessage, PeerEvent
   readonly brokenInvariant?: (invariant: string) => void;
 }
 
-/** All events of the parts. */
+/** All events of the components. */
 export type ComponentEvent =
   | KeepaliveEvent
   | RegistrationEvent
@@ -94,10 +96,13 @@ export type ComponentEvent =
   | FanoutEvent
   | RepairSenderEvent
   | WatermarksEvent
-  /** The batches that publishers held have come. `end` needs them in the history, so it waits behind their events. */
+  /** Publishers have sent the batches that they held back. As an event, `end` runs after those are in the history. */
   | { readonly type: "held-collected"; readonly end: (now: number) => void };
 
-/** The parts of one peer. */
+/** The component event of one type. */
+export type EventOf<Type extends ComponentEvent["type"]> = Extract<ComponentEvent, { type: Type }>;
+
+/** The components of one peer. Those that need a component constructed after them get a callback to it. */
 export class Components {
   readonly overlay: Overlay;
   readonly links: ConnectionPool;
@@ -110,9 +115,9 @@ export class Components {
   readonly timers = new Timers();
   readonly timing: Timing = createTiming(this.timers, () => this.directory.table.present);
   readonly alarms = new Alarms(this.timers);
-  /** Events that parts have emitted, oldest first, until the router takes them. */
+  /** Events that components have emitted, oldest first, until the router takes them. */
   readonly outbox: ComponentEvent[] = [];
-  /** See {@link ComponentContext.neighbors}. The router keeps it up to date. */
+  /** See {@link ComponentContext.neighbors}. Only `NeighborRoutes` changes it. */
   readonly neighbors: Neighbor[] = [];
   readonly plumtree: Plumtree;
   readonly comparison: AntiEntropy;
@@ -138,16 +143,13 @@ export class Components {
   readonly classic: ClassicSide;
   readonly registration: Registration;
   readonly publisher: Publisher;
-  /** All parts share its contact, and so follow a change of the address. */
+  /** All components share its contact, and so follow a change of the address. */
   readonly self: ComponentSelf & { readonly contact: { address: Address } };
   readonly config: PeerConfig;
   readonly counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0, repairs: 0 };
   readonly states = new PeerStates(this);
   readonly stillness = new IdleDetector();
-  /** See `Inspection.hasFoundNetwork`. The router sets it. */
-  hasFoundNetwork = false;
-  /** When this peer began to join. */
-  startedAt = 0;
+  readonly joinStatus: JoinStatus;
 
   constructor(given: PeerSelf, config: PeerConfig, makeClassic: MakeClassicSide, random: Random, effects: PeerEffects) {
     const { timers, neighbors, stillness } = this;
@@ -156,7 +158,7 @@ export class Components {
     this.self = self;
     this.config = config;
     this.effects = effects;
-    // Logs count only behind their records, so a peer without the whole directory can pass none on.
+    // A topic log is accepted only with its owner's record, so forwarding logs requires the full directory.
     const capabilities = peerCapabilities & ~(this.holdsAll ? 0 : topicsCapability);
     const links = new ConnectionPool({ ...self, capabilities }, effects, this.timing);
     this.links = links;
@@ -223,7 +225,7 @@ export class Components {
       io,
     );
     const isDirectoryKnown = () => this.isDirectoryKnown;
-    // Each of the following parts names in its sources which of these it reads.
+    // Each component below declares in its `Sources` type which of these it reads.
     const shared = { links, members, keepalive, stillness, isDirectoryKnown };
     const draining = {
       flushTo: (now: number, id: PeerId) => this.sessions.flushTo(now, id),
@@ -258,7 +260,7 @@ export class Components {
     const { maxPayloadBytes } = config;
     this.sessions = new Sessions(self, { links, members, topics: this.topics, maxPayloadBytes }, io);
     this.flapDamping = new FlapDamping(config.directory, keepalive, io);
-    // Soon all batches will go straight, so no tree grows for these.
+    // Direct fan-out takes over once its connections are up, so these batches do not start a new tree.
     const chooseTree = (now: number) => this.plumtree.trees.choose(now, epoch, false).id;
     this.fanout = new DirectFanout(config, { ...shared, sessions: this.sessions, chooseTree }, io);
     const { plumtree, fanout } = this;
@@ -268,6 +270,7 @@ export class Components {
     const publishing = { ...shared, own, plumtree, fanout, isAlone, listsOthers, hasSilentSuspect };
     this.publisher = new Publisher(config.publish, publishing, io);
     this.registration = new Registration(self, io);
+    this.joinStatus = new JoinStatus(this.registration);
     this.overlay = new Overlay(
       self,
       config.overlay,

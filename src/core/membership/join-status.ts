@@ -1,0 +1,56 @@
+import type { DownReason } from "../effects.js";
+import type { Address } from "../model/address.js";
+import type { Contact } from "../model/identity.js";
+import type { PeerRecord } from "../model/record.js";
+import { isObserver } from "../model/reserved-tags.js";
+import { failures, type Registration } from "./registration.js";
+
+/** Records when this peer began to join, whether it has found its network, and if not, why. */
+export class JoinStatus {
+  readonly #registration: Pick<Registration, "failure">;
+  #startedAt = 0;
+  #hasFoundNetwork = false;
+  #addressFailure = "";
+
+  constructor(registration: Pick<Registration, "failure">) {
+    this.#registration = registration;
+  }
+
+  get startedAt(): number {
+    return this.#startedAt;
+  }
+
+  /** Whether this peer has ever known another member, or a seed has confirmed that it is the first. Never reverts. */
+  get hasFoundNetwork(): boolean {
+    return this.#hasFoundNetwork;
+  }
+
+  /** The last failure of a seed or a configured address, as a suffix for an error message. Empty if none failed. */
+  get whyAlone(): string {
+    return this.#registration.failure || this.#addressFailure;
+  }
+
+  start(now: number): void {
+    this.#startedAt = now;
+  }
+
+  onRegistered(contacts: readonly Contact[]): void {
+    this.#hasFoundNetwork ||= contacts.length === 0;
+  }
+
+  onMemberSeen(record: PeerRecord): void {
+    this.#hasFoundNetwork ||= !isObserver(record);
+  }
+
+  onAddressFailed(address: Address, reason: DownReason): void {
+    this.#addressFailure = `; ${address} ${failures[reason]}`;
+  }
+
+  onNetworkMismatch(address: Address, network: string): void {
+    this.#addressFailure = `; ${address} belongs to the network ${JSON.stringify(network)}`;
+  }
+
+  onNeighborUp(): void {
+    this.#addressFailure = "";
+  }
+}

@@ -1,0 +1,180 @@
+import type { Contact, PeerId } from "../model/identity.js";
+import { jittered } from "../random.js";
+import { backoffMs } from "../timing/backoff.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+import type { Timer } from "../timing/timers.js";
+import { type OverlayContext } from "./overlay-context.js";
+import type { Shuffler } from "./shuffler.js";
+
+/** Simultaneous dials in search of neighbors. With two, a dial that hangs does not stop the search. */
+const searchesMax = 2;
+/** The search pauses after this many refusals: most likely all peers are full. */
+const refusalsMax = 4;
+/** The pause after the first search without success, ±50 %. Doubles each time. */
+const retryMinMs = 500;
+/** The longest pause between searches. One missing neighbor does no harm for a minute. */
+const retryMaxMs = 60_000;
+/** The longest pause between searches of a peer without any neighbor. */
+const retryAloneMaxMs = 2_000;
+/**
+ * Rate limit for dials to contacts that are gone. The burst finds a live one after 95 % of all peers have died. The
+ * last survivor would otherwise dial the dead several times a second. Seeds and given addresses are not limited.
+ */
+const failedDialsPerSecond = 0.5;
+const failedDialsBurst = 100;
+/** Rate limit for dials that would only fill the last slot. Most of them end in a refusal, as most peers are full. */
+const spareDialsPerSecond = 1 / 15;
+const spareDialsBurst = 2;
+
+/** What the search needs of the overlay. */
+export interface SearchOwner {
+  isRunning(): boolean;
+  /** No contact is left to dial. */
+  onExhausted(now: number): void;
+}
+
+/**
+ * Dials contacts until the active view is full.
+ *
+ * The search is in one of three states:
+ * - Dialing: up to two handshakes are open, and each contact is tried once per round.
+ * - Backing off: the round has run out of contacts, or met too many refusals. The timer starts the next round.
+ * - Done: the active view is full. The loss of a neighbor starts a new round.
+ *
+ * Specification: docs/internals/protocol/membership.md, "Neighbors".
+ */
+export class NeighborSearch {
+  readonly #context: OverlayContext;
+  readonly #shuffler: Shuffler;
+  readonly #owner: SearchOwner;
+  readonly #timer: Timer;
+  readonly #failedDials = new TokenBucket(failedDialsPerSecond, failedDialsBurst);
+  readonly #spareDials = new TokenBucket(spareDialsPerSecond, spareDialsBurst);
+  /** The peer for which a neighbor is about to drop this one. It has a free slot, so it is asked first. */
+  #successor: Contact | undefined;
+  /** Refusals in the current search. */
+  #refusals = 0;
+  /** Searches without success, in a row. */
+  #failedRounds = 0;
+
+  constructor(context: OverlayContext, shuffler: Shuffler, owner: SearchOwner) {
+    this.#context = context;
+    this.#shuffler = shuffler;
+    this.#owner = owner;
+    this.#timer = context.io.timers.add("search-neighbors", (now) => this.restart(now));
+  }
+
+  /** Whether any peer has refused in the current round. */
+  get wasRefused(): boolean {
+    return this.#refusals > 0;
+  }
+
+  stop(): void {
+    this.#timer.clear();
+  }
+
+  /** A neighbor that is about to evict this peer first sends a shuffle reply with one contact: its replacement. */
+  onNeighborShuffleReply(now: number, contacts: readonly Contact[]): void {
+    this.#successor = contacts.length === 1 ? contacts[0] : undefined;
+    this.meet(now, contacts);
+  }
+
+  onRefused(now: number, id: PeerId): void {
+    this.#refusals++;
+    this.#context.views.markTried(id);
+    this.resume(now);
+  }
+
+  onDialFailed(now: number): void {
+    this.#failedDials.spend(now, 1);
+  }
+
+  onNeighborUp(now: number): void {
+    this.#failedRounds = 0;
+    if (this.#context.views.isFull) this.#timer.clear();
+    else this.resume(now);
+  }
+
+  /** Takes contacts, and asks them if this peer lacks neighbors. If it has few, new ones end the pause between searches. */
+  meet(now: number, contacts: readonly Contact[]): void {
+    const { views } = this.#context;
+    const before = new Set(views.passive.map(({ id }) => id));
+    for (const contact of contacts) views.remember(contact);
+    if (views.isShort && views.passive.some(({ id }) => !before.has(id))) this.restart(now);
+    else this.resume(now);
+  }
+
+  /**
+   * Takes the directory's answer to `lonely`. Those contacts are not new, so they extend this round and never start a new
+   * one: that would end in `lonely` again, without a pause.
+   */
+  fallBackOn(now: number, contacts: readonly Contact[]): void {
+    const { views } = this.#context;
+    if (!this.#failedDials.take(now, 0) || !views.rememberUntried(contacts) || !views.isShort) return;
+    this.#timer.clear();
+    this.#refusals = 0;
+    this.resume(now);
+  }
+
+  /** Restarts the search for neighbors. All contacts may be tried again, except `butNot`. */
+  restart(now: number, butNot?: PeerId): void {
+    const { views } = this.#context;
+    this.#timer.clear();
+    this.#refusals = 0;
+    views.newSearch();
+    if (butNot !== undefined) views.markTried(butNot);
+    this.resume(now);
+  }
+
+  /** Dials the next contacts, unless there are enough neighbors or the search is backing off. */
+  resume(now: number): void {
+    const { views, handshakes, sources, io } = this.#context;
+    const { neighborsMax, isFull } = views;
+    const count = views.neighbors.length;
+    if (!this.#owner.isRunning() || isFull || this.#timer.isOn) return;
+    let searches = handshakes.searches().filter(({ purpose }) => purpose === "search").length;
+    while (searches < searchesMax && count + searches < neighborsMax) {
+      if (this.#refusals >= refusalsMax && count > 0) break;
+      const successor = this.#successor;
+      this.#successor = undefined;
+      const next = views.tryNext(successor);
+      if (next === undefined) break;
+      const isSpare = count > 0 && count + searches === neighborsMax - 1 && next !== successor && sources.isLarge?.();
+      if (next !== successor && this.#hasEnoughUnderLoad(count + searches)) break;
+      if (isSpare && (!io.admission.permits("optional") || !this.#spareDials.take(now, 1))) break;
+      // In a mass start, all peers dial the same configured addresses. Spare those once a neighbor can name others.
+      if (typeof next === "string" && count > 0 && handshakes.isSearchSlow(now)) break;
+      const address = typeof next === "string" ? next : next.address;
+      const id = typeof next !== "string" && sources.isUndialable?.(next.id) ? next.id : undefined;
+      if (handshakes.searches(id).some((one) => one.address === address)) continue;
+      if (typeof next !== "string" && !this.#failedDials.take(now, 0)) continue;
+      if (!handshakes.dial(now, "search", next)) {
+        // Dials are rate-limited. Contacts are left, so there is no need to ask the seeds for more.
+        if (searches === 0) this.#backOff(now);
+        return;
+      }
+      searches++;
+    }
+    if (searches > 0) return;
+    this.#backOff(now);
+    // Other peers may know more contacts. While dials are rate-limited, each reply would only start the next shuffle.
+    const needsContacts = count > 0 && !this.#hasEnoughUnderLoad(count);
+    if (needsContacts && this.#failedDials.take(now, 0)) this.#shuffler.shuffle(now, views.anyContact());
+    if (count > 0 && views.passive.length > 0) return;
+    this.#owner.onExhausted(now);
+    io.emit(now, { type: "lonely" });
+  }
+
+  /** Under overload half of the neighbors suffice. The free slots admit newcomers without a refusal or an eviction. */
+  #hasEnoughUnderLoad(neighbors: number): boolean {
+    const { io, views } = this.#context;
+    return !io.admission.permits("redundant") && 2 * neighbors > views.neighborsMax;
+  }
+
+  #backOff(now: number): void {
+    const { views, io } = this.#context;
+    const maxMs = views.neighbors.length === 0 ? retryAloneMaxMs : retryMaxMs;
+    const pauseMs = backoffMs(this.#failedRounds++, retryMinMs, maxMs);
+    this.#timer.set(now + jittered(io.random, pauseMs));
+  }
+}

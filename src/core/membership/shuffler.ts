@@ -1,0 +1,94 @@
+import type { Contact } from "../model/identity.js";
+import { type Message } from "../model/message.js";
+import { jittered, nearly, sample } from "../random.js";
+import { IdleDetector } from "../timing/idle-detector.js";
+import type { Timer } from "../timing/timers.js";
+import { dialUnlessLinked, type OverlayContext } from "./overlay-context.js";
+
+/** Time between shuffles, ±25 %: how fast views forget dead peers. Four times as long while no peer joins or leaves. */
+const shuffleMs = 10_000;
+/** Time between shuffles while this peer shuffles with all contacts. Leaves room for dials in search of neighbors. */
+const hurryMs = 250;
+/**
+ * After this time, when its views have filled, a new peer replaces one neighbor by a random one: its first neighbors
+ * may all be near each other.
+ */
+const exchangeAfterMs = 5_000;
+
+/**
+ * Keeps the passive view fresh, by exchanging contacts with a random peer at intervals.
+ *
+ * HyParView shuffles by random walks. Here a shuffle uses a new link, as in CYCLON (Voulgaris, Gavidia, van Steen,
+ * 2005), which also shows whether the contact is alive and how far away it is. Shuffles slow down while the network is
+ * idle, and speed up after the loss of half the neighbors.
+ *
+ * Specification: docs/internals/protocol/membership.md, "Neighbors".
+ */
+export class Shuffler {
+  readonly #context: OverlayContext;
+  readonly #timer: Timer;
+  readonly #stillness = new IdleDetector();
+  /** Contacts to shuffle with next. */
+  #toShuffle: Contact[] = [];
+  /** The first shuffle after this time replaces a neighbor, see {@link exchangeAfterMs}. */
+  #exchangeAt = 0;
+
+  constructor(context: OverlayContext) {
+    this.#context = context;
+    this.#timer = context.io.timers.add("shuffle-contacts", (now) => this.#shuffleNext(now));
+  }
+
+  start(now: number): void {
+    this.markActive(now);
+    this.#exchangeAt = now + exchangeAfterMs;
+  }
+
+  stop(): void {
+    this.#timer.clear();
+  }
+
+  /** After mass failures, a peer whose contacts are all dead must be found by others. So this tries every contact. */
+  shuffleWithAll(now: number): void {
+    const { views, io } = this.#context;
+    this.#toShuffle = views.withOusted();
+    this.#timer.setBy(now + jittered(io.random, hurryMs));
+  }
+
+  /** A peer has joined, left or failed somewhere. If nothing had changed for long, the next shuffle comes sooner. */
+  markActive(now: number): void {
+    // At a random time, so that peers that start together do not shuffle together.
+    if (this.#stillness.markActive(now)) this.#timer.setBy(now + this.#context.io.random.below(shuffleMs));
+  }
+
+  /**
+   * Shuffles with a contact, or else with a neighbor. A full directory has all contacts, so a shuffle is then worth a
+   * handshake only to find a nearer neighbor.
+   */
+  shuffle(now: number, contact: Contact | undefined): void {
+    const { io, views, sources } = this.#context;
+    const [neighbor] = sample(io.random, views.neighbors, 1);
+    const isWorthDial = views.hasFarNeighbors(now) && io.admission.permits("optional");
+    if (contact !== undefined && (isWorthDial || !sources.isLarge?.()))
+      dialUnlessLinked(now, this.#context, "shuffle", contact);
+    else if (neighbor !== undefined) io.send(neighbor.link, this.createShuffle());
+  }
+
+  createShuffle(): Message {
+    return { type: "shuffle", contacts: this.#context.views.tell() };
+  }
+
+  #shuffleNext(now: number): void {
+    const { io, handshakes, views } = this.#context;
+    const { random } = io;
+    const next = this.#toShuffle.pop();
+    const pauseMs = nearly(random, shuffleMs * this.#stillness.factor(now));
+    this.#timer.setWithSlack(now, now + (next === undefined ? pauseMs : jittered(random, hurryMs)));
+    const contact = next ?? (handshakes.isSearchSlow(now) ? undefined : views.anyContact());
+    const isExchange = views.isFull && now >= this.#exchangeAt && io.admission.permits("optional");
+    if (contact === undefined || !isExchange) this.shuffle(now, contact);
+    else {
+      this.#exchangeAt = Number.POSITIVE_INFINITY;
+      dialUnlessLinked(now, this.#context, "call", contact);
+    }
+  }
+}

@@ -1,0 +1,20 @@
+import type { Directory } from "../directory/directory.js";
+import { smallNetworkMax } from "../model/members.js";
+import type { Plumtree } from "./plumtree.js";
+
+interface Sources {
+  readonly self: { readonly epoch: number };
+  readonly directory: Pick<Directory, "table" | "partitions">;
+  readonly plumtree: Pick<Plumtree, "trees">;
+  readonly fanout: { readonly isSmall: boolean };
+}
+
+/**
+ * Builds a tree ahead of time, once the network is too large for connections between all peers. Without one, each of
+ * the first publishers would flood. The peer with the lowest id becomes the root. Where direct fan-out is off, the
+ * first messages build the trees, as in Plumtree.
+ */
+export function plantFirstTree(now: number, { self, directory, plumtree, fanout }: Sources): void {
+  if (!fanout.isSmall || directory.table.present <= smallNetworkMax) return;
+  plumtree.trees.plant(now, self.epoch, () => directory.partitions.hasLowestId);
+}

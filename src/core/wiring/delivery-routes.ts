@@ -1,0 +1,84 @@
+import { firstHand } from "../history/history.js";
+import type { Batch } from "../model/batch.js";
+import type { Components, EventOf } from "./components.js";
+
+type Targets = Pick<
+  Components,
+  | "catchUp"
+  | "classic"
+  | "comparison"
+  | "counters"
+  | "effects"
+  | "fanout"
+  | "gaps"
+  | "history"
+  | "joinStatus"
+  | "neighbors"
+  | "own"
+  | "plumtree"
+  | "sequencer"
+  | "state"
+>;
+
+/** Routes batches, direct messages and map state on their way to the application. */
+export class DeliveryRoutes {
+  readonly #components: Targets;
+
+  constructor(components: Targets) {
+    this.#components = components;
+  }
+
+  /**
+   * A batch has entered the history. The application must see it as `arrived` before the sequencer releases it as
+   * `ordered`.
+   */
+  onNewBatch(now: number, batch: Batch, round: number, arrivedAt: number): void {
+    const { own, counters, classic, effects, gaps, catchUp, sequencer } = this.#components;
+    if (own.has(batch)) counters.published += batch.count;
+    else counters.delivered += batch.count;
+    classic.spread(now, batch, now - arrivedAt);
+    effects.arrived(batch, round, arrivedAt);
+    gaps.arrived(batch);
+    if (!catchUp.isDone) catchUp.arrived(batch);
+    sequencer.arrived(now, batch, arrivedAt);
+  }
+
+  /** A batch has come from its publisher by direct fan-out. */
+  onDirectBatch(now: number, event: EventOf<"first-hand">): void {
+    const { history, counters, plumtree } = this.#components;
+    if (!history.add(now, event.batch, 1, firstHand, event.ageMs)) counters.duplicates++;
+    else this.onNewBatch(now, event.batch, 1, now - event.ageMs);
+    if (!event.isForAll) plumtree.announce(now, event.batch);
+  }
+
+  onUnretainedBatch(event: EventOf<"unretained">): void {
+    const { counters, own, effects } = this.#components;
+    counters[own.has(event.batch) ? "published" : "delivered"] += event.batch.count;
+    effects.unretained?.(event.batch, event.arrivedAt);
+  }
+
+  onPublishFailed(event: EventOf<"publish-failed">): void {
+    const { joinStatus, effects } = this.#components;
+    const message = event.code === "alone" ? event.message + joinStatus.whyAlone : event.message;
+    effects.notify({ ...event, message });
+  }
+
+  onGap(event: EventOf<"gap">): void {
+    const { counters, effects } = this.#components;
+    counters.gaps += event.gap.count;
+    effects.notify({ type: "gap", ...event.gap });
+  }
+
+  onMapsSynced(event: EventOf<"state-known">): void {
+    const { state, neighbors, comparison, effects } = this.#components;
+    // Entries restored from files may be unknown to the neighbors.
+    if (state.size > 0) for (const neighbor of neighbors) comparison.compare(neighbor, ["entries"]);
+    effects.notify(event);
+  }
+
+  onDirectMessage(now: number, event: EventOf<"direct">): void {
+    const { effects, fanout } = this.#components;
+    if (event.message.about === 0) effects.notify(event);
+    else fanout.receiveRelayed(now, event.message);
+  }
+}

@@ -1,0 +1,77 @@
+import { diedUnresponsive } from "../failure/flap-damping.js";
+import type { Components, EventOf } from "./components.js";
+
+type Targets = Pick<
+  Components,
+  | "checker"
+  | "classic"
+  | "comparison"
+  | "config"
+  | "directory"
+  | "flapDamping"
+  | "keepalive"
+  | "neighbors"
+  | "publisher"
+  | "registration"
+  | "self"
+  | "suspicion"
+>;
+
+/** Routes the steps of failure detection, from a missed probe to a death or a readmission. */
+export class FailureRoutes {
+  readonly #components: Targets;
+
+  constructor(components: Targets) {
+    this.#components = components;
+  }
+
+  onProbeMissed(now: number, event: EventOf<"doubted">): void {
+    const { flapDamping, keepalive, suspicion, checker } = this.#components;
+    flapDamping.silent(now, event.neighbor);
+    if (keepalive.mayBeIsolated) suspicion.neighborFailed(now);
+    checker.check(now, event.neighbor.contact.id);
+  }
+
+  onAccused(now: number, event: EventOf<"accused">): void {
+    const { directory, neighbors, publisher, keepalive, config } = this.#components;
+    directory.accused(now, event);
+    if (neighbors.length === 0) publisher.onCapacity(now);
+    if (event.from !== undefined) keepalive.accused(now, event.record.id, config.directory.checkTimeoutMs);
+  }
+
+  onPeersSilent(now: number): void {
+    const { keepalive, suspicion, registration } = this.#components;
+    // Silence alone is not enough: with a long `probeIntervalMs`, healthy neighbors are silent too.
+    if (!keepalive.mayBeIsolated) return;
+    suspicion.connectivity.seedsAsked(now);
+    registration.probe(now);
+  }
+
+  /** The table is updated first, because flap damping reads the accusations from it. */
+  onDied(now: number, { record, accusations }: EventOf<"died">): void {
+    const { directory, flapDamping, self, classic, checker, neighbors, keepalive, suspicion } = this.#components;
+    const { id } = record;
+    directory.table.bury(now, record, accusations);
+    flapDamping.died(now, id, diedUnresponsive(directory.table, record));
+    // Only peers that noticed the death themselves report it to the seeds.
+    if (accusations.some(({ accuser }) => accuser === self.contact.id)) {
+      classic.reportDeath(now, record.address);
+      checker.hurry(now);
+    }
+    const neighbor = neighbors.find(({ contact }) => contact.id === id);
+    if (neighbor !== undefined && keepalive.isUnresponsive(now, neighbor))
+      suspicion.accuse(now, record, "unresponsive");
+  }
+
+  onReturned(now: number, event: EventOf<"returned">): void {
+    const { flapDamping, directory } = this.#components;
+    flapDamping.returned(now, event.neighbor, event.record, diedUnresponsive(directory.table, event.record));
+  }
+
+  onReadmitted(now: number, event: EventOf<"believed">): void {
+    const { directory, comparison } = this.#components;
+    directory.accept(now, event.record, event.neighbor);
+    // While it counted as dead, it could not revive other peers. Fetch those records again.
+    comparison.compare(event.neighbor);
+  }
+}

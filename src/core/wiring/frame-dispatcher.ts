@@ -1,0 +1,193 @@
+import type { LinkId } from "../effects.js";
+import { type LinkOwner, type PooledConnection } from "../links/connection-pool.js";
+import { streamNonceMin } from "../links/probe-nonces.js";
+import type { Neighbor } from "../model/identity.js";
+import { type Hello, type Message, sessionCapability } from "../model/message.js";
+import { mayPauseBehindNat, needsReverseDial, usesRelay } from "../nat/relay-rules.js";
+import { BatchVerifier } from "./batch-verifier.js";
+import { type Components } from "./components.js";
+import type { EventRouter } from "./event-router.js";
+
+/** A component that opens links of its own, and receives their events. */
+type LinkUser = Pick<LinkOwner, "linkUp" | "linkDown" | "receive">;
+
+/**
+ * Hands each incoming frame and link event to its component. A frame arrives in one of three ways:
+ * - On a neighbor's link, where its type selects the component.
+ * - On a pooled connection, outside any channel. Sessions, direct fan-out and NAT traversal use this.
+ * - On any other link, whose frames all go to the component that owns it, such as a health check.
+ */
+export class FrameDispatcher {
+  readonly #components: Components;
+  readonly #router: EventRouter;
+  readonly #verifier: BatchVerifier;
+  readonly #users: readonly (LinkUser & { on(link: LinkId): object | undefined })[];
+
+  constructor(components: Components, router: EventRouter) {
+    this.#components = components;
+    this.#router = router;
+    this.#verifier = new BatchVerifier(components, router);
+    const { checker, registration, sessions, reverseDials, requestedDials, relays, dialability } = components;
+    this.#users = [
+      checker,
+      registration,
+      sessions.dialer,
+      sessions.context.directLinks,
+      reverseDials,
+      requestedDials,
+      relays,
+      dialability,
+    ];
+  }
+
+  /** The callbacks through which the connection pool reports frames and link events. */
+  linkOwner(): LinkOwner {
+    const { links, overlay, keepalive, fanout, reverseDials, relays, directory } = this.#components;
+    return {
+      linkUp: (now, link, remote) => this.#userOf(link).linkUp(now, link, remote),
+      linkDown: (now, link, reason) => this.#userOf(link).linkDown(now, link, reason),
+      receive: (now, link, message) => {
+        const neighbor = overlay.neighborOn(link);
+        if (neighbor !== undefined) this.#fromNeighbor(now, neighbor, message);
+        else this.#userOf(link).receive(now, link, message);
+      },
+      congested: (now, link, isCongested) => this.#onCongestion(now, link, isCongested),
+      standingChanged: (now, connection) => {
+        const { id } = connection.hello.self;
+        if (links.isOpen(connection)) reverseDials.outdate(now, id);
+        else if (links.to(id, connection.hello.epoch) === undefined) relays.doubt(now, id);
+        fanout.linkChanged(now, connection);
+      },
+      heard: (now, link) => {
+        const neighbor = overlay.neighborOn(link);
+        if (neighbor !== undefined) keepalive.heard(now, neighbor);
+      },
+      progressed: (now, link, direction) => {
+        const neighbor = overlay.neighborOn(link);
+        if (neighbor === undefined) return;
+        keepalive.progressed(now, neighbor);
+        if (direction === "out") keepalive.uploaded(now, neighbor);
+        this.#components.repairSender.progressed(now, neighbor);
+      },
+      receiveStanding: (now, connection, message) => this.#fromConnection(now, connection, message),
+      needsCall: (id) => needsReverseDial(directory.table, id),
+      call: (now, id) => reverseDials.want(now, id),
+      isWanted: (hello) => fanout.wants(links.now, hello) || relays.has(hello.self.id) || this.#isRelayOf(hello),
+      mayPauseBehindNat: (hello) => mayPauseBehindNat(directory.table, hello),
+    };
+  }
+
+  #fromNeighbor(now: number, neighbor: Neighbor, message: Message): void {
+    const { link } = neighbor;
+    // Most messages of an idle neighbor are of these types.
+    if (message.type === "probe" || message.type === "ack") {
+      if (message.type === "ack" && message.nonce >= streamNonceMin)
+        this.#components.state.acked(now, neighbor, message.nonce);
+      else this.#components.keepalive.receive(now, neighbor, message);
+      return;
+    }
+    const components = this.#components;
+    switch (message.type) {
+      case "gossip":
+      case "repair":
+        if (message.type === "repair") components.counters.repairs++;
+        this.#verifier.receive(now, neighbor, message);
+        break;
+      case "ihave":
+      case "beacons":
+      case "graft":
+      case "prune":
+        components.plumtree.receive(now, neighbor, message);
+        break;
+      case "want":
+        components.repairSender.wanted(now, neighbor, components.fanout.unqueued(neighbor, message));
+        break;
+      case "inventory":
+        if (components.inventory.told(now, neighbor, message)) {
+          components.catchUp.told(now, message);
+          components.finalSync.told(now, neighbor, message);
+          components.repairSender.told(neighbor, message);
+          components.fanout.told(neighbor, message);
+          components.publisher.told(now, message);
+        } else this.#router.drop(now, neighbor, "misbehaved");
+        break;
+      case "catching-up":
+        components.catchUp.receive(now, neighbor, message);
+        break;
+      case "watermarks":
+        components.watermarks.receive(now, neighbor, message);
+        break;
+      case "summary":
+      case "sums":
+      case "versions":
+      case "ask":
+        if (!components.comparison.receive(now, neighbor, message)) this.#router.drop(now, neighbor, "misbehaved");
+        break;
+      case "news":
+        if (!components.directory.receive(now, neighbor, message)) this.#router.drop(now, neighbor, "misbehaved");
+        this.#verifier.onRecords(now, message);
+        break;
+      case "topics":
+        if (!components.topics.receive(now, neighbor, message)) this.#router.drop(now, neighbor, "misbehaved");
+        break;
+      case "entries":
+      case "copy":
+      case "copy-offer":
+      case "copy-request":
+        components.state.receive(now, neighbor, message);
+        break;
+      case "direct":
+      case "receipt":
+        components.sessions.receive(now, link, neighbor.contact.id, message);
+        break;
+      case "probe-request":
+        components.checker.probe(now, message.subject, { indirect: false });
+        break;
+      default:
+        if (!components.overlay.receive(now, link, message)) this.#router.drop(now, neighbor, "misbehaved");
+    }
+  }
+
+  #fromConnection(now: number, connection: PooledConnection, message: Message): boolean {
+    const { fanout, sessions, requestedDials, dialability, reverseDials } = this.#components;
+    const { type } = message;
+    if (type === "direct" || type === "receipt") {
+      // Older releases send these on a channel.
+      if ((connection.hello.capabilities & sessionCapability) === 0) return false;
+      sessions.receive(now, connection, connection.hello.self.id, message);
+    } else if (type === "straight" || type === "straight-receipt") fanout.receive(now, connection, message);
+    else if (type === "timed-receipt") sessions.receiveTimed(now, connection, message);
+    else if (type === "interest" || type === "dropped" || type === "spread") fanout.receive(now, connection, message);
+    else if (type === "dial-request") requestedDials.test(now, connection, message);
+    else if (type === "dial-report") dialability.reported(now, connection, message);
+    else if (type === "call") requestedDials.called(now, connection, message);
+    else if (type === "call-failed") reverseDials.refused(now, connection, message);
+    else return false;
+    return true;
+  }
+
+  #onCongestion(now: number, link: LinkId, isCongested: boolean): void {
+    const neighbor = this.#components.overlay.neighborOn(link);
+    if (neighbor === undefined) return;
+    const { keepalive, repairSender, comparison, topics, effects, publisher } = this.#components;
+    neighbor.isCongested = isCongested;
+    keepalive.congested(now, neighbor, isCongested);
+    if (!isCongested) {
+      repairSender.timeout(now);
+      comparison.compare(neighbor);
+      topics.onCapacity(now);
+    }
+    effects.notify({ type: "slow", neighbor: keepalive.stateOf(neighbor), isSlow: isCongested });
+    if (!isCongested) publisher.onCapacity(now);
+  }
+
+  /** The component that a link belongs to. A new incoming link has no owner yet, and goes to the overlay. */
+  #userOf(link: LinkId): LinkUser {
+    return this.#users.find((user) => user.on(link) !== undefined) ?? this.#components.overlay;
+  }
+
+  #isRelayOf(hello: Hello): boolean {
+    const { directory, self, holdsAll } = this.#components;
+    return usesRelay(holdsAll ? directory.table : undefined, hello, self.contact.address);
+  }
+}

@@ -1,0 +1,138 @@
+import type { DropReason } from "../membership/overlay-context.js";
+import type { Neighbor } from "../model/identity.js";
+import type { Components, EventOf } from "./components.js";
+import type { NatRoutes } from "./nat-routes.js";
+
+type Targets = Pick<
+  Components,
+  | "catchUp"
+  | "checker"
+  | "classic"
+  | "comparison"
+  | "dialability"
+  | "directory"
+  | "effects"
+  | "fanout"
+  | "firstCopy"
+  | "flapDamping"
+  | "gaps"
+  | "isDirectoryKnown"
+  | "joinStatus"
+  | "keepalive"
+  | "links"
+  | "neighbors"
+  | "overlay"
+  | "plumtree"
+  | "publisher"
+  | "registration"
+  | "relays"
+  | "repairSender"
+  | "self"
+  | "state"
+  | "suspicion"
+  | "topics"
+  | "watermarks"
+>;
+
+/** Routes changes of the neighbors to the components that keep state per neighbor. */
+export class NeighborRoutes {
+  readonly #components: Targets;
+  readonly #nat: NatRoutes;
+
+  constructor(components: Targets, nat: NatRoutes) {
+    this.#components = components;
+    this.#nat = nat;
+  }
+
+  /**
+   * The order of these calls is the order of the first frames on the link. The request for the directory must precede
+   * the first probe, because the ack of that probe marks the end of the reply.
+   */
+  onUp(now: number, neighbor: Neighbor): void {
+    const { neighbors, joinStatus, firstCopy, topics, keepalive, plumtree, fanout } = this.#components;
+    const { repairSender, watermarks, effects, publisher, directory, state, gaps } = this.#components;
+    const { self, comparison, catchUp, classic, dialability, relays } = this.#components;
+    neighbors.splice(neighbor.slot, 0, neighbor);
+    joinStatus.onNeighborUp();
+    firstCopy?.neighborUp(now, neighbor);
+    topics.neighborUp(neighbor, !this.#components.isDirectoryKnown);
+    keepalive.neighborUp(now, neighbor);
+    plumtree.neighborUp(neighbor);
+    fanout.moved(now);
+    repairSender.neighborUp(neighbor);
+    watermarks.neighborUp(now, neighbor);
+    effects.notify({ type: "link", neighbor: keepalive.stateOf(neighbor) });
+    publisher.neighborUp(now);
+    directory.neighborUp(now, neighbor);
+    topics.checkNeighbors(now);
+    state.neighborUp(now, neighbor);
+    const goesFirst = gaps.isNew || !state.isKnown || self.contact.id < neighbor.contact.id;
+    comparison.neighborUp(now, neighbor, goesFirst);
+    catchUp.neighborUp(now, neighbor);
+    classic.becameNative(now, neighbor.contact.address);
+    dialability.neighborUp(now, neighbor);
+    relays.neighborUp(now, neighbor);
+  }
+
+  /** Keepalive and the directory may forget the neighbor when they are told, so each is read before that. */
+  onDown(now: number, { neighbor, how, reason }: EventOf<"neighbor-down">): void {
+    const { neighbors, keepalive, firstCopy, plumtree, fanout, repairSender, watermarks } = this.#components;
+    const { comparison, catchUp, topics, state, effects, publisher, directory } = this.#components;
+    const { suspicion, checker, registration } = this.#components;
+    neighbors.splice(neighbors.indexOf(neighbor), 1);
+    const lastState = keepalive.stateOf(neighbor);
+    const isSilent = reason === "silent" || keepalive.hasLostTouch(now, neighbor);
+    const hasSpoken = how === "closed" || keepalive.isUnresponsive(now, neighbor);
+    firstCopy?.neighborDown(neighbor);
+    keepalive.neighborDown(now, neighbor);
+    plumtree.neighborDown(now, neighbor);
+    fanout.moved(now);
+    repairSender.neighborDown(neighbor);
+    watermarks.neighborDown(now, neighbor, isSilent);
+    comparison.neighborDown(neighbor);
+    catchUp.neighborDown(neighbor);
+    topics.neighborDown(now, neighbor);
+    topics.checkNeighbors(now);
+    state.neighborDown(now, neighbor);
+    effects.notify({ type: "unlink", neighbor: lastState, reason });
+    publisher.neighborDown(now, neighbor);
+    const record = directory.table.get(neighbor.contact.id);
+    directory.neighborDown(now, neighbor, how === "parted");
+    if (reason === "unresponsive" && record !== undefined) suspicion.accuse(now, record, "unresponsive");
+    else if (how !== "parted") checker.check(now, neighbor.contact.id, hasSpoken);
+    if (how !== "parted" && keepalive.mayBeIsolated) suspicion.neighborFailed(now);
+    if (neighbors.length === 0) registration.lastNeighborLost(now);
+    this.#nat.connectToRelayIfAlone(now);
+    if (record?.epoch === neighbor.epoch) this.checkLastMember(now);
+  }
+
+  /** A neighbor has answered a probe, and so has received everything that was sent before it. */
+  onAck(now: number, { neighbor, isInTime, askedAt }: EventOf<"acked">): void {
+    const { firstCopy, watermarks, repairSender, flapDamping } = this.#components;
+    firstCopy?.acked(now, neighbor);
+    watermarks.confirmed(now, neighbor, askedAt);
+    repairSender.confirmed(now, neighbor, askedAt);
+    flapDamping.acked(now, neighbor, isInTime);
+  }
+
+  /** Drops a neighbor. Its connection is looked up first, because the overlay closes the link. */
+  drop(now: number, neighbor: Neighbor, reason: DropReason): void {
+    const { links, overlay } = this.#components;
+    const connection = links.connectionOf(neighbor.link);
+    if (reason === "silent") links.giveUp(connection);
+    overlay.drop(now, neighbor, reason);
+    if (reason !== "slow" && reason !== "silent") links.cut(connection);
+  }
+
+  /**
+   * Ends all waits for another peer if none is left. The neighbor search would find that out much later, because dials
+   * to deleted machines only time out.
+   */
+  checkLastMember(now: number): void {
+    const { topics, directory, overlay, publisher, state } = this.#components;
+    if (!directory.isLastMember || overlay.neighbors.length > 0 || !topics.knowsPeers) return;
+    publisher.lastPeerEnded(now);
+    state.flushes.lastPeerEnded();
+    overlay.becomeAlone(now);
+  }
+}
