@@ -1,8 +1,8 @@
 /**
- * The classic dialect: its messages and defaults, and the interface of the part that speaks it. That part is in
- * `src/classic`, and a peer gets it when it is made.
+ * The classic dialect: its messages and defaults, and the interface of the component that speaks it. That component is
+ * in `src/classic`, and a peer gets it when it is made.
  *
- * On the wire, messages are plain texts, one per connection. A gossip is relayed byte for byte, because the hash of the
+ * On the wire, messages are plain text, one per connection. A gossip is relayed byte for byte, because the hash of the
  * whole text identifies it. So fields that are relayed are kept as text.
  */
 

@@ -7,23 +7,26 @@ import type { PeerSelf } from "./peer-events.js";
 import type { Random } from "./random.js";
 import type { Timing } from "./timing/timing.js";
 
-/** A peer as its own parts see it. */
+/** This peer's identity and signing key, as its components see them. */
 export type ComponentSelf = PeerSelf & { readonly signatures: Signatures };
 
-/** What a part of a peer may do. `event-router.ts` passes each emitted event on to the parts that need it. */
+/** What a component may do. `wiring/event-router.ts` delivers each emitted event to the components that need it. */
 export interface ComponentContext<Event> extends Timing {
   readonly random: Random;
-  /** The neighbors that the parts were told of, by slot. The overlay's own list is ahead while its events wait. */
+  /**
+   * The neighbors that the components know of, by slot. It trails the overlay's list until the overlay's events are
+   * routed.
+   */
   readonly neighbors: readonly Neighbor[];
   /**
-   * Opens a link in Hearsay's own protocol. With the peer's id, it may share a connection that exists, unless
-   * `isFresh`. And only with its id is a peer reached that can't be dialed.
+   * Opens a native link. Given the peer's id, it can reach a peer behind NAT, and reuses a pooled connection unless
+   * `isFresh`.
    */
   dial(address: Address, id?: PeerId, isFresh?: boolean): LinkId;
   send(link: LinkId, message: Message): void;
   close(link: LinkId): void;
   /** Whether a dial still waits for an answer of the other machine. */
   isConnecting?(link: LinkId): boolean;
-  /** Puts an event into the outbox. It is handled after this part has returned, within the same input. */
+  /** Puts an event into the outbox. It is handled after this component has returned, within the same input. */
   emit(now: number, event: Event): void;
 }

@@ -15,13 +15,13 @@ export interface OverlayConfig {
 
 /** How many messages a peer remembers. */
 export interface HistoryConfig {
-  /** Messages that are kept whole, of all origins together. The oldest go first, but each origin's last batch stays. */
+  /** Limit for retained messages, of all origins together. The oldest go first, but each origin's last batch stays. */
   readonly retainedMax: number;
-  /** Messages that are kept whole of one run of an origin's process. The lowest numbers are dropped first. */
+  /** Limit for the retained messages of one publishing process. The lowest numbers are dropped first. */
   readonly retainedPerOriginMax: number;
-  /** Size limit for all kept messages: their payloads, and some 100 bytes each. */
+  /** Size limit for all retained messages: their payloads, and some 100 bytes each. */
   readonly retainedMaxBytes: number;
-  /** How long a message is kept whole after it entered the network, ±1 %. */
+  /** How long a message is retained after it entered the network, ±1 %. */
   readonly retainedMaxAgeMs: number;
   /** Limit for messages that came too early and wait for their turn. Above it, the oldest hole is given up. */
   readonly reorderMax: number;
@@ -42,8 +42,8 @@ export interface ReconcileConfig {
   /** `retained` fetches all past messages that neighbors keep. `none` starts with messages published from now on. */
   readonly history: "retained" | "none";
   /**
-   * Time between two comparisons of messages and directories, ±25 %, each with another neighbor. Four times as long
-   * after 30 s without differences. A comparison without differences costs some 30 bytes.
+   * Time between two anti-entropy rounds, ±25 %, each with another neighbor. Four times as long after 30 s without
+   * differences. A round without differences costs about 30 bytes.
    */
   readonly reconcileIntervalMs: number;
   /** A missing message that no neighbor has is given up after this time without progress. */
@@ -59,14 +59,14 @@ export interface DirectoryConfig {
   readonly directory: "full" | "neighbors";
   /** Limit for peers in the directory. Further peers are ignored. */
   readonly entriesMax: number;
-  /** The first news is passed on at once. Among 32 peers, further news is collected for this time: see `news.ts`. */
+  /** How long directory gossip is batched in a network of 32 peers. The first change is forwarded at once. */
   readonly newsHoldMs: number;
-  /** Time limit for the dial to a checked peer, and then for its hello. */
+  /** Timeout for the dial to a checked peer, and then for its hello. */
   readonly checkTimeoutMs: number;
   /**
    * Time between two checks of a random peer, ±25 %. They find deaths that no neighbor has seen. The time is four times
-   * as long after 30 s without changes, and among more than 13 peers. There, only one in four may dial. A witness of a death makes a few
-   * checks in a hurry.
+   * as long after 30 s without changes, and among more than 13 peers. There, only one in four may dial. A peer that
+   * witnesses a death runs a few checks at a faster rate.
    */
   readonly sweepIntervalMs: number;
   /**
@@ -108,15 +108,15 @@ export interface BroadcastConfig {
   /** Announcements go out when this many messages wait, ±25 % from peer to peer. */
   readonly ihaveBatchCount: number;
   /**
-   * In a network of up to this many peers, a publisher builds links to its readers, and sends to each one itself. Trees
-   * reach those without a link, and all in larger networks.
+   * Publishers use direct fan-out in networks of up to this many peers. Broadcast trees reach unconnected peers, and
+   * all peers in larger networks.
    */
   readonly straightPeersMax: number;
 }
 
 /** Tunables of publishing. */
 export interface PublishConfig {
-  /** Time limit from the request to the first acknowledgement, waiting included. Four times as long under overload. */
+  /** Timeout from the request to the first acknowledgement, waiting included. Four times as long under overload. */
   readonly publishTimeoutMs: number;
   /** Limit for payload bytes that are sent but not acknowledged. More must wait. */
   readonly windowMaxBytes: number;
@@ -176,7 +176,7 @@ export const peerDefaults: PeerConfig = {
     unresponsiveMaxMs: 6_000,
     slowMaxMs: 10_000,
   },
-  /** For machines near each other. `docs/failure-detection.md` has the times until a peer is dead. */
+  /** For machines near each other. `docs/operate/failure-detection.md` has the times until a peer is dead. */
   directory: {
     directory: "full",
     entriesMax: 100_000,
@@ -219,13 +219,15 @@ function withSuccessors(tuning: PeerTuning): PeerTuning {
   const result = { ...tuning } as Record<string, Tunables | undefined>;
   const standards = [peerDefaults, ...Object.values(presets)] as readonly Parts[];
   for (const { from, to } of renamedTunables) {
-    // A copy lacks the retired names that the exported defaults hide.
+    // The exported defaults have the retired names as hidden properties. Spreading drops those, and keeps what the user
+    // set.
     const value = { ...result[from[0]] }[from[1]];
     // An invalid value is refused later, under the name that the user wrote.
     if (typeof value !== "number" || value < 0 || !isWhole(value)) continue;
     const [part, name] = to;
     const given = result[part]?.[name];
-    // A standard value comes from a preset, or from a copy such as `{ ...peerDefaults.links, deafMaxMs: 9_000 }`.
+    // The new name wins only if the user chose its value. A default may just have been copied, as in `{
+    // ...peerDefaults.links, deafMaxMs: 9_000 }`.
     const isChosen = given !== undefined && standards.every((standard) => standard[part]?.[name] !== given);
     if (!isChosen) result[part] = { ...result[part], [name]: value };
   }
@@ -264,7 +266,7 @@ export type PresetName = keyof typeof presets;
 
 /** Settings for kinds of networks, as changes to the defaults. They differ mainly in how long an answer may take. */
 export const presets = {
-  /** Machines near each other: the defaults. `docs/failure-detection.md` has the times of all presets. */
+  /** Machines near each other: the defaults. `docs/operate/failure-detection.md` has the times of all presets. */
   lan: {},
   /** Machines anywhere on Earth, or behind lossy links. */
   wan: {

@@ -27,7 +27,7 @@ export type DownReason =
   | "refused"
   /** There is no route, or the name does not resolve. */
   | "unreachable"
-  /** No answer came within the driver's time limit. */
+  /** No answer came within the driver's timeout. */
   | "timeout"
   /** The remote side broke the connection. */
   | "reset"
@@ -61,7 +61,9 @@ export interface Effects<Message, Event> {
   close(link: LinkId): void;
   /** Passes an event to the owner of this core. */
   notify(event: Event): void;
-  /** Whether a dial still waits for an answer of the other machine. That of a frozen process answers at once. */
+  /**
+   * Whether a dial still waits for the other machine's TCP reply. A machine replies at once even for a frozen process.
+   */
   isConnecting?(link: LinkId): boolean;
   /**
    * How long the bytes of the current input may have waited unread, because this process was stalled. A driver needs to
@@ -90,9 +92,9 @@ export interface FragmentEffects<Message> {
 export interface MeetingEffects {
   /** Like {@link Effects.dial}, to the peer that accepts this meeting. */
   dial(relay: Address, name: string): LinkId;
-  /** Goes to a meeting. If the other peer comes, the result is an incoming link. */
+  /** Connects to a relay under this meeting name. If the other peer does too, the result is an incoming link. */
   accept(relay: Address, name: string): void;
-  /** Lets a meeting take place at this peer. */
+  /** Makes this peer the relay for a meeting, so that it joins the two connections with this name. */
   host(name: string): void;
 }
 

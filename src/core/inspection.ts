@@ -44,7 +44,7 @@ export interface EpochState {
   readonly last: number;
   /** Count of the numbers below the highest that were not seen. */
   readonly missing: number;
-  /** Number of messages that are kept whole. */
+  /** Number of messages that are retained. */
   readonly kept: number;
   /** When the last message came, in milliseconds since 1970. */
   readonly heardAt: number;
@@ -92,13 +92,13 @@ export class Inspection {
     return [...this.#parts.history.allEpochs()].map(epochState);
   }
 
-  /** Number of messages that are kept whole, and their size in bytes. */
+  /** Number of messages that are retained, and their size in bytes. */
   get kept(): { readonly messages: number; readonly bytes: number } {
     const { size, bytes } = this.#parts.history;
     return { messages: size, bytes };
   }
 
-  /** All entries of the shared state, in no order. Deleted keys are included. */
+  /** All entries of the shared maps, in no order. Deleted keys are included. */
   entries(): Iterable<Entry> {
     return this.#parts.state.all();
   }

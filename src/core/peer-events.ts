@@ -53,9 +53,9 @@ export type PublishFailure = "alone" | "timeout" | "busy" | "left" | "too-large"
 export type DirectFailure = "gone" | "busy" | "timeout" | "left";
 
 /**
- * Why a question has no answer. `dead`, `left`: the peer that was asked has died or left. `timeout`: it did not answer
- * in time. `busy`: too many messages wait for it. `closed`: this peer has left. `recalled`: it drains or has left, and
- * has surely not got the question.
+ * Why a request has no reply. `dead`, `left`: the peer that was asked has died or left. `timeout`: it did not answer in
+ * time. `busy`: too many messages wait for it. `closed`: this peer has left. `recalled`: it drains or has left, and has
+ * certainly not received the request.
  */
 export type UnansweredReason = "dead" | "left" | "timeout" | "busy" | "closed" | "recalled";
 
@@ -78,15 +78,15 @@ export type PeerEvent =
   /** The receiver has confirmed a direct message. */
   | { readonly type: "sent"; readonly token: number }
   | { readonly type: "send-failed"; readonly token: number; readonly code: DirectFailure }
-  /** A key of the shared state has a new value: see {@link Entry}. */
+  /** A key of a shared map has a new value: see {@link Entry}. */
   | { readonly type: "entry"; readonly entry: Entry }
   /** This peer has received all entries that existed when it joined. Emitted once. */
   | { readonly type: "state-known" }
-  /** This peer has received all messages that the network kept when it joined. Emitted once. */
+  /** This peer has received all messages that the network retained when it joined. Emitted once. */
   | { readonly type: "caught-up" }
   /** Another peer has sent a message to this peer only. Each message comes once, in the order of sending. */
   | { readonly type: "direct"; readonly message: Direct }
-  /** The answer to a question, or why there is none. */
+  /** The reply to a request, or why there is none. */
   | { readonly type: "answered"; readonly token: number; readonly message: Direct }
   | { readonly type: "unanswered"; readonly token: number; readonly reason: UnansweredReason }
   /** This peer is part of the network. `alone`: there was no other peer. Emitted once. */
@@ -126,7 +126,7 @@ export type PeerEvent =
   /** A connection was refused: its bytes were invalid or unexpected, or there were too many. Emitted once for each. */
   | { readonly type: "turned-away"; readonly remote: string; readonly reason: string; readonly message: string };
 
-/** Some kinds of {@link PeerEvent}, for the parts that emit them. */
+/** Some kinds of {@link PeerEvent}, for the components that emit them. */
 export type PeerEventOf<Type extends PeerEvent["type"]> = Extract<PeerEvent, { readonly type: Type }>;
 
 /** The events that listeners get. The others end in promises, responders and maps. `observe/events.ts` says how each is shown. */
@@ -173,7 +173,7 @@ export interface Beginning {
   readonly seeds: readonly Address[];
   /** Peers to dial. With these, a peer can join without a seed. */
   readonly peers: readonly Address[];
-  /** Whether the process has had to wait long for a processor while it was set up. Default: false. */
+  /** Whether the process has had to wait long for a CPU while it was set up. Default: false. */
   readonly isOverloaded?: boolean;
 }
 

@@ -1,6 +1,6 @@
 /** Tunables of version 0.1 that are gone, with the defaults that they had. Programs may still set and read them. */
 
-/** Of a classic peer. They have no effect. */
+/** Retired tunables of a classic peer. They have no effect. */
 export const retiredOfClassicPeer = {
   probeTimeoutMs: 3_000,
   silencesMax: 3,
@@ -14,7 +14,7 @@ export const retiredOfClassicPeer = {
   listMax: 10_000,
 };
 
-/** Of a peer. They have no effect, except those in {@link renamedTunables}. */
+/** Retired tunables of a peer. They have no effect, except those in {@link renamedTunables}. */
 export const retiredOfPeer = {
   overlay: {
     walkLength: 6,
@@ -109,7 +109,7 @@ export const retiredOfPeer = {
   },
 };
 
-/** Of a seed. They have no effect. */
+/** Retired tunables of a seed. They have no effect. */
 export const retiredOfSeed = {
   reportedSilencesMax: 2,
   leaseSilencesMax: 3,

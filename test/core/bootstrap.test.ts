@@ -32,11 +32,11 @@ function callsOf(addresses: readonly Address[], known: readonly Contact[], met?:
 describe("addresses that a peer was started with", () => {
   const [one, other] = [contactOf(1, 1), contactOf(1, 2)];
 
-  test("are not called when all who live there are known", () => {
+  test("start addresses are not redialed once their peers are known", () => {
     expect(callsOf([one.address, other.address], [other, one])).toEqual([]);
   });
 
-  test("are called ever more seldom where nobody is seen, and given up after a day", () => {
+  test("a silent start address is redialed with backoff, and forgotten after a day", () => {
     const calls = callsOf([one.address], []);
     expect(calls[0]).toBeLessThan(1);
     expect(calls.filter((minutes) => minutes < 60).length).toBeLessThan(50);
@@ -45,7 +45,7 @@ describe("addresses that a peer was started with", () => {
     expect(calls.at(-1)! / 60).toBeLessThan(25);
   });
 
-  test("are called no more once somebody has answered", () => {
+  test("a start address is no longer redialed once a peer has answered", () => {
     expect(callsOf([one.address, other.address], [one], other.address)).toHaveLength(1);
     expect(callsOf([one.address, other.address], [], other.address).length).toBeGreaterThan(150);
   });

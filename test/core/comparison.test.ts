@@ -83,7 +83,7 @@ function recordOf(random: Random, index: number): PeerRecord {
 }
 
 describe("comparing directories", () => {
-  seededRuns("ends with the same directory on both sides, whatever differs", 20, (randomSeed) => {
+  seededRuns("anti-entropy makes two directories equal, whatever differs", 20, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const pair = new Pair(random);
     const size = [2, 40, 700, 3_000][random.below(4)]!;
@@ -100,7 +100,7 @@ describe("comparing directories", () => {
     expect(pair.areEqual).toBe(true);
   });
 
-  test("costs one summary when nothing differs", () => {
+  test("anti-entropy costs one digest when nothing differs", () => {
     const random = seededRandom(1);
     const pair = new Pair(random);
     for (let i = 0; i < 500; i++) {
@@ -112,7 +112,7 @@ describe("comparing directories", () => {
     expect(encodeNative(pair.said[0]!).length).toBeLessThan(24);
   });
 
-  test("tells a newcomer everything at once, in messages that the wire takes", () => {
+  test("anti-entropy sends a newcomer everything at once, in frames within the size limit", () => {
     const random = seededRandom(1);
     const pair = new Pair(random);
     for (let i = 0; i < 3_000; i++)
@@ -123,7 +123,7 @@ describe("comparing directories", () => {
     expect(new Set(pair.said.map(({ type }) => type))).toEqual(new Set(["summary", "news"]));
   });
 
-  test("one difference among a thousand costs its part, not all", () => {
+  test("anti-entropy repairs one difference among a thousand entries without sending them all", () => {
     const random = seededRandom(1);
     const pair = new Pair(random);
     for (let i = 0; i < 1_000; i++) {

@@ -5,7 +5,7 @@ import { Dialability, type DialabilityEvent } from "../../src/core/nat/dialabili
 import { addressOf, idOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 
-test("a test without a report goes to another neighbor, within a budget", () => {
+test("a reachability test without a report is retried with another neighbor, within a rate limit", () => {
   const { io, neighbors, dialed, run } = partIo<DialabilityEvent>();
   const contactOf = (number: number) => ({ id: idOf(number), address: addressOf(number) });
   const sources = { links: { standingOf: () => ({ isDialed: true }) }, members: { get: () => undefined } };

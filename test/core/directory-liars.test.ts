@@ -49,14 +49,18 @@ function deathsAmong(
 }
 
 describe("accusations that are made up", () => {
-  seededRuns("by one peer, in many names: everybody refutes, and nobody is dead", 9, (randomSeed) => {
-    const { deaths, suspicions } = deathsAmong(10, count(1), randomSeed);
-    expect(suspicions).toBeGreaterThan(50);
-    expect(deaths).toEqual([]);
-  });
+  seededRuns(
+    "false accusations by one peer in many names are refuted, and nobody is declared dead",
+    9,
+    (randomSeed) => {
+      const { deaths, suspicions } = deathsAmong(10, count(1), randomSeed);
+      expect(suspicions).toBeGreaterThan(50);
+      expect(deaths).toEqual([]);
+    },
+  );
 
   const worldwide: ScenarioParts = { network: { latency: worldRegions, lossRate: 0 } };
-  seededRuns("by one, and those who refute are an ocean away: the same", 9, (randomSeed) => {
+  seededRuns("false accusations kill nobody when refutations must cross an ocean", 9, (randomSeed) => {
     expect(deathsAmong(17, count(1), randomSeed, worldwide).deaths).toEqual([]);
   });
 
@@ -64,12 +68,12 @@ describe("accusations that are made up", () => {
     steps: [at(20_000, slow(count(2), 10, 30_000))],
     config: { overlay: { activeViewMax: 3, passiveViewMax: 6 } },
   };
-  seededRuns("by one, and those who pass refutations on are slow: the same", 6, (randomSeed) => {
+  seededRuns("false accusations kill nobody when refutations are forwarded slowly", 6, (randomSeed) => {
     expect(deathsAmong(16, count(1), randomSeed, slowRelays).deaths).toEqual([]);
   });
 
   seededRuns(
-    "of silence, by one, and refutations are late or lost: in four of five runs nobody is dead",
+    "false accusations of silence kill nobody in four of five runs, although refutations are late or lost",
     12,
     (randomSeed) => {
       const lossy: ScenarioParts = {
@@ -83,7 +87,7 @@ describe("accusations that are made up", () => {
     { share: 0.8 },
   );
 
-  seededRuns("by one, while a forger breaks links, so that some never reach the accused: the same", 6, (randomSeed) => {
+  seededRuns("false accusations kill nobody when broken links keep some from reaching the accused", 6, (randomSeed) => {
     const fragile: ScenarioParts = {
       steps: [at(3_000, corrupt(count(1), "forger"))],
       network: { latency: { kind: "uniform", minMs: 8, maxMs: 39 }, lossRate: 0.05 },
@@ -92,7 +96,7 @@ describe("accusations that are made up", () => {
     expect(deathsAmong(19, count(1), randomSeed, fragile).deaths).toEqual([]);
   });
 
-  seededRuns("by a third of all, who observe the others: the same", 9, (randomSeed) => {
+  seededRuns("false accusations by a third of all peers kill nobody", 9, (randomSeed) => {
     const { deaths, suspicions } = deathsAmong(12, count(4), randomSeed);
     expect(suspicions).toBeGreaterThan(100);
     expect(deaths).toEqual([]);

@@ -8,7 +8,7 @@ describe("a directory", () => {
   test.each([
     ["with seeds", 3],
     ["without", 0],
-  ])("has a peer that was cut off for very long back within a minute, %s", (_how, seeds) => {
+  ])("a peer that was cut off for very long is listed again within a minute, %s", (_how, seeds) => {
     const world = new PeerWorld(11, { seeds }).grow(5);
     const lone = world.peers[2]!;
     world.network.partition([[lone.address]]);
@@ -24,7 +24,7 @@ describe("a directory", () => {
     ["as itself, elsewhere", true, false],
     ["as somebody else, in its place", false, true],
     ["as somebody else, elsewhere", false, false],
-  ])("recognizes a peer that starts again %s, even with its clock set back", (_how, isSame, isThere) => {
+  ])("the directory recognizes a peer that starts again %s, even with its clock set back", (_how, isSame, isThere) => {
     for (const backMs of [0, 3_600_000]) {
       const world = new PeerWorld(12).grow(8);
       const peer = world.peers[3]!;
@@ -39,7 +39,7 @@ describe("a directory", () => {
     }
   });
 
-  test.each([2, 6])("has a peer back soon that was stopped while its links broke: it was not deaf (of %i)", (count) => {
+  test.each([2, 6])("a peer that was stopped while its links broke is readmitted soon (%i peers)", (count) => {
     const world = new PeerWorld(15).grow(count);
     const stopped = world.peers[1]!;
     const others = world.peers.filter((peer) => peer !== stopped);
@@ -52,7 +52,7 @@ describe("a directory", () => {
     expect(world.agreesWithin(10_000)).toBe(true);
   });
 
-  test("tells a goodbye from a death", () => {
+  test("the directory tells a goodbye from a death", () => {
     const world = new PeerWorld(13).grow(8);
     const [leaver, victim] = [world.peers[2]!, world.peers[5]!];
     world.leave(leaver);
@@ -63,7 +63,7 @@ describe("a directory", () => {
     }
   });
 
-  test("forgets the dead and the left, and nobody's old memory brings them back", () => {
+  test("dead and departed peers are forgotten, and stale directories do not bring them back", () => {
     const world = new PeerWorld(14).grow(8);
     const [leaver, victim, sleeper] = [world.peers[2]!, world.peers[5]!, world.peers[7]!];
     sleeper.process.freeze();

@@ -43,7 +43,7 @@ function scene(tuning: PeerTuning = {}, effects: Partial<PeerEffects> = {}) {
   return { parts, router, told, arrive };
 }
 
-test("holes that are given up together are each reported in their place, after the part has returned", () => {
+test("holes that are given up together are each reported in order, after the component has returned", () => {
   const { parts, router, told, arrive } = scene();
   for (const seq of [2, 4]) arrive(0, seq);
   parts.gaps.giveUp(0, batch(1, 1, 1), [1, 1, 3, 3]);

@@ -59,8 +59,8 @@ function scene(): Scene {
   };
 }
 
-describe("a watch over links", () => {
-  test("asks how near a new neighbor is, and then only now and then as long as it is heard from", () => {
+describe("keepalive", () => {
+  test("a new neighbor is probed at once, and then seldom while it keeps sending", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.receive(3, neighbors[0]!, { type: "ack", nonce: 1 });
@@ -77,7 +77,7 @@ describe("a watch over links", () => {
     expect(world.lost).toEqual([]);
   });
 
-  test("asks with one neighbor those who would have to be asked soon: later one wake does for all", () => {
+  test("probes that are almost due are sent together, so that they share a wakeup", () => {
     const world = scene();
     for (const [slot, now] of [0, 150, 500].entries()) {
       world.run(now);
@@ -90,7 +90,7 @@ describe("a watch over links", () => {
     expect(world.sent).toEqual(["7 probe 4", "8 probe 5"]);
   });
 
-  test("gives a silent neighbor up after three probes, a stopped one within three seconds, and doubts it after the first", () => {
+  test("keepalive gives a silent neighbor up after three probes, a stopped one within three seconds, and doubts it after the first", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[2]!);
     world.run(60_000);
@@ -99,7 +99,7 @@ describe("a watch over links", () => {
     expect(world.lost).toEqual([[2, "silent", 2_800]]);
   });
 
-  test("keeps a neighbor that answers its third probe", () => {
+  test("keepalive keeps a neighbor that answers its third probe", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.run(2_700);
@@ -113,7 +113,7 @@ describe("a watch over links", () => {
     expect(world.lost).toEqual([]);
   });
 
-  test("takes no round trip from a probe that was sent twice, or who is far away would never answer in time again", () => {
+  test("a retransmitted probe gives no round-trip sample", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     answer(world, 170);
@@ -127,7 +127,7 @@ describe("a watch over links", () => {
     expect(world.acked).toEqual([true, false, true].map((isInTime) => [0, isInTime]));
   });
 
-  test("gets used to a way that has become longer", () => {
+  test("keepalive adapts to a path that has become longer", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     answer(world, 5);
@@ -139,7 +139,7 @@ describe("a watch over links", () => {
     expect(world.acked.at(-1)).toEqual([0, true]);
   });
 
-  test("does not blame its neighbors for having been stopped itself", () => {
+  test("keepalive does not blame its neighbors for having been stopped itself", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.neighborUp(0, neighbors[1]!);
@@ -154,7 +154,7 @@ describe("a watch over links", () => {
     expect(world.lost.map(([slot]) => slot)).toEqual([1, 0]);
   });
 
-  test("gives up a neighbor that is heard and never answers: it is unresponsive", () => {
+  test("keepalive gives up a neighbor that is heard and never answers: it is unresponsive", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     for (let now = 500; now <= 10_000 && world.lost.length === 0; now += 500) {
@@ -165,7 +165,7 @@ describe("a watch over links", () => {
   });
 
   test.each([1_500, 3_000])(
-    "takes a neighbor for unresponsive that speaks %i ms after a probe, and does not hear it for as long again",
+    "keepalive takes a neighbor for unresponsive that speaks %i ms after a probe, and does not hear it for as long again",
     (gapMs) => {
       const { watch } = scene();
       watch.neighborUp(0, neighbors[0]!);
@@ -180,7 +180,7 @@ describe("a watch over links", () => {
     },
   );
 
-  test("has more patience while none of several neighbors answers", () => {
+  test("probe timeouts grow while none of several neighbors answers", () => {
     const alone = scene();
     alone.watch.neighborUp(0, neighbors[0]!);
     alone.run(60_000);
@@ -192,7 +192,7 @@ describe("a watch over links", () => {
     expect(several.lost[0]![2]).toBeGreaterThan(alone.lost[0]![2]);
   });
 
-  test("takes an answer for late that may have been sent twice", () => {
+  test("an ack that may have been retransmitted counts as late", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     for (const [sentAt, afterMs] of [
@@ -207,7 +207,7 @@ describe("a watch over links", () => {
     expect(world.acked.map(([, isInTime]) => isInTime)).toEqual([true, true, false]);
   });
 
-  test("tells what has been taken, one probe at a time, the last mark for all before it", () => {
+  test("the link barrier sends one probe at a time, and its last mark covers all earlier ones", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.receive(1, neighbors[0]!, { type: "ack", nonce: 1 });
@@ -229,7 +229,7 @@ describe("a watch over links", () => {
     expect(world.sent).toHaveLength(2);
   });
 
-  test("does not let a mere question for signs of life hold up a request", () => {
+  test("a pending liveness probe does not delay a barrier request", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.request(1, neighbors[0]!, 1);
@@ -240,7 +240,7 @@ describe("a watch over links", () => {
     expect(world.taken).toEqual([[0, 1]]);
   });
 
-  test("answers probes, and gives up a neighbor that is congested for ten seconds", () => {
+  test("keepalive answers probes, and gives up a neighbor that is congested for ten seconds", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.receive(0, neighbors[0]!, { type: "probe", nonce: 99 });
@@ -289,7 +289,7 @@ test("a neighbor that streams and never answers a probe is given up after two mi
   expect(world.lost).toEqual([[0, "unresponsive", 126_000]]);
 });
 
-test("a way that is full is nobody's fault when all ways are: then it is this peer's own that is narrow", () => {
+test("no neighbor is dropped as slow when all links are congested", () => {
   for (const isAll of [true, false]) {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);

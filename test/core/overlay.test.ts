@@ -61,7 +61,7 @@ describe("joining", () => {
     expect(world.components()).toEqual([2]);
   });
 
-  test("a peer whose contacts are all dead says that it is lonely, again and again, every two seconds or so", () => {
+  test("a peer whose contacts are all dead asks for new ones about every two seconds", () => {
     const world = new OverlayWorld(1, { helpsLonely: false });
     const peer = world.startPeer([contactOf(0, 50_000).address]);
     world.run(60_000);
@@ -107,7 +107,7 @@ describe("links", () => {
     expect(a.eventsOf("mismatched")).toHaveLength(1);
   });
 
-  seededRuns("a restarted peer is linked in its new life, also where the old link's end went unheard", 10, (seed) => {
+  seededRuns("a restarted peer is linked again, even if the end of its old link went unnoticed", 10, (seed) => {
     const world = new OverlayWorld(seed).startPeers(6, 100);
     world.run(5_000);
     const peer = world.peers[3]!;
@@ -123,7 +123,7 @@ describe("links", () => {
     expect(world.components()).toEqual([6]);
   });
 
-  test("what has no place on a link closes it", () => {
+  test("an unexpected frame closes its link", () => {
     const messages = [
       { type: "neighbor-reply", accepted: true },
       { type: "neighbor-request", priority: "high" },
@@ -154,7 +154,7 @@ describe("links", () => {
     expect(world.components()).toEqual([30]);
   });
 
-  test("a peer that leaves says goodbye: it is not called again", () => {
+  test("a peer that leaves says goodbye, and is not redialed", () => {
     const world = new OverlayWorld(1).startPeers(10, 100);
     world.run(5_000);
     const peer = world.peers[4]!;
@@ -192,7 +192,7 @@ describe("mass failure", () => {
     );
   }
 
-  test("the only one alive is found, also when a neighbor's last word before the crash put the dead in its place", () => {
+  test("the only survivor is found, even if a last shuffle replaced it with dead contacts", () => {
     const world = new OverlayWorld(1, { helpsLonely: false, overlay: { activeViewMax: 1, passiveViewMax: 2 } });
     const peer = world.startPeer([]);
     const neighbor = world.startPeer([peer.address]);
@@ -230,14 +230,18 @@ describe("mass failure", () => {
     expect(shuffles).toBeGreaterThan(0);
   });
 
-  seededRuns("without seeds, of 400 peers 95 % crash at once: who is known to anybody is found", 3 * scale, (seed) => {
-    const world = new OverlayWorld(seed, { helpsLonely: false }).startPeers(400, 20, "random");
-    world.run(40_000);
-    world.crash(0.95);
-    const parts = world.acquaintances().length;
-    world.run(15_000);
-    expect(world.components().length).toBeLessThanOrEqual(parts);
-  });
+  seededRuns(
+    "after 95 % of 400 peers crash without seeds, every survivor that another one knows is found",
+    3 * scale,
+    (seed) => {
+      const world = new OverlayWorld(seed, { helpsLonely: false }).startPeers(400, 20, "random");
+      world.run(40_000);
+      world.crash(0.95);
+      const parts = world.acquaintances().length;
+      world.run(15_000);
+      expect(world.components().length).toBeLessThanOrEqual(parts);
+    },
+  );
 });
 
 describe("partitions", () => {
@@ -267,7 +271,7 @@ describe("partitions", () => {
   }
 });
 
-test("a neighbor that does not answer is called again later, and one that is of no use is not", () => {
+test("an unresponsive neighbor is redialed later, and a useless one is not", () => {
   for (const isLost of [true, false]) {
     const world = new OverlayWorld(1).startPeers(40, 100, "random");
     world.run(60_000);

@@ -30,7 +30,7 @@ function isGap(peer: TestPeer, key: string): boolean {
 }
 
 describe("a peer", () => {
-  test("joins through any other, and links are two-way", () => {
+  test("a peer joins through any other, and links are two-way", () => {
     const world = new PeerWorld(1).grow(20);
     const isTwoWay = () =>
       world.peers.every((peer) =>
@@ -47,7 +47,7 @@ describe("a peer", () => {
     }
   });
 
-  test("the first one finds that it is alone, and publishes only if that is allowed", () => {
+  test("the first peer finds that it is alone, and publishes only if that is allowed", () => {
     const world = new PeerWorld(2);
     const peer = world.start();
     world.run(1_000);
@@ -59,7 +59,7 @@ describe("a peer", () => {
     expect(peer.events.at(-1)).toMatchObject({ type: "published", token: 8, neighbors: 0 });
   });
 
-  test("has published when a neighbor has it, a round trip later", () => {
+  test("a publish completes when a neighbor has the message, a round trip later", () => {
     const world = new PeerWorld(3, { network: { latencyMs: [20, 20] } }).grow(5);
     const peer = world.peers[2]!;
     const before = world.now;
@@ -72,7 +72,7 @@ describe("a peer", () => {
     expect(peer.events.at(-1)).toMatchObject({ token: 1, batch: { origin: peer.id, seq: 1 } });
   });
 
-  test("is heard by all as soon as it has a neighbor, though nobody takes messages from somebody unknown", () => {
+  test("a peer is heard by all as soon as it has a neighbor, though nobody takes messages from somebody unknown", () => {
     const world = new PeerWorld(4).grow(20);
     const isSoon = Array.from({ length: 9 }, () => {
       const peer = world.start();
@@ -84,7 +84,7 @@ describe("a peer", () => {
     expect(isSoon.filter(Boolean).length).toBeGreaterThanOrEqual(7);
   });
 
-  test("replaces links that may not stay: nobody is suspected, and no message is lost", () => {
+  test("a peer replaces links that may not stay: nobody is suspected, and no message is lost", () => {
     const world = new PeerWorld(12).grow(8);
     const old = new Map(world.peers.map((peer) => [peer, peer.core.inspection.links().map(({ link }) => link)]));
     const left = (peer: TestPeer) => peer.core.inspection.links().filter(({ link }) => old.get(peer)!.includes(link));
@@ -105,7 +105,7 @@ describe("a peer", () => {
     for (const { ordered } of world.peers) expect(ordered).toHaveLength(40);
   });
 
-  test("replaces a link without a look whether the other side is dead", () => {
+  test("a peer renews a link without a health check of the other side", () => {
     const world = new PeerWorld(18).grow(2);
     const [one, two] = world.peers as [TestPeer, TestPeer];
     const { link } = one.core.inspection.links()[0]!;
@@ -117,7 +117,7 @@ describe("a peer", () => {
     expect(one.core.neighbors()).toMatchObject([{ id: two.id }]);
   });
 
-  test("never exchanges anything with another network, and both names are told", () => {
+  test("a peer never exchanges anything with another network, and both names are told", () => {
     const world = new PeerWorld(4);
     const one = world.start({ network: "blue" });
     const other = world.start({ network: "red" });
@@ -139,7 +139,7 @@ describe("a peer", () => {
     expect(other.eventsOf("mismatched").length).toBeLessThan(50);
   });
 
-  test("gives what is retained to a late joiner within two seconds, and tells what is not", () => {
+  test("a late joiner gets the retained messages within two seconds, and a gap for the rest", () => {
     const world = new PeerWorld(5, { tuning: { history: { retainedPerOriginMax: 100 } } }).grow(20);
     for (let i = 0; i < 250; i++) {
       world.publish(world.peers[3]!);
@@ -154,7 +154,7 @@ describe("a peer", () => {
     expect(deliveryFaults(late)).toEqual([]);
   });
 
-  test("gives nothing of the past to one that wants none", () => {
+  test("a late joiner that wants no history gets none", () => {
     const world = new PeerWorld(6).grow(10);
     for (let i = 0; i < 50; i++) {
       world.publish(world.any());
@@ -205,7 +205,7 @@ describe("a peer", () => {
     expect(duplicates() - before).toBe(0);
   });
 
-  seededRuns("keeps its promises through crashes, partitions, freezes, losses and late joins", runs, (randomSeed) => {
+  seededRuns("the guarantees hold through crashes, partitions, freezes, losses and late joins", runs, (randomSeed) => {
     const world = new PeerWorld(randomSeed, {
       tuning: randomSeed % 2 === 0 ? trees : {},
       network: { lossRate: randomSeed % 3 === 0 ? 0.02 : 0 },

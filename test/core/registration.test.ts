@@ -30,7 +30,7 @@ function ask(peer: Member<RegisteringCore>): void {
 }
 
 describe("a peer's registrations", () => {
-  test.each([1, 2, 3, 4, 5, 6, 7])("stand with a random majority of %i seeds", (count) => {
+  test.each([1, 2, 3, 4, 5, 6, 7])("a peer registers with a random majority of %i seeds", (count) => {
     const world = new SeedWorld(count, { seeds: count });
     const majority = Math.floor(count / 2) + 1;
     for (let i = 0; i < 20; i++) world.startPeer(i);
@@ -45,20 +45,24 @@ describe("a peer's registrations", () => {
     if (count > majority) expect(new Set(choices.map(String)).size).toBeGreaterThan(1);
   });
 
-  seededRuns("reach a majority whenever there is one, whichever seeds are down or stopped", 40, (randomSeed) => {
-    const world = new SeedWorld(randomSeed, { seeds: 5 });
-    const [one, other] = [world.random.below(5), world.random.below(5)];
-    // A seed that was stopped later on is known to be native: it is not taken for an original.
-    world.seeds[one]!.process.crash();
-    if (other !== one) world.seeds[other]!.process.freeze();
-    const peer = world.startPeer(1);
-    world.run(15 * secondMs);
-    expect(peer.core.registration.isSettled).toBe(true);
-    expect(peer.core.registration.answering + peer.core.of("classic-seed").length).toBeGreaterThanOrEqual(3);
-    expect(world.holding(peer.address).length).toBe(peer.core.registration.answering);
-  });
+  seededRuns(
+    "registrations reach a majority whenever there is one, whichever seeds are down or stopped",
+    40,
+    (randomSeed) => {
+      const world = new SeedWorld(randomSeed, { seeds: 5 });
+      const [one, other] = [world.random.below(5), world.random.below(5)];
+      // A seed that was stopped later on is known to be native: it is not taken for an original.
+      world.seeds[one]!.process.crash();
+      if (other !== one) world.seeds[other]!.process.freeze();
+      const peer = world.startPeer(1);
+      world.run(15 * secondMs);
+      expect(peer.core.registration.isSettled).toBe(true);
+      expect(peer.core.registration.answering + peer.core.of("classic-seed").length).toBeGreaterThanOrEqual(3);
+      expect(world.holding(peer.address).length).toBe(peer.core.registration.answering);
+    },
+  );
 
-  seededRuns("bring in every peer that any of the asked seeds knows", 20, (randomSeed) => {
+  seededRuns("registrations bring in every peer that any of the asked seeds knows", 20, (randomSeed) => {
     const world = new SeedWorld(randomSeed, { seeds: 3 });
     for (let i = 0; i < 12; i++) {
       world.startPeer(i);
@@ -72,7 +76,7 @@ describe("a peer's registrations", () => {
   });
 
   seededRuns(
-    "are renewed when a third of the lease is left, so that no seed ever has to look for the peer",
+    "registrations are renewed when a third of the lease is left, so that no seed ever has to look for the peer",
     10,
     (randomSeed) => {
       const world = new SeedWorld(randomSeed, { seeds: 1 });
@@ -89,7 +93,7 @@ describe("a peer's registrations", () => {
     },
   );
 
-  seededRuns("fill a restarted seed again within a lease", 10, (randomSeed) => {
+  seededRuns("registrations fill a restarted seed again within a lease", 10, (randomSeed) => {
     const world = new SeedWorld(randomSeed, { seeds: 3 });
     for (let i = 0; i < 10; i++) world.startPeer(i);
     world.run(30 * secondMs);
@@ -101,7 +105,7 @@ describe("a peer's registrations", () => {
     for (const peer of before) expect(world.seeds[0]!.core.peers()).toContain(peer);
   });
 
-  test("ask a seed that is down again with growing pauses, and tell each time", () => {
+  test("registrations ask a seed that is down again with growing pauses, and tell each time", () => {
     const world = new SeedWorld(3);
     const peer = world.startPeer(1, { seeds: [seedAddress(0)] });
     world.run(5 * minuteMs);
@@ -119,7 +123,7 @@ describe("a peer's registrations", () => {
     expect(world.holding(peer.address)).toEqual([seedAddress(0)]);
   });
 
-  test("never have more than four links at once, with however many seeds", () => {
+  test("registrations never have more than four links at once, with however many seeds", () => {
     const world = new SeedWorld(4, { seeds: 100 });
     for (const seed of world.seeds) seed.process.freeze();
     const peer = world.startPeer(1);
@@ -132,7 +136,7 @@ describe("a peer's registrations", () => {
     expect(peer.core.registration.answering).toBe(33);
   });
 
-  test("are not made with another network's seed, and both sides can name both networks", () => {
+  test("registrations are not made with another network's seed, and both sides can name both networks", () => {
     const world = new SeedWorld(5);
     world.startSeed(0, "other \n net");
     const peer = world.startPeer(1);
@@ -144,7 +148,7 @@ describe("a peer's registrations", () => {
     expect(world.holding(peer.address)).toEqual([]);
   });
 
-  test("are not asked of a peer", () => {
+  test("a peer at a seed's address gets no registration", () => {
     const world = new SeedWorld(6);
     const stranger = world.startSpeaker("10.1.0.1:5000");
     const peer = world.startPeer(1, { seeds: [seedAddress(0)] });
@@ -157,7 +161,7 @@ describe("a peer's registrations", () => {
     expect(stranger.core.heard.map(({ type }) => type)).not.toContain("register");
   });
 
-  test("leave an original that says nothing to the classic side after 2 s, and greet it ever more rarely", () => {
+  test("a silent seed is treated as classic after 2 s, and greeted again with backoff", () => {
     const world = new SeedWorld(7, { network: { latencyMs: [10, 10] } });
     const original = world.startOriginalSeed();
     const peer = world.startPeer(1, { seeds: [original.address] });
@@ -180,7 +184,7 @@ describe("a peer's registrations", () => {
   });
 
   seededRuns(
-    "leave an original that hangs up to the classic side, and greet it ever more rarely, whoever calls for help",
+    "a seed that hangs up is treated as classic, and keeps its backoff when contacts are needed",
     60,
     (randomSeed) => {
       const world = new SeedWorld(randomSeed);
@@ -201,7 +205,7 @@ describe("a peer's registrations", () => {
     },
   );
 
-  test("take no seed for an original that has once said hello", () => {
+  test("a seed that has once said hello is never treated as classic", () => {
     const world = new SeedWorld(9, { seeds: 1 });
     const peer = world.startPeer(1);
     world.run(secondMs);
@@ -214,7 +218,7 @@ describe("a peer's registrations", () => {
     expect(peer.core.registration.answering).toBe(1);
   });
 
-  test("are not given up because this process was stopped: what waits unread is read first", () => {
+  test("registrations are not given up because this process was stopped: what waits unread is read first", () => {
     const told: RegistrationEvent[] = [];
     const self = { contact: { id: idOf(1), address: peerAddress(1) }, epoch: 1, network: "test" };
     const { io, sent } = partIo<RegistrationEvent>((_now, event) => told.push(event));
@@ -237,7 +241,7 @@ describe("a peer's registrations", () => {
     expect(told.map(({ type }) => type)).toEqual(["registered"]);
   });
 
-  seededRuns("end when the peer leaves, at once and everywhere", 20, (randomSeed) => {
+  seededRuns("registrations end when the peer leaves, at once and everywhere", 20, (randomSeed) => {
     const world = new SeedWorld(randomSeed, { seeds: 5 });
     for (let i = 0; i < 4; i++) world.startPeer(i);
     world.run(world.random.below(60 * secondMs) + secondMs);
@@ -251,7 +255,7 @@ describe("a peer's registrations", () => {
     for (const other of world.peers.slice(1)) expect(world.holding(other.address)).toHaveLength(3);
   });
 
-  test("end also when the peer leaves before a seed's answer has come", () => {
+  test("registrations end also when the peer leaves before a seed's answer has come", () => {
     for (let ms = 0; ms < 400; ms += 5) {
       const world = new SeedWorld(ms, { seeds: 1 });
       const peer = world.startPeer(1);
@@ -262,7 +266,7 @@ describe("a peer's registrations", () => {
     }
   });
 
-  test("end without an answer from a seed that is away, in the time of a dial", () => {
+  test("registrations end without an answer from a seed that is away, in the time of a dial", () => {
     const world = new SeedWorld(11, { seeds: 1 });
     const peer = world.startPeer(1);
     world.run(secondMs);
@@ -273,7 +277,7 @@ describe("a peer's registrations", () => {
     expect(peer.core.told.map(({ type }) => type)).toEqual(["registered"]);
   });
 
-  test("hear a call for help at once, all seeds are asked, and calls one after the other with growing pauses", () => {
+  test("a peer that needs contacts asks all seeds at once, and then with backoff", () => {
     const world = new SeedWorld(12, { seeds: 3 });
     const peer = world.startPeer(1);
     world.run(secondMs);
@@ -293,7 +297,7 @@ describe("a peer's registrations", () => {
     expect(calls).toBeLessThan(90);
   });
 
-  test("hear no call for help before the first answers are in", () => {
+  test("a peer that needs contacts first waits for the replies of its chosen seeds", () => {
     const world = new SeedWorld(16, { seeds: 3 });
     const peer = world.startPeer(1);
     ask(peer);
@@ -301,7 +305,7 @@ describe("a peer's registrations", () => {
     expect(world.holding(peer.address)).toHaveLength(2);
   });
 
-  test("need no replacement for a seed that goes, as long as more than a majority answers", () => {
+  test("registrations need no replacement for a seed that goes, as long as more than a majority answers", () => {
     const world = new SeedWorld(15, { seeds: 5 });
     const peer = world.startPeer(1);
     world.run(secondMs);
@@ -315,7 +319,7 @@ describe("a peer's registrations", () => {
     expect(peer.core.registration.answering).toBeGreaterThanOrEqual(3);
   });
 
-  test("hold with a seed that names absurd leases: neither is it called all the time nor never again", () => {
+  test("absurd leases are clamped, so that a seed is asked neither constantly nor never", () => {
     for (const [leaseMs, least, most] of [
       [0, 300, 700],
       [Number.MAX_SAFE_INTEGER, 1, 3],
@@ -328,7 +332,7 @@ describe("a peer's registrations", () => {
     }
   });
 
-  test("cost nothing when there are no seeds", () => {
+  test("registrations cost nothing when there are no seeds", () => {
     const world = new SeedWorld(14);
     const peer = world.startPeer(1, { seeds: [] });
     expect(peer.core.nextWake).toBe(Number.POSITIVE_INFINITY);

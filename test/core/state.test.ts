@@ -35,7 +35,7 @@ function entriesOf(sent: readonly (readonly [number, Message])[]): Entry[] {
 }
 
 describe("presence", () => {
-  test("of a peer that nobody remembers is in no copy, and is forgotten after a minute", () => {
+  test("the presence of a peer that nobody remembers is in no copy, and is forgotten after a minute", () => {
     const { state, sent, pass } = stateOf();
     state.receive(2_000, neighbor, { type: "entries", isAll: false, entries: [said] });
     expect([...state.all()]).toEqual([said]);
@@ -45,7 +45,7 @@ describe("presence", () => {
     expect([entriesOf(sent), [...state.all()]]).toEqual([[], []]);
   });
 
-  test("outdoes what an earlier life of the peer has said by a clock that was ahead", () => {
+  test("new presence overrides that of an earlier process whose clock was ahead", () => {
     for (const epoch of [999, 1_001]) {
       const { state, sent, pass } = stateOf({ [self.contact.id]: self.epoch });
       state.set(2_000, { kind: "presence", map: "room", key: "ann", value: new Uint8Array(2) });

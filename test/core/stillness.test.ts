@@ -2,8 +2,8 @@ import { describe, expect, test } from "vitest";
 import { ExperimentWorld } from "../../lab/experiments/world.js";
 import { IdleDetector } from "../../src/core/timing/idle-detector.js";
 
-describe("stillness", () => {
-  test("begins 30 s after the last change, and the next one ends it", () => {
+describe("idle detection", () => {
+  test("a peer is idle from 30 s after the last change until the next one", () => {
     const stillness = new IdleDetector();
     expect(stillness.factor(0)).toBe(4);
     expect(stillness.markActive(100)).toBe(true);
@@ -14,7 +14,7 @@ describe("stillness", () => {
     expect(stillness.factor(30_300)).toBe(1);
   });
 
-  test("makes peers look at strangers seldom, and a death makes them look again", () => {
+  test("idle peers seldom check non-neighbors, and a death speeds the checks up", () => {
     // As in a large network, where each look is a dial.
     const world = new ExperimentWorld(7, { broadcast: { straightPeersMax: 0 } }, { seeds: 0 });
     world.grow(12, { settleMs: 10_000 });

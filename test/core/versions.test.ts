@@ -29,7 +29,7 @@ test.each(hashes)("the hash of $id, epoch $epoch and $numbers", ({ id, epoch, nu
 });
 
 describe("versions", () => {
-  test("add up to the sums of the page, and what is taken out leaves nothing", () => {
+  test("digests add up to the documented sums, and subtracting them leaves nothing", () => {
     const versions = new DigestIndex();
     const chosen = sums.hashes.map((index) => hashes[index]!);
     for (const one of chosen) versions.tally(one.id, one, 1);

@@ -1,11 +1,10 @@
 /**
- * Neighbors compare what they have: directory, messages and entries (anti-entropy). News and broadcasts bring nearly
- * everything. A comparison finds the rest, after a broken link, a partition or a late join.
+ * Anti-entropy repairs what gossip and broadcasts have missed, after a broken link, a partition or a late join. It
+ * covers the directory, retained messages, shared maps and the topic table.
  *
- * Every two seconds or so a peer sends one of its neighbors the sum over each set. If the neighbor's sum is the same,
- * that is all. If one of them has far less, it gets everything. Otherwise they exchange sums for longer and longer
- * prefixes of ids, where these differ. Where few ids are left, they exchange versions, and then send each other what
- * differs. No step depends on an earlier one, so a broken link leaves nothing to clean up.
+ * About every two seconds, a peer sends one neighbor the digest of each set (`summary`). If one side has far fewer ids,
+ * it gets everything. Otherwise they narrow a difference down with digests of ever longer id prefixes (`sums`). Where
+ * few ids are left, they exchange a digest per id (`versions`), and then the data that differs.
  */
 
 import type { ComponentContext } from "../component.js";
@@ -26,9 +25,9 @@ import type { Timer } from "../timing/timers.js";
 import { longAgo } from "../timing/timers.js";
 import type { Digest, DigestSource } from "./digest-index.js";
 
-/** A set that neighbors compare. */
+/** A set that anti-entropy keeps equal between neighbors. */
 export interface ReplicatedSet {
-  /** Undefined while a comparison with this neighbor is of no use. */
+  /** The digests to compare with this neighbor. Undefined to skip the set, for example during its initial sync. */
   versionsFor(neighbor: Neighbor): DigestSource | undefined;
   /** Asks a neighbor for everything that it has. @returns false if that neighbor can't be asked */
   askForAll?(neighbor: Neighbor): boolean;
@@ -51,17 +50,19 @@ export interface AntiEntropyEvent {
 
 /** The state of one neighbor. */
 interface Side {
-  /** Answers that the neighbor may still get in this interval: a question of a few bytes can ask for everything. */
+  /**
+   * Replies left for this neighbor in this interval. They are limited, because a tiny request can ask for everything.
+   */
   answersLeft: number;
   readonly toldAllAt: Map<SetName, number>;
-  /** The neighbor's last directory sum, and when it arrived. */
+  /** The neighbor's last directory digest, and when it arrived. */
   last: Digest | undefined;
   lastAt: number;
 }
 
 /**
- * Differences on a link younger than this are examined at once. On an older link they are most likely news that is
- * under way, so every second one is ignored.
+ * Differences on a link younger than this are examined at once. On an older link they are most likely gossip in flight,
+ * so every second one is ignored.
  */
 const youngMs = 3_000;
 /** Answers to one neighbor in one interval. Each `answerBytes` of an answer count as another one. */
@@ -71,14 +72,19 @@ const answerBytes = 65_536;
 const fewShare = 0.25;
 /** A neighbor does not get everything again for this long: it may never want most of it. */
 const toldAllMs = 10_000;
-/** Versions are sent for a prefix with at most this many ids. */
+/** A prefix with at most this many ids is compared id by id. */
 const fewIds = 8;
 /** If this many prefixes differ, sending everything is quicker than finding each difference. */
 const manyPrefixes = 1_024;
 /** The longest prefix on the wire, in digits. */
 const prefixMax = 8;
 
-/** One peer's comparisons with its neighbors. */
+/**
+ * Compares digests with each neighbor in turn. Every frame is answered on its own, with no state per exchange, so a
+ * broken link leaves nothing to clean up. Replies to each neighbor are rate-limited.
+ *
+ * Specification: docs/internals/protocol/anti-entropy.md, "Exchange".
+ */
 export class AntiEntropy {
   readonly #intervalMs: number;
   readonly #sets: Readonly<Record<SetName, ReplicatedSet>>;
@@ -119,7 +125,7 @@ export class AntiEntropy {
     if (this.#stillness.markActive(now) && this.#sides.size > 0) this.#timer.setBy(this.#nextTurn(now));
   }
 
-  /** Whether any neighbor has sent this directory sum since then. */
+  /** Whether any neighbor has sent this directory digest after `since`. */
   isOfNeighbor({ lower, upper }: Digest, since: number): boolean {
     for (const { last, lastAt } of this.#sides.values()) {
       if (last?.lower === lower && last.upper === upper && lastAt > since) return true;
@@ -149,7 +155,7 @@ export class AntiEntropy {
     }
   }
 
-  /** Handles a message of a comparison. @returns false if it is invalid, and its sender misbehaves */
+  /** Handles an anti-entropy frame. @returns false if it is invalid, and its sender misbehaves */
   receive(now: number, neighbor: Neighbor, message: Summary | Sums | VersionsOf | Ask): boolean {
     const side = this.#sides.get(neighbor);
     if (side === undefined || side.answersLeft <= 0) return true;

@@ -1,11 +1,11 @@
 /**
- * The versions that two peers compare: for each id 64 bits, which stand for everything known of it.
+ * Digests for anti-entropy: 64 bits per id, which stand for everything known about it.
  *
- * This is set reconciliation by ranges (A. Meyer, *Range-Based Set Reconciliation*, 2022). The version of a set is the
- * sum of its versions. So a change costs the same in any set, and two sets are compared by one number. If it differs,
- * sixteen sums, one for each next digit of the ids, show where.
+ * This is range-based set reconciliation (A. Meyer, 2022). The digest of a set is the sum of its ids' digests. So a
+ * change takes constant time, and two sets are compared by one number. If it differs, sixteen sums, one for each next
+ * digit of the ids, show where.
  *
- * Versions are added, not xored. For a given xor, 64 linear equations yield a matching set; for a given sum it takes a
+ * Digests are added, not xored. For a given xor, 64 linear equations yield a matching set; for a given sum it takes a
  * search. An attacker with enough time can still do that, and hide something from its own neighbors.
  */
 import type { PeerId } from "../model/identity.js";
@@ -20,26 +20,30 @@ export interface Digest {
 interface Entry extends Digest {
   lower: number;
   upper: number;
-  /** How many versions were added. */
+  /** How many digests this one is the sum of. */
   parts: number;
 }
 
-/** What a comparison reads of a set. {@link DigestIndex} describes each member. */
+/** What anti-entropy reads of a set. {@link DigestIndex} describes each member. */
 export type DigestSource = Pick<DigestIndex, "count" | "lower" | "upper" | "of" | "ids" | "under" | "sums">;
 
-/** The versions of one set. */
+/**
+ * The digests of one set. `lower` and `upper` always equal the sums over all ids, modulo 2³².
+ *
+ * Specification: docs/internals/protocol/anti-entropy.md, "Digests".
+ */
 export class DigestIndex {
-  /** The two halves of the sum over all versions. Read-only outside. */
+  /** The lower half of the digest of the whole set. */
   lower = 0;
   upper = 0;
   readonly #entries = new Map<PeerId, Entry>();
 
-  /** How many ids have a version. */
+  /** How many ids have a digest. */
   get count(): number {
     return this.#entries.size;
   }
 
-  /** Adds to the version of an id (1), or subtracts what was added (-1). When all is subtracted, the id has none. */
+  /** Adds to the digest of an id (1), or subtracts what was added (-1). When all is subtracted, the id has none. */
   tally(id: PeerId, { lower, upper }: Digest, sign: 1 | -1): void {
     const entry = this.#entries.get(id) ?? { lower: 0, upper: 0, parts: 0 };
     entry.parts += sign;
@@ -51,7 +55,7 @@ export class DigestIndex {
     this.upper = (this.upper + sign * upper) >>> 0;
   }
 
-  /** The lower half of an id's version; undefined if it has none. */
+  /** The lower half of an id's digest; undefined if it has none. */
   of(id: PeerId): number | undefined {
     return this.#entries.get(id)?.lower;
   }
@@ -83,7 +87,7 @@ export class DigestIndex {
   }
 }
 
-/** The versions of an empty set. */
+/** The digests of an empty set. */
 export const noDigests = new DigestIndex();
 
 /** A hash of a peer's id, its epoch and more numbers, each at most 2⁵³ − 1. */
@@ -96,12 +100,12 @@ export function hashOf(id: PeerId, epoch: number, numbers: readonly number[]): D
   };
 }
 
-/** A version that depends on 32 more bits. */
+/** Mixes 32 more bits into a digest. */
 export function saltedDigest({ lower, upper }: Digest, salt: number): Digest {
   return { lower: mix(lower, salt, lowerFactor) >>> 0, upper: mix(upper, salt, upperFactor) >>> 0 };
 }
 
-/** A 128-bit hash of a text, in the form of an id. */
+/** A 128-bit hash of a string, in the form of an id. */
 export function idOfText(text: string): PeerId {
   let id = "";
   for (let number = 1; number <= 4; number++) {
@@ -122,7 +126,7 @@ export function wordOfText(text: string, number: number): number {
 const lowerFactor = 0x85ebca6b | 0;
 const upperFactor = 0xcc9e2d51 | 0;
 const hexOfByte = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
-/** Entries come in long rows of one writer, and its id is most of the work. */
+/** Caches the hash of the last id, which is most of the work. Consecutive entries usually have the same writer. */
 let lastHashed = { id: "", lower: 0, upper: 0 };
 
 /** Each half has a start value and a factor of its own, from MurmurHash3 (Appleby, 2011). */

@@ -1,5 +1,5 @@
 /**
- * Decides when everything has arrived at a new peer: the directory, the kept messages, or the shared maps.
+ * Decides when everything has arrived at a new peer: the directory, the retained messages, or the shared maps.
  *
  * Usually a neighbor that has everything vouches for its answer. If all peers are new, none can, and termination
  * detection takes over: each newcomer tells its neighbors its distance from the nearest peer that still waits for
@@ -10,18 +10,20 @@
 import type { Neighbor } from "../model/identity.js";
 import type { Timer, TimerName, Timers } from "../timing/timers.js";
 
-/** Time between two checks. A busy peer tells its distance only then: each step costs a frame on every link. */
+/**
+ * Time between two checks. A busy peer sends its distance only then, because each update costs a frame on every link.
+ */
 export const checkMs = 50;
-/** A limit for the search. Among many dead contacts, some dial is always open. */
+/** The longest wait for the neighbor search. With many dead contacts, it would never end. */
 export const searchMaxMs = 10_000;
 
-/** What differs in numbers between the three syncs. */
+/** The parameters of one kind of initial sync. */
 export interface SyncRules {
   readonly timer: TimerName;
   /** The distance at the start, and the one at which no peer waits any more. */
   readonly distanceMin: number;
   readonly distanceMax: number;
-  /** From the first link on, the distance waits at least and at most this long for the search for more neighbors. */
+  /** After the first link, the distance starts to grow when the neighbor search ends, but within these bounds. */
   readonly searchMinMs: number;
   readonly searchMaxMs: number;
 }
@@ -29,7 +31,15 @@ export interface SyncRules {
 /** The new distance, and whether data is missing that this peer has requested or was told of. */
 export type Progress = { readonly distance: number; readonly isWaiting: boolean };
 
-/** One peer's initial sync of one set of data. A subclass requests the data, and calls {@link decide} at each answer. */
+/**
+ * One peer's initial sync of one set of data. A subclass requests the data, and calls {@link decide} at each answer.
+ *
+ * The sync first waits for the neighbor search, and then counts up its distance. It is done when no data is
+ * outstanding, and either a synced neighbor has answered or the distance has reached its limit. It is also done if
+ * there is no other peer. It never restarts.
+ *
+ * Specification: docs/internals/protocol/anti-entropy.md, "Catching up".
+ */
 export abstract class InitialSync<Request = unknown> {
   /** Whether everything has arrived, or there was no other peer. */
   isDone = false;
@@ -37,7 +47,7 @@ export abstract class InitialSync<Request = unknown> {
   protected hasSearched = false;
   /** Whether a neighbor that has everything has answered in full. */
   protected isVouchedFor = false;
-  /** The neighbors, first one first: the distance that each has told, and what a subclass notes of its requests. */
+  /** The neighbors, oldest first, each with its last reported distance and the subclass's state of requests to it. */
   protected readonly sources = new Map<Neighbor, Partial<Request & { distance: number }>>();
   readonly #rules: SyncRules;
   readonly #timers: Timers;
@@ -55,9 +65,12 @@ export abstract class InitialSync<Request = unknown> {
     this.#timer = timers.add(rules.timer, (now) => this.check(now));
   }
 
-  /** Tells a neighbor of this newcomer: when its link comes up, and when the distance changes. */
+  /** Sends this peer's sync status to a neighbor, when its link comes up and when the distance changes. */
   protected abstract tell(neighbor: Neighbor): void;
-  /** Runs before each decision, and may request more. `next`: the distance by the neighbors' word, after the search. */
+  /**
+   * Runs before each decision, and may request more data. `next` is the distance that follows from the neighbors'
+   * reports.
+   */
   protected abstract advance(next: number): Progress;
   protected abstract ended(now: number, isAlone: boolean): void;
 
@@ -105,7 +118,10 @@ export abstract class InitialSync<Request = unknown> {
     }
   }
 
-  /** New neighbors only halt the count. If it began again, steady changes would keep all peers from its end. */
+  /**
+   * A neighbor that has not reported yet holds the distance, but does not reset it. Otherwise no sync would end under
+   * churn.
+   */
   #nextDistance(): number {
     const { distanceMax } = this.#rules;
     const halted = Math.min(this.distance, distanceMax - 1);

@@ -6,11 +6,11 @@
  * took a tenth of the time of a request. A new `Map` ends the chain.
  */
 export class BusyMap<Key, Value> {
-  /** The entries, for all but `set`. That may replace this map, so it must not be kept. */
+  /** Use this for everything but `set`. Don't keep a reference, because `set` may replace it. */
   current = new Map<Key, Value>();
   #sets = 0;
 
-  /** Not during an iteration. */
+  /** Must not be called during an iteration. */
   set(key: Key, value: Value): void {
     if (++this.#sets > 256 + 2 * this.current.size) {
       this.current = new Map(this.current);

@@ -1,6 +1,6 @@
 /** A binary heap from which any item can be removed. Each item stores its index there as `place`. */
 export class Heap<Item extends { place: number }> {
-  /** Read-only outside. The first item is the earliest. */
+  /** The items in heap order. The first is the earliest. */
   readonly items: Item[] = [];
   readonly #isBefore: (one: Item, other: Item) => boolean;
 

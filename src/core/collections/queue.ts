@@ -1,4 +1,4 @@
-/** The first-in, first-out queue of all parts: a ring buffer. `Array.shift` copies a long array at each call. */
+/** A first-in, first-out queue in a ring buffer. `Array.shift` copies a long array at each call. */
 
 /** Capacities are powers of two, so that an index wraps with a mask. */
 const capacityMin = 4;
@@ -7,9 +7,9 @@ const keptCapacity = 1_024;
 
 /** Items in the order in which they were pushed. */
 export class Queue<Item> {
-  /** Number of items. Only the queue writes it: a getter would cost every message several calls. */
+  /** Number of items. It is a field, because a getter would cost every message several calls. */
   size = 0;
-  /** The oldest item, which stays in the queue. Only the queue writes it. */
+  /** The oldest item, which stays in the queue. */
   first: Item | undefined;
   /** Free slots hold undefined. */
   #ring: (Item | undefined)[] = new Array(capacityMin);

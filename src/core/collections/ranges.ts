@@ -102,7 +102,7 @@ export function holesOf(bounds: Ranges): number[] {
 
 /** A set of sequence numbers. Numbers are mostly added at its end, and removed at its beginning. */
 export class SequenceRanges {
-  /** The lowest and the highest number; 0 for an empty set. Read-only outside. */
+  /** The lowest and the highest number; 0 for an empty set. */
   first = 0;
   last = 0;
   // Peers keep thousands of these sets, most of them with one range. Arrays for these would take most of the memory.

@@ -1,8 +1,10 @@
 /**
- * A starting peer's first copy of the directory. Without it, the peer would take itself for the owner of too many keys.
+ * Fetches the directory when a peer starts. With a partial one, the peer would consider itself the owner of too many
+ * keys.
  *
- * The peer shows each new neighbor an empty directory, and so gets the whole one. A probe follows that request. A link
- * keeps its order, so the ack comes after the last record. Distances are not told: a join waits for one hop only.
+ * The peer sends each new neighbor an empty digest, and so gets the whole directory. A probe follows that request. A
+ * link keeps its order, so the ack comes after the last record. Unlike the other initial syncs, this one waits only for
+ * direct neighbors.
  */
 
 import { InitialSync, type Progress, type SyncRules } from "../anti-entropy/initial-sync.js";
@@ -17,7 +19,13 @@ const youngMs = 5_000;
 /** The directory is known, or there is no other peer. */
 export type JoinEvent = { readonly type: "join-ended"; readonly isAlone: boolean };
 
-/** The initial sync of the directory. It must learn of a neighbor before that one gets its first probe. */
+/**
+ * The initial sync of the directory. It must learn of a neighbor before that one gets its first probe.
+ *
+ * {@link InitialSync} describes the states.
+ *
+ * Specification: docs/internals/protocol/directory.md, "Records".
+ */
 export class DirectoryBootstrap extends InitialSync {
   readonly #io: ComponentContext<JoinEvent>;
   #firstAnswerAt = never;

@@ -1,10 +1,9 @@
 /**
  * The directory: the peers that this peer knows, and which of them are alive.
  *
- * Each peer publishes a record about itself, and only that peer can renew it. News travels from neighbor to neighbor,
- * and neighbors compare their directories regularly, so all directories become equal. The parts in `failure/` decide
- * who is dead. The directory passes on accusations and stores the verdict. A peer that leaves announces it, and never
- * counts as dead.
+ * Each peer publishes a record about itself, and only that peer can renew it. Changes are gossiped, and anti-entropy
+ * repairs what is lost, so all directories converge. The components in `failure/` decide who is dead. The directory
+ * forwards accusations and stores the verdict. A peer that leaves announces it, and never counts as dead.
  */
 
 import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
@@ -50,7 +49,15 @@ export type DirectoryEvent =
 /** After this long stopped or without neighbors, a peer empties its directory. Old entries would revive dead peers. */
 const outdatedAfterMs = 300_000;
 
-/** One peer's directory. */
+/**
+ * Validates incoming records and accusations, stores them and forwards them. It runs from {@link start} to
+ * {@link leave}.
+ *
+ * A record is stored only if it is authentic and newer than the known one. This peer never adopts a record about
+ * itself, but refutes it. A dead peer cannot revive itself: a neighbor must readmit it through flap damping.
+ *
+ * Specification: docs/internals/protocol/directory.md, "Records".
+ */
 export class Directory implements ReplicatedSet {
   /** The entries. Outside, only the verdicts of failure detection change them. */
   readonly table: DirectoryTable;
@@ -104,7 +111,7 @@ export class Directory implements ReplicatedSet {
     return this.#holdsAll ? this.table.versions : noDigests;
   }
 
-  /** See {@link ReplicatedSet}. Other peers may still tell of a peer that ended long ago. */
+  /** See {@link ReplicatedSet}. A peer that died or left long ago is no longer in the digest, and needs no fetching. */
   isOver(id: PeerId): boolean {
     return this.table.get(id) !== undefined;
   }
@@ -218,7 +225,7 @@ export class Directory implements ReplicatedSet {
     if (this.#holdsAll && !this.#isOver) this.partitions.named(now, contacts);
   }
 
-  /** A random peer has sent its summary. `isOfNeighbor`: a neighbor has sent the same one since the last change. */
+  /** A random peer has sent its digest. `isOfNeighbor`: a neighbor has sent the same one since the last change. */
   compared(now: number, record: PeerRecord, { lower, upper }: Digest, isOfNeighbor: boolean): void {
     const own = this.versionsFor();
     const isSame = lower === own.lower && upper === own.upper;
@@ -264,7 +271,9 @@ export class Directory implements ReplicatedSet {
     this.accept(now, record, neighbor, agoMs);
   }
 
-  /** Whether a neighbor may add this peer to the directory. It may always add itself, and others within its budget. */
+  /**
+   * Whether a neighbor may add this peer to the directory. It may always add itself, and others within its rate limit.
+   */
   #isIntroduced(now: number, neighbor: Neighbor, { id }: PeerRecord): boolean {
     return this.#introductions.take(now, neighbor, this.table.present) || id === neighbor.contact.id;
   }
@@ -274,7 +283,7 @@ export class Directory implements ReplicatedSet {
     return !hasLeft && this.table.statusOf(id) === "dead" && this.table.get(id)!.epoch === epoch;
   }
 
-  /** Sends a neighbor what others say about it: a newer record, or accusations. It refutes, and is then believed. */
+  /** Sends a neighbor the newer record or the accusations that are known about it, so that it can refute them. */
   #correct({ link }: Neighbor, known: PeerRecord, record: PeerRecord): void {
     if (isNewer(known, record)) this.#io.send(link, { type: "news", records: [known], ended: [], accusations: [] });
     else {
@@ -306,7 +315,7 @@ export class Directory implements ReplicatedSet {
       const record = this.table.get(accuser);
       if (record !== undefined) this.#io.emit(now, { type: "accused-by", accuser: record });
     }
-    // This peer knows best whom it has accused itself.
+    // Ignore echoes of this peer's own accusations, and peers that accuse themselves.
     else if (!this.#holdsAll || accuser === ownId || accuser === subject) return;
     else if (isOver ? this.table.get(accuser) !== undefined : this.table.isPresent(accuser)) {
       const record = this.table.get(subject);
@@ -323,7 +332,7 @@ export class Directory implements ReplicatedSet {
     this.news.tellRecord(now, record, undefined, kind);
   }
 
-  /** Forgets the other peers: these entries are too old to be passed on. Neighbors know better. */
+  /** Forgets the other peers after a long absence. Anti-entropy then fetches current records from the neighbors. */
   #distrust(now: number): void {
     this.#io.emit(now, { type: "distrusted" });
     this.table.distrust(now, this.own.id);

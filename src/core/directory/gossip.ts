@@ -1,7 +1,7 @@
 /**
- * Spreads news of the directory from neighbor to neighbor. Each peer passes on what is new to it, on all its links, so
- * that news arrives quickly, and also where broadcast trees are broken. News that follows other news within a short
- * time is collected and sent together. Comparisons find what gets lost: see `sync/`.
+ * Gossips directory changes in `news` frames. Each peer forwards what is new to it on all its links, so changes spread
+ * quickly even where broadcast trees are broken. Changes in quick succession are batched. Anti-entropy repairs what is
+ * lost.
  */
 
 import type { ComponentContext } from "../component.js";
@@ -13,7 +13,7 @@ import { Throttle } from "../timing/rate-limits.js";
 import type { Timer } from "../timing/timers.js";
 import type { DirectoryTable } from "./table.js";
 
-/** Why a record is news. A verdict waits for a refutation, and none can be pending against an unknown peer. */
+/** Why a record is gossiped, which sets its priority. A refutation must beat a deadline, while a join can wait. */
 export type RecordKind = "join" | "change" | "refutation";
 
 interface Rumor<Word> {
@@ -25,15 +25,20 @@ interface Rumor<Word> {
 const messageMaxBytes = 32_768;
 /** `newsHoldMs` is the pause in a network of this size. */
 const holdPeers = 32;
-/** A refutation must cross the network within its grace, even if each hop holds it back. */
+/** Caps the batching delay: a refutation must cross the network within its grace period, even if each hop delays it. */
 const holdFactorMax = 4;
-/** Sends that are not held after a quiet time. A death takes two accusations, and a join a record and its topics. */
+/** Sends without delay after a quiet time. A death needs two accusations, and a join needs a record and its topics. */
 const burst = 3;
-/** More are kept for what a verdict waits for: in a rollout, ordinary news uses up its burst. */
+/** A larger burst for refutations and reports of gone processes, because a rollout uses up the ordinary one. */
 const urgentBurst = 2 * burst;
 const accusationBytes = 44 + proofBytes;
 
-/** Sends one peer's news, and the directory entries that comparisons ask for. */
+/**
+ * Batches and sends directory changes, and the entries that anti-entropy asks for. At most one record per peer, and one
+ * accusation per accuser and subject, waits for the next flush.
+ *
+ * Specification: docs/internals/protocol/directory.md, "Records".
+ */
 export class DirectoryGossip {
   readonly #holdMs: number;
   readonly #table: DirectoryTable;
@@ -69,7 +74,7 @@ export class DirectoryGossip {
     this.#spread(kind === "join" ? this.#io.load.coalesce(at) : at, this.#records, record.id, record, from);
   }
 
-  /** A neighbor has sent a record that was known. It need not be told. */
+  /** A neighbor has sent a record that was already known, so it is removed from that record's recipients. */
   heard(neighbor: Neighbor, record: PeerRecord): void {
     const rumor = this.#records.get(record.id);
     if (rumor !== undefined && !isNewer(rumor.word, record)) rumor.to = rumor.to.filter((other) => other !== neighbor);
@@ -89,7 +94,7 @@ export class DirectoryGossip {
     this.#timer.clear();
     if (this.#records.size + this.#accusations.size === 0) return;
     this.#throttle.passed(now, this.holdMs);
-    // Pages of topics that wait share these writes.
+    // Flush waiting topic pages now too, so that they share the socket writes.
     if (this.#topicsTimer.isOn) this.#topicsTimer.setBy(now);
     const records = [...this.#records.values()];
     const accusations = [...this.#accusations.values()];

@@ -3,10 +3,10 @@
  *
  * An invented peer looks like a real one until somebody dials it. It costs memory at all peers, and dials to an address
  * that the attacker chose. Honest neighbors seldom report many new peers, with two exceptions:
- * - Very many peers join at once. Each of five neighbors then reports some hundreds first. The burst has room for them.
+ * - Very many peers join at once. Each of five neighbors then reports some hundreds first. The burst allows for them.
  * - This peer itself is new. Then one neighbor may report all peers of the network.
  *
- * A refused peer is not lost: the next comparison of directories brings it again.
+ * A refused peer is not lost: anti-entropy brings it again.
  */
 
 import type { Neighbor } from "../model/identity.js";
@@ -20,10 +20,14 @@ const burst = 800;
 /** A peer counts as new for this long after it last knew no other peer. */
 const newMs = 10_000;
 
-/** The budgets that one peer's neighbors have for adding peers to its directory. */
+/**
+ * Keeps one token bucket per neighbor for the peers that it adds to the directory.
+ *
+ * Specification: docs/internals/protocol/directory.md, "Records".
+ */
 export class JoinRateLimiter {
   readonly #budgets = new Map<Neighbor, TokenBucket>();
-  /** Budgets of former neighbors. New neighbors inherit them, so an attacker gains nothing by connecting again. */
+  /** Buckets of former neighbors. New neighbors inherit them, so an attacker gains nothing by connecting again. */
   readonly #freeBudgets: TokenBucket[] = [];
   #newUntil = longAgo;
   /** The neighbor without a limit while this peer is new: the first one that reports a peer. */

@@ -14,9 +14,12 @@ const pauseMinMs = 100;
 /** The longest pause while another process uses the same identity. The two would refute each other forever. */
 const pauseMaxMs = 30_000;
 
-/** Holds and renews one peer's own record. */
+/**
+ * Holds and renews one peer's own record. Each change raises the incarnation, and so replaces a pending refutation.
+ *
+ * Specification: docs/internals/protocol/directory.md, "Records".
+ */
 export class OwnRecord {
-  /** Read-only outside. */
   record: PeerRecord;
   readonly #signatures: Signatures;
   readonly #refuteTimer: Timer;

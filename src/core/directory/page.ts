@@ -1,8 +1,8 @@
 /**
- * Answers strangers who ask for the directory. Each page of the answer fits into one message.
+ * Answers directory queries, such as those of `hearsay peers`. Each page of the answer fits into one message.
  *
  * A request has six bytes, but its answer reads every entry. A kilobyte of requests would keep a peer of a large
- * network busy until others take it for dead. So a budget limits the number of entries that are read.
+ * network busy until others take it for dead. So a token bucket limits the number of entries that are read.
  */
 
 import { partitionPoint } from "../collections/binary-search.js";
@@ -14,7 +14,7 @@ import { withObserverTag, withRelays } from "../model/reserved-tags.js";
 import type { NeighborState } from "../peer-events.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 
-/** Entries read per second on average. This takes a few percent of one processor. */
+/** Entries read per second on average. This takes a few percent of one CPU core. */
 const entriesPerSecond = 1_000_000;
 /** Entries read at once: enough for all pages of 10,000 peers. */
 const burstEntries = 1_000_000;
@@ -86,7 +86,7 @@ export function stateWithoutRecord({ address, dialect, since, rttMs }: NeighborS
   };
 }
 
-/** A peer's state, as strangers are told of it. */
+/** A peer's state as an entry of a directory page. */
 export function entryOf(now: number, state: PeerState): DirectoryEntry {
   const { id, address, dialect, status, epoch, incarnation, tags, since, seenAt, rttMs } = state;
   const ago = (at: number) => Math.max(0, Math.floor(now - at));

@@ -1,13 +1,13 @@
 /**
- * Finds other parts of a network that was split.
+ * Detects partitions that outlast their cause.
  *
- * Two parts may have no link between them although all peers have neighbors. There are two cases:
- * - Both parts know of each other. Their directories stay equal while nothing changes. So the peer with the lowest id
- *   renews its record every ten seconds (the pulse). Where the pulse does not arrive, directories differ. The sweep
- *   compares with random peers. Several differences in a row, while nothing is new here, reveal another part.
- * - Each part declared the other dead long ago. A seed still names peers that the directory does not know: strangers.
+ * Two sides may have no link between them although all peers have neighbors. There are two cases:
+ * - Both sides still list each other. Their directories stay equal while nothing changes, so the peer with the lowest
+ *   id renews its record every ten seconds (the *pulse*). The sweep of health checks compares digests with random
+ *   peers. Several differences in a row, with no recent local change, show that the pulse does not reach everyone.
+ * - Each side declared the other dead long ago. A seed then names peers that the directory lacks (*strangers*).
  *
- * One link joins the parts, so this peer then dials a peer of the other part.
+ * One link heals the partition, so this peer then dials a peer on the other side.
  */
 
 import type { ComponentContext } from "../component.js";
@@ -27,13 +27,17 @@ const freshMs = 3_000;
 const differencesNeeded = 3;
 /** News of a new peer takes at most this long, with a wide margin. After that, an unknown peer is a stranger. */
 const newMs = 5_000;
-/** The calls to one stranger are spread over this time. After the first success the others are needless. */
+/** The dials to one stranger are spread over this time. After the first success the others are needless. */
 const spreadMs = 10_000;
-/** Peers that call each stranger, on average. */
+/** Peers that dial each stranger, on average. */
 const callersWanted = 3;
 const strangersMax = 64;
 
-/** One peer's search for other parts of the network. */
+/**
+ * Counts digest mismatches, queues strangers, and emits `partition-found` for a peer to link to.
+ *
+ * Specification: docs/internals/protocol/membership.md, "Partition healing".
+ */
 export class Partitions {
   readonly #ownId: PeerId;
   readonly #table: DirectoryTable;
@@ -70,9 +74,9 @@ export class Partitions {
   }
 
   /**
-   * A random peer has sent the summary of its directory. `isSame`: this peer or one of its neighbors has the same one,
-   * so all are in one part. The neighbors count because a peer that was declared dead differs from all others until it
-   * is believed.
+   * A random peer has sent the digest of its directory. `isSame`: this peer or one of its neighbors has the same one,
+   * so all are on the same side. The neighbors count because a peer that was declared dead differs from all others
+   * until it is readmitted.
    */
   compared(now: number, contact: Contact, isSame: boolean): void {
     if (isSame) this.#differences = 0;
@@ -82,12 +86,12 @@ export class Partitions {
     }
   }
 
-  /** Whether the last comparison has found a difference that news does not explain. */
+  /** Whether a partition is likely: the last digest differed, and no recent change explains that. */
   get isLikely(): boolean {
     return this.#differences > 0;
   }
 
-  /** A seed has named these peers. Only a few peers call each stranger. The ids decide which ones. */
+  /** A seed has named these peers. Only a few peers dial each stranger. The ids decide which ones. */
   named(now: number, contacts: readonly Contact[]): void {
     for (const contact of contacts) {
       if (this.#table.isPresent(contact.id) || this.#strangers.size >= strangersMax) continue;
@@ -97,7 +101,7 @@ export class Partitions {
     }
   }
 
-  /** Calls the next peer that still is a stranger. */
+  /** Links to the next stranger that the directory still lacks. */
   callStranger(now: number): void {
     for (const [id, contact] of this.#strangers) {
       this.#strangers.delete(id);

@@ -1,4 +1,4 @@
-/** The directory as applications and strangers see it: records, with this peer's own observations. */
+/** The directory as applications and directory queries see it: records, with this peer's own observations. */
 import type { ClassicSide } from "../classic.js";
 import type { HealthChecker } from "../failure/health-checker.js";
 import type { Keepalive } from "../links/keepalive.js";
@@ -17,7 +17,7 @@ interface Sources {
   readonly keepalive: Keepalive;
 }
 
-/** Makes the states of peers. */
+/** Builds {@link PeerState} snapshots, and answers directory queries. */
 export class PeerStates {
   readonly #sources: Sources;
   readonly #questions = new PageBudget();
@@ -38,7 +38,7 @@ export class PeerStates {
     return [...states, ...[...classic.values()].map(stateWithoutRecord)];
   }
 
-  /** The answer to a stranger's request; undefined if there is none. */
+  /** The reply to a request from a peer that is not a neighbor. Undefined if the request is invalid or rate-limited. */
   answer(now: number, message: Message): Message | undefined {
     if (message.type === "summary") return this.#sources.directory.table.summary;
     if (message.type !== "directory-request") return undefined;

@@ -1,9 +1,9 @@
 /**
  * The entries of a directory: the newest record of each peer, and whether the peer is alive.
  *
- * Dead peers and those that left stay in the table for at least ten minutes. Otherwise old news would bring them back.
- * Neighbors are told of them, but not in the last minute: then these entries only keep old news out. So all peers
- * forget them at about the same time, no matter when each heard of the end.
+ * Peers that have *ended* (died or left) stay as tombstones for at least ten minutes, or stale gossip would bring them
+ * back. In its last minute a tombstone is no longer replicated, and only blocks such gossip. So all peers forget it at
+ * about the same time, no matter when each heard of it.
  */
 
 import { type Digest, DigestIndex, hashOf } from "../anti-entropy/digest-index.js";
@@ -22,32 +22,41 @@ export type ChangeType = "join" | "update" | "suspect" | "alive" | "dead" | "lea
 /** Called after each change. */
 export type Changed = (now: number, type: ChangeType, record: PeerRecord) => void;
 
-/** State of a peer beside its record. Peers without a note are alive. */
+/** The status of a peer that is not alive. Live peers have none, which saves memory. */
 interface Note {
   status: "suspect" | "dead" | "left";
   since: number;
   /** The accusations behind a suspicion or a death. */
   accusations: readonly Accusation[];
-  /** Whether the peer counts in comparisons, and neighbors are told of it. */
+  /** Whether the entry counts in the digest, and is sent to neighbors. */
   isTold: boolean;
   /** Whether the peer was already dead when this directory first heard of it. The death was not judged here. */
   readonly isHearsay?: boolean;
 }
 
-/** After {@link DirectoryTable.distrust}, a peer that nobody mentions for this long is dead. */
+/** After {@link DirectoryTable.invalidate}, a peer that nobody mentions for this long is dead. */
 const doubtMs = 15_000;
-/** Neighbors are told of ended peers (dead or left) for at least this long. Longer if messages are kept longer. */
+/** Tombstones are replicated for at least this long, and longer if messages are retained longer. */
 export const endedMinAgeMs = 600_000;
-/** Neighbors are told of ended peers for at most this long, because the size of a directory is limited. */
+/** Tombstones are replicated for at most this long, because the size of a directory is limited. */
 const endedMostAgeMs = 86_400_000;
-/** Ended peers are remembered this much longer than neighbors are told of them. Clocks and news differ by far less. */
+/** Tombstones are kept this much longer than they are replicated. Clock skew and gossip delays are far smaller. */
 const keptOutMs = 60_000;
 /** All peers forget ended peers at multiples of this time, so their directories stay equal. */
 const lookMs = 10_000;
 
-/** The entries of one directory. */
+/**
+ * Stores records, and the status of each peer:
+ * - `alive` becomes `suspect` by {@link accuse}, and returns by {@link clear}.
+ * - `alive` or `suspect` becomes `dead` by {@link markDead}.
+ * - Any status becomes `alive` or `left` when {@link put} stores a newer record.
+ *
+ * The digest always covers exactly the replicated entries. It includes deaths, but not suspicions.
+ *
+ * Specification: docs/internals/protocol/directory.md, "Dead and departed peers".
+ */
 export class DirectoryTable implements Members {
-  /** Versions of the entries that neighbors are told of. */
+  /** Digests of the replicated entries. */
   readonly versions = new DigestIndex();
   /** How long neighbors are told of a peer that has died or left. */
   readonly endedMaxAgeMs: number;
@@ -125,7 +134,7 @@ export class DirectoryTable implements Members {
     return this.#notes.get(id)?.accusations ?? none;
   }
 
-  /** Whether neighbors are told of a peer. They are not if it ended long ago. */
+  /** Whether a peer's entry is sent to neighbors. False if it died or left long ago. */
   isTold(id: PeerId): boolean {
     return this.#records.has(id) && this.#notes.get(id)?.isTold !== false;
   }
@@ -197,7 +206,9 @@ export class DirectoryTable implements Members {
     this.#tally(record, 1);
   }
 
-  /** Others know this record as that of a present peer. If the death was hearsay, it is forgotten. */
+  /**
+   * A neighbor lists this record as present. If this peer only heard of the death from others, it forgets the death.
+   */
   forgetHearsay({ id, epoch, incarnation }: PeerRecord): void {
     const record = this.#records.get(id);
     if (record?.epoch !== epoch || record.incarnation !== incarnation) return;
@@ -210,7 +221,7 @@ export class DirectoryTable implements Members {
    */
   distrust(now: number, self: PeerId): void {
     for (const [id, record] of this.#records) {
-      // A goodbye or a closed port stays true. Newcomers need such a record to accept that peer's messages.
+      // Keep the tombstones of processes that have certainly ended. Newcomers need them to accept their messages.
       const hasEnded = record.hasLeft || this.accusationsOf(id).some(({ evidence }) => evidence === "refused");
       if (id === self || (hasEnded && (this.endedAgo(now, id) ?? this.endedMaxAgeMs) < this.endedMaxAgeMs)) continue;
       if (this.isPresent(id)) this.#doubtful.set(id, record);
@@ -262,7 +273,7 @@ export class DirectoryTable implements Members {
     this.#forgetTimer.setBy(nextLook(now));
   }
 
-  /** Adds an entry to the counters and versions (1), or removes it from them (-1). */
+  /** Adds an entry to the counters and digests (1), or removes it from them (-1). */
   #tally(record: PeerRecord, sign: 1 | -1): void {
     const note = this.#notes.get(record.id);
     if (note !== undefined && note.status !== "suspect") this.#ended += sign;

@@ -5,28 +5,30 @@ import type { PeerId } from "../model/identity.js";
 import { backoffMs } from "../timing/backoff.js";
 import { longAgo } from "../timing/timers.js";
 
-/** How long this peer accuses nobody of silence after a wrong accusation. It doubles with each further one. */
+/** After a false accusation, this peer accuses nobody of silence for this long. It doubles with each further one. */
 const muteFirstMs = 2_000;
 const muteMaxMs = 120_000;
 /** A refutation makes other accusations less credible for this time. */
 const memoryMs = 60_000;
-/** The time to refute grows by this factor for a peer whose process is said to be gone. */
+/** After a peer reported as gone has refuted, the grace period for such reports grows by this factor. */
 const goneFactor = 10;
-/** The time to refute grows by this factor for a peer that is said to be silent. That time is longer from the start. */
+/** The same factor for reports of silence. It is smaller, because their grace period is longer to begin with. */
 const silentFactor = 4;
 /** Accusations of silence lose credibility after this many peers have refuted them. A single peer may just be slow. */
 const refutersMin = 3;
-/** In large networks, one in this many peers must have refuted. */
+/** In large networks, the threshold is one refuting peer in this many. */
 const refutersShare = 20;
 const refutersMax = 64;
 
 /**
- * How credible accusations are at the moment.
+ * Slows failure detection down after accusations have proved false.
  *
- * Without signatures, a liar can accuse in any peer's name. With signatures, it can still invent peers.
- * Refutations expose it. A process that is gone can't refute, and several silent peers seldom refute together. After
- * such refutations, a slow peer or a liar may sit between the accused and this peer. So the accused get more time for a
- * minute.
+ * A malicious member can accuse in any peer's name, or with signatures can still invent accusers. Refutations expose
+ * that: a process that is gone can't refute, and several silent peers seldom refute together. After such refutations,
+ * all suspects get a longer grace period for a minute. If this peer was the false accuser, it also stops reporting
+ * silence for a while.
+ *
+ * Specification: docs/internals/protocol/directory.md, "Suspicion timeout".
  */
 export class AccusationDamping {
   #goneRefutedAt = longAgo;
@@ -48,7 +50,7 @@ export class AccusationDamping {
     this.#mistakenAt = now;
   }
 
-  /** A peer has refuted although enough observers accused it. `isGone`: they said that its process was gone. */
+  /** A peer has refuted although enough peers accused it. `isGone`: they said that its process was gone. */
   refuted(now: number, id: PeerId, isGone: boolean): void {
     if (isGone) this.#goneRefutedAt = now;
     lruSet(this.#refuters, id, now, refutersMax);

@@ -9,18 +9,23 @@
 import type { Keepalive } from "../links/keepalive.js";
 import { longAgo } from "../timing/timers.js";
 
-/** A peer that receives nothing for this long is cut off: normally something arrives every second. */
+/** A peer that receives nothing for this long counts as cut off: normally something arrives every second. */
 const unheardMs = 5_000;
-/** This leaves the other half of that time for the answer of a seed. */
+/** Seeds are probed halfway through that time, which leaves the other half for their reply. */
 const seedProbeIntervalMs = unheardMs / 2;
 
-/** What one peer knows about its own network. */
+/**
+ * Tracks whether this peer hears other peers, hears only seeds, or is cut off. The state follows from the times of the
+ * last replies, so it needs no timer.
+ *
+ * Specification: docs/internals/failure-detection.md, "The last peer".
+ */
 export class Connectivity {
   readonly #keepalive: Pick<Keepalive, "lastHeardAt">;
   #seedsProbedAt = longAgo;
   #seedAnsweredAt = longAgo;
   #unansweredSince: number | undefined;
-  /** When the answer of a seed last ended a time of being cut off. */
+  /** When a seed's reply last ended an outage. */
   #restoredAt = longAgo;
 
   constructor(keepalive: Pick<Keepalive, "lastHeardAt">) {
@@ -47,7 +52,7 @@ export class Connectivity {
     return now - this.#keepalive.lastHeardAt >= unheardMs;
   }
 
-  /** Whether no seed has been heard either. */
+  /** Whether neither a peer nor a seed has been heard recently. */
   isCutOff(now: number): boolean {
     return this.arePeersSilent(now) && now - this.#seedAnsweredAt >= unheardMs;
   }
@@ -56,13 +61,14 @@ export class Connectivity {
     this.#seedsProbedAt = now;
   }
 
-  /** The seeds have really been asked, which waits until all neighbors are doubted. */
+  /** Records that a due probe was sent. It is skipped while a neighbor still answers. */
   seedsAsked(now: number): void {
     this.#unansweredSince ??= now;
   }
 
   seedAnswered(now: number): void {
-    // A busy or distant peer doubts its neighbors late. A prompt answer to its first question shows no outage.
+    // A busy or distant peer probes the seeds late, and so may look cut off only because it had not asked. If its first
+    // probe is answered promptly, there was no outage.
     const isPrompt = this.#unansweredSince !== undefined && now - this.#unansweredSince < seedProbeIntervalMs;
     if (this.isCutOff(now) && !isPrompt) this.#restoredAt = now;
     this.#seedAnsweredAt = now;

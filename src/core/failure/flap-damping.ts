@@ -49,7 +49,7 @@ interface Death {
 
 /** A death this long after the previous one counts as the first. */
 const againMs = 600_000;
-/** Score at which a peer is believed after its first death. */
+/** Score at which a peer is readmitted after its first death. */
 export const scoreNeeded = 9;
 /** Points lost by a late or missing answer. */
 const delayCost = 3;
@@ -61,7 +61,14 @@ const doublingsMax = 5;
 /** Peers whose deaths are remembered. The oldest death is forgotten first. */
 const deathsMax = 4_096;
 
-/** The neighbors that one peer does not believe yet, and the deaths of each peer. */
+/**
+ * Keeps returning neighbors on probation, and counts each peer's recent deaths.
+ *
+ * Probation starts with {@link onReturned}, and ends with a `readmitted` event or the loss of the link. Until then, the
+ * directory keeps the peer as dead.
+ *
+ * Specification: docs/internals/protocol/directory.md, "Dead and departed peers".
+ */
 export class FlapDamping {
   readonly #config: DirectoryConfig;
   readonly #keepalive: Pick<Keepalive, "probeNow">;
@@ -83,7 +90,7 @@ export class FlapDamping {
     lruSet(this.#deaths, id, { count, at: now, wasUnresponsive: isFlapping }, deathsMax);
   }
 
-  /** The deaths of earlier processes say nothing about the path to this one. */
+  /** Forgets a peer's deaths, because those of its earlier processes say nothing about the new one. */
   restarted(id: PeerId): void {
     this.#deaths.delete(id);
   }
@@ -99,7 +106,7 @@ export class FlapDamping {
       return;
     }
     const death = this.#deaths.get(record.id) ?? { count: wasUnresponsive ? 2 : 1, at: now, wasUnresponsive };
-    // This may have become known after the death.
+    // An accusation of unresponsiveness may have arrived after the death was recorded.
     death.wasUnresponsive ||= wasUnresponsive;
     this.#trials.set(neighbor, { record, death, score: 0, wellSince: now });
     this.#keepalive.probeNow(now, neighbor);

@@ -1,15 +1,15 @@
 /**
- * Checks whether a peer answers, on a standing link or on a new connection, and accuses it if not.
+ * Checks whether a peer answers, on a pooled or a new connection, and accuses it if not.
  *
- * A check opens a link, sends a hello, and waits for the answer. (The probes of `links/keepalive.ts` ask neighbors
- * only.) A check starts when:
+ * Keepalive probes only neighbors, but a health check can reach any peer. One starts when:
  * - A neighbor's link breaks, or the neighbor stops answering. If the check fails, other neighbors check the peer too
- *   (SWIM's indirect probes). They tell a dead peer from a bad path.
+ *   (SWIM's indirect probes), which tells a dead peer from a bad path.
  * - A neighbor asks for it, or too few peers accuse a suspect.
- * - The sweep reaches the peer. Each peer regularly checks another one, because after many deaths at once some dead
- *   peers have no living neighbor. It uses links that stand, and seldom dials, unless this peer has witnessed a death.
+ * - The periodic *sweep* over all members reaches the peer. After a mass failure, some dead peers have no live neighbor
+ *   to notice. The sweep prefers pooled connections, and seldom dials unless this peer has witnessed a death.
  *
- * Silence is also what overload looks like. So it starts no further checks by itself, and checks for others need a permit.
+ * An overloaded peer is silent too, and more checks would make that worse. So silence alone starts no further checks,
+ * and checks on behalf of others are rate-limited.
  */
 
 import { lruSet } from "../collections/lru.js";
@@ -31,7 +31,7 @@ import { TokenBucket } from "../timing/rate-limits.js";
 import { never, type Timer } from "../timing/timers.js";
 import type { Suspicion, SuspicionSources } from "./suspicion.js";
 
-/** A checked peer sent the summary of its directory. */
+/** A checked peer sent the digest of its directory. */
 export interface HealthCheckEvent {
   readonly type: "compared";
   readonly record: PeerRecord;
@@ -44,7 +44,7 @@ export interface Sighting {
   readonly rttMs: number;
 }
 
-/** Parts of the peer that the checker reads. */
+/** What the health checker reads from other components. */
 export interface HealthCheckSources extends SuspicionSources {
   readonly suspicion: Suspicion;
   readonly keepalive: Keepalive;
@@ -63,11 +63,11 @@ interface Check extends Exchange {
   hasSpoken: boolean;
   /** Whether to compare directories with the peer after it answers. */
   isComparing: boolean;
-  /** Whether only the sweep wants it. */
+  /** Whether only the sweep has asked for this check, without any sign of failure. */
   isRoutine: boolean;
   /** Whether its machine has left all dials unanswered. */
   isUnreachable: boolean;
-  /** Connections that the other side has closed without a word. */
+  /** Connections that the other side has closed before its hello. */
   hangUps: number;
   redialAt: number;
   greetedAt: number;
@@ -76,7 +76,7 @@ interface Check extends Exchange {
 const checksMax = 16;
 /** Dials per check. The kernel resends a lost SYN only after a second. Another dial is faster. */
 const dialsMax = 3;
-/** Round trips that a check gets at least. A dial takes four, and a call through a relay three times as many. */
+/** The minimum timeout of a check, in round trips. A dial takes four, and a reverse dial three times as many. */
 const checkTrips = 6;
 const callFactor = 3;
 /** Limit for remembered sightings, and for remembered addresses. */
@@ -87,16 +87,16 @@ const untestedFactor = 3;
 const hangUpShare = 1 / 8;
 const indirectProbesMax = 3;
 /**
- * Quick checks of the sweep for each death that this peer witnesses. One death costs the network a few dozen. If half of
- * all peers die, each of the dead is checked some ten times.
+ * Each death that this peer witnesses adds this many fast sweep steps. One death costs the network a few dozen checks.
+ * If half of all peers die, each of the dead is checked about ten times.
  */
 const hurriedPerDeath = 8;
 const hurriedMax = 40;
-/** Without that, the sweep dials at one turn in this many. */
+/** In a large network, only one regular sweep step in this many may open a new connection. */
 const turnsPerDial = 4;
 /** Factor for the sweep's interval while it runs faster. */
 const hurryShare = 1 / 8;
-/** A check that follows no probe lasts as long as a probe and a check together: 1.8 s by default. */
+/** Timeout factor for a check that no missed probe precedes. It lasts as long as both together: 1.8 s by default. */
 const unprobedFactor = 1.5;
 /** Without any sign of trouble, a check of the sweep waits this many times as long. A busy peer is slow to accept. */
 const routineFactor = 4;
@@ -105,7 +105,15 @@ const stepsMax = 64;
 
 const silences: ReadonlySet<DownReason> = new Set(["timeout", "unreachable", "reset", "closed"] as const);
 
-/** Runs one peer's checks of other peers. */
+/**
+ * Runs one peer's health checks.
+ *
+ * A check is `dialing`, then `greeting` until the peer's hello proves it alive. A check of the sweep continues to
+ * `asked`, to compare directory digests. Each peer has at most one check, which later requests join. A failed check
+ * only accuses: {@link Suspicion} decides who is dead.
+ *
+ * Specification: docs/internals/protocol/directory.md, "Health checks".
+ */
 export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   /** Checks begun since the start. */
   checkCount = 0;
@@ -114,13 +122,13 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   readonly #sweepTimer: Timer;
   readonly #sightings = new Map<PeerId, Sighting>();
   /**
-   * The peer last dialed at each address, and a budget for dialing another one there. Invented peers may all claim the
-   * address of a victim. It must not be dialed for each of them. An address that accepts no connection, or where a
-   * peer of this network answers, has no such victim: that is what a crash loop looks like, so its entry is dropped.
+   * The peer last dialed at each address, and a rate limit for dialing a different one there. An attacker could invent
+   * many peers at a victim's address, to have it flooded with checks. A crash loop also leaves many ids at one address,
+   * so the limit is lifted if the address accepts no connection, or a peer of this network answers there.
    */
   readonly #dials = new Map<Address, { readonly id: PeerId; readonly changes: TokenBucket }>();
   #isSweepOffset = false;
-  /** Turns of the sweep that are left to make in a hurry. */
+  /** Remaining sweep steps at the fast rate. */
   #hurried = 0;
   #isRunning = false;
 
@@ -152,12 +160,15 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     return this.#sightings.get(id);
   }
 
-  /** A peer has joined or moved. If it dies right now, those that have links to it still notice. */
+  /**
+   * A peer has joined or moved, and may not know yet that it is behind NAT. So failed dials to it don't count for a
+   * while. If it dies meanwhile, peers with links to it still notice.
+   */
   appeared(now: number, { id }: Contact): void {
     const testMs = untestedFactor * this.#config.checkTimeoutMs;
     const until = this.io.delays.deadline(undefined, now, testMs);
     this.#sources.untested.add(id, until, now + testMs);
-    // A peer that finds its network late is new there, however long it has been running.
+    // This peer also counts as untested while it joins, however long its process has been running.
     if (!this.#sources.isDirectoryKnown()) this.#sources.untested.add(this.self.contact.id, until);
   }
 
@@ -170,7 +181,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     // An active peer is checked even if others declared it dead: they may not know that it is unresponsive.
     const isOfUse = members.isPresent(id) || hasSpoken;
     if (record === undefined || !isOfUse) return;
-    // It has had a connection of its own, so it is not one of many invented peers. Its address may be silent all the same.
+    // A former neighbor is a real peer, so the rate limit against invented peers must not block its check.
     this.#dials.delete(record.address);
     const check = this.#begin(now, record);
     if (check === undefined) return;
@@ -178,13 +189,16 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     check.hasSpoken ||= hasSpoken;
   }
 
-  /** A neighbor has missed a probe, and another peer's check. The running check may still find it, or better evidence. */
+  /**
+   * Accuses a neighbor that has missed a probe here and failed another peer's check. This peer's own check continues,
+   * and may still reach it or find stronger evidence.
+   */
   confirm(now: number, id: PeerId): void {
     const check = this.all.find(({ record }) => record.id === id);
     if (check !== undefined) this.#missed(now, { ...check, isUrgent: false }, "silent");
   }
 
-  /** Another part of this peer could not dial a peer that should be present. */
+  /** Another component could not dial a peer that should be present. */
   dialFailed(now: number, { id, address }: Contact, reason: DownReason): void {
     const { members } = this.#sources;
     const record = members.get(id);
@@ -210,7 +224,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const record = members.get(id);
     if (record === undefined || !members.isPresent(id) || id === this.self.contact.id) return;
     const start = (then: number): boolean => {
-      // A newer record has settled the doubt while this check waited.
+      // Skip the check if the peer has renewed its record, died or left during the wait for a permit.
       const check = members.get(id) === record && members.isPresent(id) && this.#begin(then, record, unprobedFactor);
       if (!check) return false;
       check.isUrgent ||= indirect;
@@ -237,7 +251,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     super.remove(check);
   }
 
-  /** This peer has witnessed a death, or a sign of a split. More peers may be affected. */
+  /** Speeds up the sweep after a death or a sign of a partition, because more peers may be affected. */
   hurry(now: number, turns = hurriedPerDeath): void {
     this.#hurried = Math.min(hurriedMax, this.#hurried + turns);
     this.stirred(now);
@@ -255,16 +269,16 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const check = this.on(link);
     if (check === undefined) return;
     check.redialAt = never;
-    // A channel comes up together with its hello.
+    // A channel comes up together with its hello, so its round trip is measured from the start of the check.
     if (!isChannel(link)) check.greetedAt = now;
-    // The end of a handshake is an answer, and a slow peer needs as long again for its hello.
+    // Restart the timeout: the handshake shows progress, and a slow peer needs as long again for its hello.
     if (check.hangUps === 0) this.wait(now, check, check.timeoutMs);
     this.setTimer();
   }
 
   /**
-   * A proxy accepts connections for a dead peer, and closes them. So does a living peer that has too many. That one
-   * soon takes another, or else refutes: silence is weak evidence.
+   * Redials if the connection closes before the hello. The cause may be a proxy in front of a dead peer, or a live peer
+   * at its connection limit. Repeated hang-ups count only as silence, which leaves a live peer time to refute.
    */
   override linkDown(now: number, link: LinkId, reason: DownReason): void {
     const check = this.on(link);
@@ -275,7 +289,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     check.links = check.links.filter((other) => other !== link);
     check.state = "dialing";
     check.redialAt = now + Math.ceil(this.#config.checkTimeoutMs * hangUpShare);
-    // What has hung up may be a path to a living peer, so that peer is not unresponsive.
+    // A proxy may have hung up while the peer is healthy, so this is no evidence that the peer is unresponsive.
     check.hasSpoken = false;
     this.setTimer();
   }
@@ -326,9 +340,10 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const progressAt = Math.max(check.progressAt, links.lastProgressWith(record.id));
     const isLinked = links.isStandingTo(record.id);
     const trips = checkTrips * (isUndialable(record) && !isLinked ? callFactor : 1);
-    // The kernel answers a dial, so a slow process is no reason to wait for that.
+    // The kernel accepts connections even for a slow process, so the peer's delays count only once connected.
     const slowPeer = this.isConnected(check) ? record.id : undefined;
-    // Load must not hide a frozen peer from those whose links to it are silent. Others know only of a slow handshake.
+    // Handshakes get a much longer timeout under load, which would delay the detection of a frozen peer. So it applies
+    // only if the peer has been heard meanwhile, or a slow handshake is the only evidence against it.
     return (isFirstHand || isLinked || !this.isConnected(check)) && !links.wasHeardSince(record.id, begunAt)
       ? this.io.delays.deadline(slowPeer, progressAt, timeoutMs, trips)
       : this.io.delays.handshakeDeadline(record.id, progressAt, timeoutMs, trips);
@@ -346,7 +361,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     this.#sources.untested.expire(now);
     const record = this.#nextInSweep();
     if (record === undefined || !(isHurried || this.#isAffordable(record.id))) return;
-    // `#begin` takes a second request for a sign of trouble, but another turn of the sweep is not one.
+    // `#begin` clears `isRoutine` on a running check. A repeated sweep is no evidence of failure, so preserve it.
     const isRoutine = this.all.find((one) => one.record.id === record.id)?.isRoutine ?? true;
     const check = this.#begin(now, record, isHurried ? unprobedFactor : routineFactor);
     if (check === undefined) return;
@@ -363,16 +378,19 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   }
 
   /**
-   * A dial may fail only because its peer has yet to name its relays. If so, the peer is checked once it has had time for
-   * that: it may also have died together with its only neighbors. @returns whether the failure says nothing yet
+   * A dial to a new peer may fail only because it is behind NAT and has not announced its relays yet. But it may also
+   * have died together with its only neighbors, so it is checked again later.
+   *
+   * @returns whether to ignore this failure
    */
   #defersUntested(now: number, record: PeerRecord, evidence: Evidence): boolean {
     if (isUndialable(record)) return false;
     const { members, untested } = this.#sources;
     const latestAt = Math.max(untested.until(record.id), this.io.delays.caughtUpAt(record.id));
     if (now >= latestAt) return false;
-    // Load and a slow start delay the test. That is worth a longer wait only in a network that has a NAT. Otherwise
-    // the load of a crash loop would keep its killed processes listed. A silence always gets the longer wait.
+    // Load and a slow start delay the peer's reachability test. Allowing for that would keep the killed processes of a
+    // crash loop listed, so a refusal gets the extra time only if the network has peers behind NAT. Silence always gets
+    // the allowance for load.
     const withoutNatAt = evidence === "silent" ? untested.until(record.id) : untested.unloadedUntil(record.id);
     const notBefore = [...members.records()].some(isUndialable) ? latestAt : withoutNatAt;
     if (now >= notBefore) return false;
@@ -389,7 +407,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const known = this.all.find((check) => check.record.id === record.id);
     if (known !== undefined) {
       known.isRoutine = false;
-      // Load scales both timeouts, but not the time that has passed.
+      // Compare deadlines, not timeouts: load scales both timeouts, but not the time that has already passed.
       const isSooner = this.deadlineOf({ ...known, progressAt: now, timeoutMs }) < this.deadlineOf(known);
       if (timeoutMs < known.timeoutMs && isSooner) this.wait(now, known, timeoutMs);
       if (known.redialAt !== never) known.redialAt = Math.min(known.redialAt, redialAt);
@@ -405,7 +423,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
       lruSet(this.#dials, address, { id, changes: dialed.changes }, sightingsMax);
     }
     this.checkCount++;
-    // A standing link answers without a handshake. That of a killed peer has ended, so its dial is refused at once.
+    // This reuses a pooled connection if there is one. A killed peer has none left, so its dial is refused at once.
     return this.begin(now, this.io.dial(address, id), {
       record,
       begunAt: now,
@@ -425,11 +443,13 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   #answered(now: number, { record, greetedAt }: Check, epoch: number): void {
     const { suspicion } = this.#sources;
     lruSet(this.#sightings, record.id, { seenAt: now, rttMs: now - greetedAt }, sightingsMax);
-    // A restarted peer announces itself with a new record.
+    // A reply from a restarted process does not clear the old one. The new one will send its own record.
     if (epoch === record.epoch) suspicion.found(now, record);
   }
 
-  /** A peer that distrusts this one, or sends garbage, is alive. */
+  /**
+   * Turns a failed link into evidence. Rejected credentials and invalid frames are none, because something answered.
+   */
   protected failed(now: number, check: Check, reason: DownReason): void {
     if (check.state === "asked") return;
     if (reason === "refused") {
@@ -449,16 +469,17 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const current = members.get(id);
     if (current?.address !== address || current.epoch !== epoch) return;
     if (isRoutine && this.#defersUntested(now, record, evidence)) return;
-    // Every peer verifies a refusal. If each one became a witness, all would gossip, sweep and report to the seeds.
+    // Every peer verifies a reported refusal. If each then accused too, all would gossip, sweep and report to the
+    // seeds.
     if (!check.isFirstHand && suspicion.isSaidGone(id)) return;
-    // Without a neighbor no news comes, so only the sweep can find further deaths.
+    // Without a neighbor no gossip comes, so only the sweep can find further deaths.
     const isGone = evidence === "refused" || (isUnreachable && isUndialable(current));
     if (isGone && this.io.neighbors.length === 0) this.hurry(now);
     // A peer that sends anything is not silent, but behind with its reading. Keepalive finds one that never catches up.
     const wasHeard = links.wasHeardSince(id, begunAt);
-    // A peer whose neighbors are all silent doubts itself first. But a declared pause explains a silence just as well,
-    // and only a suspect's messages are kept until it resumes.
-    // The machine of a paused peer still accepts connections, unless it is behind NAT and never does.
+    // If all neighbors are silent, the fault is probably local, so this peer normally accuses nobody. The exception is
+    // a peer that has declared pauses, because messages are kept for it only while it is a suspect. A paused peer's
+    // machine still accepts connections, unless it is behind NAT.
     const mayBePaused = maxPauseMsOf(current) > 0 && (!isUnreachable || isUndialable(current));
     if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
     else if (suspicion.credibility.mayAccuse(now) && (mayBePaused || !keepalive.isIsolated)) {
@@ -501,7 +522,9 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     return undefined;
   }
 
-  /** Peers with standing links notice each other's ends. While all agree, few sweeps suffice. */
+  /**
+   * Slows the sweep down if a pooled peer has the same directory. Connected peers notice each other's deaths anyway.
+   */
   #relax(now: number, { lower, upper }: Summary): void {
     const own = this.#sources.members.summary;
     if (lower !== own.lower || upper !== own.upper || this.#hurried > 0) return;

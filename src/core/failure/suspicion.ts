@@ -3,7 +3,7 @@
  *
  * A peer that gets no answer can't tell a dead peer from a bad path, or from a fault of its own network. So one
  * accusation decides nothing. Accusations spread to all peers, and each peer applies the same rule: the accused is dead
- * when enough observers agree and it has not refuted in time. The accused hears of the accusation over its other links.
+ * when enough peers agree and it has not refuted in time. The accused hears of the accusation over its other links.
  *
  * This is the suspicion of SWIM (Das et al., DSN 2002) with the several observers of Rapid (Suresh et al., ATC 2018).
  */
@@ -22,7 +22,7 @@ import { AccusationDamping } from "./accusation-damping.js";
 import { Connectivity } from "./connectivity.js";
 import type { UntestedPeers } from "./untested-peers.js";
 
-/** Events of the suspicion. */
+/** Events of {@link Suspicion}. */
 export type SuspicionEvent =
   /** An accusation to pass on. `accusations` holds all against this peer, and may grow while the peer is suspect. */
   | {
@@ -41,7 +41,7 @@ export type SuspicionEvent =
   | { readonly type: "unheard" }
   | { readonly type: "died"; readonly record: PeerRecord; readonly accusations: readonly Accusation[] };
 
-/** Parts of the peer that the suspicion reads. */
+/** What {@link Suspicion} reads from other components. */
 export interface SuspicionSources {
   readonly members: Members;
   readonly keepalive: Pick<Keepalive, "lastHeardAt">;
@@ -54,7 +54,7 @@ export interface SuspicionSources {
 interface Case {
   readonly incarnation: number;
   readonly since: number;
-  /** How long the accused may stand still. Until then, silence alone decides nothing. */
+  /** How long the accused may stall. Until then, silence alone decides nothing. */
   readonly maxPauseMs: number;
   /** Whether the accused had only just appeared when the case was opened, and this peer had not. */
   readonly isUntested: boolean;
@@ -91,13 +91,13 @@ export const suspicionMaxMs = 30_000;
 const checkAfterMs = 1_000;
 /** A suspect that has heard its accusation has usually refuted by then. */
 const repeatAfterMs = 4_000;
-/** A random extra pause, which grows by this much per observer: the observers must not all dial the suspect at once. */
+/** A random extra pause, which grows by this much per peer, so that they don't all dial the suspect at once. */
 const checkSpacingMs = 5;
 /** Round trips to a neighbor that a refutation takes: the accusation and the answer each cross a few links. */
 const refutationTrips = 4;
 /** Turns of this event loop that a refutation takes: one to pass the accusation on, and one to read the answer. */
 const goneTurns = 2;
-/** A silent peer, and each hop to it, may stall like this one. */
+/** Event loop turns for a refutation of silence. The suspect and each hop to it may stall like this process. */
 const silentTurns = 2 * refutationTrips;
 /** The longest time to refute after other accusations turned out to be wrong. */
 const doubtMaxMs = 6_000;
@@ -120,7 +120,18 @@ export function accusersNeeded(most: number, others: number): number {
   return Math.max(1, Math.min(most, others));
 }
 
-/** Decides for one peer which others are dead. */
+/**
+ * Collects accusations, and declares suspects dead.
+ *
+ * Each suspect has one case, for one incarnation. A case moves forward through up to three states:
+ * - Unconfirmed: there are too few accusers. The timeout is long, and this peer may check the suspect itself.
+ * - Agreed: a quorum accuses it, so it has `silentGraceMs` to refute.
+ * - Gone: a quorum has found its process gone, so it has `refusedGraceMs`.
+ *
+ * A newer record or a successful check closes the case. Otherwise it ends in a `died` event.
+ *
+ * Specification: docs/internals/protocol/directory.md, "Accusations".
+ */
 export class Suspicion {
   readonly #self: ComponentSelf;
   readonly #config: DirectoryConfig;
@@ -151,18 +162,20 @@ export class Suspicion {
     return false;
   }
 
-  /** Whether enough observers say that a peer's process is gone. */
+  /** Whether enough accusers say that a peer's process is gone. */
   isSaidGone(id: PeerId): boolean {
     return (this.#cases.get(id)?.goneAt ?? never) !== never;
   }
 
-  /** Whether enough observers accuse a peer. */
+  /** Whether enough peers accuse a peer. */
   hasEnoughAccusers(now: number, id: PeerId): boolean {
     const one = this.#cases.get(id);
     return one !== undefined && this.#isAgreed(now, decisive(one));
   }
 
-  /** Whether only the doubt about this peer's own network keeps a suspect listed, which can last for minutes. */
+  /**
+   * Whether a suspect stays listed only because this peer is cut off, which can last for minutes. True without a case.
+   */
   isVerdictDelayed(now: number, id: PeerId): boolean {
     const one = this.#cases.get(id);
     if (one === undefined) return true;
@@ -202,7 +215,7 @@ export class Suspicion {
     const one = this.#cases.get(record.id);
     if (one === undefined) return;
     this.#cases.delete(record.id);
-    // An announced pause is no mistake of its accusers, and must not slow down the cases of other peers.
+    // If a declared pause explains the accusations, they were no mistake and must not slow down other cases.
     if (record.hasLeft || decisive(one).length === 0) return;
     const { id } = this.#self.contact;
     const wasWrong = one.accusations.some(({ accuser, evidence }) => accuser === id && evidence !== "refused");
@@ -222,7 +235,8 @@ export class Suspicion {
     for (const [id, one] of this.#cases) {
       const record = this.#sources.members.get(id);
       if (this.connectivity.isCutOff(now)) one.hearingSince = now;
-      // The limit keeps a peer that streams and never refutes from staying forever.
+      // Moving data extends the deadline, but only up to a limit. Otherwise a peer that never refutes could stay
+      // forever.
       if (now - one.since < unheardFactor * suspicionMaxMs)
         one.progressAt = Math.max(one.progressAt, this.#sources.links.lastProgressWith(id));
       const deadline = this.#deadlineOf(now, one);
@@ -233,7 +247,7 @@ export class Suspicion {
       } else {
         if (one.checkAt <= now) {
           one.checkAt = this.#nextCheckAt(now);
-          // The missing witness may have ended meanwhile.
+          // Recheck the quorum: the peer whose accusation was awaited may have died or left.
           if (one.agreedAt === undefined && this.#isAgreed(now, one.accusations)) this.#schedule(now, one);
           if (this.#mustCheck(now, one)) this.#io.emit(now, { type: "unclear", record });
           else if (this.#hasLostAccusers(one)) this.found(now, record);
@@ -244,7 +258,7 @@ export class Suspicion {
     }
   }
 
-  /** The probes end when a peer is heard again, or none is left. */
+  /** Probes the seeds while all peers are silent, until one is heard again or none is left. */
   #probeSeedsIfDue(now: number): void {
     const { connectivity } = this;
     if (this.#sources.members.present === 1) return;
@@ -257,8 +271,8 @@ export class Suspicion {
   }
 
   /**
-   * Adds an accusation of a dead peer, if it is the first to say that the peer was unresponsive. Distant observers
-   * often decide first and know only of silence. The difference matters to flap damping.
+   * Adds an accusation of a dead peer, if it is the first to say that the peer was unresponsive. Distant peers often
+   * decide first and know only of silence. The difference matters to flap damping.
    */
   #addLate(accusation: Accusation): readonly Accusation[] | undefined {
     const known = this.#sources.members.accusationsOf(accusation.subject);
@@ -293,7 +307,7 @@ export class Suspicion {
     const own = accusations.findIndex((other) => other.accuser === accuser);
     if (own < 0 && accusations.length < accusersMax) accusations.push(accusation);
     else {
-      // In a full case, better evidence takes the place of weaker: a frozen process may be killed.
+      // Stronger evidence replaces weaker even in a full case, as when a frozen process is killed.
       const index = own >= 0 ? own : accusations.findIndex((other) => outweighs(accusation, other));
       if (index < 0 || !outweighs(accusation, accusations[index]!)) return undefined;
       accusations[index] = accusation;
@@ -318,7 +332,7 @@ export class Suspicion {
 
   /**
    * One lost packet can delay a refutation beyond the short grace period. A dial to a closed port costs no handshake,
-   * so each observer looks for itself meanwhile.
+   * so each peer verifies the refusal meanwhile.
    */
   #verifyRefusal(now: number, { accusations }: Case): void {
     const record = this.#sources.members.get(accusations[0]!.subject)!;
@@ -334,12 +348,12 @@ export class Suspicion {
     const { delays, load } = this.#io;
     const pauseEndsAt = this.#isAgreed(now, decisive(one)) ? since : load.after(since, maxPauseMs);
     if (agreedAt === undefined) {
-      // Checks get their time after an overload, and after this peer was cut off.
+      // Checks cannot succeed while this peer is overloaded or cut off, so both extend the deadline.
       const after = (start: number, timeoutMs: number): number =>
         load.after(start, load.scale(timeoutMs, now - suspicionMaxMs / 2));
       const start = Math.max(one.hearingSince, progressAt);
-      // The last peer alive accuses late, because it doubts itself first and has nobody to share the checks with. So
-      // its wait begins with the silence of all peers. While any peer is heard, this is the later deadline.
+      // The last survivor accuses late, because it first suspects its own network and must run all checks itself. So
+      // its timeout counts from when all peers fell silent. While any peer is heard, the usual deadline comes first.
       const asLastAt = Math.max(after(this.connectivity.silentSince, suspicionMaxMs), after(start, lastSuspicionMinMs));
       const latestAt = load.after(since, unheardFactor * suspicionMaxMs);
       return Math.max(pauseEndsAt, Math.min(latestAt, asLastAt, after(start, this.#unconfirmedMs(one))));
@@ -365,8 +379,9 @@ export class Suspicion {
   }
 
   /**
-   * A few accusers decide: if all observers dialed a slow peer, it would get slower. But while a liar says that peers
-   * are gone, each observer checks for itself. The lie may never reach the accused, which then can't refute.
+   * Whether this peer should check a suspect itself. Usually a random few do, because dials from all would slow a busy
+   * peer further. After false reports that peers are gone, all do: such a report may never reach the accused, which
+   * then can't refute it.
    */
   #mustCheck(now: number, one: Case): boolean {
     const { accusations, agreedAt, since, hearingSince } = one;
@@ -378,7 +393,10 @@ export class Suspicion {
     return observers <= accusersMax || this.#io.random.below(observers) < accusersMax;
   }
 
-  /** While a fleet starts, peers drop accusations by and of those they do not know yet. No comparison finds that. */
+  /**
+   * Gossips unconfirmed accusations once more. While a fleet starts, peers drop accusations that involve peers they
+   * don't know yet, and anti-entropy does not detect that.
+   */
   #repeat(now: number, record: PeerRecord, one: Case): void {
     if (one.agreedAt !== undefined || now < one.repeatAt) return;
     one.repeatAt = never;
@@ -388,7 +406,7 @@ export class Suspicion {
     }
   }
 
-  /** Nobody passes on the accusation of a peer that has died, so the accused may never get to refute it. */
+  /** Whether all accusers have died or left. Nobody forwards their accusations, so the suspect could never refute. */
   #hasLostAccusers({ accusations, agreedAt }: Case): boolean {
     return agreedAt === undefined && !accusations.some(({ accuser }) => this.#sources.members.isPresent(accuser));
   }
@@ -401,7 +419,7 @@ export class Suspicion {
   /** Whether these are enough accusers. */
   #isAgreed(now: number, accusations: readonly Accusation[]): boolean {
     if (accusations.length >= silentAccusersMin || this.#isGone(now, accusations)) return true;
-    // A newcomer that knows only its slow first contact is not in a network of two.
+    // Small networks need fewer accusers. But a joining peer does not know the size of its network yet.
     if (!this.#sources.isDirectoryKnown()) return false;
     return this.#suffice(now, accusations, silentAccusersMin) && !this.#hasLostRelays(accusations[0]!.subject);
   }
@@ -429,9 +447,12 @@ export class Suspicion {
   }
 
   /**
-   * Whether a peer that has not accused the suspect is likely to check it. Its successor would dial itself. A peer that
-   * this one has found gone is not waited for. Nor is one that has only just appeared, while such a peer is suspect: in a
-   * crash loop, they end before their checks do. But if all peers of a large network fail, the cause is more likely a firewall.
+   * Whether it is worth waiting for another accuser. In a small network, these peers don't count:
+   * - The suspect's successor at the same address, which would dial itself.
+   * - A peer that this one has found gone.
+   * - New peers, while another new peer is suspect. In a crash loop, they die before their checks end.
+   *
+   * In a large network the answer is always yes: if all its peers seem to fail, a firewall is more likely.
    */
   #hasOtherWitness(now: number, accusations: readonly Accusation[]): boolean {
     const { members, untested } = this.#sources;
@@ -440,7 +461,7 @@ export class Suspicion {
     const ownId = this.#self.contact.id;
     const address = members.get(subject)?.address;
     const isOwnFinding = (one: Accusation): boolean => one.accuser === ownId && saysGone(one);
-    // The ended processes of a crash loop do not make a network large.
+    // Count addresses, so that the many ids of a crash loop don't make the network look large.
     const places = new Set<string>();
     let hasNewcomer = false;
     for (const record of members.records()) {
@@ -464,7 +485,7 @@ function decisive({ accusations, maxPauseMs }: Case): readonly Accusation[] {
   return maxPauseMs === 0 ? accusations : accusations.filter(({ evidence }) => evidence !== "silent");
 }
 
-/** Whether the accuser has found the process gone. Lateness never causes that. */
+/** Whether the accuser has found the process gone. Load and latency cannot produce this evidence. */
 export function saysGone({ evidence }: Accusation): boolean {
   return evidence === "refused" || evidence === "replaced";
 }

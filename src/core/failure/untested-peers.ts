@@ -8,10 +8,10 @@ const rememberedMax = 4_096;
 
 /** The peers that have not had time to test their address. */
 export class UntestedPeers {
-  /** When each one has had that time. Oldest first. */
+  /** When each peer stops counting as untested. Oldest first. */
   readonly #times = new Map<PeerId, { readonly until: number; readonly unloadedUntil: number }>();
 
-  /** @param unloadedUntil - when it would have had that time without an allowance for load */
+  /** @param unloadedUntil - like `until`, without the allowance for load */
   add(id: PeerId, until: number, unloadedUntil: number = until): void {
     lruSet(this.#times, id, { until, unloadedUntil }, rememberedMax);
   }

@@ -1,9 +1,9 @@
 /**
- * A newcomer's first copy of the shared maps.
+ * Fetches the shared maps when a peer starts.
  *
  * Neighbors tell each other how many hops they are from a peer that has all entries. A newcomer copies all from a
- * neighbor at distance 0. From the others it copies only their own writes, whose signatures it need not check.
- * If no peer has all entries, it copies what all its neighbors have.
+ * neighbor at distance 0. From the others it copies only their own writes, whose signatures it need not check. If no
+ * peer has all entries, it copies what all its neighbors have.
  */
 
 import { InitialSync, type Progress, type SyncRules, searchMaxMs } from "../anti-entropy/initial-sync.js";
@@ -16,10 +16,12 @@ import { type CopyOffer, copiesCapability } from "../model/message.js";
  * neighbors for two seconds.
  */
 const rules: SyncRules = { timer: "check-copy", distanceMin: 1, distanceMax: 12, searchMinMs: 2_000, searchMaxMs };
-/** A neighbor that offers this many times the entries of the copied one is copied too: that one had started alone. */
+/**
+ * A neighbor that offers this many times more entries is copied too, because the first source may have started alone.
+ */
 const largerFactor = 1.1;
 
-/** What the first copy needs of the rest of the peer. */
+/** What {@link MapBootstrap} needs from the maps. */
 export interface MapBootstrapSources {
   /** Number of entries that this peer holds. */
   count(): number;
@@ -39,13 +41,18 @@ interface Source {
   isWhole: boolean;
 }
 
-/** The initial sync of the shared maps. */
+/**
+ * The initial sync of the shared maps. {@link InitialSync} describes the states. Each neighbor sends one copy at a
+ * time.
+ *
+ * Specification: docs/internals/protocol/maps.md, "Initial sync".
+ */
 export class MapBootstrap extends InitialSync<Source> {
   readonly #parts: MapBootstrapSources;
   readonly #send: ComponentContext<never>["send"];
-  /** The largest offer of a whole copy that has arrived; below all offers before the first. */
+  /** The entry count of the largest full copy received so far, or -1 before the first. */
   #copiedCount = -1;
-  /** The neighbor that this peer catches up with now, and the offer of the last such one. */
+  /** A neighbor that is still syncing but has more entries, while it is being copied. */
   #ahead: Neighbor | undefined;
   #aheadCount = 0;
 
@@ -58,11 +65,11 @@ export class MapBootstrap extends InitialSync<Source> {
   override neighborUp(now: number, neighbor: Neighbor): void {
     super.neighborUp(now, neighbor);
     if (this.isDone) this.tell(neighbor);
-    // Release 0.2 counts as near.
+    // Release 0.2 sends no offers, so assume that it has all entries.
     else if (!isCapable(neighbor, copiesCapability)) this.heard(now, neighbor, 0);
   }
 
-  /** Another neighbor may have to be asked at once. */
+  /** A neighbor is gone. If it was sending a copy, another one is asked at once. */
   lost(now: number, neighbor: Neighbor): void {
     if (neighbor === this.#ahead) [this.#ahead, this.#aheadCount] = [undefined, 0];
     if (this.sources.delete(neighbor)) this.decide(now);

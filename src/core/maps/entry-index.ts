@@ -1,6 +1,6 @@
 /**
- * The entries by their ids, for comparisons. There may be a million. So the sums under the first three digits are kept
- * up to date, and an id is spelled out only when it travels.
+ * Indexes entries by id, for anti-entropy. There may be a million, so the digests under the first three digits are
+ * maintained incrementally, and a full id is computed only when it is needed for a frame.
  */
 
 import { type Digest, type DigestSource, hashOf, idOfText, saltedDigest } from "../anti-entropy/digest-index.js";
@@ -13,12 +13,16 @@ const bucketShift = 32 - 4 * bucketDigits;
 
 type Buckets = Map<number, StoredEntry[]>;
 
-/** All entries by id, with their versions for both kinds of neighbors. */
+/**
+ * All entries by id, with one set of digests for current peers and one for release 0.2.
+ *
+ * Specification: docs/internals/protocol/maps.md, "Reconciliation".
+ */
 export class EntryIndex {
   readonly #buckets: Buckets = new Map();
-  /** A version depends on the key. Otherwise two keys with the same writer and time would have the same one. */
+  /** Digests salted with the key. Otherwise two keys with the same writer and time would have the same one. */
   readonly versions = new EntryDigests(this.#buckets, ({ word }, hash) => saltedDigest(hash, word));
-  /** The versions as release 0.2 computes them. It knows no rosters. */
+  /** The digests as release 0.2 computes them. It knows no rosters. */
   readonly unsalted = new EntryDigests(this.#buckets, ({ entry }, hash) =>
     entry.map === rosterMap ? undefined : hash,
   );
@@ -36,7 +40,7 @@ export class EntryIndex {
     if (bucket.length === 0) this.#buckets.delete(held.word >>> bucketShift);
   }
 
-  /** Adds the current entry to the sums, or subtracts it. */
+  /** Adds the current entry to the digests, or subtracts it. */
   tally(held: StoredEntry, sign: 1 | -1): void {
     const hash = hashOfEntry(held);
     this.versions.tally(held, hash, sign);
@@ -48,7 +52,7 @@ export class EntryIndex {
   }
 }
 
-/** The sums over one kind of versions. */
+/** The digests of all entries under one hash function. */
 export class EntryDigests implements DigestSource {
   count = 0;
   lower = 0;

@@ -5,7 +5,12 @@ import type { PeerState } from "../model/record.js";
 /** `unsigned`: this peer has written the entry, and must still sign it. `unchecked`: the signature was not verified. */
 export type ProofState = "unsigned" | "unchecked" | "valid";
 
-/** The place of one key. It stays the same object while its entry changes. */
+/**
+ * The slot of one key. It stays the same object while its entry changes.
+ *
+ * To save memory, several classes keep their per-key state here. `EntryStore` and `Replica` write the entry and its
+ * flags, and each `ReplicationStream` owns one bit of `queuedSlots`.
+ */
 export class StoredEntry {
   entry: Entry;
   proof: ProofState = "valid";

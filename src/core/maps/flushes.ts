@@ -1,4 +1,4 @@
-/** Finds out when this peer's writes are at another peer. */
+/** Tracks which of this peer's writes have reached another peer. */
 
 import type { LocalLoad } from "../timing/local-load.js";
 import type { Timer } from "../timing/timers.js";
@@ -25,14 +25,19 @@ export interface FlushSources {
 }
 
 interface Flush {
-  /** For each feed, the position that completes the flush. */
+  /** For each stream, the position that completes the flush. */
   readonly positions: Map<ReplicationStream, number>;
   readonly end: (outcome: FlushOutcome) => void;
   readonly since: number;
   readonly hadKeeper: boolean;
 }
 
-/** One peer's unconfirmed writes, and the flushes that wait for them. */
+/**
+ * Tracks unconfirmed writes, and the flushes that wait for them. Each flush ends once, with a {@link FlushOutcome}. One
+ * neighbor's ack is enough, unless that neighbor is an observer.
+ *
+ * Specification: docs/internals/protocol/maps.md, "Flow control".
+ */
 export class Flushes {
   /** This peer's writes that no other peer has confirmed. */
   readonly unconfirmed = new Set<StoredEntry>();
@@ -58,7 +63,7 @@ export class Flushes {
     }
   }
 
-  /** Lets the open flushes wait for all writes that this feed has now. */
+  /** Makes the open flushes wait for all writes that are now queued on this stream. */
   extend(feed: ReplicationStream): void {
     for (const { positions } of this.#open) positions.set(feed, feed.writtenPosition);
   }

@@ -12,7 +12,7 @@ import { isStruckOff } from "./roster.js";
 /** One process, and its presence entries. */
 export interface Owner extends EpochId {
   readonly helds: Set<StoredEntry>;
-  /** By prefix. */
+  /** Its rosters, by id prefix: see `roster.ts`. */
   readonly rosters: Map<string, Entry>;
   tombstones: number;
   isPresent: boolean;
@@ -35,10 +35,15 @@ export interface OwnerSources {
 
 /** Entries may arrive before the record of their owner. They wait this long for it. */
 export const unknownMaxMs = 15_000;
-/** The entries of an owner with at most this many change together with the directory, not in a later slice. */
+/** An owner with at most this many entries has them updated at once. More are updated in time slices. */
 const atOnceMax = 256;
 
-/** All owners that one peer has entries of. */
+/**
+ * Tracks the owners of presence entries. Entries are visible while their owner is alive or suspect, and hidden while it
+ * is dead or unknown. They are removed when it leaves, restarts or stays unknown.
+ *
+ * Specification: docs/internals/protocol/maps.md, "Deletion".
+ */
 export class Owners {
   readonly #byId = new Map<PeerId, Owner[]>();
   readonly #reviewed = new Set<Owner>();
@@ -64,7 +69,7 @@ export class Owners {
     return this.#sources.members.get(origin)?.epoch === epoch;
   }
 
-  /** Whether an entry's owner has left or restarted, or has struck the entry off. */
+  /** Whether an entry's owner has left or restarted, or has deleted the entry through a roster. */
   isOver(entry: Entry): boolean {
     const owner = this.of(entry);
     return this.#hasEnded(entry) || (owner !== undefined && isStruckOff(entry, owner.rosters));

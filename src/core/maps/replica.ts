@@ -23,7 +23,7 @@ export interface EntryRequest extends Pick<Entry, "kind" | "map" | "key" | "valu
   readonly isDefault?: boolean | undefined;
 }
 
-/** Where an entry comes from. `kept`: from a file, or it repeats what was said before. */
+/** Where an entry comes from. `kept`: it was restored from a file, or reissues an existing value. */
 export type Cause = "write" | "kept" | Arrival;
 
 /** What a replica needs of the rest of the peer. */
@@ -43,11 +43,16 @@ const defaultTime = 1;
 /** Several peers may write the last allowed values at once. So others' values are taken up to twice the limits. */
 const othersFactor = 2;
 
-/** The entries of one peer, and the rules for them. */
+/**
+ * Applies local writes and remote entries to the store. A `latest` key never moves back in time, and the watcher is
+ * told before a visible value changes. Local writes are signed lazily, but always before they are sent.
+ *
+ * Specification: docs/internals/protocol/maps.md, "Conflict resolution".
+ */
 export class Replica {
   readonly store = new EntryStore();
   readonly owners: Owners;
-  /** By kind, so that users who come and go push out no deleted settings. */
+  /** Separate by kind, so that heavy presence churn cannot evict the tombstones of `latest` maps. */
   readonly #tombstones = { latest: new Tombstones(), presence: new Tombstones() };
   readonly #sources: ReplicaSources;
   #unsigned: StoredEntry[] = [];
@@ -114,7 +119,7 @@ export class Replica {
     return held !== undefined || !this.#tombstones[entry.kind].isOver(this.#sources.clockMs(now), entry.time);
   }
 
-  /** Takes an entry that {@link matters}, and is believed. */
+  /** Stores an authentic entry that {@link matters}, or overrides it with a write of this peer. */
   take(now: number, arrival: Arrival, held: StoredEntry | undefined, proof: ProofState): void {
     const { entry } = arrival;
     const { origin, signatures } = this.#sources;
@@ -123,7 +128,7 @@ export class Replica {
     } else if (held?.isRestored && areRivalDefaults(held.entry, entry)) {
       this.#say(now, held.entry, defaultTime + 1, held, "kept");
     } else if (arrival.isEarly && entry.kind === "latest" && entry.proof === undefined && signatures.isSigning) {
-      // The network is getting its first secret. Soon no peer will take this value without a signature.
+      // The network is adopting a secret, and will soon reject unsigned values. So reissue this one with a signature.
       this.#say(now, entry, entry.time, held, "kept");
     } else this.#put(now, entry, held, proof, arrival);
   }
@@ -149,7 +154,7 @@ export class Replica {
     if (this.#unsigned.length > 0) this.#sources.slices.start(now, this.#sources.signatures, () => this.#signAll());
   }
 
-  /** Drops what is over. */
+  /** Removes expired tombstones, and the entries of forgotten owners. */
   tidy(now: number): void {
     const { slices, clockMs } = this.#sources;
     this.owners.tidy(now);
@@ -158,7 +163,10 @@ export class Replica {
     }
   }
 
-  /** Replaces this process's tombstones by rosters, if there are at least so many, and enough to pay for the list. */
+  /**
+   * Replaces this process's tombstones with rosters, if they number at least `tombstonesMin` and an eighth of its
+   * entries.
+   */
   compact(now: number, tombstonesMin: number): void {
     const own = this.owners.of(this.#sources);
     if (own === undefined || own.tombstones < Math.max(tombstonesMin, own.helds.size / 8)) return;
@@ -180,7 +188,7 @@ export class Replica {
       this.#put(slices.now, roster, this.store.get(roster), "unsigned", "write");
       yield costs.entry + value.length / 16;
     }
-    // The job stays until the tombstones are gone, so that they start no further one.
+    // Remove the tombstones within this job. Otherwise they would trigger another compaction.
     for (const held of helds) {
       if (held.entry.value === undefined && this.owners.isOver(held.entry)) this.#remove(held);
       yield costs.entry;
@@ -218,7 +226,7 @@ export class Replica {
     return held;
   }
 
-  /** Signs also while no neighbor asks, so that a newcomer need not wait for it. */
+  /** Signs entries in the background, so that a joining peer need not wait for that. */
   *#signAll(): Job {
     while (this.#unsigned.length > 0 && !this.#defersSigning) {
       const helds = this.#unsigned;
@@ -277,7 +285,7 @@ export class Replica {
   }
 }
 
-/** Two defaults have the same time. A saved one must still win, so it gets the next. */
+/** Whether two different defaults tie. The one from a file must win, so the caller reissues it with the next time. */
 function areRivalDefaults(one: Entry, other: Entry): boolean {
   return one.time === defaultTime && other.time === defaultTime && !haveSameValue(one, other);
 }

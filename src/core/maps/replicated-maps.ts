@@ -1,8 +1,8 @@
 /**
- * Shared state: values by key that all peers hold. This file moves entries between the replica and the neighbors.
+ * Replicates the shared maps, by moving entries between the local replica and the neighbors.
  *
- * Changes travel from neighbor to neighbor (`feed.ts`). A newcomer gets a copy (`first-copy.ts`). Comparisons find
- * what gets lost. `replica.ts` decides which entry wins.
+ * Changes travel from neighbor to neighbor (`replication-stream.ts`). A newcomer gets a copy (`bootstrap.ts`).
+ * Anti-entropy repairs what is lost. `replica.ts` decides which entry wins.
  */
 
 import { LegacyCopy } from "../../compat/core/maps/legacy-copy.js";
@@ -24,17 +24,17 @@ import { type CopySource, ReplicationStream } from "./replication-stream.js";
 import type { StoreLimit } from "./store.js";
 import { type Arrival, VerificationQueue } from "./verification-queue.js";
 
-/** Events of the shared state. */
+/** Events of the shared maps. */
 export type MapsEvent =
   | PeerEventOf<"entry" | "state-known">
   /** A neighbor that should have checked an entry has passed on a forged one. */
   | { readonly type: "misbehaved"; readonly neighbor: Neighbor };
 
-/** What the shared state needs of the rest of the peer. */
+/** What the shared maps read from other components. */
 export interface MapsSources extends Pick<ReplicaSources, "members" | "peer" | "signatures" | "clockMs"> {
   /** Whether this peer waits for a seed or a dialed peer. */
   isSearching(): boolean;
-  /** Whether the directory has another present peer that is no observer. */
+  /** Whether the directory has another present peer that is not an observer. */
   hasOthers(): boolean;
   /** Asks for a call of {@link ReplicatedMaps.work} in a later turn of the event loop. Default: a timer. */
   readonly workLater?: (() => void) | undefined;
@@ -55,17 +55,24 @@ const manyTombstones = 10_000;
 /** Release 0.2 needs tombstones. For this long after a link to such a peer, far more of them are kept. */
 const legacyMemoryMs = 3_600_000;
 const legacyTombstonesMax = 100_000;
-/** With more unchecked entries than this, a comparison would mostly find those. */
+/** Anti-entropy pauses above this many unverified entries, because it would mostly fetch those again. */
 const arrivalsBusyMin = 256;
 /** Limit for the work on each neighbor's last changes, when this peer leaves. */
 const lastCostMax = 8_000;
 
-/** One peer's copy of the shared state. */
+/**
+ * One peer's shared maps, with one replication stream per neighbor.
+ *
+ * After its start the peer copies the maps, then verifies the copied entries and waits for their owners' records. Then
+ * {@link isKnown} becomes true for good, and `state-known` is emitted.
+ *
+ * Specification: docs/internals/protocol/maps.md.
+ */
 export class ReplicatedMaps implements ReplicatedSet {
   readonly replica: Replica;
   readonly flushes: Flushes;
   watcher: MapsWatcher | undefined;
-  /** Whether this peer has received all entries that existed when it joined. Read-only outside. */
+  /** Whether this peer has received all entries that existed when it joined. */
   isKnown = false;
   readonly #id: PeerId;
   readonly #sources: MapsSources;
@@ -142,7 +149,10 @@ export class ReplicatedMaps implements ReplicatedSet {
     return limit;
   }
 
-  /** A file is being read (true), or has been read (false). A copy without its entries would not be whole. */
+  /**
+   * A file is being read (true), or has been read (false). Copies for neighbors wait meanwhile, or they would be
+   * incomplete.
+   */
   reading(now: number, isReading: boolean): void {
     this.#filesUnread += isReading ? 1 : -1;
     this.replica.deferSigning(now, this.#filesUnread > 0);
@@ -164,13 +174,13 @@ export class ReplicatedMaps implements ReplicatedSet {
     return [...this.#feeds.values()].some((feed) => feed.isRead(now));
   }
 
-  /** Sends the last changes. In virtual time a closing peer can't wait, and no event loop needs care: it sends all. */
+  /** Sends the last changes, with a cost limit to protect the event loop. In virtual time there is no limit. */
   leave(): void {
     const costMax = this.#sources.workLater === undefined ? Number.POSITIVE_INFINITY : lastCostMax;
     for (const feed of this.#feeds.values()) feed.sendLast(costMax);
   }
 
-  // Inputs of other parts
+  // Inputs of other components
 
   /** There is no other peer, so there is nothing to wait for. */
   alone(now: number): void {
@@ -186,7 +196,7 @@ export class ReplicatedMaps implements ReplicatedSet {
       unconfirmed: this.flushes.unconfirmed,
     });
     this.#feeds.set(neighbor, feed);
-    // It gets the unconfirmed writes, and may complete the open flushes.
+    // A new stream starts with all unconfirmed writes, so its ack can complete the open flushes.
     this.flushes.extend(feed);
     feed.send(now);
     this.#firstCopy.neighborUp(now, neighbor);
@@ -212,7 +222,7 @@ export class ReplicatedMaps implements ReplicatedSet {
     this.#progressed(now);
   }
 
-  /** A neighbor has answered the probe of its feed. */
+  /** A neighbor has answered the probe of its replication stream. */
   acked(now: number, neighbor: Neighbor, nonce: number): void {
     this.flushes.acked(now, this.#feeds.get(neighbor)!, nonce);
   }
@@ -238,7 +248,7 @@ export class ReplicatedMaps implements ReplicatedSet {
     this.#progressed(now);
   }
 
-  // Comparisons
+  // Anti-entropy
 
   /** See {@link ReplicatedSet}. */
   versionsFor(neighbor: Neighbor): DigestSource | undefined {
@@ -248,7 +258,7 @@ export class ReplicatedMaps implements ReplicatedSet {
     return this.replica.store.index[feed.isLegacy ? "unsalted" : "versions"];
   }
 
-  /** See {@link ReplicatedSet}. The feed limits the bytes, so none count here. */
+  /** See {@link ReplicatedSet}. Returns 0 bytes, because the stream has its own flow control. */
   tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number {
     const feed = this.#feeds.get(neighbor)!;
     if (isAll) {
@@ -277,8 +287,8 @@ export class ReplicatedMaps implements ReplicatedSet {
   }
 
   /**
-   * A comparison only sends to the side that has far less. If that side drops most of it, the other side would never
-   * learn why, for example from a roster. So it gets a copy in return.
+   * Handles the end of a neighbor's copy. Anti-entropy sends a copy only to the side with far fewer entries. If most of
+   * them are obsolete here, the sender would never learn that, so it gets a copy in return.
    */
   #copied(now: number, feed: ReplicationStream): void {
     const isMostlyOver = feed.receivedCount > 2 * (this.size + this.#arrivals.size);
@@ -288,12 +298,12 @@ export class ReplicatedMaps implements ReplicatedSet {
   }
 
   *#entriesWithin(scope: CopyRequest["scope"]): CopySource {
-    // These come first: an entry that leaves them meanwhile is in the store.
+    // Unverified entries go first. One that is verified during the iteration is then found in the store.
     if (scope === "all") yield* this.#arrivals.all();
     for (const held of this.replica.store.all()) yield this.#isWithin(scope, held.entry) ? held : undefined;
   }
 
-  /** No scope has the presence of a forgotten peer: it would go round for ever. */
+  /** Whether a copy includes an entry. The presence of forgotten peers is left out, or it would circulate forever. */
   #isWithin(scope: CopyRequest["scope"], entry: Entry): boolean {
     if (scope === "own") return entry.origin === this.#id;
     if (entry.kind === "latest") return true;
@@ -312,7 +322,7 @@ export class ReplicatedMaps implements ReplicatedSet {
       const hasIt = held?.entry.time === entry.time && held.entry.origin === entry.origin;
       if (hasIt && !this.flushes.unconfirmed.has(held)) feed.skip(held);
     } else if (!this.#sources.signatures.isSigning || entry.proof === undefined) this.#judge(now, arrival, held);
-    // The link proves who the neighbor is.
+    // The neighbor wrote this entry, and the connection has authenticated it. So the signature needs no check.
     else if (entry.origin === feed.neighbor.contact.id) this.replica.take(now, arrival, held, "unchecked");
     else {
       this.#arrivals.add(arrival);
@@ -376,7 +386,7 @@ export class ReplicatedMaps implements ReplicatedSet {
     this.#compact(now, 1);
   }
 
-  /** A newcomer may be waiting for the record of an owner that all others have forgotten. */
+  /** Runs sooner during the initial sync, which may be waiting for the record of an owner that all have forgotten. */
   #tidyLater(now: number): void {
     this.#tidyTimer.setBy(now + (this.isKnown ? tidyMs : unknownMaxMs));
   }

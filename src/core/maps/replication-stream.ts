@@ -15,16 +15,19 @@ import { bytesOf, pageMaxBytes, rosterMap, StoredEntry } from "./entry.js";
 
 /** Limit for unconfirmed bytes. It is far below the size at which a link counts as congested. */
 const windowMaxBytes = 262_144;
-/** A small entry takes this much of the window: the reader's time depends on the count, too. */
+/** Each entry counts as at least this size, because the receiver's work also depends on the number of entries. */
 const entryMinBytes = 768;
-/** A neighbor that has confirmed a page within this time is reading. A copy may be the only one, so it gets longer. */
+/**
+ * A neighbor counts as reading for this long after an ack. A full copy gets longer, as this peer may be its only
+ * source.
+ */
 const readingMs = 1_000;
 const copyReadingMs = 5_000;
 
 /** The entries of a copy. Undefined stands for one that was looked at and left out. */
 export type CopySource = Iterator<StoredEntry | Entry | undefined, void, void>;
 
-/** What a feed needs of the shared state. */
+/** What a stream needs from the maps. */
 export interface StreamSources {
   readonly slices: WorkScheduler;
   send(link: Neighbor["link"], message: Message): void;
@@ -42,7 +45,14 @@ interface Mark {
   readonly writes: readonly (readonly [StoredEntry, Entry])[];
 }
 
-/** The entries on their way to one neighbor. Positions count the changes that were ever added. */
+/**
+ * The entries on their way to one neighbor: a queue of changes, and at most one copy.
+ *
+ * Positions count the changes that were ever queued, and the confirmed position never passes the sent one. The stream
+ * is idle, sending, or blocked by its window, until {@link end} stops it for good.
+ *
+ * Specification: docs/internals/protocol/maps.md, "Flow control".
+ */
 export class ReplicationStream {
   readonly neighbor: Neighbor;
   /** Whether the neighbor runs release 0.2: it knows no copies and no rosters, and hangs up at a wrong signature. */
@@ -80,7 +90,7 @@ export class ReplicationStream {
     this.#backlogPosition = this.writtenPosition;
   }
 
-  /** Whether more waits than one window takes. */
+  /** Whether a copy is under way, or the backlog exceeds the window. */
   get isBusy(): boolean {
     return this.#copy !== undefined || this.#waiting.size * entryMinBytes > windowMaxBytes || !this.#hasRoom;
   }
@@ -91,7 +101,10 @@ export class ReplicationStream {
     return now - Math.max(this.confirmedAt, this.#copyAt) < copyReadingMs;
   }
 
-  /** Every copy includes this peer's own writes, so the rest of them need not travel twice. */
+  /**
+   * Whether a copy covers the initial backlog. Every copy includes this peer's own writes, so they need not be sent
+   * twice.
+   */
   get #copyTakesBacklog(): boolean {
     return this.#copy !== undefined && this.#position < this.#backlogPosition;
   }
@@ -206,7 +219,9 @@ export class ReplicationStream {
     return { entries, isLast: false };
   }
 
-  /** A few changes of other peers need no confirmation. */
+  /**
+   * Requests an ack after own writes, or after a quarter of the window. Forwarded changes alone need none before that.
+   */
   #probeIfDue(): void {
     const { nonce, position, bytes } = this.#lastMark;
     if (position >= this.writtenPosition && this.#sentBytes - bytes < windowMaxBytes / 4) return;

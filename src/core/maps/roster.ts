@@ -15,12 +15,12 @@ const markBytes = 4;
 const marksMax = valueMaxBytes / markBytes;
 const prefixDigitsMax = 3;
 
-/** Whether one of its owner's rosters, by prefix, makes an entry needless. */
+/** Whether one of its owner's rosters, given by prefix, makes an entry obsolete. */
 export function isStruckOff(entry: Entry, rosters: ReadonlyMap<string, Entry>): boolean {
   if (rosters.size === 0) return false;
   const isRoster = entry.map === rosterMap;
   const path = isRoster ? entry.key : prefixOf(wordOfText(nameOf(entry), 1), prefixDigitsMax);
-  // A roster is needless beside a later one with a shorter prefix.
+  // A roster is itself superseded by a later one with a shorter prefix.
   for (let digits = isRoster ? path.length - 1 : path.length; digits >= 0; digits--) {
     const roster = rosters.get(path.slice(0, digits));
     if (roster?.value === undefined || roster.time < entry.time) continue;

@@ -1,4 +1,4 @@
-/** The entries of all shared maps, by map and key. `state.ts` decides what is stored. */
+/** The entries of all shared maps, by map and key. `replica.ts` decides what is stored. */
 
 import { wordOfText } from "../anti-entropy/digest-index.js";
 import type { Entry } from "../model/message.js";
@@ -13,7 +13,7 @@ export const valuesMaxBytes = 536_870_912;
 /** The limit that a value would exceed. */
 export type StoreLimit = "keys" | "bytes";
 
-/** One peer's entries. */
+/** Stores entries, and keeps the digest index and the size counters in step with them. */
 export class EntryStore {
   readonly index = new EntryIndex();
   readonly #maps = {
@@ -52,7 +52,7 @@ export class EntryStore {
     for (const maps of Object.values(this.#maps)) for (const map of maps.values()) yield* map.values();
   }
 
-  /** The limit, multiplied by `factor`, that this value would exceed. A change that frees room is always allowed. */
+  /** The limit, multiplied by `factor`, that this value would exceed. A change that frees space is always allowed. */
   exceeded(value: Entry["value"], held: StoredEntry | undefined, factor = 1): StoreLimit | undefined {
     if (value === undefined) return undefined;
     const before = held?.entry.value;

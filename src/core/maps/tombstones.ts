@@ -14,7 +14,11 @@ const keptMax = 1_000_000;
 /** Ages count in whole hours, so that all peers drop tombstones at about the same time. */
 const hourMs = 3_600_000;
 
-/** One peer's tombstones of one kind of maps. */
+/**
+ * The tombstones of one kind of map.
+ *
+ * Specification: docs/internals/protocol/maps.md, "Deletion".
+ */
 export class Tombstones {
   readonly all = new Set<StoredEntry>();
   /** The times of the tombstones with the ranks {@link keptMin} and {@link keptMax}, from the newest. */
@@ -27,9 +31,9 @@ export class Tombstones {
     return time < this.#roomFrom || time < Math.min(this.#newestFrom, weekAgo(clockMs));
   }
 
-  /** Removes the tombstones that are over. */
+  /** Removes the expired tombstones. */
   *collect(clockMs: number, remove: (held: StoredEntry) => void): Job {
-    // Deleted keys were set again. Neighbors that still have older tombstones would offer them for ever.
+    // Lift a cutoff when the count falls below its limit. Otherwise neighbors would offer older tombstones forever.
     if (this.all.size < keptMax) this.#roomFrom = 0;
     if (this.all.size < keptMin) this.#newestFrom = 0;
     if (this.all.size <= (this.#collectedUpTo === weekAgo(clockMs) ? keptMax : keptMin)) return;

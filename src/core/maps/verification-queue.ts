@@ -14,7 +14,7 @@ export interface Arrival {
   readonly from: Neighbor;
   /** Whether other neighbors may lack it. */
   readonly isNews: boolean;
-  /** Whether it came before the end of the first copy. */
+  /** Whether it came before the end of the initial sync. */
   readonly isEarly: boolean;
 }
 
@@ -24,15 +24,19 @@ interface MapQueue {
   early: number;
 }
 
-/** Limit for waiting news. Further news is dropped, and a comparison finds it later. */
+/** Limit for queued changes. Further ones are dropped, and anti-entropy fetches them later. */
 const newsMaxBytes = 67_108_864;
-/** Limit for all that waits. The copy of maps within their limits is smaller. */
+/** Limit for the queue during the initial sync. A copy of maps within their limits is smaller. */
 const allMaxBytes = 2 ** 32;
 
-/** One peer's unchecked entries. */
+/**
+ * Queues unverified entries, in arrival order per map.
+ *
+ * Specification: docs/internals/protocol/maps.md, "Initial sync".
+ */
 export class VerificationQueue {
   size = 0;
-  /** Number of those that are {@link Arrival.isEarly}. */
+  /** Number of queued entries that are {@link Arrival.isEarly}. */
   early = 0;
   readonly #queues = new Map<string, MapQueue>();
   readonly #wanted = new Set<MapQueue>();

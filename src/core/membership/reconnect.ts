@@ -1,12 +1,12 @@
 /**
- * Finds lost parts of the network. HyParView cannot do that: after a partition both parts repair themselves, all peers
- * are full, and nothing joins the parts again.
+ * Heals partitions. HyParView cannot: each side repairs itself until all its peers are full, and nothing joins the
+ * sides again.
  *
- * So a peer remembers addresses where a peer should be: those of lost neighbors, and those it was started with, if it
- * knows no peer there. It dials these addresses for a day, with growing pauses. One link between two parts joins them.
+ * So a peer remembers addresses where a peer should be: those of lost neighbors, and its configured *start addresses*
+ * if it knows no peer there. It redials them for a day, with backoff. One link between two sides joins them.
  *
- * The peer at a start address may name nobody itself. After a restart it is alone until it is dialed, so the pauses for
- * these addresses stay short. A refused connection costs no handshake.
+ * The peer at a start address may have no addresses configured itself, so after a restart it is alone until it is
+ * dialed. The backoff for these addresses therefore stays short. A refused connection costs no handshake.
  */
 
 import type { ComponentContext } from "../component.js";
@@ -25,8 +25,8 @@ const pauseMinMs = 1_000;
 /** The longest pause between two dials of an address. Several peers of each part dial, so they meet much sooner. */
 const pauseMaxMs = 480_000;
 /**
- * The longest pause for a start address whose peer has ended grows by this for each known peer. Most of them have the
- * same start addresses, so together they dial about twice a second.
+ * Redial interval, per known peer, for a start address whose peer has ended. Most peers have the same start addresses,
+ * so together they dial about twice a second.
  */
 const startPausePerPeerMs = 500;
 /** An address is forgotten after this time. */
@@ -34,7 +34,7 @@ const forgetMs = 86_400_000;
 /** The pause before a start address is dialed for the first time. By then a peer that can join knows all others. */
 const settledMs = 8_000;
 
-/** Questions of {@link Reconnect} to other parts. */
+/** What {@link Reconnect} reads from other components. */
 export interface ReconnectSources {
   /** All peers that are alive, as far as this one knows. */
   known(): Iterable<Contact>;
@@ -53,7 +53,12 @@ interface Place {
   isVacated?: boolean;
 }
 
-/** One peer's search for lost parts of the network. */
+/**
+ * Redials up to 32 addresses. One is forgotten when its peer is a neighbor again, turns out to be on this side of the
+ * partition, or has been missing for a day.
+ *
+ * Specification: docs/internals/protocol/membership.md, "Partition healing".
+ */
 export class Reconnect {
   readonly #handshakes: Handshakes;
   readonly #ask: ReconnectSources;
@@ -61,7 +66,7 @@ export class Reconnect {
   readonly #timer: Timer;
   /** Oldest first. */
   readonly #places = new Map<Address, Place>();
-  /** The peer that has last answered at each start address. That may be a name, which no record has. */
+  /** The peer that last answered at each start address. Records can't tell, because the address may be a host name. */
   readonly #sightings = new Map<Address, PeerId>();
 
   constructor(handshakes: Handshakes, ask: ReconnectSources, io: ComponentContext<never>) {
@@ -83,12 +88,12 @@ export class Reconnect {
     this.#sightings.set(address, id);
   }
 
-  /** A peer has left or died. If it was at one of the start addresses, its successor will be. */
+  /** A peer has left or died. If it was at a start address, that address is redialed to find its replacement. */
   ended(now: number, { id, address }: Contact, startAddresses: readonly Address[]): void {
     for (const start of startAddresses) {
       if (start !== address && this.#sightings.get(start) !== id) continue;
       if (!this.#places.has(start) && this.#places.size >= placesMax) continue;
-      // At a random time of the whole pause: all peers have heard of the end at once.
+      // All peers hear of this at once, so spread their dials over the whole interval.
       const callAt = now + this.#io.random.below(this.#startPauseMs);
       const lost = this.#places.get(start)?.lost;
       this.#places.set(start, { lost, since: now, callAt, calls: 0, isVacated: true });
@@ -132,7 +137,7 @@ export class Reconnect {
 
   /** Dials all addresses that are due. */
   timeout(now: number): void {
-    // A newcomer that only waits for its contacts runs its timers in time, and sees no overload.
+    // A joining peer may be idle while its contacts are overloaded, so a slow search counts as overload too.
     const isJoinSlow = !this.#io.admission.permits("redundant") || this.#handshakes.isSearchSlow(now);
     for (const [address, place] of this.#places) {
       if (place.callAt > now) continue;

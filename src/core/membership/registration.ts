@@ -32,7 +32,7 @@ const retryMaxMs = 15_000;
 /** The pause before a classic seed gets another hello. Doubles each time. Short at first: the seed may be busy. */
 const classicRetryMinMs = 5_000;
 const classicRetryMaxMs = 600_000;
-/** Shorter leases count as this long, so that no seed can make peers call all the time. */
+/** Shorter leases count as this long, so that no seed can make peers renew constantly. */
 const leaseMinMs = 3_000;
 /** Longer leases count as this long, so that every seed is asked again within an hour. */
 const leaseMaxMs = 3_600_000;
@@ -59,7 +59,7 @@ interface Seed {
   readonly address: Address;
   /** Whether this peer stays registered with the seed. */
   isChosen: boolean;
-  /** The result of the last question. `classic`: the seed does not speak this protocol. */
+  /** The result of the last request. `classic`: the seed does not speak this protocol. */
   state: "unasked" | "registered" | "failed" | "classic";
   leaseEndsAt: number;
   /** How many times in a row the last result has repeated. Decides the next pause. */
@@ -76,9 +76,16 @@ interface Question extends Exchange {
   readonly isGoodbye: boolean;
 }
 
-/** One peer's registrations. */
+/**
+ * Keeps this peer registered with its seeds.
+ *
+ * A seed is `unasked`, and after each request `registered`, `failed` or `classic`. Only *chosen* seeds are renewed and
+ * retried. More are chosen whenever fewer than a majority can still answer.
+ *
+ * Specification: docs/internals/protocol/membership.md, "Seed registration".
+ */
 export class Registration extends PendingExchanges<Question, RegistrationEvent> {
-  /** The last failure of a seed, to be added to an error message. Empty after a seed has answered. Read-only outside. */
+  /** The last failure of a seed, to be added to an error message. Empty after a seed has answered. */
   failure = "";
   /** In random order. Empty after this peer has left. */
   #seeds: Seed[] = [];
@@ -149,7 +156,9 @@ export class Registration extends PendingExchanges<Question, RegistrationEvent> 
     this.#askDue(now);
   }
 
-  /** This peer has lost its last neighbor. Its earlier calls for contacts had another cause, so their backoff ends. */
+  /**
+   * Resets the backoff of {@link askAll}, because a peer that has just lost its last neighbor needs contacts quickly.
+   */
   lastNeighborLost(now: number): void {
     this.#helps = 0;
     this.#helpAt = Math.min(this.#helpAt, now + retryMinMs);
@@ -197,7 +206,7 @@ export class Registration extends PendingExchanges<Question, RegistrationEvent> 
     else this.#refuse(now, question, `sent an unexpected message (${message.type})`);
   }
 
-  /** Gives up overdue questions, and asks the seeds that are due. */
+  /** Times out overdue requests, and asks the seeds that are due. */
   override timeout(now: number): void {
     super.timeout(now);
     this.#askDue(now);
@@ -253,7 +262,7 @@ export class Registration extends PendingExchanges<Question, RegistrationEvent> 
     seed.state = "registered";
     this.failure = "";
     seed.leaseEndsAt = now + leaseMs;
-    // A seed that was only asked for help is not asked again: a majority is enough.
+    // A seed that was only asked for contacts is not asked again: a majority is enough.
     if (seed.isChosen) seed.askAt = now + this.#renewalPause(leaseMs);
     const { id } = this.self.contact;
     const contacts = message.contacts.filter((contact) => contact.id !== id && !isWildcard(contact.address));

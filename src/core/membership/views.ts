@@ -12,7 +12,7 @@ import type { Address } from "../model/address.js";
 import type { Contact, Neighbor, PeerId } from "../model/identity.js";
 import { type Random, sample } from "../random.js";
 
-/** This many neighbors may share an IP before they have to make room for peers with other IPs. */
+/** This many neighbors may share an IP before they are evicted in favor of peers with other IPs. */
 const fairShare = 2;
 /** A contact replaces a neighbor only if the neighbor's round trip is this many times as long. */
 const nearerTimes = 2;
@@ -24,23 +24,27 @@ const measuringMs = 30_000;
 const farKept = 1;
 /** Contacts sent in a shuffle, as in HyParView. */
 const contactsNamed = 7;
-/** Contacts remembered after they had to make room: about as many as one shuffle brings. */
+/** How many contacts are remembered after their eviction from the passive view: about as many as one shuffle brings. */
 const oustedMax = 8;
 /** The most addresses of peers that are remembered. */
 const addressesMax = 64;
 
-/** The peers that one peer knows. */
+/**
+ * Holds both views, and which contacts the current search has tried. Each neighbor has a slot of its own.
+ *
+ * Specification: docs/internals/protocol/membership.md, "Neighbors".
+ */
 export class Views {
-  /** Ordered by slot. Read-only outside. Copy it before any call that may change it. */
+  /** The active view, ordered by slot. Copy it before any call that may change it. */
   readonly neighbors: Neighbor[] = [];
-  /** In no order. Read-only outside. */
+  /** The passive view, in no order. */
   readonly passive: Contact[] = [];
   readonly neighborsMax: number;
   readonly #self: Contact;
   readonly #config: OverlayConfig;
   readonly #random: Random;
   readonly #isUndialable: (id: PeerId) => boolean;
-  /** Addresses where peers should be whose ids are unknown. Read-only outside. */
+  /** Addresses where peers should be whose ids are unknown. */
   readonly addresses: Address[] = [];
   /** Contacts and addresses asked in the current search for neighbors. */
   readonly #tried = new Set<PeerId | Address>();
@@ -48,7 +52,7 @@ export class Views {
   readonly #offered = new Set<PeerId | Address>();
   /** Contacts sent in the last shuffle. */
   #told: readonly Contact[] = [];
-  /** The last contacts that had to make room for others. */
+  /** The contacts that were last evicted from the passive view. */
   readonly #ousted: Contact[] = [];
 
   /** @param isUndialable - such peers may share their private addresses */
@@ -88,8 +92,8 @@ export class Views {
   }
 
   /**
-   * The neighbors that may have to make room for a new one with this IP, if all places are taken: those with the same
-   * IP, if there are two or more; else those that share an IP with two or more others; else all.
+   * The neighbors that may be evicted for a new one with this IP, if all slots are taken: those with the same IP, if
+   * there are two or more; else those that share an IP with two or more others; else all.
    */
   expendable(ip: string): readonly Neighbor[] {
     const on = (one: string) => this.neighbors.filter((neighbor) => neighbor.ip === one);
@@ -99,7 +103,7 @@ export class Views {
     return crowd.length > 0 ? crowd : this.neighbors;
   }
 
-  /** The neighbor that must make room for a much nearer contact; undefined if there is none, or places are free. */
+  /** The neighbor to evict for a much nearer contact; undefined if there is none, or slots are free. */
   replacedBy(now: number, ip: string, rttMs: number): Neighbor | undefined {
     if (!this.isFull) return undefined;
     const farthestFirst = [...this.neighbors].sort((a, b) => b.rttMs - a.rttMs);
@@ -196,7 +200,7 @@ export class Views {
   }
 
   /**
-   * The passive view, and the last contacts that had to make room in it. Their replacements may have died together with
+   * The passive view, and the last contacts that were evicted from it. Their replacements may have died together with
    * the peer that sent them.
    */
   withOusted(): Contact[] {

@@ -96,7 +96,7 @@ export function isLinkLocal(ip: string): boolean {
  */
 export function canonicalIp(text: string): string | undefined {
   const bare = text.startsWith("[") && text.endsWith("]") ? text.slice(1, -1) : text;
-  // One template, such as `[$(POD_IP)]:7946`, then serves both families.
+  // Accept IPv4 in brackets, so that one template such as `[$(POD_IP)]:7946` serves both families.
   if (isIPv4(bare)) return bare;
   if (bare.includes(":")) return canonicalIPv6(bare);
   const name = text.toLowerCase();

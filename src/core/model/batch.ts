@@ -80,7 +80,7 @@ export const batchTopicsMax = 64;
 /** Limits for several messages with notes in one batch. Every release reads that much. */
 const notedMax = { topics: 32, noteBytes: 8_160 } as const;
 
-/** Whether a batch of so many messages and topics has room for notes of this length in all. */
+/** Whether notes of this total length fit into a batch with so many messages and topics. */
 export function hasRoomForNotes(count: number, topics: number, noteBytes: number): boolean {
   return noteBytes === 0 || (topics <= notedMax.topics && noteBytes + count <= notedMax.noteBytes);
 }
@@ -102,7 +102,7 @@ export class NewBatch implements Batch {
   readonly topics: readonly string[];
   readonly notes: readonly string[] | undefined;
   readonly payloadBytes: number;
-  /** Its encoded form, once it is made. A `WeakMap` for that would slow down each collection of garbage. */
+  /** Caches the encoded form. A `WeakMap` for that would slow down each garbage collection. */
   bytes: Uint8Array | undefined = undefined;
 
   /** @param contents - at least one; must not change afterwards */

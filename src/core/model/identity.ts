@@ -50,7 +50,7 @@ export interface Neighbor {
   readonly ip: string;
   /** The fastest recent round trip, in milliseconds. `keepalive.ts` measures it. */
   rttMs: number;
-  /** Whether it reads more slowly than this peer sends. Only `peer-core.ts` sets it. Default: false. */
+  /** Whether it reads more slowly than this peer sends. Only `FrameDispatcher` sets it. Default: false. */
   isCongested?: boolean;
 }
 

@@ -2,13 +2,13 @@ import type { PeerId } from "./identity.js";
 import type { Summary } from "./message.js";
 import type { Accusation, PeerRecord, PeerStatus } from "./record.js";
 
-/** What other parts read of the directory. */
+/** What other components read from the directory. */
 export interface Members {
   /** Peers that can accuse another peer. 1 if directories hold neighbors only: then each peer judges alone. */
   readonly observers: number;
   /** Number of peers that are alive or suspect. */
   readonly present: number;
-  /** Summary of the directory, for comparison with other peers. */
+  /** The digest of the directory, as a frame. */
   readonly summary: Summary;
   get(id: PeerId): PeerRecord | undefined;
   /** All records, those of ended peers included. */
@@ -24,7 +24,7 @@ export interface Members {
 }
 
 /**
- * In a network of up to this many peers, links stay once they are made, and a dial needs no budget. All 78 of them take
- * a quarter of a second of processor time.
+ * In a network of up to this many peers, connections stay open and dials are not rate-limited. The handshakes of all 78
+ * connections take a quarter of a second of CPU time.
  */
 export const smallNetworkMax = 13;

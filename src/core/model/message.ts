@@ -1,8 +1,8 @@
 /**
- * All messages of Hearsay's own protocol. `docs/protocol/` describes their bytes.
+ * All messages of Hearsay's own protocol. `docs/internals/protocol/` describes their bytes.
  *
  * The first message on a link, from each side, is a {@link Hello}. Then the link carries messages of the overlay
- * (neighbor-request, shuffle, …). Once the two peers are neighbors, it also carries broadcasts, repairs, and news. A
+ * (neighbor-request, shuffle, …). Once the two peers are neighbors, it also carries broadcasts, repairs, and gossip. A
  * link to a seed carries registrations.
  */
 
@@ -41,7 +41,7 @@ export interface NeighborReply {
   readonly accepted: boolean;
 }
 
-/** The sender has no more room for this neighbor. The receiver should keep the sender as a reserve contact. */
+/** The sender drops the receiver as a neighbor. The receiver should keep the sender in its passive view. */
 export interface Disconnect {
   readonly type: "disconnect";
 }
@@ -138,7 +138,7 @@ export type Ranges = readonly number[];
 export interface EpochInventory extends EpochId {
   /** Numbers that were seen or given up. */
   readonly seen: Ranges;
-  /** Numbers of messages that are kept whole. These can be requested. */
+  /** Numbers of messages that are retained. These can be requested. */
   readonly kept: Ranges;
 }
 
@@ -150,7 +150,7 @@ export interface InventoryList {
   readonly epochs: readonly EpochInventory[];
 }
 
-/** Says that an epoch had messages up to `last`, and that a history has dropped that one. */
+/** Says that an epoch had messages up to `last`, which is no longer retained. */
 export interface Watermark extends EpochId {
   /** 0: the process went out of reach, and nobody knows what it published after that. */
   readonly last: number;
@@ -194,8 +194,8 @@ export interface Repair {
 }
 
 /**
- * The kind of a direct message. A `question` needs an answer. `answer`, `failure` and `no-handler` reply to one. The
- * text of a `failure` is the error. `no-handler`: the receiver does not answer questions on this topic.
+ * The kind of a direct message. A `question` is a request, and `answer`, `failure` and `no-handler` are its possible
+ * replies. The payload of a `failure` is the error. `no-handler`: the receiver has no responder for the topic.
  */
 export type DirectKind = "message" | "question" | "answer" | "failure" | "no-handler";
 /** All kinds, in the order of their numbers on the wire. */
@@ -212,7 +212,7 @@ export interface Direct {
   readonly about: number;
   /** The sender's first unconfirmed number. Earlier messages will not come any more. */
   readonly first: number;
-  /** The last number that the sender has received from the receiver. It serves as a receipt. */
+  /** The last number that the sender has received from the receiver. It serves as an acknowledgement. */
   readonly heard: number;
   /** The sender's signature, if a neighbor forwards the message and the network has a secret. */
   readonly proof?: Uint8Array | undefined;
@@ -234,38 +234,40 @@ export interface Receipt {
   readonly seq: number;
 }
 
-/** A {@link Receipt} for the process at the other end of a standing link. Only for {@link ackDelayCapability}. */
+/** A {@link Receipt} for the process at the other end of a pooled connection. Only for {@link ackDelayCapability}. */
 export interface TimedReceipt extends AckTiming {
   readonly type: "timed-receipt";
   readonly seq: number;
 }
 
-/** Opens, accepts or closes a channel of a standing link. After `use`, the sender's frames belong to that channel. */
+/**
+ * Opens, accepts or closes a channel of a pooled connection. After `use`, the sender's frames belong to that channel.
+ */
 export interface Channel {
   readonly type: "channel";
   readonly action: "open" | "accept" | "use" | "close";
   readonly number: number;
 }
 
-/** A batch from its origin. Nobody relays it. */
+/** A batch that its origin sends by direct fan-out. */
 export interface Straight {
   readonly type: "straight";
   /** Grows with each such batch of the sender's process. */
   readonly number: number;
-  /** The last number that the sender has from the receiver. It serves as a receipt. */
+  /** The last number that the sender has from the receiver. It serves as an acknowledgement. */
   readonly heard: number;
   /** How long the sender has held the batch. */
   readonly ageMs: number;
-  /** The sum over the processes that the sender reaches, itself included. */
+  /** A digest of the processes that the sender reaches, itself included. */
   readonly audience: number;
   readonly isRetained: boolean;
   readonly wantsReceipt: boolean;
-  /** Set if some peers don't get the batch straight. Only for receivers with {@link topicsCapability}. */
+  /** Set if some peers don't get the batch directly. Only for receivers with {@link topicsCapability}. */
   readonly forward?: Forward | undefined;
   readonly batch: Batch;
 }
 
-/** Asks the receiver of a straight batch to pass it on to some peers, as far as they are its neighbors. */
+/** Asks the receiver of a fan-out batch to forward it to those of the listed peers that are its neighbors. */
 export interface Forward {
   /** The tree on which it goes on. */
   readonly tree: PeerId;
@@ -273,16 +275,16 @@ export interface Forward {
   readonly to: readonly number[];
 }
 
-/** Confirms straight batches up to the number `heard`, and the receiver's interest up to `version`. */
+/** Acknowledges fan-out batches up to the number `heard`, and the receiver's subscriptions up to `version`. */
 export interface StraightReceipt {
   readonly type: "straight-receipt";
   readonly heard: number;
   readonly version: number;
-  /** What the receiver must answer with. Its interest is wanted at each change, too. */
+  /** The reply that the sender asks for. `interest` requests the receiver's subscriptions, now and at each change. */
   readonly wants: "nothing" | "receipt" | "interest";
 }
 
-/** A part of the changes that lead to a version of the sender's interest. */
+/** One page of the changes that lead to a version of the sender's *interest*: the topics that it subscribes to. */
 export interface InterestPage {
   readonly type: "interest";
   readonly version: number;
@@ -296,7 +298,7 @@ export interface InterestPage {
 /** Limit for the topics of one {@link InterestPage}. */
 export const interestPageMax = 120;
 
-/** The sender will not send its straight batches up to `number` again. */
+/** The sender will not send its fan-out batches up to `number` again. */
 export interface Dropped {
   readonly type: "dropped";
   readonly number: number;
@@ -318,7 +320,7 @@ export interface Progress {
   readonly type: "progress";
 }
 
-/** The messages of a standing link that belong to no channel. */
+/** The frames of direct fan-out. They travel on a pooled connection, outside any channel. */
 export type StraightMessage = Straight | StraightReceipt | InterestPage | Dropped | Spread;
 
 /** Asks the receiver to dial this address, and to report whether the sender answers there. */
@@ -348,7 +350,7 @@ export interface Call {
   readonly meeting: string | undefined;
 }
 
-/** A relay has no link to the peer that was called. */
+/** A relay has no link to the target of a reverse dial. */
 export interface CallFailed {
   readonly type: "call-failed";
   readonly to: PeerId;
@@ -357,7 +359,7 @@ export interface CallFailed {
 /** The messages about peers that can't be dialed. Like {@link StraightMessage}, they belong to no channel. */
 export type RelayMessage = DialRequest | DialReport | Call | CallFailed;
 
-/** One value of the shared state. */
+/** One value of a shared map. */
 export interface Entry {
   /** `latest`: one value per key. `presence`: one value per key and peer, until that peer's process ends. */
   readonly kind: "latest" | "presence";
@@ -375,7 +377,7 @@ export interface Entry {
   readonly proof?: Uint8Array | undefined;
 }
 
-/** Entries of the shared state. Each peer passes on what is new to it. */
+/** Entries of the shared maps. Each peer passes on what is new to it. */
 export interface Entries {
   readonly type: "entries";
   /** Whether this message and those before it contain all entries of the sender. */
@@ -395,7 +397,7 @@ export interface CopyOffer {
 /** Asks for a copy of the receiver's entries. */
 export interface CopyRequest {
   readonly type: "copy-request";
-  /** `all`: what a newcomer needs. `own`: what the receiver has written. `known`: what comparisons count. */
+  /** `all`: what a newcomer needs. `own`: what the receiver has written. `known`: what anti-entropy covers. */
   readonly scope: "all" | "own" | "known";
 }
 
@@ -436,7 +438,7 @@ export interface Ended {
   readonly agoMs: number;
 }
 
-/** News of the directory. Each peer passes on what is new to it. */
+/** Gossip about the directory. Each peer passes on what is new to it. */
 export interface News {
   readonly type: "news";
   /** Peers that are present, or have just left. */
@@ -451,7 +453,7 @@ export const topicRoles = ["subscribes", "answers", "works"] as const;
 /** One of {@link topicRoles}. */
 export type TopicRole = (typeof topicRoles)[number];
 
-/** One line in the table of topics. */
+/** One entry of the topic table. */
 export interface TopicEntry {
   readonly role: TopicRole;
   readonly topic: string;
@@ -502,7 +504,7 @@ export interface PollAck extends TopicHead {
   readonly nonce: number;
 }
 
-/** News of the table of topics. */
+/** Gossip about the topic table. */
 export interface TopicNews {
   readonly type: "topics";
   readonly pages: readonly TopicPage[];
@@ -514,12 +516,15 @@ export interface TopicNews {
   readonly acks: readonly PollAck[];
 }
 
-/** The sets that neighbors compare: the directory and the topics by peer, kept messages by origin, and maps by key. */
+/**
+ * The sets that anti-entropy compares: the directory and the topics by peer, retained messages by origin, and maps by
+ * key.
+ */
 export const setNames = ["directory", "messages", "entries", "topics"] as const;
 /** One of {@link setNames}. */
 export type SetName = (typeof setNames)[number];
 
-/** The sum over one of the sender's sets. The receiver answers only if its own sum differs. */
+/** The digest of one of the sender's sets. The receiver answers only if its own digest differs. */
 export interface Summary {
   readonly type: "summary";
   readonly set: SetName;
@@ -529,7 +534,7 @@ export interface Summary {
   readonly count: number;
 }
 
-/** The sums over all ids with this prefix, one sum for each value of the next digit. */
+/** The digests of the ids with this prefix, one for each value of the next digit. */
 export interface PrefixSums {
   /** 0 to 7 hex digits. */
   readonly prefix: string;
@@ -537,7 +542,7 @@ export interface PrefixSums {
   readonly sums: readonly number[];
 }
 
-/** Answers a sum that differs, to find out where the sets differ. */
+/** Answers a digest that differs, to find out where the sets differ. */
 export interface Sums {
   readonly type: "sums";
   readonly set: SetName;
@@ -551,7 +556,7 @@ export interface VersionOf {
   readonly version: number;
 }
 
-/** All versions under some prefixes. Answers sums that differ once few ids are left. */
+/** The digest of each id under some prefixes. Answers {@link Sums} that differ, once few ids are left. */
 export interface VersionsOf {
   readonly type: "versions";
   readonly set: SetName;
@@ -573,7 +578,7 @@ export interface ProbeRequest {
   readonly subject: PeerId;
 }
 
-/** Asks for the directory. Strangers may ask, and both peers and seeds answer. */
+/** Asks for the directory. The sender need not be a member, and both peers and seeds answer. */
 export interface DirectoryRequest {
   readonly type: "directory-request";
   /** The key of the last entry on the page before: see {@link entryKey}. Empty for the first page. */
@@ -656,7 +661,7 @@ export type Message =
 
 /** The capability bit of a seed. A seed takes registrations, and never is a neighbor. */
 export const seedCapability = 1;
-/** The capability bit of a peer that knows copies and rosters, and whose versions of entries depend on the key. */
+/** The capability bit of a peer that knows copies and rosters, and whose entry digests depend on the key. */
 export const copiesCapability = 2;
 /** The capability bit of a peer that understands {@link Channel} and {@link StraightMessage}. */
 export const straightCapability = 16;
@@ -667,8 +672,8 @@ export const undialableBit = 128;
 /** The capability bit of a peer that understands {@link TopicNews} and {@link Forward}, and compares the set `topics`. */
 export const topicsCapability = 256;
 /**
- * The capability bit of a peer that takes {@link Direct} and {@link Receipt} on a standing link without a channel, and
- * reads notes as fields.
+ * The capability bit of a peer that takes {@link Direct} and {@link Receipt} on a pooled connection without a channel,
+ * and reads notes as fields.
  */
 export const sessionCapability = 512;
 /** The capability bit of a peer that understands {@link TimedReceipt}. */

@@ -11,7 +11,7 @@ import type { Dialect } from "../effects.js";
 import type { Address } from "./address.js";
 import type { Contact, PeerId } from "./identity.js";
 
-/** What an application says about its peer: short texts by name. See {@link tagsFault} for the limits. */
+/** What an application says about its peer: short strings by name. See {@link tagsFault} for the limits. */
 export type Tags = Readonly<Record<string, string>>;
 
 /**
@@ -19,11 +19,13 @@ export type Tags = Readonly<Record<string, string>>;
  *
  * A new field goes here, into {@link emptyProfile}, {@link profileOf} and {@link recordBytes}, and into `profileFields`
  * of `wire/native/directory-fields.ts`. That changes the wire: released peers can neither read nor verify such a
- * record. A reserved tag needs no such change: see `directory/observer.ts`.
+ * record. A reserved tag needs no such change: see `reserved-tags.ts`.
  */
 export interface PeerProfile {
   readonly tags: Tags;
-  /** The accepted secrets, its own first, at most 4: the first 8 digits of their marks. Empty without a secret. */
+  /**
+   * The accepted secrets, its own first, at most 4: the first 8 digits of their fingerprints. Empty without a secret.
+   */
   readonly secrets: readonly string[];
 }
 
@@ -107,7 +109,7 @@ export const tagTextMaxBytes = 255;
 
 /** Limit for the secrets in a record. There are two while a secret is replaced. */
 export const secretsMax = 4;
-/** Digits of a secret's mark in a record. They suffice to tell the secrets of one network apart. */
+/** Digits of a secret's fingerprint in a record. They suffice to tell the secrets of one network apart. */
 export const secretDigits = 8;
 
 /** The highest incarnation that can be encoded. Peers believe only lower ones: see {@link canBeOutdone}. */

@@ -2,7 +2,7 @@
  * Signatures prove who said something. Neighbors pass on what others say about themselves, whom they accuse, and what
  * they publish. In a network with a secret, each peer signs all that, so no member can speak in another's name.
  *
- * The driver makes the signatures: see `net/security/`. `peer.ts` has batches checked as they arrive.
+ * The driver makes the signatures: see `net/security/`. `wiring/batch-verifier.ts` checks batches as they arrive.
  */
 import type { Batch } from "./batch.js";
 import type { Direct, Entry, TopicPage } from "./message.js";
@@ -19,7 +19,7 @@ export type Verdict = "believed" | "ignored" | "forged";
 
 /** Signs a peer's own statements, and checks those of others. */
 export interface Signatures {
-  /** Whether `sign` and `judge` do anything, and so take time. Default: false. */
+  /** Whether `sign` and `verify` do anything, and so take time. Default: false. */
   readonly isSigning?: boolean;
   /** Adds the signature to one of this peer's own statements. */
   sign<Own extends Statement>(statement: Own): Own;
@@ -27,7 +27,7 @@ export interface Signatures {
   judge(statement: Statement): Verdict;
 }
 
-/** For networks without a secret: nothing is signed, and everything is believed. */
+/** For networks without a secret: nothing is signed, and everything is accepted. */
 export const noSignatures: Signatures = {
   sign: (statement) => statement,
   judge: () => "believed",

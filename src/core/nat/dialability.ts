@@ -1,10 +1,10 @@
 /**
  * Finds out whether this peer can be dialed, by asking other peers to try.
  *
- * The answer depends on who tries: a peer behind the same NAT gets through. So neighbors at several *sites* are asked,
- * and any peer that accuses this one. One failure is enough to use relays, which does no harm if it was bad luck. The
- * application is told after the second. The peer that failed, the *witness*, is asked again from time to time.
- * If it is gone, another peer takes its place, so a peer is not undialable for the sake of a former member.
+ * The answer depends on who tries: a peer behind the same NAT gets through. So neighbors at several *sites* (subnets)
+ * are asked, and any peer that accuses this one. One failure is enough to use relays, which does no harm if it was bad
+ * luck. The application is told after the second. The peer that failed, the *witness*, is asked again from time to
+ * time. If it is gone, another peer takes its place, so a peer is not undialable for the sake of a former member.
  */
 
 import type { ComponentContext } from "../component.js";
@@ -21,14 +21,14 @@ import { TokenBucket } from "../timing/rate-limits.js";
 import { never } from "../timing/timers.js";
 import type { RequestedDialsSources } from "./requested-dials.js";
 
-/** Events of the tests. */
+/** Events of the reachability tests. */
 export type DialabilityEvent =
   | { readonly type: "dial-test-failed"; readonly witness: Contact }
   | { readonly type: "dial-test-passed" }
-  /** For the application. */
+  /** Tells the application that others cannot dial this peer. */
   | { readonly type: "undialable"; readonly address: Address; readonly message: string };
 
-/** What the tests need of the other parts. */
+/** What the reachability tests read from other components. */
 export interface DialabilitySources extends Pick<RequestedDialsSources, "links"> {
   readonly members: Pick<Members, "get" | "isPresent">;
   /** A relay of this peer, to replace a witness that is gone. */
@@ -46,7 +46,14 @@ const sitesMax = 3;
 const retestMinMs = 5_000;
 const retestMaxMs = 300_000;
 
-/** One peer's tests of its own address. */
+/**
+ * Tests whether this peer's address can be dialed.
+ *
+ * The peer starts untested, and counts as dialable. A failed test makes it undialable, until a retest by the current
+ * witness passes. Retests are scheduled exactly while there is a witness.
+ *
+ * Specification: docs/internals/protocol/connections.md, "Reachability test".
+ */
 export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
   readonly #sources: DialabilitySources;
   readonly #sites = new Set<string>();
@@ -77,15 +84,15 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
     const site = siteOf(contact.address);
     if (this.#sites.has(site) || this.#sites.size >= sitesMax) return;
     this.#sites.add(site);
-    // A neighbor that has dialed this peer has made the test.
+    // If the neighbor opened this connection, that already proves the address reachable.
     if (this.#sources.links.standingOf(link)?.isDialed) this.#ask(now, contact);
     else this.#wasDialed = true;
   }
 
-  /** A peer says that this one does not answer. If this one is slow and was dialed before, that is the cause. */
+  /** An accusation may mean that this peer is unreachable, so it starts a test, unless local load explains it. */
   accusedBy(now: number, accuser: Contact): void {
     const isExplained = this.#wasDialed && !this.io.admission.permits("optional");
-    // The first tests may have timed out, and an accuser that can't be dialed itself makes none.
+    // An accuser behind NAT cannot test. If no test has passed yet, fall back on the neighbors.
     const others = this.#wasDialed ? [] : this.#capableNeighbors();
     const tester = [accuser, ...others].find((one) => this.#needsTest(one));
     if (tester === undefined || isExplained || !this.#extraTests.take(now, 1)) return;
@@ -101,7 +108,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
     if (this.#witness !== undefined) this.setDue(now);
   }
 
-  /** The hello of a tester. The link stays until its report, so that the connection does. */
+  /** Handles a tester's hello. The link stays open until the report, to keep its connection from closing. */
   receive(now: number, link: LinkId, message: Message): void {
     const test = this.on(link)!;
     const standing = this.#sources.links.standingOf(link);
@@ -123,7 +130,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
       this.#witness = undefined;
       this.setDue(never);
       this.#retests = this.#failures = 0;
-      // The first witness may come back.
+      // A replacement witness may have passed where the first one failed. So test each site again at its next neighbor.
       this.#sites.clear();
       this.io.emit(now, { type: "dial-test-passed" });
     }
@@ -143,7 +150,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
     this.closeAll();
   }
 
-  /** Without a report nothing is known. Another neighbor at that site is asked, a present one or the next. */
+  /** A test without a report proves nothing, so another neighbor at that site is asked, now or when one appears. */
   protected failed(now: number, { tester }: Test, _reason: DownReason): void {
     this.#sites.delete(siteOf(tester.address));
     if (!this.#extraTests.take(now, 1)) return;
@@ -168,7 +175,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
     return this.io.neighbors.flatMap((one) => (isCapable(one, relayCapability) ? [one.contact] : []));
   }
 
-  /** A peer on this machine can tell nothing. */
+  /** Whether a test by this peer would be useful. One on the same machine always gets through. */
   #needsTest({ id, address }: Contact): boolean {
     if (!this.#isOn || this.#witness !== undefined || isUndialable(this.#sources.members.get(id))) return false;
     const { ip } = splitAddress(address);
@@ -186,9 +193,9 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
       this.setDue(now);
       this.io.emit(now, { type: "dial-test-failed", witness: tester });
     }
-    // A process that was blocked could not answer in time.
+    // If this process stalled during the test, that explains the timeout.
     if (outcome === "silent" && this.io.load.stalledMs(now - timeoutMs) > 0) return;
-    // A relay will be asked in its place.
+    // This tester may share this peer's NAT, so its failure proves nothing. A relay retests.
     if (isUndialable(this.#sources.members.get(tester.id)) && this.#sources.anyRelay() !== undefined) return;
     if (++this.#failures < 2 || this.#hasTold) return;
     this.#hasTold = true;

@@ -1,7 +1,7 @@
 /**
- * The relays of a peer that can't be dialed: a few peers that can, with which it keeps a link open. Others call it
- * through them (`links/reverse-dials.ts`). Unlike neighbors, relays stay as long as they answer, and a peer may be the relay of
- * any number of others.
+ * A peer that can't be dialed stays connected to a few peers that can, its relays. Others ask it through them to
+ * connect back (`reverse-dials.ts`). Unlike neighbors, relays stay as long as they answer, and a peer may be the relay
+ * of any number of others.
  *
  * Only this side can repair such a link. So it greets each relay regularly, and dials at once when a link ends.
  */
@@ -25,7 +25,7 @@ export interface RelaysEvent {
   readonly relays: readonly Address[] | undefined;
 }
 
-/** What the relays need of the other parts. */
+/** What {@link Relays} reads from other components. */
 export interface RelaysSources {
   readonly members: Pick<Members, "get" | "statusOf" | "next">;
   readonly probeIntervalMs: number;
@@ -37,13 +37,17 @@ interface Greeting extends Exchange {
 }
 
 const timeoutMs = 3_000;
-/** Directory entries that one look for candidates reads. */
+/** Directory entries read in one search for candidates. */
 const stepsMax = 32;
 /** A candidate that has failed is left alone for this long. */
 const shunnedMs = 30_000;
 const shunnedMax = 1_024;
 
-/** One peer's relays. */
+/**
+ * Chooses up to three relays, and replaces those that fail. It is active from {@link start} to {@link stop}.
+ *
+ * Specification: docs/internals/protocol/connections.md, "Relays".
+ */
 export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
   readonly #sources: RelaysSources;
   readonly #relays = new Map<PeerId, Contact>();
@@ -64,7 +68,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     return this.#relays.values().next().value;
   }
 
-  /** This peer can't be dialed. The witness and the neighbors have links, so the first record names them at once. */
+  /** Starts using relays. The witness and the neighbors are connected already, so they can be announced at once. */
   start(now: number, witness: Contact): void {
     for (const contact of [witness, ...this.#capableNeighbors()]) {
       if (this.#relays.size < relaysMax && this.#suits(contact)) this.#relays.set(contact.id, contact);
@@ -81,12 +85,12 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     this.setDue(never);
   }
 
-  /** A link to a peer has ended, or the peer has changed. */
+  /** Rechecks the relays now if this peer is one of them. Its connection has ended, or its record has changed. */
   doubt(now: number, id: PeerId): void {
     if (this.#relays.has(id)) this.setDue(Math.min(this.dueAt, now));
   }
 
-  /** A new neighbor answers, whatever it did before. */
+  /** A new neighbor is evidently reachable, so it becomes a candidate again even if it has failed before. */
   neighborUp(now: number, { contact }: Neighbor): void {
     if (this.#told === undefined || this.#relays.size >= relaysMax) return;
     this.#shunnedUntil.delete(contact.id);
@@ -99,7 +103,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     const { id } = greeting.relay;
     const isRelay =
       message.type === "hello" && message.self.id === id && (message.capabilities & relayCapability) !== 0;
-    // Before the link closes: only then does its connection stay.
+    // Add the relay before closing the link. Otherwise the pool would close the connection as unwanted.
     if (isRelay && (this.#relays.has(id) || this.#relays.size < relaysMax)) this.#relays.set(id, greeting.relay);
     this.close(greeting);
     if (isRelay) this.#tell(now);
@@ -130,7 +134,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     this.begin(now, this.io.dial(relay.address, relay.id), { relay });
   }
 
-  /** An observer may leave at any moment. */
+  /** Whether a peer can be a relay. Observers can't, because they may leave at any moment. */
   #suits({ id, address }: Contact): boolean {
     const record = this.#sources.members.get(id);
     if (record === undefined) return true;
@@ -156,7 +160,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     return [...new Map(all.filter((one) => isNew(one) && this.#suits(one)).map((one) => [one.id, one])).values()];
   }
 
-  /** A peer at this site is probably behind the same NAT, and may not know it yet. */
+  /** Sorts peers at this peer's site last: they are probably behind the same NAT, and may not know it yet. */
   #othersFirst(contacts: Contact[]): Contact[] {
     const own = siteOf(this.self.contact.address);
     return contacts.sort((a, b) => Number(siteOf(a.address) === own) - Number(siteOf(b.address) === own));

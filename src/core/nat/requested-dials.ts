@@ -1,8 +1,9 @@
 /**
- * What a peer does at the request of others: it tests their addresses, passes calls on as a relay, and calls back.
- * `reverse-dials.ts` and `membership/dialability.ts` make these requests.
+ * Serves the NAT requests of other peers: tests their addresses, forwards reverse dial requests (`call` frames) as a
+ * relay, and connects back. `reverse-dials.ts` and `dialability.ts` send these requests.
  *
- * A peer may only ask for dials to its own address, and not to one that leads into the machine that dials.
+ * To prevent abuse, a peer may only ask for dials to its own address, and never to one that is local to the dialing
+ * machine.
  */
 
 import type { ComponentContext } from "../component.js";
@@ -15,7 +16,7 @@ import type { Members } from "../model/members.js";
 import type { Call, DialOutcome, DialRequest, Message } from "../model/message.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 
-/** What the requested dials need of the other parts. */
+/** What {@link RequestedDials} reads from other components. */
 export interface RequestedDialsSources {
   readonly links: ConnectionPool;
   readonly members: Pick<Members, "get">;
@@ -27,25 +28,30 @@ interface RequestedDial extends Exchange {
   readonly asker: PeerId;
   readonly address: Address;
   readonly since: number;
-  /** Undefined for a test. */
+  /** Whether a reverse dial goes through a relay. Undefined for a test. */
   readonly isMeeting?: boolean;
-  /** The link that gets the report of a test. Undefined for a call back. */
+  /** The link that gets the report of a test. Undefined for a reverse dial. */
   readonly reportTo: PooledConnection | undefined;
 }
 
 const callTimeoutMs = 3_000;
-/** The asker waits three seconds for the report. */
+/** A test must end before the requester's timeout of three seconds. */
 const testMaxMs = 2_500;
-/** A caller asks several relays. Its calls within this time are one, unless it changes to a meeting. */
+/** One request may arrive through several relays. Repeats within this time are ignored, unless the route changes. */
 const sameCallMs = 1_000;
-/** The caller opens its channels right behind its hello. Without one, the connection would end before they come. */
+/** Keeps a new connection open until the requester has opened its channels. Without any channel, it would close. */
 const lingerMs = 250;
 const dialsMax = 128;
 
-/** The dials that other peers have asked this one for. */
+/**
+ * Runs the dials that other peers have asked for. A test ends with a report at the first hello. A reverse dial lingers
+ * as `parting`, until the requester has taken over the connection. Each peer gets one test at a time.
+ *
+ * Specification: docs/internals/protocol/connections.md, "NAT traversal".
+ */
 export class RequestedDials extends PendingExchanges<RequestedDial> {
   readonly #sources: RequestedDialsSources;
-  /** A member names the addresses, and may have invented them. */
+  /** Rate limits for requested dials, because a malicious member could advertise a victim's address. */
   readonly #tests = new TokenBucket(10, 100);
   readonly #calls = new TokenBucket(100, 1_000);
   #hasLeft = false;
@@ -59,7 +65,7 @@ export class RequestedDials extends PendingExchanges<RequestedDial> {
   test(now: number, standing: PooledConnection, { address }: DialRequest): void {
     if (!this.#isAddressOf(standing, address)) return;
     if (!mayName(standing, address)) {
-      // It may advertise that address by mistake, and then needs relays.
+      // Report a failure without dialing. The peer may advertise a local address by mistake, and then needs relays.
       this.#report({ reportTo: standing, address }, "unreachable");
       return;
     }
@@ -70,7 +76,7 @@ export class RequestedDials extends PendingExchanges<RequestedDial> {
     this.begin(now, this.io.dial(address), { asker, address, since: now, reportTo: standing, timeoutMs });
   }
 
-  /** A call for this peer, or for one whose relay it is. */
+  /** Handles a reverse dial request: connects back if it is for this peer, and otherwise forwards it as a relay. */
   called(now: number, standing: PooledConnection, call: Call): void {
     const { links, meetings } = this.#sources;
     const { to, from, meeting } = call;
@@ -109,7 +115,10 @@ export class RequestedDials extends PendingExchanges<RequestedDial> {
     return !this.#hasLeft && this.all.length < dialsMax;
   }
 
-  /** The hello is out of date if the peer has moved. */
+  /**
+   * Whether an address belongs to the connection's peer. Its record counts too, because it may have moved since its
+   * hello.
+   */
   #isAddressOf({ hello: { self } }: PooledConnection, address: Address): boolean {
     return address === self.address || address === this.#sources.members.get(self.id)?.address;
   }

@@ -1,5 +1,5 @@
 /**
- * Gets a connection to a peer that can't be dialed: one of its relays asks it to call back.
+ * Gets a connection to a peer that can't be dialed: one of its relays asks it to connect back.
  *
  * If this peer can't be dialed either, both dial that relay for a *meeting*, and the relay joins the two connections.
  * It passes only bytes on, so encryption and identities hold from end to end.
@@ -7,8 +7,8 @@
  * The peer's own address is tried too, because what one member can't dial, others often can. It goes first if it looks
  * near, or would spare a meeting, or if all relays have failed. Otherwise it follows the first relay.
  *
- * The parts that wait for the link know nothing of this. If no relay has a link to the peer, their dials are `refused`:
- * a living peer would have opened a new one at once.
+ * The components that wait for the link know nothing of this. If no relay has a link to the peer, their dials are
+ * `refused`: a living peer would have opened a new one at once.
  */
 
 import { lruSet } from "../collections/lru.js";
@@ -24,7 +24,7 @@ import { backoffMs } from "../timing/backoff.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import type { RequestedDialsSources } from "./requested-dials.js";
 
-/** What the calls need of the other parts. */
+/** What {@link ReverseDials} reads from other components. */
 export interface ReverseDialsSources extends RequestedDialsSources {
   /** Whether nothing has shown yet that this peer can be dialed. */
   isUntested(): boolean;
@@ -37,16 +37,16 @@ interface Search {
   nextAt: number;
   /** Relays that were asked, in all rounds. */
   asks: number;
-  /** Rounds in which no relay has passed the call on. */
+  /** Rounds in which no relay has forwarded the request. */
   failedRounds: number;
   /** The dial to the peer's own address. `last`: no relay can be reached, so its failure ends the search. */
   ownAddress: "untried" | "dialing" | "last" | "failed";
-  /** What has happened in this round. */
+  /** Whether, in this round, this peer has sent the request as a relay itself. */
   isSentByMe: boolean;
   hasLinklessRelay: boolean;
 }
 
-/** A call on its way through one relay, or a dial to the peer's own address. */
+/** A request on its way through one relay, or a dial to the peer's own address. */
 interface Ask extends Exchange {
   readonly search: Search;
   readonly address: Address;
@@ -62,11 +62,16 @@ const roundsMax = 2;
 const headStartMs = 100;
 const addressesMax = 1_024;
 
-/** One peer's calls to peers that can't be dialed. */
+/**
+ * Requests reverse dials. Each target has at most one search. It ends when the target connects, when no link waits for
+ * it any more, or after two failed rounds. A new record of the target restarts it.
+ *
+ * Specification: docs/internals/protocol/connections.md, "Reverse dialing".
+ */
 export class ReverseDials extends PendingExchanges<Ask> {
   readonly #sources: ReverseDialsSources;
   readonly #searches = new Map<PeerId, Search>();
-  /** Failures that each address has left. Invented peers may all name the address of a victim. */
+  /** Rate limits for failed dials, by address. Invented peers may all name the address of a victim. */
   readonly #failures = new Map<Address, TokenBucket>();
   /** The addresses of peers that are suspect or gone. Records may still name them as relays. */
   readonly #ailing = new Map<Address, true>();
@@ -76,7 +81,9 @@ export class ReverseDials extends PendingExchanges<Ask> {
     this.#sources = sources;
   }
 
-  /** A link waits for this peer. The work begins at the timer, because the part that dials is still running. */
+  /**
+   * Requests a connection to a peer. The work starts from the timer, to avoid reentering the component that is dialing.
+   */
   want(now: number, id: PeerId): void {
     if (this.#searches.has(id)) return;
     const fresh = { untried: [], asks: 0, failedRounds: 0, isSentByMe: false, hasLinklessRelay: false };
@@ -84,7 +91,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
     this.timer.setBy(now);
   }
 
-  /** A peer has called back, or has a new record: earlier answers of its relays no longer count. */
+  /** A peer has connected back, or has a new record: earlier answers of its relays no longer count. */
   outdate(now: number, id: PeerId): void {
     const search = this.#searches.get(id);
     if (search === undefined) return;
@@ -103,14 +110,14 @@ export class ReverseDials extends PendingExchanges<Ask> {
     const ask = this.on(link)!;
     const { links, meetings } = this.#sources;
     const standing = links.standingOf(link);
-    // Its connection takes the waiting links over, and that ends the search.
+    // The target itself has answered. The pool moves the waiting links to this connection, which ends the search.
     if (standing?.hello.self.id === ask.search.id) return;
     const isAble = ask.isRelay && message.type === "hello" && (message.capabilities & relayCapability) !== 0;
     if (standing === undefined || !isAble) {
       this.fail(now, ask, "garbage");
       return;
     }
-    // If plain calls bring nothing, the cause may be that this peer can't be dialed, and does not know it yet.
+    // If the target does not connect back, this peer may be behind NAT without knowing it. So switch to a meeting.
     const plainMax = this.#sources.isUntested() ? 1 : relaysMax;
     const meeting = links.isUndialable || ask.search.asks > plainMax ? this.#newMeeting() : undefined;
     links.sendOnConnection(standing, this.#callTo(ask.search.id, meeting));
@@ -218,24 +225,27 @@ export class ReverseDials extends PendingExchanges<Ask> {
     if (earlier?.state === "asked") this.close(earlier);
     else if (earlier !== undefined) return;
     if (!this.#dial(now, search, relay, true)) this.#goOn(now, search);
-    // A check has no time to wait for a relay that is frozen or has moved. Such a relay may be why it runs.
+    // Try the next relay soon. This one may be frozen or have moved, and a health check would time out waiting for it.
     else if (search.untried.length > 0) search.nextAt = now + this.io.delays.timeoutMs(undefined, now, headStartMs, 2);
   }
 
-  /** If many calls are late, the cause is load. Each further one would cost a relay two connections. */
+  /**
+   * Whether to hold back a parallel request. If many are late, the cause is load, and each costs a relay two
+   * connections.
+   */
   #mustWait(now: number, search: Search): boolean {
     const isOpen = (ask: Ask): boolean => ask.search === search && ask.isRelay && !this.#ailing.has(ask.address);
     return this.all.some(isOpen) && !this.io.admission.takeHedge(now);
   }
 
-  /** How long a call gets before the next one follows. */
+  /** How long to wait for a reverse dial before asking the next relay. */
   #stepMs(now: number, { asks }: Search): number {
     const { checkTimeoutMs } = this.#sources;
     const firstMs = this.io.delays.timeoutMs(undefined, now, checkTimeoutMs / 3, 2 * dialTrips);
     return Math.ceil(backoffMs(Math.max(0, asks - relaysMax), firstMs, 8 * firstMs));
   }
 
-  /** A relay is of no use. */
+  /** A relay has failed. Tries the next one, starts another round, or gives up. */
   #goOn(now: number, search: Search): void {
     const { checkTimeoutMs } = this.#sources;
     const isDialing = this.#tryOwnAddress(now, search);
@@ -265,7 +275,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
     return { type: "call", to, from: { ...this.self.contact }, meeting };
   }
 
-  /** With a part of the id: peers may have been given the same random seed. */
+  /** A random meeting name. It includes part of the id, because peers may have been given the same random seed. */
   #newMeeting(): string {
     const word = () => this.io.random.below(0x1_0000_0000).toString(16).padStart(8, "0");
     return this.self.contact.id.slice(0, 8) + word() + word() + word();

@@ -19,13 +19,17 @@ export interface AckTiming {
   readonly delayMs: number;
 }
 
-/** A driver may miss shorter stalls, and they are within the uplink window's target anyway. */
+/** The shortest stall that a driver must report. Shorter ones are within the uplink window's target delay anyway. */
 export const stallResolutionMs = 50;
 
-/** The quickest return is forgotten at this rate, because clocks drift and paths change. */
+/** The minimum return time rises at this rate, because clocks drift and paths change. */
 const agingMsPerMs = 0.01;
 
-/** Estimates the delay of the acks of one receiver. */
+/**
+ * Estimates the delay of the acks of one receiver.
+ *
+ * Specification: docs/internals/protocol/connections.md, "Ack delay".
+ */
 export class AckDelay {
   /** The shortest way back of a recent ack, including the difference between the two clocks. */
   #quickestMs = Number.POSITIVE_INFINITY;
@@ -44,7 +48,8 @@ export class AckDelay {
     if (timing === undefined) return Math.max(stalledMs, this.#spacing.measure(now, sentAt));
     const returnMs = now - timing.sentAt;
     const quickestMs = Math.min(returnMs, this.#quickestMs + agingMsPerMs * (now - this.#ackedAt));
-    // No ack is older than its data, so this clock must have jumped.
+    // An ack cannot have waited longer than the whole round trip. If it seems so, a clock has jumped: reset the
+    // minimum.
     this.#quickestMs = returnMs - quickestMs > now - sentAt ? returnMs : quickestMs;
     this.#ackedAt = now;
     return timing.delayMs + Math.max(stalledMs, returnMs - this.#quickestMs);

@@ -16,7 +16,7 @@ import { UplinkWindow } from "./uplink-window.js";
  */
 export type SheddableWork = "optional" | "redundant";
 
-/** The rate of second dials. The burst has room for all neighbors after a partition. */
+/** Rate limit for hedged dials, which start while another is late. The burst covers all neighbors after a partition. */
 const hedgesPerSecond = 0.5;
 const hedgesBurst = 8;
 
@@ -29,11 +29,15 @@ const pausePerDelay = 16;
 const pauseMaxMs = 12_000;
 /** The queues may drain early, so a paused publisher asks again after this time. */
 const pauseStepMs = 500;
-/** A publisher within this rate of messages is not paused: a usual pause would collect no second message. */
+/** Publishers below this rate are not paced, because a pause would rarely add a second message to their batch. */
 const unpacedPerSecond = 0.2;
 const unpacedBurst = 8;
 
-/** The permits of one peer. */
+/**
+ * Grants permits for dials, bulk data, optional work and new batches.
+ *
+ * Specification: docs/internals/protocol/timing.md, "Admission".
+ */
 export class Admission {
   readonly dials: DialQueue;
   readonly uplink: UplinkWindow;

@@ -1,4 +1,4 @@
-/** The time limits of the API. They run on a timer of the core, so that they also work in virtual time. */
+/** The timeouts of the API. They run on a timer of the core, so that they also work in virtual time. */
 import { Heap } from "../collections/heap.js";
 import { never, type Timer, type Timers } from "./timers.js";
 
@@ -11,7 +11,7 @@ export interface Alarm {
   place: number;
 }
 
-/** The alarms of one peer. */
+/** Runs any number of callbacks from one timer, each at most once and in order of time. */
 export class Alarms {
   readonly #heap = new Heap<Alarm>((one, other) => one.at < other.at);
   readonly #timer: Timer;
@@ -33,7 +33,7 @@ export class Alarms {
     return alarm;
   }
 
-  /** This is no input: the timer may ring in vain. */
+  /** Cancels an alarm. The timer stays set, so this may be called outside an input. */
   clear(alarm: Alarm): void {
     if (alarm.ring !== undefined) this.#heap.remove(alarm).ring = undefined;
   }

@@ -13,9 +13,9 @@ export type DialPriority = "check" | "call" | "broadcast" | "maintenance";
 /** Starts a dial. @returns false if it is no longer needed, which gives the permit back */
 export type DialStart = (now: number) => boolean;
 
-/** Maintenance leaves this time per known peer, so a whole network that builds its links needs half of a core. */
+/** The pause between maintenance dials, per known peer. A whole network then spends half a CPU core on handshakes. */
 const pausePerPeerMs = 6;
-/** A handshake around the world takes less. One that takes longer most likely leads nowhere, and costs nothing. */
+/** Maintenance waits this long for a running dial. A slower one is probably unanswered, and so uses no CPU. */
 const quickDialMs = 1_000;
 /** A handshake takes this many round trips. */
 const dialTrips = 4;
@@ -29,7 +29,13 @@ interface Lane {
   readonly running: Map<unknown, number>;
 }
 
-/** The dials of one peer that wait or run. A key names one dial. */
+/**
+ * Queues dials by priority, each priority with its own rate and concurrency limit.
+ *
+ * A dial is named by a key. It waits in at most one queue, and then holds a permit until {@link release}.
+ *
+ * Specification: docs/internals/protocol/timing.md, "Dials".
+ */
 export class DialQueue {
   readonly #lanes: Readonly<Record<DialPriority, Lane>>;
   readonly #byUrgency: readonly Lane[];
@@ -115,8 +121,8 @@ export class DialQueue {
     let at = lane.throttle.nextAt(now);
     if (lane !== this.#lanes.maintenance) return at;
     const yieldMs = this.#timers.load.scale(quickDialMs);
-    // Missing links cause queues, so maintenance continues behind them, one dial at a time.
-    // It pauses only if a handshake would take longer than `yieldMs`, because dials would then overlap.
+    // Missing connections are one cause of queueing, so maintenance dials continue under load, one at a time. They
+    // pause only if a handshake would take longer than `yieldMs`, because they would then overlap.
     if (dialTrips * this.#delays.queueingMs > yieldMs) at = Math.max(at, now + yieldMs);
     for (const { running } of this.#byUrgency) {
       for (const begunAt of running.values()) at = Math.max(at, begunAt + yieldMs);

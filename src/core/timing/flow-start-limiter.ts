@@ -13,25 +13,35 @@ export const firstWindowBytes = 16_384;
 export const sliceMinBytes = 512;
 /** Frames of one packet interleave on the wire, so all their receivers hear something. */
 export const packetBytes = 1_400;
-/** The speed of a link is known only for this long. Linux restarts the window of an idle connection as soon. */
+/**
+ * A measurement of a link's speed is valid for this long. Linux resets the window of an idle connection just as soon.
+ */
 const recentMs = 200;
 /** An ack within this time shows that the windows ahead of its slice have left. Most long paths are as quick. */
 const promptMs = 200;
-/** Of so few receivers, only two wait behind two windows, and a death by silence takes three accusers. */
+/**
+ * No limit applies up to this many receivers. At most two of them can starve, and a death by silence needs three
+ * accusers.
+ */
 const unlimitedMax = 4;
 
 /** The state of one flow. Only {@link FlowStartLimiter} changes it. */
 export class InFlight {
   trackedBytes = 0;
   untrackedBytes = 0;
-  /** What its acks admit, and until when. */
+  /** How many bytes the flow's recent acks allow in flight, until `admittedUntil`. */
   admittedBytes = 0;
   admittedUntil = longAgo;
 }
 
-/** The initial windows of all flows of one peer. */
+/**
+ * Counts the initial windows of all flows. A flow is limited until its acks allow a full window, or the other flows
+ * have at most one window in flight.
+ *
+ * Specification: docs/internals/protocol/connections.md, "The uplink window".
+ */
 export class FlowStartLimiter {
-  /** The number of connected peers. The standing links set it. */
+  /** The number of connected peers. */
   receiverCount = 0;
   #bytes = 0;
   readonly #untracked: InFlight[] = [];
@@ -88,7 +98,7 @@ function admitted(now: number, { admittedBytes, admittedUntil }: InFlight): numb
   return now < admittedUntil ? admittedBytes : sliceMinBytes;
 }
 
-/** The rest waits in the connection's own buffer, and delays no other. */
+/** The bytes of a flow that compete for the uplink. Those beyond the initial window wait in its own socket buffer. */
 function onWire({ trackedBytes, untrackedBytes }: InFlight): number {
   return Math.min(firstWindowBytes, trackedBytes + untrackedBytes);
 }

@@ -11,7 +11,7 @@ const stallMinMs = 150;
 /** The clock advances by this much in each stall, so that deadlines also pass in a process that stalls constantly. */
 const stallCostMs = 50;
 const stallsMax = 64;
-/** A reply on a new connection takes four round trips, and the other side may stall like this one. */
+/** Event loop turns that a reply may need: four round trips on a new connection, with stalls on both sides. */
 const replyTurns = 8;
 
 /** The score is at least the mean lateness of timers, in this unit. On a calm machine they are 1 to 2 ms late. */
@@ -36,7 +36,14 @@ interface Stall {
   readonly forMs: number;
 }
 
-/** The load of one process. Only `src/core/timing/` may read its state; other code asks for a time. */
+/**
+ * The load of one process. Only `src/core/timing/` may read its state; other code asks for a time.
+ *
+ * The process is calm, busy (it skips optional work) or overloaded (it also extends timeouts). Late timers and late
+ * peers raise the score, which decays by one point per second.
+ *
+ * Specification: docs/internals/protocol/timing.md, "Local load".
+ */
 export class LocalLoad {
   /** The mean lateness of the last few timers. */
   lagMs = 0;
@@ -73,7 +80,7 @@ export class LocalLoad {
     }
     this.#firedAt = now;
     this.advance(now);
-    // One long stall is not an overload.
+    // Cap each sample, so that a single long stall does not count as overload.
     this.lagMs = Math.floor((3 * this.lagMs + Math.min(stallMinMs, lateMs)) / 4);
     if (this.lagMs >= overloadedScore * pointMs) this.penalize(now);
     else this.#score = Math.max(this.#score, this.lagMs / pointMs);

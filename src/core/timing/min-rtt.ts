@@ -1,4 +1,4 @@
-/** The round trip to a peer that is not probed, from the acks of its calls. */
+/** Estimates the round trip to a peer that is not probed, from the acks of its session. */
 
 import { backoffMs } from "./backoff.js";
 import { longAgo } from "./timers.js";

@@ -24,12 +24,15 @@ const latePeersMin = 3;
 /** A sample describes the present for this long: one round of probes. */
 const freshMs = 5_000;
 
-/** A process that joins a large network compiles its code, verifies the history and shakes hands with all. */
+/**
+ * How long a process may be slow after joining a large network. It compiles code, verifies the history and connects to
+ * all.
+ */
 const startupMs = 30_000;
 const rememberedMax = 4_096;
 /** More starts than this are a mass start. A rollout has fewer, and must not hide a frozen peer. */
 const startsPerSecond = 2;
-/** This outlasts a burst of load, and still ends a handshake with a frozen process. */
+/** The longest handshake timeout. It outlasts a burst of load, and still ends a handshake with a frozen process. */
 const handshakeMaxMs = 30_000;
 
 /** Gossip crosses the network in this many round trips. Garbage collection alone can take the minimum. */
@@ -44,9 +47,14 @@ const longQueueMs = 500;
 
 type Estimate = Pick<RoundTrip, "srttMs" | "rttvarMs">;
 
-/** The delays that one peer measures. */
+/**
+ * Estimates round trips and queueing, and derives timeouts from them. Peers that are not probed get the median estimate
+ * of the neighbors.
+ *
+ * Specification: docs/internals/protocol/timing.md, "Peer delays".
+ */
 export class PeerDelays {
-  /** The queues beyond the neighbors. */
+  /** The queueing delay on broadcast trees, which round trips to neighbors don't show. */
   readonly tree = new TreeDelay();
   readonly #timers: Timers;
   readonly #load: LocalLoad;
@@ -54,7 +62,10 @@ export class PeerDelays {
   /** When the startup of each newcomer ends. */
   readonly #newcomers = new Map<PeerId, number>();
   readonly #starts = new TokenBucket(startsPerSecond, smallNetworkMax);
-  /** Lower bounds for round trips that have not ended. They outlast a neighbor's link, which such a delay often ends. */
+  /**
+   * Lower bounds for round trips that are still open. They are kept after a link is dropped, which such delays often
+   * cause.
+   */
   readonly #overdue = new Map<PeerId, { readonly ms: number; readonly until: number }>();
   /** The peak of the prompt round trips to all neighbors. It outlasts their links. */
   #pathMs: number | undefined;
@@ -101,7 +112,8 @@ export class PeerDelays {
       this.#pathMs = decayingPeak(this.#pathMs ?? 0, rttMs);
       this.#distanceMs = decayingPeak(this.#distanceMs, Math.min(rttMs, 2 * (known?.baseMs ?? rttMs)));
     } else {
-      // This process may get its turns in time, and still share the machine or the network of slow ones.
+      // Several late peers count as overload even if local timers are punctual: they may share this machine or its
+      // network.
       const late = [...this.#peers.values()].filter((one) => isFresh(now, one) && isLate(one.lastMs, one.baseMs));
       if (late.length >= latePeersMin) this.#load.penalize(now);
     }
@@ -127,8 +139,8 @@ export class PeerDelays {
   }
 
   /**
-   * Records when a process that has appeared was started. In a mass start no round trip has a base yet, so none looks
-   * late. A peer that is busy then takes the starts themselves for late peers.
+   * Records the start time of a new member. In a mass start there are no baseline round trips yet, so no peer looks
+   * late. A busy peer therefore treats a high rate of starts as a sign of overload.
    */
   started(now: number, startedAt: number): void {
     if (now - startedAt >= startupMs || this.#starts.take(now, 1)) return;
@@ -205,7 +217,7 @@ export class PeerDelays {
     return Math.ceil(longestMs);
   }
 
-  /** Whether a call to a neighbor would wait behind the backlog of the trees for longer than a handshake takes. */
+  /** Whether a request to a neighbor would wait behind the backlog of the trees for longer than a handshake takes. */
   get hasLongQueues(): boolean {
     return this.queueingMs > longQueueMs;
   }

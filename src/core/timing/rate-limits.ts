@@ -44,7 +44,7 @@ export class TokenBucket {
 /** Lets a burst pass at once, and then one step after each pause: a leaky bucket whose pause may change. */
 export class Throttle {
   readonly #burst: number;
-  /** When all steps so far are paid for. */
+  /** When the bucket will have drained. */
   #emptyAt = longAgo;
   #pauseMs = 0;
 

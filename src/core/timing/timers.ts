@@ -1,14 +1,14 @@
-/** The timers of one peer. Each part adds its own with their handlers: search for a name to find the part. */
+/** The timers of one peer. Each component adds its own with their handlers: search for a name to find the component. */
 import { LocalLoad } from "./local-load.js";
 
 /**
  * All timers, in the order in which they run if several are due.
  *
- * An idle peer runs only those marked IDLE. Periods are the defaults of `config.ts`
- * where a setting is named. "Still" means that nothing has changed for 30 s.
+ * An idle peer runs only those marked IDLE. Periods are the defaults of `config.ts` where a setting is named. "Quiet"
+ * means that nothing has changed for 30 s.
  */
 const timerNames = [
-  // It comes first: it notices if this process was stopped, and then others must not be judged.
+  // First, because it detects that this process was stopped, which must be known before any peer is accused.
   "probe-neighbors", // IDLE: after 1 s of silence on a link (`probeIntervalMs`); in large networks one link in turn
 
   // membership/
@@ -85,7 +85,7 @@ const timerNames = [
   // alarms.ts
   "ring-alarms",
 
-  // links/, for peers that can't be dialed. Last, because all other parts may have dialed
+  // nat/. Last, because all other components may have dialed
   "expire-requested-dials",
   "call-through-relays",
 ] as const;
@@ -135,7 +135,10 @@ class Timer {
     return this.at !== never;
   }
 
-  /** A time in the past means now, or the timer would look like a stall. One that is overdue already stays so. */
+  /**
+   * Sets the timer. A past time becomes now, because a late timer would count as a stall. An overdue timer stays
+   * overdue.
+   */
   set(wantedAt: number): void {
     const schedule = this.#schedule;
     const at = Math.max(wantedAt, Math.min(schedule.inputAt, this.at));
@@ -165,7 +168,10 @@ class Timer {
 
 export type { Timer };
 
-/** All timers of one peer. */
+/**
+ * All timers of one peer. The driver sees only the earliest. Due timers run in a fixed order, which keeps runs
+ * repeatable.
+ */
 export class Timers {
   /** Learns how late the timers fire. */
   readonly load = new LocalLoad();
@@ -173,7 +179,7 @@ export class Timers {
   readonly #timers = timerNames.map((_name, place) => new Timer(this.#schedule, place));
   readonly #handlers: (TimerHandler | undefined)[] = timerNames.map(() => undefined);
 
-  /** When timers last ran. For a part that sets one, but is not told the time. */
+  /** When timers last ran. An approximate time for code that gets no `now`. */
   ranAt = 0;
 
   /** When the earliest timer is due; `Infinity` if all are off. Cached, because it is read after every input. */
@@ -200,7 +206,7 @@ export class Timers {
     return this.get(name);
   }
 
-  /** A timer whose handler is in another part. Keep the result: the look-up is slow. */
+  /** A timer whose handler is in another component. Keep the result: the look-up is slow. */
   get(name: TimerName): Timer {
     return this.#timers[timerNames.indexOf(name)]!;
   }

@@ -11,14 +11,18 @@ import type { PeerId } from "../model/identity.js";
 
 /** Weight of a new measurement, as in TCP's smoothed round trip (RFC 6298). */
 const gain = 1 / 8;
-/** No queue is longer: its link would have been given up. The origin's clock was set back, then. */
+/** A link with a longer queue would have been dropped, so a longer delay means that the origin's clock was set back. */
 const queueMaxMs = 60_000;
 /** A base delay rises at this rate, so that it follows a clock that was set, or a path that has become longer. */
 const baseDrift = 1 / 32;
 /** Limit for the origins whose base delay is remembered. */
 const originsMax = 4_096;
 
-/** The queueing delay on the trees, as one peer sees it. */
+/**
+ * The queueing delay on the trees, as one peer sees it.
+ *
+ * Specification: docs/internals/protocol/timing.md, "Peer delays".
+ */
 export class TreeDelay {
   readonly #bases = new Map<PeerId, { baseMs: number; at: number }>();
   #smoothedMs = 0;
@@ -40,7 +44,10 @@ export class TreeDelay {
     this.#measuredAt = now;
   }
 
-  /** In whole milliseconds. 0 if nothing has arrived for as long as that: the queues have drained then. */
+  /**
+   * The smoothed delay in whole milliseconds. 0 if nothing has arrived for longer than that, so the queues have
+   * drained.
+   */
   delayMs(now: number): number {
     return now - this.#measuredAt > this.#smoothedMs + 1_000 ? 0 : Math.round(this.#smoothedMs);
   }

@@ -13,7 +13,7 @@ import { FlowStartLimiter, firstWindowBytes, InFlight, sliceMinBytes } from "./f
 import type { LocalLoad } from "./local-load.js";
 import { longAgo } from "./timers.js";
 
-/** Half a second at 128 kbit/s, which control frames on the same uplink can wait. */
+/** The smallest window. It takes half a second at 128 kbit/s, which is an acceptable delay for control frames. */
 const windowMinBytes = 8_192;
 /** The last slice may exceed a share, so it must be a small part of it. */
 const slicesPerShare = 4;
@@ -23,7 +23,7 @@ const targetDelayMs = 100;
 const baseDelayMaxMs = 600;
 /** A window that fills its link shrinks at least this often. */
 const lastingMs = 2_000;
-/** A queue counts as standing for this long after its last sign. */
+/** A queue is assumed to persist for this long after its last sign. */
 const standingMs = 10_000;
 /** Acks within this time count as one arrival. */
 const bunchMs = 50;
@@ -34,7 +34,13 @@ const receiveBufferMinBytes = 65_536;
 /** Until a path has proved slow, whole frames may exceed their share up to this size, so that bursts need no slow start. */
 const burstBytes = 131_072;
 
-/** The window that all flows of one peer share. Only its flows change it. */
+/**
+ * The window that all flows of one peer share. `usedBytes` is always the sum of their unacknowledged bytes.
+ *
+ * The uplink starts fast, and admits bursts. A long or lasting queue makes it slow, until the window has regrown.
+ *
+ * Specification: docs/internals/protocol/connections.md, "The uplink window".
+ */
 export class UplinkWindow {
   bytes = firstWindowBytes;
   usedBytes = 0;
@@ -43,9 +49,9 @@ export class UplinkWindow {
   /** The last flow whose ack has shown no queue, and the time of that ack. */
   promptFlow: Flow | undefined;
   promptAt = longAgo;
-  /** Whether acks have shown a long or lasting queue, and have not proved room for bursts since. */
+  /** Whether bursts are forbidden, because acks have shown a long or lasting queue. */
   isSlow = false;
-  /** When the window last had to shrink, and since when it has had to again and again. */
+  /** When the current series of window reductions began. `queuedAt` is the time of the last one. */
   queuedSince = 0;
   queuedAt = longAgo;
   readonly fanOut = new FlowStartLimiter();
@@ -147,7 +153,8 @@ export class Flow {
     this.#isUnqueued = false;
     uplink.fanOut.acked(now, this.#inFlight, bytes, delayMs, ackDelayMs);
     if (now - this.#ackedAt > bunchMs) [this.#ackedBeforeAt, this.#ackedAt] = [this.#ackedAt, now];
-    // A slice and its ack wait for four turns of event loops. On a busy machine, turns too short for a stall add up.
+    // Subtract waits that the link has not caused. A slice and its ack need four event loop turns, whose lag adds up on
+    // a busy machine even without a stall.
     const queuedMs = delayMs - this.#baseDelayMs - Math.max(ackDelayMs, 4 * uplink.load.lagMs);
     const isSlowStart = queuedMs < targetDelayMs / 4 && now - uplink.queuedAt > lastingMs;
     const gain = isSlowStart ? 1 : Math.min(1, (targetDelayMs - queuedMs) / delayMs);
@@ -160,17 +167,21 @@ export class Flow {
     }
     // A stalled process reads one receive buffer in each turn. The rest queues in this connection, and delays no other.
     else if (this.#isWaitingForProcess) this.#capBytes = Math.max(windowMinBytes, this.#capBytes + bytes * gain);
-    // A slow link spaces its acks. If a whole window has them at once, jitter has delayed it.
+    // A slow link spreads acks out, so shrink only then. If a whole window is acked at once, jitter has delayed it.
     else if (this.#ackedBeforeAt > sentAt + bunchMs) this.#shrink(now, -bytes * gain, sentAt, queuedMs);
     else if (!this.#mayHaveQueued(now, delayMs, queuedMs)) this.#grow(now, bytes);
     else if (uplink.isSlow && uplink.promptAt < sentAt)
       uplink.bytes = Math.max(windowMinBytes, uplink.bytes + bytes * gain);
   }
 
-  /** A small share of a full uplink also has its acks at once. They must not undo what other acks have just shown. */
+  /**
+   * Whether acks that arrive together may still indicate a queue. That happens to a flow with a small share of a full
+   * uplink, and growing the window then would undo the reductions of other flows.
+   */
   #mayHaveQueued(now: number, delayMs: number, queuedMs: number): boolean {
     const { usedBytes, queuedAt, isSlow } = this.#uplink;
-    // At the speed of this bunch, the bytes of all flows take this long. Jitter explains more, up to a long round trip.
+    // Estimate how long all flows' bytes take at the rate of these acks. A longer delay is jitter, unless it is very
+    // long.
     const drainMs = (bunchMs * usedBytes) / this.usedBytes;
     if (drainMs < queuedMs && queuedMs <= baseDelayMaxMs) return false;
     return now - queuedAt < (isSlow ? standingMs : Math.min(delayMs, lastingMs));
@@ -204,14 +215,15 @@ export class Flow {
 
   #shrink(now: number, bytes: number, sentAt: number, queuedMs: number): void {
     const uplink = this.#uplink;
-    // Jitter and retransmissions stay below this. Beyond it, the unused part of a window is out of date.
+    // Jitter and retransmissions cannot explain so long a delay. Then shrink from the bytes in use, not the window's
+    // size.
     const isLong = queuedMs > baseDelayMaxMs;
     const shrunk = (windowBytes: number, usedBytes: number): number =>
       Math.max(windowMinBytes, (isLong ? Math.min(windowBytes, usedBytes) : windowBytes) - bytes);
     this.#capBytes = shrunk(this.#capBytes, this.usedBytes);
     this.#isPathSlow ||= isLong;
     if (uplink.promptFlow !== this && uplink.promptAt > sentAt + queuedMs / 2) return;
-    // What other flows have beyond this one waits in their own buffers, and says nothing about the link.
+    // Count other flows only up to this one's bytes. Their excess waits in their own buffers, not on the link.
     uplink.bytes = shrunk(uplink.bytes, Math.min(uplink.usedBytes, this.usedBytes * uplink.activeCount));
     if (now - uplink.queuedAt > lastingMs) uplink.queuedSince = now;
     uplink.isSlow ||= isLong || now - uplink.queuedSince > 2 * lastingMs;

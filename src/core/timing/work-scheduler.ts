@@ -11,7 +11,7 @@ const sliceCost = 6_000;
 /** A job gives way to the next one after this cost. */
 const turnCost = 1_500;
 
-/** The running jobs of one part. */
+/** Runs long jobs round-robin, in slices of bounded cost. A next slice is scheduled exactly while jobs remain. */
 export class WorkScheduler {
   /** The time of the current slice, for its jobs. */
   now = 0;

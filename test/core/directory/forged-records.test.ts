@@ -36,7 +36,7 @@ function expectTruth(world: PeerWorld): void {
 }
 
 describe.each(incarnations)("a made-up goodbye, with an incarnation that is %s", (_name, incarnationAt) => {
-  test("its victim is there for everybody within seconds, and can refute what is said of it then", () => {
+  test("the victim of a forged record is listed everywhere within seconds, and can still refute", () => {
     const { world, foe, victim } = worldWithFoe(1);
     foe.say([goodbyeOf(victim, incarnationAt(world.now))]);
     expectTruth(world);
@@ -48,7 +48,7 @@ describe.each(incarnations)("a made-up goodbye, with an incarnation that is %s",
     expectTruth(world);
   });
 
-  test("so is one that starts again as itself", () => {
+  test("the victim of a forged record is listed again after it restarts", () => {
     const { world, foe, victim } = worldWithFoe(2);
     world.kill(victim);
     world.run(3_000);
@@ -59,7 +59,7 @@ describe.each(incarnations)("a made-up goodbye, with an incarnation that is %s",
   });
 });
 
-test("nobody is believed to have started at a time that is no date", () => {
+test("a record with an impossible start time is ignored", () => {
   const { world, foe } = worldWithFoe(3);
   const record = { id: randomId(world.random), address: world.newAddress(), hasLeft: false, tags: {}, secrets: [] };
   const records = [{ ...record, epoch: Number.MAX_SAFE_INTEGER, incarnation: world.now }];

@@ -75,7 +75,7 @@ test("the longest tags there may be make pages shorter, and none too large for t
   }
 });
 
-test("those of the classic dialect come after all others, by address", () => {
+test("classic peers are listed last, sorted by address", () => {
   const entries = [
     entryOf(undefined, "10.0.0.9:1"),
     entryOf(idOf(2 ** 40), "10.0.0.2:1"),
@@ -86,7 +86,7 @@ test("those of the classic dialect come after all others, by address", () => {
   expect(told.map(({ address }) => address)).toEqual(["10.0.0.2:1", "10.0.0.3:1", "10.0.0.10:1", "10.0.0.9:1"]);
 });
 
-test("a question about anybody is answered from there on, whether or not it is in the directory", () => {
+test("a page starts after the requested key, whether or not that key is in the directory", () => {
   fc.assert(
     fc.property(
       fc.uniqueArray(directoryEntry, { selector: entryKey, maxLength: 40 }),
@@ -112,7 +112,7 @@ function answered(budget: PageBudget, now: number, entries: number): number {
   return count;
 }
 
-test("all pages of 10,000 peers are told at once, and the budget grows again with time", () => {
+test("the rate limit allows all pages of 10,000 peers at once, and refills over time", () => {
   const budget = new PageBudget();
   const now = 1_700_000_000_000;
   expect(answered(budget, now, 10_000)).toBeGreaterThanOrEqual(Math.ceil(10_000 / 128));
@@ -121,13 +121,13 @@ test("all pages of 10,000 peers are told at once, and the budget grows again wit
   expect(answered(budget, now + 60_000, 10_000)).toBe(answered(new PageBudget(), now, 10_000));
 });
 
-test("the largest directory is told page by page, and the smallest no thousand times a moment", () => {
+test("the rate limit lets the largest directory be paged, and stops a flood of queries for the smallest", () => {
   const now = 1_700_000_000_000;
   expect(answered(new PageBudget(), now, 250_000)).toBeGreaterThan(0);
   expect(answered(new PageBudget(), now, 1)).toBeLessThanOrEqual(500);
 });
 
-test("a clock that is set back gives nothing, and takes nothing", () => {
+test("setting the clock back neither fills nor drains the rate limit for pages", () => {
   const budget = new PageBudget();
   expect(answered(budget, 1_000_000, 10_000)).toBeGreaterThan(0);
   expect(answered(budget, 500_000, 10_000)).toBe(0);

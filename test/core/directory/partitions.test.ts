@@ -20,7 +20,7 @@ function scene(table: Partial<DirectoryTable> = {}, ownId = idOf(4), stillness =
 }
 
 describe("a pulse", () => {
-  test("is due every 10 s, or 40 while nothing changes, at the peer with the lowest id of those that are there", () => {
+  test("the present peer with the lowest id sends a pulse every 10 s, or every 40 s while idle", () => {
     const table = {
       records: () => [5, 3, 4].map((number) => ({ id: idOf(number) })),
       isPresent: (one: PeerId) => one !== idOf(3),
@@ -38,7 +38,7 @@ describe("a pulse", () => {
     expect(fourth!.io.timers.get("send-pulse").at).toBe(71_000);
   });
 
-  test("gets everywhere, and is no news to an application", () => {
+  test("the pulse reaches all peers without an application event", () => {
     const told: string[] = [];
     const world = new ExperimentWorld(3, {}, { told: (_index, { type }) => told.push(type) });
     world.grow(12, { settleMs: 30_000 });
@@ -55,7 +55,7 @@ describe("a pulse", () => {
 });
 
 describe("parts that know of each other and have no link between them", () => {
-  test("are noticed when three random peers in a row have another directory, and nothing is new here", () => {
+  test("a partition is detected after three digest mismatches in a row without a local change", () => {
     const { partitions, told } = scene({ changedAt: 0 });
     const compare = (isSame: boolean, ...times: number[]) => {
       for (const now of times) partitions.compared(now, {} as Contact, isSame);
@@ -70,7 +70,7 @@ describe("parts that know of each other and have no link between them", () => {
     expect(told).toHaveLength(1);
   });
 
-  seededRuns("become one, where many have joined at once without a seed", 9, (randomSeed) => {
+  seededRuns("partitions heal after many peers have joined at once without a seed", 9, (randomSeed) => {
     const storm = scenario({
       ...{ randomSeed, peers: 32, seeds: 0, joinEveryMs: 5, forMs: 20_000, calmMs: 10_000 },
       network: { latency: { kind: "uniform", minMs: 10, maxMs: 50 }, lossRate: 0.05 },
@@ -81,7 +81,7 @@ describe("parts that know of each other and have no link between them", () => {
 });
 
 describe("a peer that only a seed knows", () => {
-  test("is called some seconds later, unless the directory has it by then", () => {
+  test("a peer that only a seed knows is dialed seconds later, unless the directory has it by then", () => {
     const present = new Set<PeerId>();
     const { partitions, told, run } = scene({ isPresent: (one: PeerId) => present.has(one), present: 2 });
     const contacts = [7, 8].map((number) => ({ id: idOf(number) }) as Contact);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { newsOf, PeerWorld } from "../../support/peer-world.js";
 
-test("a peer that accepts other secrets than before tells all others, and that is no news to an application", () => {
+test("a change of accepted secrets reaches all peers without an application event", () => {
   const world = new PeerWorld(5).grow(12);
   const changed = world.any();
   const seen = () => world.peers.map((peer) => peer.core.peer(changed.id)!.secrets);

@@ -33,7 +33,7 @@ function expectSums(table: DirectoryTable): void {
 }
 
 describe("a directory's table", () => {
-  test("tells what becomes of a peer, and keeps its sums", () => {
+  test("the table reports each status change, and keeps its digest up to date", () => {
     const { table, told } = scene();
     const one = record(1);
     const newer = record(1, { incarnation: 101 });
@@ -52,21 +52,21 @@ describe("a directory's table", () => {
     expectSums(table);
   });
 
-  test("another life is a join; the one before it is dead, if nobody had noticed", () => {
+  test("a restart is reported as a join, and as the death of the old process if that went unnoticed", () => {
     const { table, told } = scene();
     table.put(0, record(1));
     table.put(9, record(1, { epoch: 200, incarnation: 200 }));
     expect(told).toEqual(["join 1", "dead 1", "join 1"]);
   });
 
-  test("of equal incarnations the later life counts", () => {
+  test("with equal incarnations, the record of the later process wins", () => {
     const { table } = scene();
     table.put(0, record(1, { epoch: 200 }));
     expect(table.put(1, record(1, { epoch: 150 }))).toBe(false);
     expect(table.put(1, record(1, { epoch: 250 }))).toBe(true);
   });
 
-  test("the dead are told of for a time, keep old news out for a minute more, and are forgotten", () => {
+  test("a tombstone is replicated for a time, blocks stale gossip for another minute, and is then forgotten", () => {
     const { table } = scene();
     const one = record(1);
     table.put(0, one);
@@ -81,7 +81,7 @@ describe("a directory's table", () => {
     expectSums(table);
   });
 
-  test("one that ended long ago elsewhere is remembered no longer for having been heard of late", () => {
+  test("a tombstone that arrives late expires at the same time as elsewhere", () => {
     const { table, told } = scene();
     table.putDead(1_000_000, record(1), [], endedMinAgeMs + 55_000);
     expect([table.statusOf(record(1).id), table.isTold(record(1).id)]).toEqual(["dead", false]);
@@ -90,7 +90,7 @@ describe("a directory's table", () => {
     expect(told).toEqual([]);
   });
 
-  test("who was away itself trusts nothing: what is heard anew is no news, and what is not is dead", () => {
+  test("after invalidation, peers that are mentioned again cause no event, and the others are declared dead", () => {
     const { table, told, timers } = scene();
     for (const number of [1, 2, 3]) table.put(0, record(number));
     told.length = 0;
@@ -102,7 +102,7 @@ describe("a directory's table", () => {
     expectSums(table);
   });
 
-  test("takes no more peers than it may, and walks through all of them, round and round", () => {
+  test("the table respects its size limit, and its cursor cycles through all peers", () => {
     const { table } = scene({ entriesMax: 2 });
     expect([1, 2, 3].map((number) => table.put(0, record(number)))).toEqual([true, true, false]);
     expect([table.next(), table.next(), table.next()].map((one) => one?.address)).toEqual([
@@ -112,7 +112,7 @@ describe("a directory's table", () => {
     ]);
   });
 
-  test("the dead and the living of one record have different versions", () => {
+  test("a record's digest differs between alive and dead", () => {
     expect(versionOf(record(1), true)).not.toEqual(versionOf(record(1), false));
     expect(versionOf(record(1), false)).not.toEqual(versionOf(record(1, { incarnation: 101 }), false));
   });

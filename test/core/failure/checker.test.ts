@@ -89,7 +89,7 @@ function scene() {
 const link = 0 as LinkId;
 
 describe("a check", () => {
-  test("finds a peer that says hello, and leaves it in peace", () => {
+  test("a health check accuses no peer that says hello", () => {
     const { checker, found, accused, closed, run } = scene();
     checker.check(1_000, record.id);
     checker.linkUp(1_010, link);
@@ -99,7 +99,7 @@ describe("a check", () => {
     expect(checker.sightingOf(subject!)).toEqual({ seenAt: 1_020, rttMs: 10 });
   });
 
-  test("dials three times in the time that it has, and then accuses the peer of silence", () => {
+  test("a health check dials three times in the time that it has, and then accuses the peer of silence", () => {
     const { checker, dialed, accused, run } = scene();
     checker.check(1_000, record.id);
     run(1_000 + peerDefaults.directory.checkTimeoutMs - 1);
@@ -108,7 +108,7 @@ describe("a check", () => {
     expect(accused).toEqual(["silent"]);
   });
 
-  test("begins on a standing link if there is one, and then makes connections of its own", () => {
+  test("a health check starts on a pooled connection if there is one, and then dials new ones", () => {
     const { checker, io, run } = scene();
     const dial = vi.spyOn(io, "dial");
     checker.check(1_000, record.id);
@@ -121,7 +121,7 @@ describe("a check", () => {
   test.each([
     ["four times as long", false, 4],
     ["as long as a probe and a check once a neighbor asks for it", true, 1.5],
-  ])("of the sweep waits %s", (_name, isAsked, factor) => {
+  ])("a health check of the sweep waits %s", (_name, isAsked, factor) => {
     const { checker, io, accused, dialed, run } = scene();
     io.timers.get("check-next-peer").set(1_000);
     run(1_000);
@@ -133,7 +133,7 @@ describe("a check", () => {
     expect(accused).toEqual(["silent"]);
   });
 
-  test("that gets no answer leaves the sweep alone, which only a death hurries", () => {
+  test("a health check that gets no answer leaves the sweep alone, which only a death hurries", () => {
     const { checker, io, run } = scene();
     const sweep = io.timers.get("check-next-peer");
     sweep.set(100_000);
@@ -144,7 +144,7 @@ describe("a check", () => {
     expect(sweep.at).toBeLessThan(3_000 + peerDefaults.directory.sweepIntervalMs / 4);
   });
 
-  test("dials once if the budget for further dials is used up", () => {
+  test("a health check dials once if the rate limit for hedged dials is exhausted", () => {
     const { checker, io, dialed, accused, run } = scene();
     vi.spyOn(io.admission, "takeHedge").mockReturnValue(false);
     checker.check(1_000, record.id);
@@ -155,7 +155,7 @@ describe("a check", () => {
   test.each([
     ["a neighbor", (checker) => checker.check(1_000, record.id), 4_800],
     ["another peer's suspect", (checker) => checker.probe(1_000, record.id, { indirect: true }), 28_800],
-  ])("of %s dials once under overload, and waits for the handshake", (_name, begin, forMs) => {
+  ])("a health check of %s dials once under overload, and waits for the handshake", (_name, begin, forMs) => {
     const { checker, io, dialed, accused, run } = scene();
     io.load.penalize(1_000);
     begin(checker);
@@ -171,7 +171,7 @@ describe("a check", () => {
   test.each([
     [{}, 1_500],
     [{ [relaysTag]: "10.0.0.9:5000" }, 4_500],
-  ])("waits for the round trips that its dial needs (tags %j)", (tags, forMs) => {
+  ])("a health check waits for the round trips that its dial needs (tags %j)", (tags, forMs) => {
     const { checker, table, io, accused, run } = scene();
     table.put(1_000, { ...record, incarnation: 2, tags });
     for (let sample = 0; sample < 200; sample++) io.delays.measured(0, others[0], 250);
@@ -182,7 +182,7 @@ describe("a check", () => {
     expect(accused).toEqual(["silent"]);
   });
 
-  test("follows only one of many dials that time out together", () => {
+  test("a health check follows only one of many dials that time out together", () => {
     const { checker, table } = scene();
     const all = others.map((id, index) => ({ ...record, id, address: joinAddress("10.0.1.1", 5000 + index)! }));
     for (const one of all) table.put(1_000, one);
@@ -191,7 +191,7 @@ describe("a check", () => {
   });
 
   test.each(["the sweep returns to it", "it names its relays"])(
-    "of the sweep does not accuse a newcomer behind NAT if %s meanwhile",
+    "a health check of the sweep does not accuse a newcomer behind NAT if %s meanwhile",
     (what) => {
       const { checker, io, table, accused, dialed, run } = scene();
       const sweep = (at) => {
@@ -209,20 +209,23 @@ describe("a check", () => {
     },
   );
 
-  test.each(["calm", "overloaded"])("of a newcomer that has refused a dial follows after 3.6 s if %s", (load) => {
-    const { checker, io, dialed, accused, run } = scene();
-    if (load === "overloaded") io.timers.load.penalize(1_000);
-    io.delays.joined(1_000, record.id, 20, 60_000);
-    checker.appeared(1_000, record);
-    checker.dialFailed(1_500, record, "refused");
-    run(4_599);
-    expect([dialed, accused]).toEqual([[], []]);
-    run(4_600);
-    checker.linkDown(4_601, link, "refused");
-    expect([dialed, accused]).toEqual([[record.address], ["refused"]]);
-  });
+  test.each(["calm", "overloaded"])(
+    "a health check of a newcomer that has refused a dial follows after 3.6 s if %s",
+    (load) => {
+      const { checker, io, dialed, accused, run } = scene();
+      if (load === "overloaded") io.timers.load.penalize(1_000);
+      io.delays.joined(1_000, record.id, 20, 60_000);
+      checker.appeared(1_000, record);
+      checker.dialFailed(1_500, record, "refused");
+      run(4_599);
+      expect([dialed, accused]).toEqual([[], []]);
+      run(4_600);
+      checker.linkDown(4_601, link, "refused");
+      expect([dialed, accused]).toEqual([[record.address], ["refused"]]);
+    },
+  );
 
-  test("of such a newcomer does not follow if it has named them", () => {
+  test("a newcomer that has refused a dial is not checked if it has since named its relays", () => {
     const { checker, table, dialed, run } = scene();
     checker.appeared(1_000, record);
     checker.dialFailed(1_500, record, "refused");
@@ -231,7 +234,7 @@ describe("a check", () => {
     expect(dialed).toEqual([]);
   });
 
-  test("takes a refused dial of a settling peer in a network with a NAT for evidence only after a link to it has ended", () => {
+  test("a health check takes a refused dial of a settling peer in a network with a NAT for evidence only after a link to it has ended", () => {
     const { checker, io, table, accused } = scene();
     table.put(1_000, { ...record, id: others[0], address: addressOf(8), tags: { [relaysTag]: addressOf(9) } });
     io.delays.joined(1_000, record.id, 20, 60_000);
@@ -246,7 +249,7 @@ describe("a check", () => {
   test.each([
     [false, ["silent"]],
     [true, []],
-  ])("under overload accuses only a peer that sends nothing (heard: %s)", (wasHeard, expected) => {
+  ])("a health check under overload accuses only a peer that sends nothing (heard: %s)", (wasHeard, expected) => {
     const { checker, links, io, accused, run } = scene();
     links.wasHeard = wasHeard;
     io.timers.load.penalize(1_000);
@@ -255,7 +258,7 @@ describe("a check", () => {
     expect(accused).toEqual(expected);
   });
 
-  test("does not call a peer silent that has sent something, also if only that peer is overloaded", () => {
+  test("a health check does not call a peer silent that has sent something, also if only that peer is overloaded", () => {
     const { checker, links, accused, run } = scene();
     links.wasHeard = true;
     checker.check(1_000, record.id);
@@ -263,7 +266,7 @@ describe("a check", () => {
     expect(accused).toEqual([]);
   });
 
-  test("has its full time again after a slow handshake", () => {
+  test("a health check has its full time again after a slow handshake", () => {
     const { checker, accused, run } = scene();
     checker.check(1_000, record.id);
     checker.linkUp(2_000, link);
@@ -273,7 +276,7 @@ describe("a check", () => {
     expect(accused).toEqual(["silent"]);
   });
 
-  test("for other peers has a budget", () => {
+  test("health checks on behalf of other peers are rate-limited", () => {
     const { checker } = scene();
     for (let asked = 0; asked < 100; asked++) {
       checker.probe(1_000, record.id, { indirect: false });
@@ -283,7 +286,7 @@ describe("a check", () => {
     expect(checker.checkCount).toBe(16);
   });
 
-  test("that is refused, or answered by another peer, accuses at once", () => {
+  test("a health check that is refused, or answered by another peer, accuses at once", () => {
     const { checker, accused } = scene();
     checker.check(1_000, record.id);
     checker.linkDown(1_001, link, "refused");
@@ -293,7 +296,7 @@ describe("a check", () => {
     expect(accused).toEqual(["refused", "replaced"]);
   });
 
-  test("that fails for a missed peer is repeated by neighbors, and one that a neighbor asks for is not", () => {
+  test("a health check that fails for a missed peer is repeated by neighbors, and one that a neighbor asks for is not", () => {
     const { checker, neighbors, accused, sent, run } = scene();
     checker.probe(1_000, subject!, { indirect: false });
     run(10_000);
@@ -312,7 +315,7 @@ describe("a peer whose connections end without a word", () => {
     checker.linkDown(1_000 + 200 * number, number, "closed");
   };
 
-  test("is accused of silence after the third, and can refute that", () => {
+  test("a peer that hangs up three times before its hello is accused of silence, and can refute that", () => {
     const made = scene();
     made.checker.check(1_000, record.id, true);
     for (const number of [0, 1]) hangUp(made, number);
@@ -321,7 +324,7 @@ describe("a peer whose connections end without a word", () => {
     expect(made.accused).toEqual(["silent"]);
   });
 
-  test("is left in peace if it takes the next one", () => {
+  test("a peer that hangs up is not accused if it accepts the next connection", () => {
     const made = scene();
     made.checker.check(1_000, record.id);
     hangUp(made, 0);

@@ -60,21 +60,21 @@ function answersNeeded(deaths: number, share: number, randomSeed = 1): number {
 }
 
 describe("a peer that was taken for dead", () => {
-  test("is believed after a few answers without delay, after more of them with each further death", () => {
+  test("a dead peer is readmitted after a few prompt acks, and needs more after each further death", () => {
     expect(answersNeeded(1, 1)).toBe(scoreNeeded);
     expect(answersNeeded(2, 1)).toBeGreaterThan(scoreNeeded);
     expect(answersNeeded(3, 1)).toBeGreaterThan(answersNeeded(2, 1));
     expect(answersNeeded(50, 1)).toBeLessThan(30);
   });
 
-  test("is believed in the end where a tenth of everything is lost, and not where most of it is", () => {
+  test("a dead peer is readmitted at 10 % loss, but not if most probes are lost", () => {
     for (let randomSeed = 1; randomSeed <= 30; randomSeed++) {
       expect(answersNeeded(1, 0.81, randomSeed)).toBeLessThan(200);
       expect(answersNeeded(1, 0.2, randomSeed)).toBe(Number.POSITIVE_INFINITY);
     }
   });
 
-  test("has to do well for some time when it was unresponsive again, and for twice as long the next time", () => {
+  test("a peer that is unresponsive again gets a probation, which doubles the next time", () => {
     for (const [deaths, factor] of [
       [2, 1],
       [3, 2],
@@ -92,14 +92,14 @@ describe("a peer that was taken for dead", () => {
     ["was unresponsive now, and just stopped before", [false, true], true],
     ["was stopped again and again", [false, false, false], false],
     ["was unresponsive once, and never died before", [true], false],
-  ] as const)("that %s: how long it has to do well", (_what, deaths, isLong) => {
+  ] as const)("a peer that %s gets the matching probation", (_what, deaths, isLong) => {
     const flapping = scene();
     for (const wasUnresponsive of deaths) flapping.damping.died(0, id, wasUnresponsive);
     flapping.damping.returned(0, neighbor, record, false);
     expect(flapping.answerUntilBelieved() >= flapDampingMs).toBe(isLong);
   });
 
-  test("is believed in the end where one answer in twenty is late, however often it was unresponsive", () => {
+  test("a peer with one late ack in twenty is eventually readmitted, however often it was unresponsive", () => {
     for (let randomSeed = 1; randomSeed <= 30; randomSeed++) {
       const random = seededRandom(randomSeed);
       const { damping, acked } = scene();
@@ -111,13 +111,13 @@ describe("a peer that was taken for dead", () => {
     }
   });
 
-  test("has to do so as well where its death is known by hearsay only: how many there were, nobody there knows", () => {
+  test("an unresponsive peer also gets a probation from a neighbor that only heard of its death", () => {
     const flapping = scene();
     flapping.damping.returned(0, neighbor, record, true);
     expect(flapping.answerUntilBelieved()).toBe(flapDampingMs);
   });
 
-  test("may be asked with a newer word of its own: that one counts then", () => {
+  test("a peer that renews its record during probation is readmitted with the newer one", () => {
     const { damping, acked, probed } = scene();
     damping.died(0, id, false);
     damping.returned(1, neighbor, record, false);

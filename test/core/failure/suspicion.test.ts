@@ -107,7 +107,7 @@ describe("how many must agree", () => {
     [3, 2, 2],
     [3, 1, 1],
     [2, 0, 1],
-  ])("of %i that decide in a large network, with %i others: %i", (most, others, needed) => {
+  ])("a quorum of %i, with %i possible accusers, needs %i", (most, others, needed) => {
     expect(accusersNeeded(most, others)).toBe(needed);
   });
 });
@@ -138,7 +138,7 @@ describe("a silent peer that only this one accuses", () => {
       silentGraceMs,
     ],
     ["has started together with both", (scene) => appear(scene, [0, 1, 99]), suspicionMaxMs],
-  ])("is dead in time if the third peer %s", (_what, prepare, atMs) => {
+  ])("a silent peer with one accuser is dead in time if the third peer %s", (_what, prepare, atMs) => {
     const scene = new Scene(2);
     prepare(scene);
     expect(diedAt(scene)).toBe(atMs);
@@ -148,13 +148,16 @@ describe("a silent peer that only this one accuses", () => {
     ["this peer", 99, "full", silentGraceMs],
     ["gone", 50, "full", suspicionMaxMs],
     ["not a neighbor", 50, "neighbors", silentGraceMs],
-  ])("and that is behind NAT is dead in time if its relay is %s", (_what, relay, directory, atMs) => {
-    const scene = new Scene(1, true, { ...peerDefaults.directory, directory });
-    scene.subjectTags = { [relaysTag]: addressOf(relay) };
-    expect(diedAt(scene)).toBe(atMs);
-  });
+  ])(
+    "a silent peer that has one accuser and that is behind NAT is dead in time if its relay is %s",
+    (_what, relay, directory, atMs) => {
+      const scene = new Scene(1, true, { ...peerDefaults.directory, directory });
+      scene.subjectTags = { [relaysTag]: addressOf(relay) };
+      expect(diedAt(scene)).toBe(atMs);
+    },
+  );
 
-  test("waits for other suspects to confirm it if this peer has only just joined them", () => {
+  test("a silent peer with one accuser waits for other suspects to confirm it if this peer has only just joined them", () => {
     const scene = new Scene(2);
     appear(scene, [0, 1, 99]);
     scene.accuse({ ...by(99, "silent"), subject: idOf(1) });
@@ -163,13 +166,13 @@ describe("a silent peer that only this one accuses", () => {
     expect(scene.died).toEqual([]);
   });
 
-  test("waits for newcomers to confirm it in a large network", () => {
+  test("a silent peer with one accuser waits for newcomers to confirm it in a large network", () => {
     const scene = new Scene(20);
     appear(scene, [...Array(20).keys()]);
     expect(diedAt(scene)).toBe(suspicionMaxMs);
   });
 
-  test("is dead soon after the only other witness has ended", () => {
+  test("a silent peer with one accuser is dead soon after the only other witness has ended", () => {
     const scene = new Scene(2);
     scene.accuse(by(99, "silent"));
     scene.died.push([idOf(1), 0]);
@@ -181,7 +184,7 @@ describe("an accused peer", () => {
   test.each<[Evidence, number]>([
     ["refused", 3],
     ["silent", 9],
-  ])("of %s is dead after %i turns of an observer whose handlers block", (evidence, turns) => {
+  ])("a peer accused with %s is dead after %i event loop turns of a peer whose handlers block", (evidence, turns) => {
     const scene = new Scene(1);
     const { load } = scene.timers;
     scene.accuse(by(1, evidence));
@@ -192,7 +195,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, turns * 1_500]]);
   });
 
-  test("is still checked if its grace period is unlimited", () => {
+  test("a suspect is still checked if its grace period is unlimited", () => {
     const scene = new Scene(3, true, { ...peerDefaults.directory, silentGraceMs: Infinity });
     scene.accuse(by(1, "silent"));
     scene.run(5_000);
@@ -209,14 +212,14 @@ describe("an accused peer", () => {
     ["one silence among three", 2, ["silent"], suspicionMaxMs],
     ["two silences among three", 2, ["silent", "silent"], silentGraceMs],
     ["one silence between two", 1, ["silent"], silentGraceMs],
-  ])("of %s, with %i others, is dead in time", (_what, others, evidences, afterMs) => {
+  ])("a peer accused with %s, among %i others, is dead in time", (_what, others, evidences, afterMs) => {
     const scene = new Scene(others);
     for (const [index, evidence] of evidences.entries()) expect(scene.accuse(by(index + 1, evidence))).toBe(true);
     scene.run(suspicionMaxMs);
     expect(scene.died).toEqual([[subject, afterMs]]);
   });
 
-  test("has four round trips of those measured lately to refute, up to four times the grace", () => {
+  test("a suspect has four round trips of those measured lately to refute, up to four times the grace", () => {
     for (const [rttMs, graceMs] of [
       [20, refusedGraceMs],
       [250, 1_000],
@@ -230,7 +233,7 @@ describe("an accused peer", () => {
     }
   });
 
-  test("is accused once by each accuser; another word is news only when it says more", () => {
+  test("a second accusation by the same accuser counts only if its evidence is stronger", () => {
     const scene = new Scene();
     expect(scene.accuse(by(1, "silent"))).toBe(true);
     expect(scene.accuse(by(1, "silent"))).toBe(false);
@@ -239,7 +242,7 @@ describe("an accused peer", () => {
     expect(scene.accusations).toEqual([by(1, "refused")]);
   });
 
-  test("is called unresponsive by an accuser that had heard only silence, and not twice", () => {
+  test("an accuser can raise its evidence from silent to unresponsive once", () => {
     const scene = new Scene();
     expect(scene.accuse(by(1, "silent"))).toBe(true);
     expect(scene.accuse(by(1, "unresponsive"))).toBe(true);
@@ -247,7 +250,7 @@ describe("an accused peer", () => {
     expect(scene.accusations).toEqual([by(1, "unresponsive")]);
   });
 
-  test("that too few accuse has until this peer has heard others for long enough", () => {
+  test("a suspect that too few accuse has until this peer has heard others for long enough", () => {
     const backAt = 20_000;
     const scene = new Scene(100, false);
     scene.accuse(by(1, "silent"));
@@ -257,14 +260,14 @@ describe("an accused peer", () => {
     expect(scene.died[0]![1] - (backAt - 1 + suspicionMaxMs)).toBeLessThanOrEqual(1);
   });
 
-  test("that too few accuse has four times as long where this peer hears nobody", () => {
+  test("a suspect that too few accuse has four times as long where this peer hears nobody", () => {
     const scene = new Scene(100, false);
     scene.accuse(by(1, "silent"));
     scene.run(200_000, false);
     expect(scene.died).toEqual([[subject, 4 * suspicionMaxMs]]);
   });
 
-  test("lives when it says something newer", () => {
+  test("a suspect is cleared by a newer record", () => {
     const scene = new Scene();
     for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, "silent"));
     scene.suspicion.renewed(100, { id: subject, epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
@@ -272,7 +275,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([]);
   });
 
-  test("has longer for a minute after another peer that was said to be gone has refuted", () => {
+  test("a suspect has longer for a minute after another peer that was said to be gone has refuted", () => {
     const scene = new Scene();
     const other = (accuser: number) => ({ ...by(accuser, "refused"), subject: idOf(9) });
     for (const accuser of [1, 2]) scene.accuse(other(accuser));
@@ -282,7 +285,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, 10 * refusedGraceMs]]);
   });
 
-  test("is checked by every observer before its death, while accusations that it is gone are in doubt", () => {
+  test("a suspect is checked by every observer before its death, while accusations that it is gone are in doubt", () => {
     const scene = new Scene(200);
     const accuse = (id: PeerId) => [1, 2].map((accuser) => scene.accuse({ ...by(accuser, "refused"), subject: id }));
     accuse(idOf(9));
@@ -298,7 +301,7 @@ describe("an accused peer", () => {
   test.each<[Evidence, number]>([
     ["refused", 1],
     ["replaced", 0],
-  ])("that others have found %s is dialed %i times within the grace", (evidence, dials) => {
+  ])("a suspect that others have found %s is dialed %i times within the grace", (evidence, dials) => {
     const scene = new Scene(200);
     for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, evidence));
     scene.run(refusedGraceMs);
@@ -308,7 +311,7 @@ describe("an accused peer", () => {
   test.each([
     ["before", 600],
     ["after", refusedGraceMs],
-  ])("that refuses connections, with a slow round trip %s the accusations, is dead at %i ms", (when, at) => {
+  ])("a suspect that refuses connections, with a slow round trip %s the accusations, is dead at %i ms", (when, at) => {
     const scene = new Scene();
     scene.delays.measured(0, idOf(1), when === "before" ? 150 : 1);
     for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
@@ -317,7 +320,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, at]]);
   });
 
-  test("that refuses connections gets no more time because a near neighbor is busy", () => {
+  test("a suspect that refuses connections gets no more time because a near neighbor is busy", () => {
     const scene = new Scene();
     for (const rttMs of [1, 150]) scene.delays.measured(0, idOf(1), rttMs);
     for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
@@ -325,7 +328,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, refusedGraceMs]]);
   });
 
-  test("that is far away keeps its longer grace period when its link has closed", () => {
+  test("a suspect that is far away keeps its longer grace period when its link has closed", () => {
     const scene = new Scene();
     scene.delays.measured(0, idOf(1), 1);
     for (const rttMs of [250, 250]) scene.delays.measured(0, subject, rttMs);
@@ -335,7 +338,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, 1_000]]);
   });
 
-  test("that answers this peer is suspected no longer", () => {
+  test("a suspect that answers this peer is suspected no longer", () => {
     const record = { id: subject, epoch: 5, incarnation: 7 } as PeerRecord;
     const scene = new Scene();
     for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
@@ -345,7 +348,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([]);
   });
 
-  test("that too few accuse is to be checked again and again, not at once", () => {
+  test("a suspect that too few accuse is to be checked again and again, not at once", () => {
     const scene = new Scene(10);
     scene.accuse(by(1, "silent"));
     scene.run(suspicionMaxMs / 30 - 1);
@@ -358,7 +361,7 @@ describe("an accused peer", () => {
   test.each([
     ["another peer", 1],
     ["this peer, which may have been cut off,", 99],
-  ])("that only %s accuses is checked by this peer before its death", (_who, accuser) => {
+  ])("a suspect that only %s accuses is checked by this peer before its death", (_who, accuser) => {
     const scene = new Scene(100_000);
     scene.accuse(by(accuser, "silent"));
     scene.run(suspicionMaxMs / 2 - 1);
@@ -368,7 +371,7 @@ describe("an accused peer", () => {
     expect(checks()).not.toEqual([]);
   });
 
-  test("does not die by the word of a newcomer that waits for the directory", () => {
+  test("a joining peer declares nobody dead on its own before it has the directory", () => {
     const scene = new Scene(1);
     scene.isDirectoryKnown = false;
     scene.accuse(by(99, "silent"));
@@ -380,17 +383,20 @@ describe("an accused peer", () => {
     [3, "silent", 40_000 + silentGraceMs],
     [1, "silent", 40_000 + suspicionMaxMs],
     [2, "refused", refusedGraceMs],
-  ])("whose data arrives for 40 s, and that %i peers find %s, is dead after %i ms", (accusers, evidence, diedAt) => {
-    const scene = new Scene();
-    for (let accuser = 1; accuser <= accusers; accuser++) scene.accuse(by(accuser, evidence));
-    for (let now = 0; now <= 80_000; now += 500) {
-      scene.run(now);
-      scene.progressAt = Math.min(now, 40_000);
-    }
-    expect(scene.died).toEqual([[subject, diedAt]]);
-  });
+  ])(
+    "a suspect whose data arrives for 40 s, and that %i peers find %s, is dead after %i ms",
+    (accusers, evidence, diedAt) => {
+      const scene = new Scene();
+      for (let accuser = 1; accuser <= accusers; accuser++) scene.accuse(by(accuser, evidence));
+      for (let now = 0; now <= 80_000; now += 500) {
+        scene.run(now);
+        scene.progressAt = Math.min(now, 40_000);
+      }
+      expect(scene.died).toEqual([[subject, diedAt]]);
+    },
+  );
 
-  test("with one accuser has two minutes under overload", () => {
+  test("a suspect with one accuser has two minutes under overload", () => {
     const scene = new Scene();
     scene.accuse(by(1, "silent"));
     for (let now = 0; now <= 120_000; now += 1_000) {
@@ -403,7 +409,7 @@ describe("an accused peer", () => {
   test.each<[Evidence, number]>([
     ["silent", 4 * silentGraceMs],
     ["refused", refusedGraceMs],
-  ])("that has just joined a large network and is %s has %i ms to refute", (evidence, graceMs) => {
+  ])("a suspect that has just joined a large network and is %s has %i ms to refute", (evidence, graceMs) => {
     const scene = new Scene();
     scene.delays.joined(0, subject, 100, 60_000);
     for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, evidence));
@@ -415,7 +421,7 @@ describe("an accused peer", () => {
     [100, 4 * silentGraceMs],
     [2_000, 12_000],
     [9_000, 16 * silentGraceMs],
-  ])("under overload, with acks that take %i ms, has %i ms to refute", (rttMs, graceMs) => {
+  ])("a suspect under overload, with acks that take %i ms, has %i ms to refute", (rttMs, graceMs) => {
     const scene = new Scene();
     scene.timers.load.penalize(0);
     scene.delays.measured(0, idOf(1), rttMs);
@@ -424,7 +430,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, graceMs]]);
   });
 
-  test("that does not refute its only accuser has the accusation passed on once more", () => {
+  test("a suspect that does not refute its only accuser has the accusation passed on once more", () => {
     const scene = new Scene();
     const passedOn = () => scene.told.filter(({ type }) => type === "accused").length;
     scene.accuse(by(1, "silent"));
@@ -434,7 +440,7 @@ describe("an accused peer", () => {
     expect(passedOn()).toBe(2);
   });
 
-  test("whose only accuser has died is suspected no longer, and costs no check", () => {
+  test("a suspect whose only accuser has died is suspected no longer, and costs no check", () => {
     const scene = new Scene(1_000);
     scene.accuse(by(1, "silent"));
     scene.died.push([idOf(1), 0]);
@@ -442,7 +448,7 @@ describe("an accused peer", () => {
     expect(scene.told.map(({ type }) => type)).toEqual(["accused", "cleared"]);
   });
 
-  test("has more time when this peer was away itself", () => {
+  test("a suspect has more time when this peer was away itself", () => {
     const scene = new Scene();
     for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, "silent"));
     scene.timers.run(10_000);
@@ -453,13 +459,13 @@ describe("an accused peer", () => {
 });
 
 describe("accusations", () => {
-  test("are credible at first: the accused have no more time than usual", () => {
+  test("accusations are credible at first: the accused have no more time than usual", () => {
     const credibility = new AccusationDamping();
     expect(credibility.factor(0, true, 20)).toBe(1);
     expect(credibility.factor(0, false, 20)).toBe(1);
   });
 
-  test("are less credible for a minute after a peer that was said to be gone has refuted", () => {
+  test("accusations are less credible for a minute after a peer that was said to be gone has refuted", () => {
     const credibility = new AccusationDamping();
     credibility.refuted(1_000, idOf(1), true);
     expect(credibility.factor(61_000, true, 20)).toBeGreaterThan(1);
@@ -471,7 +477,7 @@ describe("accusations", () => {
     [20, 3],
     [100, 5],
     [10_000, 64],
-  ])("of silence are less credible, among %i peers, after %i have refuted", (others, refuters) => {
+  ])("accusations of silence are less credible, among %i peers, after %i have refuted", (others, refuters) => {
     const credibility = new AccusationDamping();
     for (let number = 1; number < refuters; number++) credibility.refuted(number, idOf(number), false);
     // One that hears badly refutes again and again.
@@ -495,7 +501,7 @@ test("an overload that shows after the accusations gives four times the grace, a
   expect(scene.died).toEqual([[subject, 4 * silentGraceMs]]);
 });
 
-test("a peer whose accusations are refuted is muted for ever longer, and not after a long time without", () => {
+test("a peer whose accusations are refuted is muted with backoff, which resets after a long time", () => {
   const credibility = new AccusationDamping();
   let now = 0;
   const pauses: number[] = [];

@@ -46,11 +46,11 @@ describe("an old delete", () => {
     return { ...scene, isKept: () => scene.state.replica.store.get(deleted) !== undefined };
   }
 
-  test("is not pushed out by users who come and go", () => {
+  test("an old tombstone is not pushed out by users who come and go", () => {
     expect(crowdedOut("presence").isKept()).toBe(true);
   });
 
-  test("that was dropped is taken again once there is room, so that neighbors agree", () => {
+  test("an old tombstone that was dropped is taken again once there is room, so that neighbors agree", () => {
     const { hear, pass, now, isKept } = crowdedOut("latest");
     hear(current, [deleted]);
     expect(isKept()).toBe(false);

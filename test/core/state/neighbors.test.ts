@@ -16,7 +16,7 @@ describe("a forged entry", () => {
   test.each([
     ["this release, which may not have checked it, stays", current, []],
     ["0.2, which checks all, is blamed", legacy, [{ type: "misbehaved", neighbor: legacy }]],
-  ])("is neither kept nor passed on; a neighbor of %s", (_what, from, blamed) => {
+  ])("a forged entry is neither stored nor forwarded; a neighbor of %s", (_what, from, blamed) => {
     const { hear, pass, keys, events, sentTo } = stateScene([current, legacy], signed);
     hear(from, [entryOf("forged", { proof: badProof }), entryOf("true", { proof: goodProof })]);
     expect(keys()).toEqual([]);
@@ -26,7 +26,7 @@ describe("a forged entry", () => {
     expect(events.filter(({ type }) => type === "misbehaved")).toEqual(blamed);
   });
 
-  test("in its sender's own name does not reach 0.2, which would hang up", () => {
+  test("a forged entry in its sender's own name does not reach 0.2, which would hang up", () => {
     const { hear, pass, sentTo } = stateScene([current, legacy], signed);
     const origin = current.contact.id;
     hear(current, [entryOf("forged", { origin, proof: badProof }), entryOf("true", { origin, proof: goodProof })]);
@@ -34,7 +34,7 @@ describe("a forged entry", () => {
     expect(sentTo(legacy)).toMatchObject([{ key: "true" }]);
   });
 
-  test("that poses as a roster removes nobody", () => {
+  test("a forged entry that poses as a roster removes nobody", () => {
     const { hear, pass, keys } = stateScene([current], signed);
     const roster = entryOf("", { kind: "presence", map: "", time: 3_000, value: new Uint8Array() });
     hear(current, [entryOf("ann", { kind: "presence", proof: goodProof }), { ...roster, proof: badProof }]);
@@ -74,7 +74,7 @@ test("signing and copies wait until a file is read", () => {
   expect(copies()).toMatchObject([{ isAll: true, entries: [{ key: "saved", proof: goodProof }] }]);
 });
 
-test("maps that differ only in a key have different sums, except towards 0.2", () => {
+test("maps that differ only in a key have different digests, except towards 0.2", () => {
   const sums = (key: string) => {
     const { state, hear } = stateScene([current, legacy]);
     hear(current, [entryOf(key)]);
@@ -94,7 +94,7 @@ describe("an untracked key", () => {
     return scene;
   }
 
-  test("keeps its tombstone until an hour after the last neighbor of 0.2", () => {
+  test("an untracked key keeps its tombstone until an hour after the last neighbor of 0.2", () => {
     const { state, now, pass, keys } = untracked(legacy);
     state.neighborDown(now, legacy);
     pass(3_500_000);
@@ -103,7 +103,7 @@ describe("an untracked key", () => {
     expect(keys()).toEqual([]);
   });
 
-  test("gets a new tombstone only if 0.2 still has it, which gets no roster", () => {
+  test("an untracked key gets a new tombstone only if 0.2 still has it, which gets no roster", () => {
     const { state, now, hear, pass, keys, sentTo } = untracked(current);
     hear(current, [ann]);
     expect(keys()).toEqual([]);
