@@ -68,7 +68,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   "missing-gap": {
     violates: "no silent loss",
-    edits: [{ file: "src/core/fanout/published-topics.ts", from: "pending.set(topic, tally)", to: "void tally" }],
+    edits: [{ file: "src/core/fanout/published-topics.ts", from: "losses.add(topic, tally)", to: "void tally" }],
   },
   "leaked-stream": {
     needs: (plan) =>
@@ -107,7 +107,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     violates: "progress",
     edits: [
       {
-        file: "src/core/session/broadcast-lane.ts",
+        file: "src/core/session/broadcast-sender.ts",
         from: "this.queue.bytes - this.#unsubscribedBytes",
         to: "this.queue.bytes",
       },

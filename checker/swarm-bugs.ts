@@ -207,8 +207,8 @@ export const swarmBugs: readonly SwarmBug[] = [
   {
     name: "what waited for a link is given up when the link is up",
     file: "src/core/session/session.ts",
-    from: "this.reliable.write(now);",
-    to: "this.reliable.giveUp(now, 'gone');",
+    from: "this.reliableOut.write(now);",
+    to: "this.reliableOut.giveUp(now, 'gone');",
     violates: "questions are answered",
     foundBy: 649,
     isShort: true,
@@ -231,7 +231,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "the numbers of direct messages begin again after a pause",
-    file: "src/core/session/reliable-lane.ts",
+    file: "src/core/session/reliable-sender.ts",
     from: "const wasActive = this.isActive;",
     to: "const wasActive = this.isActive; if (!wasActive) this.sentSeq = 0;",
     violates: "questions are answered",
@@ -239,7 +239,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "broadcasts without an ack are not written again on the next link",
-    file: "src/core/session/broadcast-lane.ts",
+    file: "src/core/session/broadcast-sender.ts",
     from: "this.queue.rewind();",
     to: "",
     violates: "all of it, or told",
@@ -247,7 +247,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "a broadcast that comes on two links is delivered twice",
-    file: "src/core/session/broadcast-lane.ts",
+    file: "src/core/session/broadcast-receiver.ts",
     from: "return isNew;",
     to: "return true;",
     violates: "once",
@@ -263,7 +263,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   },
   {
     name: "a batch that comes straight may be in any name",
-    file: "src/core/fanout/direct-fanout.ts",
+    file: "src/core/fanout/receiver.ts",
     from: "if (batch.origin !== origin || batch.epoch !== epoch)",
     to: "if (now < 0)",
     violates: "own name only",
@@ -272,7 +272,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   {
     name: "a reader that was taken for dead is not told what it has missed",
     file: "src/core/fanout/sender.ts",
-    from: "broadcast.lose(parcel);",
+    from: "broadcastOut.lose(outbound);",
     to: ";",
     violates: "all of it, or told",
     foundBy: 2_276,

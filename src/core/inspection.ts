@@ -80,7 +80,7 @@ export class Inspection {
    */
   get sendsStraight(): boolean {
     const { fanout, overlay, isDirectoryKnown } = this.#parts;
-    if (!fanout.isSmall || !isDirectoryKnown || fanout.needsTree) return false;
+    if (!fanout.routes.isSmall || !isDirectoryKnown || fanout.routes.needsTree) return false;
     return overlay.neighbors.every((one) => isCapable(one, straightCapability));
   }
 
@@ -115,7 +115,7 @@ export class Inspection {
   /** Number of sessions that still send, dial or wait for an acknowledgement. An idle peer has none. */
   get activeSessions(): number {
     const sessions = [...this.#parts.sessions.table.all];
-    return sessions.filter((one) => one.hasReliableWork || one.isDialing || one.broadcast.queue.size > 0).length;
+    return sessions.filter((one) => one.hasReliableWork || one.isDialing || one.broadcastOut.queue.size > 0).length;
   }
 
   accusationsOf(id: PeerId): readonly Accusation[] {

@@ -12,13 +12,13 @@ import type { StoreLimit } from "./maps/store.js";
 import type { Address } from "./model/address.js";
 import type { Batch } from "./model/batch.js";
 import type { PeerId } from "./model/identity.js";
-import { type Entry, type Message } from "./model/message.js";
+import type { Entry, Message } from "./model/message.js";
 import type { PeerProfile, PeerState } from "./model/record.js";
 import type { Beginning, NeighborState, PeerCounters, PeerSelf } from "./peer-events.js";
 import type { PublishRequest } from "./publish/publisher.js";
 import type { Random } from "./random.js";
 import type { PendingRequests } from "./session/pending-requests.js";
-import { questionAckDelayMs } from "./session/reliable-lane.js";
+import { questionAckDelayMs } from "./session/reliable-receiver.js";
 import type { DirectRequest } from "./session/sessions.js";
 import type { AckTiming } from "./timing/ack-delay.js";
 import type { SheddableWork } from "./timing/admission.js";
@@ -229,7 +229,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     const { timing, sessions } = this.#components;
     const probedMs = timing.delays.baseRttMs(id);
     if (probedMs !== undefined) return { minMs: probedMs, maxMs: probedMs };
-    const calledMs = sessions.table.find(id, epoch)?.reliable.distance.rttMs(now);
+    const calledMs = sessions.table.find(id, epoch)?.reliableOut.distance.rttMs(now);
     // The ack of a request may have waited for its reply, and a slow handler must not look like a long path.
     return calledMs === undefined ? undefined : { minMs: Math.max(0, calledMs - questionAckDelayMs), maxMs: calledMs };
   }

@@ -2,9 +2,9 @@
 import { afterEach, expect, test, vi } from "vitest";
 import { sessionCapability } from "../../src/core/model/message.js";
 import { seededRandom } from "../../src/core/random.js";
-import { BroadcastLane } from "../../src/core/session/broadcast-lane.js";
+import { BroadcastSender } from "../../src/core/session/broadcast-sender.js";
 import { Lane } from "../../src/core/session/lane.js";
-import { ReliableLane } from "../../src/core/session/reliable-lane.js";
+import { ReliableReceiver } from "../../src/core/session/reliable-receiver.js";
 import { RemoteProcess } from "../../src/core/session/remote-process.js";
 import { seededRuns } from "../seeded.js";
 import { ApiWorld } from "../support/api-world.js";
@@ -125,7 +125,7 @@ seededRuns("both lanes deliver once and in order, and every loss is told", 18, a
 
 afterEach(() => vi.restoreAllMocks());
 
-const { receive } = ReliableLane.prototype;
+const { receive } = ReliableReceiver.prototype;
 
 test.each([
   [
@@ -134,11 +134,11 @@ test.each([
     /without a fault|loss/,
   ],
   ["no neighbor relays", () => vi.spyOn(RemoteProcess.prototype, "reroute").mockReturnValue(false), /without a fault/],
-  ["a drop is kept secret", () => vi.spyOn(BroadcastLane.prototype, "lose").mockReturnValue(), /loss/],
+  ["a drop is kept secret", () => vi.spyOn(BroadcastSender.prototype, "lose").mockReturnValue(), /loss/],
   [
     "a second copy is delivered",
     () =>
-      vi.spyOn(ReliableLane.prototype, "receive").mockImplementation(function (...input) {
+      vi.spyOn(ReliableReceiver.prototype, "receive").mockImplementation(function (...input) {
         // Only slices have notes here.
         return receive.apply(this, input) ?? (input[2].batch.notes === undefined ? input[2] : undefined);
       }),

@@ -1,17 +1,17 @@
 /** Runs the application's responders and workers, and makes one reply for each question. */
-import { smallMaxBytes } from "../../core/session/reliable-lane.js";
+import { smallMaxBytes } from "../../core/session/reliable-sender.js";
 import { detailOf, HearsayError } from "../errors.js";
+import { RecentResults, type SentReply } from "../jobs/recent-results.js";
 import { isExpired, type Note, noteOf, writeNote } from "../messages/message-note.js";
 import { joined, PayloadCopies, text } from "../messages/payload.js";
 import { redactPayload } from "../messages/redaction.js";
 import { AnswerWait } from "../outbound/unicast.js";
 import { AbsentCallers } from "./absent-callers.js";
 import { defaultTimeoutMs } from "./call.js";
+import { PieceWindows } from "./chunk-windows.js";
 import type { CallContext } from "./context.js";
 import { streamEnded } from "./control.js";
-import { PieceWindows } from "./chunk-windows.js";
 import type { LiveQuestion, QuestionHandler, Reply, Returned, Worker } from "./inbound-call.js";
-import { RecentResults, type SentReply } from "../jobs/recent-results.js";
 import { type ReturnedStream, streamOf } from "./returned-stream.js";
 import { HandlerCost, type QueuedTask, RunQueue, type Task } from "./run-queue.js";
 

@@ -15,13 +15,13 @@ import type { PeerId } from "../../core/model/identity.js";
 import type { Direct, DirectKind } from "../../core/model/message.js";
 import type { PeerState } from "../../core/model/record.js";
 import type { DirectFailure, PeerEvent, UnansweredReason } from "../../core/peer-events.js";
-import type { OrderingKey, ReliableMessages } from "../../core/session/reliable-lane.js";
+import type { OrderingKey, ReliableMessages } from "../../core/session/reliable-sender.js";
 import { controlTopic } from "../calls/control.js";
 import type { LiveQuestion } from "../calls/inbound-call.js";
 import { closedError, type ErrorDetail, HearsayError } from "../errors.js";
+import type { NativePeerState } from "../membership/peer-filter.js";
 import { isExpired, type MessageHeaders, type Note, noHeaders, readNote } from "../messages/message-note.js";
 import { type Bytes, viewOf, WithPayload } from "../messages/payload.js";
-import type { NativePeerState } from "../membership/peer-filter.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import { abortable, type Wait } from "../scheduling/waiting.js";
 

@@ -1,5 +1,5 @@
 /** Tells from the delay of receipts how many copies of a batch the publisher's uplink carries. */
-import type { OutboundBatch } from "../session/broadcast-lane.js";
+import type { OutboundBatch } from "../session/broadcast-sender.js";
 
 /** The uplink is full if a receipt takes this long while this many bytes wait. */
 const tardyMs = 500;
@@ -111,13 +111,13 @@ export class BandwidthEstimator {
     return true;
   }
 
-  sent(now: number, parcel: OutboundBatch): void {
+  sent(now: number, outbound: OutboundBatch): void {
     // With one or two readers, no other way needs fewer copies.
-    if (!this.#isFull) this.#movedAt = parcel.readers > 2 ? now : Number.NEGATIVE_INFINITY;
+    if (!this.#isFull) this.#movedAt = outbound.readers > 2 ? now : Number.NEGATIVE_INFINITY;
     this.#sentAt = now;
-    this.#sentBytes += parcel.bytes * parcel.readers;
-    parcel.uplinkPlace = this.#sentBytes;
-    parcel.underWayBytes = this.#sentBytes - this.#carriedBytes;
+    this.#sentBytes += outbound.bytes * outbound.readers;
+    outbound.uplinkPlace = this.#sentBytes;
+    outbound.underWayBytes = this.#sentBytes - this.#carriedBytes;
   }
 
   /**

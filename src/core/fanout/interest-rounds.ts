@@ -1,7 +1,9 @@
 /** Waits until other processes have acknowledged a version of this peer's interest: see `InterestExchange`. */
+
 import type { Content } from "../model/batch.js";
 import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
+import { encodeSubject } from "../session/subject.js";
 import { never, type Timer } from "../timing/timers.js";
 
 interface Round {
@@ -18,17 +20,21 @@ const warning: readonly Content[] = [{ topic: "interest", payload: new Uint8Arra
 
 /** The rounds of one peer. */
 export class InterestRounds {
-  /** When the changes of the interest are told. */
-  readonly timer: Timer;
-  /** Read-only outside. */
-  readonly open: Round[] = [];
+  readonly #timer: Timer;
+  readonly #open: Round[] = [];
+  readonly open: readonly Readonly<Round>[] = this.#open;
   readonly #sessions: Sessions;
   /** Callers of {@link tellLegacy} whose round has not begun. */
   readonly #untold: (() => void)[] = [];
 
   constructor(sessions: Sessions) {
     this.#sessions = sessions;
-    this.timer = sessions.context.io.timers.add("tell-interest", (now) => this.#tellChanges(now));
+    this.#timer = sessions.context.io.timers.add("tell-interest", (now) => this.#tellChanges(now));
+  }
+
+  /** Sends the changes of this peer's interest no later than this. */
+  sendChangesBy(at: number): void {
+    this.#timer.setBy(at);
   }
 
   /** Calls back when the peers that no poll reaches know this peer's interest, or send it everything. */
@@ -40,7 +46,7 @@ export class InterestRounds {
   /** Calls back when the batches have come that publishers hold back for this peer. */
   collectHeld(now: number, end: Round["end"]): void {
     const publishers = [...this.#sessions.table.all].filter(
-      ({ interest, broadcast, link }) => (interest.isWatching || broadcast.retainedSeq > 0) && link !== undefined,
+      ({ interest, broadcastIn, link }) => (interest.isWatching || broadcastIn.retainedSeq > 0) && link !== undefined,
     );
     this.#begin(now, publishers, now + collectMaxMs, end);
   }
@@ -62,15 +68,15 @@ export class InterestRounds {
     const { members, io, checkBy } = this.#sessions.context;
     // A peer without neighbors declares nobody dead, so its suspects may stay forever.
     const seemsAlive = ({ reach, process }: Session): boolean =>
-      reach === "fine" || io.neighbors.length > 0 || members.statusOf(process.id) !== "suspect";
-    for (const round of this.open.splice(0)) {
+      reach === "healthy" || io.neighbors.length > 0 || members.statusOf(process.id) !== "suspect";
+    for (const round of this.#open.splice(0)) {
       // A suspect stays in the round, as it may be cleared. Without a deadline, one that the table serves again does not.
       round.sessions = round.sessions.filter(
         (one) => one.isPresent && !isTold(one, round.version) && (one.interest.isWatching || round.deadline !== never),
       );
       if (!round.sessions.some(seemsAlive) || now >= round.deadline) round.end(now);
       else {
-        this.open.push(round);
+        this.#open.push(round);
         checkBy(round.deadline);
       }
     }
@@ -78,17 +84,22 @@ export class InterestRounds {
 
   /** Tells an unreachable publisher that the interest has changed. It then sends everything, until a link works. */
   warn(now: number, session: Session): void {
-    const { interest, reliable, isListed } = session;
+    const { interest, reliableOut, isListed } = session;
     const { ownInterest, checkBy } = this.#sessions.context;
     const { version } = ownInterest;
     if (!isListed || !interest.isWatching || interest.isBeingWarned || isTold(session, version)) return;
-    interest.isBeingWarned = true;
-    reliable.send(
+    interest.beginWarning();
+    reliableOut.send(
       now,
-      { kind: "message", orderingKey: "message", about: version, contents: warning, publishedAt: 0 },
+      {
+        kind: "message",
+        orderingKey: "message",
+        about: encodeSubject({ type: "interest-changed", version }),
+        contents: warning,
+        publishedAt: 0,
+      },
       (then, isAcked) => {
-        interest.isBeingWarned = false;
-        if (isAcked) interest.warnedVersion = version;
+        interest.endWarning(version, isAcked);
         checkBy(then);
       },
     );
@@ -99,8 +110,8 @@ export class InterestRounds {
     const { ownInterest, checkBy } = this.#sessions.context;
     if (sessions.every(({ reach }) => reach === "legacy")) end(now);
     else {
-      this.open.push({ version: ownInterest.version + 1, sessions, deadline, end });
-      this.timer.setBy(now);
+      this.#open.push({ version: ownInterest.version + 1, sessions, deadline, end });
+      this.#timer.setBy(now);
       checkBy(now);
     }
   }
@@ -114,13 +125,13 @@ export class InterestRounds {
       dialer.connect(now, session);
     }
     const { version } = context.ownInterest;
-    const awaited = new Set(this.open.flatMap((round) => (round.version === version ? round.sessions : [])));
+    const awaited = new Set(this.#open.flatMap((round) => (round.version === version ? round.sessions : [])));
     for (const { interest } of awaited) if (!interest.isWatching) interest.askForHeld(version);
   }
 }
 
 /** Whether a process sends all that a version of this peer's interest names. One that never had a link sends everything. */
-function isTold({ reach, isCapable, interest }: Session, version: number): boolean {
-  if (reach === "legacy" || (reach === "unreachable" && !isCapable)) return true;
+function isTold({ reach, supportsFanout, interest }: Session, version: number): boolean {
+  if (reach === "legacy" || (reach === "unreachable" && !supportsFanout)) return true;
   return Math.max(interest.ackedVersion, interest.warnedVersion) >= version;
 }

@@ -5,6 +5,7 @@
  * off when this one started, or has subscribed during a partition. So each new subscriber is told what was published
  * before it was known. Only it can tell whether that is a loss: see `subscription-times.ts`.
  */
+
 import { type Batch, unretainedSeqMin } from "../model/batch.js";
 import type { Tally } from "../session/loss-reporter.js";
 import type { Session } from "../session/session.js";
@@ -49,7 +50,7 @@ export class PublishedTopics {
     for (const session of [...present, ...table.absent]) {
       if (this.#met.has(session)) continue;
       this.#met.add(session);
-      if (this.#forgotten !== undefined) session.broadcast.losses.pending.set(undefined, this.#forgotten);
+      if (this.#forgotten !== undefined) session.losses.add(undefined, this.#forgotten);
       this.review(now, session);
     }
   }
@@ -58,8 +59,8 @@ export class PublishedTopics {
   review(now: number, session: Session): void {
     if (!this.#met.has(session)) return;
     const { table, context } = this.#sessions;
-    const { broadcast, interest, process } = session;
-    const { pending } = broadcast.losses;
+    const { losses, interest, process } = session;
+    const { pending } = losses;
     for (const [topic, entry] of this.#topics) {
       const isReader = reads(session, topic);
       if (isReader === entry.readers.includes(session)) continue;
@@ -68,10 +69,10 @@ export class PublishedTopics {
       entry.readers = isReader ? [...others, session] : others;
       // Some of these messages were delivered to a former reader or counted as lost, so the number skipped is unknown.
       if (formerReaders?.has(session)) tally.count = 0;
-      if (isReader) pending.set(topic, tally);
+      if (isReader) losses.add(topic, tally);
       else entry.formerReaders = (formerReaders ?? new WeakSet<Session>()).add(session);
     }
-    for (const topic of pending.keys()) if (topic !== undefined && !reads(session, topic)) pending.delete(topic);
+    for (const topic of pending.keys()) if (topic !== undefined && !reads(session, topic)) losses.cancel(topic);
     if (pending.size === 0) return;
     const mustAsk = interest.theirs === undefined && session.reach !== "legacy" && context.topics.isLegacy(process.id);
     if (mustAsk) interest.ask(now);
@@ -100,6 +101,6 @@ export class PublishedTopics {
 }
 
 /** The test by which the session is given a message, or counts it as lost while its process is absent. */
-function reads({ broadcast, isPresent }: Session, topic: string): boolean {
-  return broadcast.reads([topic], !isPresent);
+function reads({ filter, isPresent }: Session, topic: string): boolean {
+  return filter.reads([topic], !isPresent);
 }

@@ -9,7 +9,8 @@ import { transferPauseMs } from "../links/connection-pool.js";
 import type { Batch } from "../model/batch.js";
 import type { Forward } from "../model/message.js";
 import { isObserver } from "../model/reserved-tags.js";
-import { type BroadcastLane, type OutboundBatch, parcelBytesOf } from "../session/broadcast-lane.js";
+import { queuedBytesOf } from "../session/broadcast-receiver.js";
+import type { BroadcastSender, OutboundBatch } from "../session/broadcast-sender.js";
 import { broadcastLimits } from "../session/lane.js";
 import type { RemoteProcess } from "../session/remote-process.js";
 import type { Session } from "../session/session.js";
@@ -38,10 +39,10 @@ export class FanoutSender {
   /** Parcels for which only one reader was asked, oldest first. */
   readonly #awaited = new Set<OutboundBatch>();
   /** Readers that may be far behind, and since when. Before that, they were free to be lazy with acks. */
-  readonly #behind = new Map<BroadcastLane, number>();
+  readonly #behind = new Map<BroadcastSender, number>();
   #lastNumber = 0;
   /** The reader that sent the last awaited ack: it is alive and quick. */
-  #quickest: BroadcastLane | undefined;
+  #quickest: BroadcastSender | undefined;
 
   constructor(sessions: Sessions, uplink: BandwidthEstimator, io: ComponentContext<FanoutSenderEvent>) {
     this.#sessions = sessions;
@@ -68,7 +69,7 @@ export class FanoutSender {
     for (const [lane, since] of this.#behind) {
       const deadline = Math.max(since, lane.waitingSince) + readingMs;
       const isBehind = lane.subscribedBytes >= broadcastLimits.backlogBytes;
-      if (isBehind && now >= deadline) lane.isLagging = true;
+      if (isBehind && now >= deadline) lane.markLagging();
       if (!isBehind || lane.isLagging) this.#behind.delete(lane);
       else {
         this.#checkTimer.setBy(deadline);
@@ -97,14 +98,14 @@ export class FanoutSender {
     if (forward !== undefined) for (const fingerprint of forward.to) audience += fingerprint;
     for (const reader of readers) {
       if (reader.link === undefined) reader.connect(now);
-      if (reader.reach === "fine") audience += reader.fingerprint;
+      if (reader.reach === "healthy") audience += reader.fingerprint;
       else isSpread = true;
     }
     audience >>>= 0;
     const isAwaited = wantsAck || (isRetained && this.#uplink.needsReceipt(batch.payloadBytes * readers.length));
     const asked = isAwaited ? this.#whomToAsk(readers, batch, isRetained) : undefined;
     const number = ++this.#lastNumber;
-    const parcel: OutboundBatch = {
+    const outbound: OutboundBatch = {
       frame: {
         type: "straight",
         number,
@@ -117,7 +118,7 @@ export class FanoutSender {
         batch,
       },
       publishedAt: now,
-      bytes: parcelBytesOf(batch),
+      bytes: queuedBytesOf(batch),
       trustsTable: !context.topics.isMixed && (isRetained || context.topics.isFresh),
       isAwaited,
       asked,
@@ -128,50 +129,51 @@ export class FanoutSender {
       uplinkPlace: 0,
       underWayBytes: 0,
     };
-    if (isRetained) this.#uplink.sent(now, parcel);
-    if (asked !== undefined) this.#give(now, asked, parcel);
-    for (const { broadcast } of readers) if (broadcast !== asked) this.#give(now, broadcast, parcel);
+    if (isRetained) this.#uplink.sent(now, outbound);
+    if (asked !== undefined) this.#give(now, asked, outbound);
+    for (const { broadcastOut } of readers) if (broadcastOut !== asked) this.#give(now, broadcastOut, outbound);
     if (!isRetained)
-      for (const { broadcast } of table.absent) if (broadcast.reads(batch.topics, true)) broadcast.lose(parcel);
-    if (parcel.isAwaited && readers.length > 0) {
+      for (const { broadcastOut } of table.absent)
+        if (broadcastOut.filter.reads(batch.topics, true)) broadcastOut.lose(outbound);
+    if (outbound.isAwaited && readers.length > 0) {
       // An ack leaves the timer set, so that steady traffic does not move it for each batch.
       this.#askTimer.setBy(now + this.#io.load.scale(askAllAfterMs));
-      this.#awaited.add(parcel);
+      this.#awaited.add(outbound);
     }
   }
 
-  #give(now: number, lane: BroadcastLane, parcel: OutboundBatch): void {
-    const { isRetained } = parcel.frame;
+  #give(now: number, lane: BroadcastSender, outbound: OutboundBatch): void {
+    const { isRetained } = outbound.frame;
     const reader = lane.remote;
     if (reader.reach === "legacy" || reader.reach === "unreachable") {
-      if (!isRetained) lane.relay(now, parcel);
+      if (!isRetained) lane.relay(now, outbound);
       return;
     }
-    if (lane.add(now, parcel)) this.#holdTimer.setBy(now + holdMs);
+    if (lane.add(now, outbound)) this.#holdTimer.setBy(now + holdMs);
     if (lane.subscribedBytes >= broadcastLimits.backlogBytes && !this.#behind.has(lane)) this.#behind.set(lane, now);
     if (reader.link === undefined) reader.connect(now);
   }
 
   /** See `BroadcastObserver`. */
-  readonly acked = (now: number, parcel: OutboundBatch, by: BroadcastLane | undefined): void => {
+  readonly acked = (now: number, outbound: OutboundBatch, by: BroadcastSender | undefined): void => {
     if (by !== undefined) {
-      if (parcel.isAwaited && by !== this.#quickest && !this.#isObserver(by.remote)) this.#quickest = by;
-      this.#uplink.carried(now, parcel, by.queue.bytes, by.remote.link?.queue.isWaitingForProcess);
+      if (outbound.isAwaited && by !== this.#quickest && !this.#isObserver(by.remote)) this.#quickest = by;
+      this.#uplink.carried(now, outbound, by.queue.bytes, by.remote.link?.queue.isWaitingForProcess);
     }
-    this.#settle(now, parcel);
+    this.#settle(now, outbound);
   };
 
   /** See `BroadcastObserver`. */
-  readonly unwanted = (now: number, parcel: OutboundBatch): void => {
-    if (--parcel.readers === 0) this.#settle(now, parcel);
+  readonly unwanted = (now: number, outbound: OutboundBatch): void => {
+    if (--outbound.readers === 0) this.#settle(now, outbound);
   };
 
   /** When an unretained batch published at `since` times out. Only its readers can ack it, so their delays count. */
   readersDeadline({ topics }: Batch, since: number, timeoutMs: number): number {
     const { delays } = this.#io;
     let deadline = -never;
-    for (const { process, isPresent, linkedAt, isDialing, dials, broadcast } of this.#sessions.table.all) {
-      if (!broadcast.reads(topics)) continue;
+    for (const { process, isPresent, linkedAt, isDialing, dials, broadcastOut } of this.#sessions.table.all) {
+      if (!broadcastOut.filter.reads(topics)) continue;
       const isNew = linkedAt === never ? isDialing && dials === 1 : linkedAt > since;
       if (isNew) deadline = Math.max(deadline, delays.handshakeDeadline(process.id, since, timeoutMs));
       else if (isPresent && linkedAt !== never)
@@ -183,9 +185,9 @@ export class FanoutSender {
   /** The batches that are queued for readers whose links move bulk data. */
   inTransfer(now: number): Set<Batch> {
     const batches = new Set<Batch>();
-    for (const { link, broadcast } of this.#sessions.table.all) {
+    for (const { link, broadcastOut } of this.#sessions.table.all) {
       if (link === undefined || now - link.progressAt >= transferPauseMs) continue;
-      for (const { frame } of broadcast.queue.toArray()) batches.add(frame.batch);
+      for (const { frame } of broadcastOut.queue.toArray()) batches.add(frame.batch);
     }
     return batches;
   }
@@ -193,8 +195,8 @@ export class FanoutSender {
   writeHeld(now: number): void {
     this.#holdTimer.clear();
     for (const session of this.#sessions.table.all) {
-      session.broadcast.release(now);
-      if (session.link === undefined && session.broadcast.needsLink) session.connect(now);
+      session.broadcastOut.release(now);
+      if (session.link === undefined && session.broadcastOut.needsLink) session.connect(now);
     }
   }
 
@@ -208,22 +210,23 @@ export class FanoutSender {
     this.#askTimer.set(dueAt > now && !isUrgent ? dueAt : never);
     if (dueAt > now && !isUrgent) return;
     const isLeftOut = (session: Session): boolean =>
-      session.broadcast.queue.size > 0 &&
-      session.broadcast.queue.toArray().some(({ isAwaited, asked }) => isAwaited && asked !== session.broadcast);
+      session.broadcastOut.queue.size > 0 &&
+      session.broadcastOut.queue.toArray().some(({ isAwaited, asked }) => isAwaited && asked !== session.broadcastOut);
     const others = [...this.#sessions.table.all].filter((session) => isUrgent || isLeftOut(session));
-    for (const parcel of this.#awaited) parcel.asked = undefined;
+    for (const outbound of this.#awaited) outbound.asked = undefined;
     this.#awaited.clear();
     this.writeHeld(now);
     let left = isUrgent ? Number.POSITIVE_INFINITY : this.#uplink.neighborsMax;
-    for (const { broadcast, reach } of others) if (left > 0 && broadcast.askForAck() && reach === "fine") left--;
+    for (const { broadcastOut, reach } of others)
+      if (left > 0 && broadcastOut.askForAck() && reach === "healthy") left--;
   }
 
-  #settle(now: number, parcel: OutboundBatch): void {
-    if (parcel.isAcked) return;
-    parcel.isAcked = true;
-    parcel.isAwaited = false;
-    this.#awaited.delete(parcel);
-    this.#io.emit(now, { type: "reader-confirmed", batch: parcel.frame.batch, readers: parcel.readers });
+  #settle(now: number, outbound: OutboundBatch): void {
+    if (outbound.isAcked) return;
+    outbound.isAcked = true;
+    outbound.isAwaited = false;
+    this.#awaited.delete(outbound);
+    this.#io.emit(now, { type: "reader-confirmed", batch: outbound.frame.batch, readers: outbound.readers });
   }
 
   #isObserver({ process }: RemoteProcess): boolean {
@@ -231,16 +234,18 @@ export class FanoutSender {
   }
 
   /** A peer that reads the batch is written to anyway. An observer may leave at any moment, so it comes last. */
-  #whomToAsk(readers: readonly Session[], { topics }: Batch, isRetained: boolean): BroadcastLane | undefined {
-    const isAble = (lane: BroadcastLane): boolean => {
+  #whomToAsk(readers: readonly Session[], { topics }: Batch, isRetained: boolean): BroadcastSender | undefined {
+    const isAble = (lane: BroadcastSender): boolean => {
       const { isPresent, reach, link } = lane.remote;
-      return isPresent && reach === "fine" && link?.isCongested === false && (isRetained || lane.isInterestKnown);
+      return (
+        isPresent && reach === "healthy" && link?.isCongested === false && (isRetained || lane.filter.isInterestKnown)
+      );
     };
     const quickest = this.#quickest !== undefined && isAble(this.#quickest) ? this.#quickest : undefined;
-    if (quickest?.reads(topics, isRetained)) return quickest;
-    const able = readers.map(({ broadcast }) => broadcast).filter(isAble);
+    if (quickest?.filter.reads(topics, isRetained)) return quickest;
+    const able = readers.map(({ broadcastOut }) => broadcastOut).filter(isAble);
     const lasting = able.filter(({ remote }) => !this.#isObserver(remote));
-    const reading = lasting.find((lane) => lane.reads(topics, isRetained));
+    const reading = lasting.find((lane) => lane.filter.reads(topics, isRetained));
     return reading ?? (isRetained ? quickest : undefined) ?? lasting[0] ?? able[0];
   }
 }

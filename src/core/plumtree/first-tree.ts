@@ -6,7 +6,7 @@ interface Sources {
   readonly self: { readonly epoch: number };
   readonly directory: Pick<Directory, "table" | "partitions">;
   readonly plumtree: Pick<Plumtree, "trees">;
-  readonly fanout: { readonly isSmall: boolean };
+  readonly fanout: { readonly routes: { readonly isSmall: boolean } };
 }
 
 /**
@@ -15,6 +15,6 @@ interface Sources {
  * first messages build the trees, as in Plumtree.
  */
 export function plantFirstTree(now: number, { self, directory, plumtree, fanout }: Sources): void {
-  if (!fanout.isSmall || directory.table.present <= smallNetworkMax) return;
+  if (!fanout.routes.isSmall || directory.table.present <= smallNetworkMax) return;
   plumtree.trees.plant(now, self.epoch, () => directory.partitions.hasLowestId);
 }

@@ -39,6 +39,10 @@ const acceptPauseMs = 150;
 /** The dials of all sessions. */
 export class Dialer extends PendingExchanges<Dial, DialerEvent> {
   readonly #context: SessionContext;
+  /** Until when a maintenance dial to a session is worthwhile. */
+  readonly #usefulUntil = new WeakMap<Session, number>();
+  /** The earliest time for a session's maintenance dial, drawn once so that publishers do not all dial together. */
+  readonly #prepareAt = new WeakMap<Session, number>();
   #hasLeft = false;
 
   constructor(context: SessionContext, io: ComponentContext<DialerEvent>) {
@@ -81,10 +85,11 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
    * @param dialers - how many peers may want a link to that process at once
    */
   prepare(now: number, session: Session, dialers = 0): void {
-    session.usefulUntil = now + usefulMs;
+    this.#usefulUntil.set(session, now + usefulMs);
     if (dialers > 0) {
       const firstAt = Math.max(now, this.io.delays.caughtUpAt(session.process.id));
-      session.prepareAt ??= firstAt + acceptPauseMs + this.io.random.below(acceptPauseMs * dialers);
+      if (!this.#prepareAt.has(session))
+        this.#prepareAt.set(session, firstAt + acceptPauseMs + this.io.random.below(acceptPauseMs * dialers));
     }
     if (!this.io.admission.dials.isWaiting(session)) this.connect(now, session);
   }
@@ -102,8 +107,8 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
     if (session.isDialing) return undefined;
     if (session.hasReliableWork && session.ownRoute === undefined) return "call";
     if (isServed) return undefined;
-    if (session.isPresent && session.broadcast.needsLink) return "broadcast";
-    return now < session.usefulUntil && session.isListed ? "maintenance" : undefined;
+    if (session.isPresent && session.broadcastOut.needsLink) return "broadcast";
+    return now < (this.#usefulUntil.get(session) ?? -never) && session.isListed ? "maintenance" : undefined;
   }
 
   /** Ends the dial of a session, if it has one. */
@@ -125,26 +130,26 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
     // A relayed frame that was too large to wait will come again.
     const isUsed = session.hasReliableWork || session.reliableUsedAt >= session.dialedAt;
     const keepsLink = isUsed && (!connection || (message.capabilities & sessionCapability) === 0);
-    const isIdle = !session.hasReliableWork && !session.broadcast.isAwaited;
+    const isIdle = !session.hasReliableWork && !session.broadcastOut.isAwaited;
     if (keepsLink) directLinks.adopt(now, link, session.process);
     session.dialSucceeded(now, connection);
     // The first frame tells both sides that the connection has a use. It would end with its channel otherwise.
     if (this.isLinked(now, session) && isIdle) {
-      session.broadcast.sendAck("nothing");
-      session.broadcastUsedAt = now;
+      session.broadcastIn.sendAck("nothing");
+      session.markBroadcastUse(now);
     }
     session.routeChanged(now);
     if (keepsLink) this.remove(dial);
     else this.close(dial);
     if ((message.capabilities & straightCapability) === 0 && session.reach !== "legacy") {
-      session.reach = "legacy";
+      session.markLegacy();
       observer.lost(now, session);
     }
     this.connect(now, session);
   }
 
   override remove(dial: Dial): void {
-    dial.session.isDialing = false;
+    dial.session.dialEnded();
     this.io.admission.dials.release(this.#context.links.now, dial.session);
     super.remove(dial);
   }
@@ -160,7 +165,7 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
   }
 
   protected failed(now: number, { session, state }: Dial, reason: DownReason): void {
-    if (state === "dialing" && session.reliable.isActive && session.isListed)
+    if (state === "dialing" && session.reliableOut.isActive && session.isListed)
       this.io.emit(now, { type: "dial-failed", contact: this.#contactOf(session), reason });
     session.routeChanged(now);
     this.connect(now, session);
@@ -173,18 +178,16 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
       return false;
     }
     // The wait for the permit was not the reader's fault.
-    if (priority === "broadcast" && session.dials === 0 && session.reach === "fine")
-      session.broadcast.waitingSince = now;
+    if (priority === "broadcast" && session.dials === 0 && session.reach === "healthy")
+      session.broadcastOut.restartWait(now);
     this.#begin(now, session);
     return true;
   }
 
   #begin(now: number, session: Session): void {
     const { id, address } = this.#contactOf(session);
-    session.usefulUntil = -never;
-    session.dials++;
-    session.dialedAt = now;
-    session.isDialing = true;
+    this.#usefulUntil.delete(session);
+    session.dialStarted(now);
     // A link to another process of that peer is of no use.
     const isFresh = this.#context.links.to(id, session.process.epoch) === undefined;
     this.begin(now, this.io.dial(address, id, isFresh), { session });
@@ -192,13 +195,13 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
 
   #dialAt(session: Session, priority: Priority): number {
     const at = this.#backoffEndsAt(session, priority);
-    return priority === "maintenance" ? Math.max(at, session.prepareAt ?? at) : at;
+    return priority === "maintenance" ? Math.max(at, this.#prepareAt.get(session) ?? at) : at;
   }
 
-  #backoffEndsAt({ dials, dialedAt, isListed, reliable }: Session, priority: Priority): number {
+  #backoffEndsAt({ dials, dialedAt, isListed, reliableOut }: Session, priority: Priority): number {
     const { firstMs, maxMs } = backoffs[priority];
     // An asker that the directory lacks is most likely gone.
-    const limitMs = reliable.isActive && !isListed ? 8 * maxMs : maxMs;
+    const limitMs = reliableOut.isActive && !isListed ? 8 * maxMs : maxMs;
     return dials === 0 ? -never : dialedAt + backoffMs(dials - 1, firstMs, limitMs);
   }
 

@@ -15,6 +15,7 @@
 
 import { Queue } from "../collections/queue.js";
 import { broken } from "../invariant.js";
+import type { Writable } from "../writable.js";
 
 /** Limits of the reliable lane. */
 export const reliableLimits = {
@@ -55,37 +56,38 @@ export const transitLimits = { frames: 64, frameBytes: 4_096 } as const;
 
 /** Items stay until a cumulative ack covers them. The written ones come first. Fields are read-only outside. */
 export class Lane<Item extends { readonly bytes: number }> extends Queue<Item> {
-  bytes = 0;
-  writtenCount = 0;
-  writtenBytes = 0;
+  readonly bytes: number = 0;
+  readonly writtenCount: number = 0;
+  readonly writtenBytes: number = 0;
   /** The oldest item that is not written. */
-  next: Item | undefined = undefined;
+  readonly next: Item | undefined = undefined;
+  readonly #writable: Writable<Lane<Item>> = this;
 
   override push(item: Item): void {
     super.push(item);
-    this.bytes += item.bytes;
-    this.next ??= item;
+    this.#writable.bytes += item.bytes;
+    this.#writable.next ??= item;
   }
 
   /** {@link next} was written. */
   advance(): void {
-    this.writtenBytes += (this.next ?? broken("only a queued item is written")).bytes;
-    this.next = ++this.writtenCount < this.size ? this.at(this.writtenCount) : undefined;
+    this.#writable.writtenBytes += (this.next ?? broken("only a queued item is written")).bytes;
+    this.#writable.next = ++this.#writable.writtenCount < this.size ? this.at(this.writtenCount) : undefined;
   }
 
   /** Go-back-N: all items must be written again, because their route has changed. */
   rewind(): void {
-    this.writtenCount = this.writtenBytes = 0;
-    this.next = this.first;
+    this.#writable.writtenCount = this.#writable.writtenBytes = 0;
+    this.#writable.next = this.first;
   }
 
   override shift(): Item {
     const item = super.shift() ?? broken("only a queued item is removed");
-    this.bytes -= item.bytes;
-    if (this.writtenCount === 0) this.next = this.first;
+    this.#writable.bytes -= item.bytes;
+    if (this.writtenCount === 0) this.#writable.next = this.first;
     else {
-      this.writtenCount--;
-      this.writtenBytes -= item.bytes;
+      this.#writable.writtenCount--;
+      this.#writable.writtenBytes -= item.bytes;
     }
     if (this.size === 0 && (this.bytes !== 0 || this.writtenBytes !== 0)) broken("an empty lane has no bytes");
     return item;
@@ -98,8 +100,8 @@ export class Lane<Item extends { readonly bytes: number }> extends Queue<Item> {
       if (index >= this.writtenCount && matches(item)) taken.push(item);
       else super.push(item);
     }
-    for (const { bytes } of taken) this.bytes -= bytes;
-    this.next = this.at(this.writtenCount);
+    for (const { bytes } of taken) this.#writable.bytes -= bytes;
+    this.#writable.next = this.at(this.writtenCount);
     return taken;
   }
 }

@@ -4,12 +4,11 @@
  * They travel in the reliable lane, so a neighbor can relay them. There they are failures of a question that nobody has
  * asked: the lane keeps these for an absent receiver, and older releases acknowledge and ignore them.
  */
+
 import type { Content } from "../model/batch.js";
 import type { Direct } from "../model/message.js";
-import type { ReliableMessages } from "./reliable-lane.js";
-
-/** The `about` of a loss report. No question has this number. */
-export const lossReportNumber = Number.MAX_SAFE_INTEGER;
+import type { ReliableMessages } from "./reliable-sender.js";
+import { encodeSubject } from "./subject.js";
 
 /** One entry of a report. */
 export interface Loss {
@@ -46,7 +45,13 @@ export function encodeLosses(losses: readonly Loss[]): ReliableMessages {
     for (const [index, field] of fields.entries()) view.setFloat64(1 + 8 * index, loss[field]);
     return { topic: loss.topic, payload: new Uint8Array(view.buffer) };
   });
-  return { kind: "failure", orderingKey: "message", about: lossReportNumber, contents, publishedAt: 0 };
+  return {
+    kind: "failure",
+    orderingKey: "message",
+    about: encodeSubject({ type: "loss-report" }),
+    contents,
+    publishedAt: 0,
+  };
 }
 
 /** The entries of a frame, without malformed ones and those of unknown kinds. */

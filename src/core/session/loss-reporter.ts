@@ -1,7 +1,8 @@
 /** The loss reports of one session: see `loss-report.ts`. */
+
 import type { Direct, Dropped } from "../model/message.js";
 import { blankLoss, decodeLosses, encodeLosses, type Loss } from "./loss-report.js";
-import type { ReliableLane } from "./reliable-lane.js";
+import type { ReliableSender } from "./reliable-sender.js";
 
 /** Some unretained messages of this process: their count, and the number and time of the first and the last. */
 export interface Tally {
@@ -18,26 +19,37 @@ const entriesPerFrame = 64;
 /** Sends each loss once, and takes each once. */
 export class LossReporter {
   /** Skipped messages that wait to be reported, by topic. The key `undefined` stands for forgotten topics. */
-  readonly pending = new Map<string | undefined, Tally>();
-  readonly #lane: ReliableLane;
+  readonly #pending = new Map<string | undefined, Tally>();
+  readonly pending: ReadonlyMap<string | undefined, Tally> = this.#pending;
+  readonly #lane: ReliableSender;
   #sentNumber = 0;
   #receivedNumber = 0;
 
-  constructor(lane: ReliableLane) {
+  constructor(lane: ReliableSender) {
     this.#lane = lane;
+  }
+
+  /** Queues a report of skipped messages, replacing any earlier one for the topic. */
+  add(topic: string | undefined, tally: Tally): void {
+    this.#pending.set(topic, tally);
+  }
+
+  /** Discards the queued report for a topic that the process does not subscribe to. */
+  cancel(topic: string): void {
+    this.#pending.delete(topic);
   }
 
   /** Reports all that is {@link pending}. */
   flush(now: number): void {
     // Numbers start from the time, so that they still grow if this session was forgotten and opened again.
     this.#sentNumber = Math.max(this.#sentNumber, now);
-    const losses = Array.from(this.pending, ([topic, { count, first, last, firstAt, lastAt }]): Loss => {
+    const losses = Array.from(this.#pending, ([topic, { count, first, last, firstAt, lastAt }]): Loss => {
       const what =
         topic === undefined ? ({ ...blankLoss, kind: "forgotten" } as const) : ({ topic, kind: "skipped" } as const);
       const ages = { firstAgeMs: now - firstAt, lastAgeMs: now - lastAt };
       return { ...what, ...ages, number: ++this.#sentNumber, count, first, last };
     });
-    this.pending.clear();
+    this.#pending.clear();
     while (losses.length > 0) this.#send(now, losses.splice(0, entriesPerFrame));
   }
 

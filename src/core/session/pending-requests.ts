@@ -1,4 +1,5 @@
 /** The questions that wait for an answer, indexed so that a question costs the same among few and among many. */
+
 import { BusyMap } from "../collections/busy-map.js";
 import { Heap } from "../collections/heap.js";
 import type { PeerId } from "../model/identity.js";

@@ -7,18 +7,20 @@
  */
 
 import type { DirectLinks } from "../../compat/core/session/direct-links.js";
-import type { OwnInterest } from "../../compat/core/session/interest.js";
 import { hashOf } from "../anti-entropy/digest-index.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { Directory } from "../directory/directory.js";
 import type { LinkId } from "../effects.js";
+import { broken } from "../invariant.js";
 import { type ConnectionPool, lastProgressAt, type PooledConnection } from "../links/connection-pool.js";
 import type { Contact, Neighbor, PeerId } from "../model/identity.js";
-import { type Direct, epochKey, type Receipt, sessionCapability } from "../model/message.js";
+import { type Direct, epochKey, type Receipt, type StraightMessage, sessionCapability } from "../model/message.js";
 import type { DirectFailure } from "../peer-events.js";
 import { sample } from "../random.js";
 import { never } from "../timing/timers.js";
 import type { Topics } from "../topics/topics.js";
+import type { Writable } from "../writable.js";
+import type { OwnInterest } from "./interest.js";
 import type { PendingRequests } from "./pending-requests.js";
 
 /** One process of a peer, and where it listens. */
@@ -35,7 +37,7 @@ export type Route = PooledConnection | LinkId;
  * - `unreachable`: that has lasted, though nobody suspects it. Trees and relays carry its batches.
  * - `legacy`: it runs release 0.2, which has no standing links.
  */
-export type Reach = "fine" | "stalled" | "unreachable" | "legacy";
+export type Reach = "healthy" | "stalled" | "unreachable" | "legacy";
 
 /** What sessions need of the other parts. */
 export interface SessionSources {
@@ -78,15 +80,18 @@ export abstract class RemoteProcess {
   readonly key: string;
   /** Its hash in the checksum of a broadcast's recipients. */
   readonly fingerprint: number;
-  link: PooledConnection | undefined = undefined;
-  reach: Reach = "fine";
+  readonly link: PooledConnection | undefined = undefined;
+  readonly reach: Reach = "healthy";
   /** Whether it has shown that it has standing links. */
-  isCapable = false;
+  readonly supportsFanout: boolean = false;
   /** Whether it gets broadcasts: it is alive or suspect, or a neighbor. */
-  isPresent: boolean;
+  readonly isPresent: boolean;
   /** Dials since its last ack, and whether one is under way. */
-  dials = 0;
-  isDialing = false;
+  readonly dials: number = 0;
+  readonly isDialing: boolean = false;
+  /** When the last dial began. */
+  readonly dialedAt: number = -never;
+  readonly #writable: Writable<RemoteProcess> = this;
   readonly #context: LaneContext;
   /** When the link last proved to work in both directions. */
   protected provenAt = -never;
@@ -112,6 +117,10 @@ export abstract class RemoteProcess {
   get isListed(): boolean {
     const { members } = this.#context;
     return members.isPresent(this.process.id) && members.get(this.process.id)?.epoch === this.process.epoch;
+  }
+
+  get isSuspect(): boolean {
+    return this.#context.members.statusOf(this.process.id) === "suspect";
   }
 
   /** Whether the process has left, or has a successor. Unlike a death, that is certain. */
@@ -152,10 +161,69 @@ export abstract class RemoteProcess {
     return own ?? this.#context.io.neighbors.find((neighbor) => neighbor === this.#relay)?.link;
   }
 
+  /** Sends a control frame of the drop-oldest lane. Without a connection, the frame is discarded. */
+  sendControl(frame: StraightMessage): void {
+    if (this.link !== undefined) this.#context.links.sendOnConnection(this.link, frame);
+  }
+
+  /** The process has acknowledged broadcasts, or has returned. This also resets the dial backoff. */
+  markHealthy(): void {
+    this.#writable.reach = "healthy";
+    this.#writable.dials = 0;
+  }
+
+  /** An ack is overdue for the first time. */
+  markStalled(): void {
+    if (this.reach !== "healthy") broken("only a healthy session stalls");
+    this.#writable.reach = "stalled";
+  }
+
+  /** An ack is overdue again. */
+  markUnreachable(): void {
+    if (this.reach === "healthy") broken("a session stalls before it becomes unreachable");
+    this.#writable.reach = "unreachable";
+  }
+
+  /** The process's hello lacks support for direct fan-out. */
+  markLegacy(): void {
+    this.#writable.reach = "legacy";
+  }
+
+  /** Reverts {@link markLegacy}, because the process has turned out to support direct fan-out. */
+  clearLegacy(): void {
+    if (this.reach === "legacy") this.#writable.reach = "healthy";
+  }
+
+  /** The process has advertised or used direct fan-out. */
+  confirmFanoutSupport(): void {
+    this.#writable.supportsFanout = true;
+  }
+
+  /** A dial has begun. */
+  dialStarted(now: number): void {
+    if (this.isDialing) broken("a session has one dial at a time");
+    this.#writable.dials++;
+    this.#writable.dialedAt = now;
+    this.#writable.isDialing = true;
+  }
+
+  /** The dial has succeeded, failed or been canceled. */
+  dialEnded(): void {
+    this.#writable.isDialing = false;
+  }
+
+  protected setLink(link: PooledConnection | undefined): void {
+    this.#writable.link = link;
+  }
+
+  protected setPresent(isPresent: boolean): void {
+    this.#writable.isPresent = isPresent;
+  }
+
   /** The process has acknowledged frames that took the own route. */
   prove(now: number): void {
     this.provenAt = now;
-    this.dials = 0;
+    this.#writable.dials = 0;
   }
 
   /**

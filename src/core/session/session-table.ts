@@ -2,10 +2,11 @@
 
 import { lastProgressAt, type PooledConnection, transferPauseMs } from "../links/connection-pool.js";
 import { isCapable, type PeerId } from "../model/identity.js";
-import { straightCapability } from "../model/message.js";
+import { epochKey, straightCapability } from "../model/message.js";
 import { never } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
 import { fingerprintOf, type PeerProcess } from "./remote-process.js";
-import { Session, type SessionContext } from "./session.js";
+import { type SequenceNumbers, Session, type SessionContext } from "./session.js";
 
 /** Limit for the sessions with absent processes. One that returns is told its loss, so the longest absent go first. */
 const absentMax = 256;
@@ -18,16 +19,17 @@ const endedMs = 60_000;
 
 /** All sessions of one peer. */
 export class SessionTable {
-  /** Read-only outside. */
-  readonly all = new Set<Session>();
+  readonly #writable: Writable<SessionTable> = this;
+  readonly #all = new Set<Session>();
+  readonly all: ReadonlySet<Session> = this.#all;
   readonly ownFingerprint: number;
   /** Readers that count as dead, and the checksum of all present processes, as of the last {@link present}. */
-  absent: readonly Session[] = [];
-  audience = 0;
+  readonly absent: readonly Session[] = [];
+  readonly audience: number = 0;
   readonly #context: SessionContext;
   readonly #byId = new Map<PeerId, Session[]>();
   readonly #byLink = new WeakMap<PooledConnection, Session>();
-  readonly #forgotten = new Map<string, readonly [sentSeq: number, receivedSeq: number]>();
+  readonly #forgotten = new Map<string, SequenceNumbers>();
   /** The highest number that `#forgotten` had no more room for. */
   #forgottenSeq = 0;
   #present: readonly Session[] = [];
@@ -55,12 +57,11 @@ export class SessionTable {
   open(process: PeerProcess): Session {
     const known = this.find(process.id, process.epoch);
     if (known !== undefined) return known;
-    const session = new Session(process, this.#context);
-    const { reliable, key } = session;
-    [reliable.sentSeq, reliable.receivedSeq] = this.#forgotten.get(key) ?? [this.#forgottenSeq, 0];
+    const key = epochKey({ origin: process.id, epoch: process.epoch });
+    const session = new Session(process, this.#context, this.#forgotten.get(key) ?? [this.#forgottenSeq, 0]);
     this.#forgotten.delete(key);
     this.#byId.set(process.id, [...this.ofPeer(process.id), session]);
-    this.all.add(session);
+    this.#all.add(session);
     this.outdate();
     if (!session.isPresent) this.#context.checkBy(this.#context.links.now);
     return session;
@@ -74,7 +75,7 @@ export class SessionTable {
       session = this.open({ ...connection.hello.self, epoch: connection.hello.epoch });
       this.#byLink.set(connection, session);
     }
-    if (session.reach === "legacy") session.reach = "fine";
+    if (session.reach === "legacy") session.clearLegacy();
     const { link } = session;
     if (link === undefined || (link.link < connection.link && now >= lastProgressAt(link) + transferPauseMs))
       session.attach(now, connection);
@@ -103,32 +104,31 @@ export class SessionTable {
     const neighbors = this.#openExpected();
     this.#validUntil = never;
     const [present, absent, changed]: [Session[], Session[], Session[]] = [[], [], []];
-    for (const session of this.all) {
-      const { process, link, broadcastUsedAt, reliable } = session;
+    for (const session of this.#all) {
+      const { process, link, broadcastUsedAt, reliableOut } = session;
       const isKnown = members.get(process.id)?.epoch === process.epoch;
       const isVouched = !isKnown && link !== undefined && now < broadcastUsedAt + vouchedMs;
       if (isVouched) this.#validUntil = Math.min(this.#validUntil, broadcastUsedAt + vouchedMs);
       const isPresent = isVouched || neighbors.has(session) || session.isListed;
-      if (session.isPresent) session.presentAt = now;
-      if (session.isPresent !== isPresent || (session.reach === "legacy" && session.broadcast.queue.size > 0))
+      if (session.isPresent !== isPresent || (session.reach === "legacy" && session.broadcastOut.queue.size > 0))
         changed.push(session);
-      session.isPresent = isPresent;
-      session.isReader ||= isPresent && this.#hasAll;
-      const isIdle = reliable.dueAt === never && !reliable.isParked && !session.isDialing;
+      session.updatePresence(now, isPresent);
+      if (isPresent && this.#hasAll) session.trackLosses();
+      const isIdle = session.reliableDueAt === never && !reliableOut.isParked && !session.isDialing;
       if (isPresent) present.push(session);
       else if (!isIdle) continue;
       else if (link === undefined && now - session.presentAt > endedMs && session.isOver) this.#forget(session);
       else absent.push(session);
     }
     // Those with half a payload go last: their sender no longer has the slices that were acknowledged.
-    const rankOf = ({ reliable }: Session): number => Math.sign(reliable.joiner.bytes);
+    const rankOf = ({ reliableIn }: Session): number => Math.sign(reliableIn.joiner.bytes);
     if (absent.length > absentMax) absent.sort((a, b) => rankOf(a) - rankOf(b) || a.presentAt - b.presentAt);
     for (const session of absent.splice(0, absent.length - absentMax)) this.#forget(session);
-    this.absent = [...this.all].filter(({ isPresent, isReader }) => isReader && !isPresent);
+    this.#writable.absent = [...this.#all].filter(({ isPresent, tracksLosses }) => tracksLosses && !isPresent);
     // Each peer has an order of its own. Otherwise all would dial the same peer first, and ask it for their acks.
     const distanceOf = ({ fingerprint }: Session): number => (fingerprint - this.ownFingerprint) >>> 0;
     this.#present = present.sort((a, b) => distanceOf(a) - distanceOf(b));
-    this.audience = present.reduce((sum, { fingerprint }) => (sum + fingerprint) | 0, this.ownFingerprint);
+    this.#writable.audience = present.reduce((sum, { fingerprint }) => (sum + fingerprint) | 0, this.ownFingerprint);
     for (const session of changed) {
       if (!session.isPresent || session.reach === "legacy") observer.lost(now, session);
       else this.#returned(now, session);
@@ -140,16 +140,16 @@ export class SessionTable {
     const { members, topics, self } = this.#context;
     for (const record of this.#hasAll ? members.records() : []) {
       // A subscriber that counts as dead may return, and must then be told what it has lost.
-      const isReader = members.isPresent(record.id) || topics.of(record.id, record.epoch) !== undefined;
-      if (isReader && record.id !== self.contact.id) this.open(record).isReader = true;
+      const tracksLosses = members.isPresent(record.id) || topics.of(record.id, record.epoch) !== undefined;
+      if (tracksLosses && record.id !== self.contact.id) this.open(record).trackLosses();
     }
     const neighbors = new Set<Session>();
     for (const neighbor of this.#context.io.neighbors) {
       const session = this.open({ ...neighbor.contact, epoch: neighbor.epoch });
       neighbors.add(session);
-      session.isCapable ||= isCapable(neighbor, straightCapability);
-      if (!session.isCapable) session.reach = "legacy";
-      else if (session.reach === "legacy") session.reach = "fine";
+      if (isCapable(neighbor, straightCapability)) session.confirmFanoutSupport();
+      if (session.supportsFanout) session.clearLegacy();
+      else session.markLegacy();
     }
     return neighbors;
   }
@@ -157,17 +157,18 @@ export class SessionTable {
   #returned(now: number, session: Session): void {
     // It may have subscribed to more while it took this peer for dead. The table finds that out by itself.
     if (session.interest.theirs !== undefined) session.interest.ask(now);
-    session.broadcast.progressed(now);
+    session.broadcastOut.progressed(now);
     this.#context.connect(now, session);
   }
 
   #forget(session: Session): void {
-    const { process, key, reliable } = session;
+    const { process, key, reliableOut, reliableIn } = session;
     const others = this.ofPeer(process.id).filter((other) => other !== session);
     if (others.length > 0) this.#byId.set(process.id, others);
     else this.#byId.delete(process.id);
-    this.all.delete(session);
-    if (reliable.sentSeq + reliable.receivedSeq > 0) this.#forgotten.set(key, [reliable.sentSeq, reliable.receivedSeq]);
+    this.#all.delete(session);
+    if (reliableOut.sentSeq + reliableIn.receivedSeq > 0)
+      this.#forgotten.set(key, [reliableOut.sentSeq, reliableIn.receivedSeq]);
     for (const [oldest, [sentSeq]] of this.#forgotten) {
       if (this.#forgotten.size <= forgottenMax) break;
       this.#forgotten.delete(oldest);

@@ -7,18 +7,25 @@
  * counts for each session and without holes, which is how its receiver sees that a relayed frame is missing. One
  * numbering would also make a call wait for the broadcasts before it, and releases 0.2 and 0.3 expect these two.
  */
+
 import { broken } from "../invariant.js";
 import type { PooledConnection } from "../links/connection-pool.js";
 import type { Direct, Receipt } from "../model/message.js";
 import type { AckTiming } from "../timing/ack-delay.js";
 import { never } from "../timing/timers.js";
-import { BroadcastLane, type ParcelObserver } from "./broadcast-lane.js";
+import type { Writable } from "../writable.js";
+import { BroadcastReceiver } from "./broadcast-receiver.js";
+import { type BatchObserver, BroadcastSender } from "./broadcast-sender.js";
+import { InterestExchange } from "./interest-exchange.js";
 import { transitLimits } from "./lane.js";
-import { ReliableLane } from "./reliable-lane.js";
+import { LossReporter } from "./loss-reporter.js";
+import { ReliableReceiver } from "./reliable-receiver.js";
+import { ReliableSender } from "./reliable-sender.js";
 import { type LaneContext, type PeerProcess, RemoteProcess, type Route } from "./remote-process.js";
+import { SubscriptionFilter } from "./subscription-filter.js";
 
 /** Is told what becomes of broadcasts. */
-export interface BroadcastObserver extends ParcelObserver {
+export interface BroadcastObserver extends BatchObserver {
   /** The session's link has ended, and is about to be detached. */
   linkLost(now: number, session: Session): void;
   /** The process has ended, or runs release 0.2. */
@@ -27,45 +34,57 @@ export interface BroadcastObserver extends ParcelObserver {
 
 /** What all sessions of a peer share. */
 export interface SessionContext extends LaneContext {
-  observer: BroadcastObserver;
+  readonly observer: BroadcastObserver;
   connect(now: number, session: Session): void;
   schedule(session: Session): void;
 }
 
+/** The last sequence numbers of a reliable lane. */
+export type SequenceNumbers = readonly [sentSeq: number, receivedSeq: number];
+
 /** The session with one process. */
 export class Session extends RemoteProcess {
-  readonly reliable: ReliableLane;
-  readonly broadcast: BroadcastLane;
-  readonly interest: BroadcastLane["interest"];
+  readonly reliableOut: ReliableSender;
+  readonly reliableIn: ReliableReceiver;
+  readonly broadcastOut: BroadcastSender;
+  readonly broadcastIn: BroadcastReceiver;
+  readonly interest: InterestExchange;
+  readonly filter: SubscriptionFilter;
+  readonly losses: LossReporter;
   /** When it was last present, and whether it is told of the unretained broadcasts that it misses while absent. */
-  presentAt: number;
-  isReader = false;
+  readonly presentAt: number;
+  readonly tracksLosses: boolean = false;
   /** When a frame of each lane last came, or the reliable lane had work. */
-  broadcastUsedAt = -never;
-  reliableUsedAt = -never;
-  /** The start of the last dial, and the earliest time for one that nothing waits for. */
-  dialedAt = -never;
-  prepareAt: number | undefined = undefined;
-  /** Until when a link is worth a dial although nothing waits for it. */
-  usefulUntil = -never;
+  readonly broadcastUsedAt: number = -never;
+  readonly reliableUsedAt: number = -never;
   /** When it got its first link. */
-  linkedAt = never;
+  readonly linkedAt: number = never;
+  readonly #writable: Writable<Session> = this;
   readonly #context: SessionContext;
   /** Frames of other peers that wait for the dial. Their batches are held. */
   readonly #transit: (Direct | Receipt)[] = [];
 
-  constructor(process: PeerProcess, context: SessionContext) {
+  constructor(process: PeerProcess, context: SessionContext, [sentSeq, receivedSeq]: SequenceNumbers) {
     super(process, context);
     this.#context = context;
     this.presentAt = context.links.now;
-    this.reliable = new ReliableLane(this, context);
-    this.broadcast = new BroadcastLane(this, this.reliable, context);
-    this.interest = this.broadcast.interest;
+    this.reliableOut = new ReliableSender(this, context, sentSeq);
+    this.reliableIn = new ReliableReceiver(this, this.reliableOut, context, receivedSeq);
+    this.losses = new LossReporter(this.reliableOut);
+    this.interest = new InterestExchange(context.ownInterest, this);
+    this.filter = new SubscriptionFilter(this.process, this.interest, context);
+    this.broadcastIn = new BroadcastReceiver(this, this.interest, context);
+    this.broadcastOut = new BroadcastSender(this, context);
+  }
+
+  /** When the reliable lane must next send an ack or retransmit, or `never`. */
+  get reliableDueAt(): number {
+    return Math.min(this.reliableIn.ackAt, this.reliableOut.isActive ? this.reliableOut.retryAt : never);
   }
 
   /** Whether frames wait that no gossip would bring. */
   get hasReliableWork(): boolean {
-    return this.reliable.isActive || this.#transit.length > 0;
+    return this.reliableOut.isActive || this.#transit.length > 0;
   }
 
   connect(now: number): void {
@@ -73,32 +92,48 @@ export class Session extends RemoteProcess {
   }
 
   schedule(): void {
-    this.reliableUsedAt = this.#context.links.now;
+    this.#writable.reliableUsedAt = this.#context.links.now;
     this.#context.schedule(this);
+  }
+
+  /** Records whether the process receives this peer's broadcasts. */
+  updatePresence(now: number, isPresent: boolean): void {
+    if (this.isPresent) this.#writable.presentAt = now;
+    this.setPresent(isPresent);
+  }
+
+  /** From now on, counts the unretained messages that the process misses while it is absent. */
+  trackLosses(): void {
+    this.#writable.tracksLosses = true;
+  }
+
+  /** The drop-oldest lane has used the connection, which postpones closing it as idle. */
+  markBroadcastUse(now: number): void {
+    this.#writable.broadcastUsedAt = now;
   }
 
   /** Uses this link from now on, and writes on it all that is unacknowledged. */
   attach(now: number, link: PooledConnection): void {
     const { self, epoch } = link.hello;
     if (self.id !== this.process.id || epoch !== this.process.epoch) broken("a link leads to its session's process");
-    this.link = link;
-    this.linkedAt = Math.min(this.linkedAt, now);
-    this.isCapable = true;
-    this.broadcast.linkChanged(now);
+    this.setLink(link);
+    this.#writable.linkedAt = Math.min(this.linkedAt, now);
+    this.confirmFanoutSupport();
+    this.broadcastOut.linkChanged(now);
     this.routeChanged(now);
   }
 
   /** Gives up the link. If it is still open, it gets no new users until something arrives on it. */
   detach(now: number): void {
     if (this.link !== undefined) this.#context.links.doubt(this.link);
-    this.link = undefined;
-    this.broadcast.linkChanged(now);
+    this.setLink(undefined);
+    this.broadcastOut.linkChanged(now);
     this.routeChanged(now);
   }
 
   /** A frame of the reliable lane has come on a link. If processors are short, that link was slow and is not stuck. */
   heardOn(now: number, link: PooledConnection): void {
-    this.reliableUsedAt = now;
+    this.#writable.reliableUsedAt = now;
     if (link.link <= this.stuckUpTo && !this.#context.io.admission.permits("optional")) this.#useAgain(now, link);
   }
 
@@ -107,7 +142,7 @@ export class Session extends RemoteProcess {
    * seemed stuck works after all. Its other end was busy, and would take several long turns to accept a new link.
    */
   acked(now: number, route: Route, seq: number, timing?: AckTiming): void {
-    if (this.reliable.acked(now, seq, timing) && typeof route === "object") this.#useAgain(now, route);
+    if (this.reliableOut.acked(now, seq, timing) && typeof route === "object") this.#useAgain(now, route);
   }
 
   #useAgain(now: number, link: PooledConnection): void {
@@ -128,15 +163,15 @@ export class Session extends RemoteProcess {
   routeChanged(now: number): void {
     const route = this.ownRoute;
     if (route !== undefined || !this.isDialing) for (const frame of this.#transit.splice(0)) this.#pass(route, frame);
-    if (route !== undefined) this.reliable.write(now);
-    else if (!this.isDialing) this.reliable.retrySoon(now);
+    if (route !== undefined) this.reliableOut.write(now);
+    else if (!this.isDialing) this.reliableOut.retrySoon(now);
   }
 
   /** Passes on another peer's frame. Its sender takes another relay at each retry, so a small one waits for a dial. */
   forward(now: number, frame: Direct | Receipt): void {
     const { frames, frameBytes } = transitLimits;
     const isSmall = frame.type === "receipt" || frame.batch.payloadBytes <= frameBytes;
-    this.reliableUsedAt = now;
+    this.#writable.reliableUsedAt = now;
     if (frame.type === "direct") frame.batch.hold?.();
     this.#transit.push(frame);
     this.connect(now);

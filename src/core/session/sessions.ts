@@ -1,7 +1,6 @@
 /** The sessions of a peer as one part: takes requests and frames to their session, and reports the outcomes. */
 
 import { DirectLinks } from "../../compat/core/session/direct-links.js";
-import { OwnInterest } from "../../compat/core/session/interest.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { LinkId } from "../effects.js";
 import { broken } from "../invariant.js";
@@ -12,14 +11,16 @@ import { type Direct, epochKey, type Hello, type Receipt, type TimedReceipt } fr
 import type { DirectFailure, PeerEventOf, UnansweredReason } from "../peer-events.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import { never, type Timer } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
 import { Dialer, type DialerEvent } from "./dialer.js";
+import { OwnInterest } from "./interest.js";
 import { reliableLimits } from "./lane.js";
-import { lossReportNumber } from "./loss-report.js";
 import { PendingRequests } from "./pending-requests.js";
-import { isReply, type ReliableMessages } from "./reliable-lane.js";
+import type { ReliableMessages } from "./reliable-sender.js";
 import { type PeerProcess, type Route, reliableIdleMs, type SessionSources } from "./remote-process.js";
-import type { Session, SessionContext } from "./session.js";
+import type { BroadcastObserver, Session, SessionContext } from "./session.js";
 import { SessionTable } from "./session-table.js";
+import { type FanoutSubject, subjectOf } from "./subject.js";
 
 /** A request to send messages to one peer. */
 export interface DirectRequest extends ReliableMessages {
@@ -36,7 +37,11 @@ export interface DirectRequest extends ReliableMessages {
 }
 
 /** Events of the sessions. */
-export type SessionEvent = PeerEventOf<"direct" | "answered" | "unanswered" | "sent" | "send-failed"> | DialerEvent;
+export type SessionEvent =
+  | PeerEventOf<"direct" | "answered" | "unanswered" | "sent" | "send-failed">
+  | DialerEvent
+  /** The reliable lane has delivered a frame that belongs to direct fan-out. */
+  | { readonly type: "fanout-relayed"; readonly subject: FanoutSubject; readonly message: Direct };
 
 /** The budget for {@link Sessions.prepareLink}. With it, 64 peers spend a tenth of a core on handshakes. */
 const preparationsPerSecond = 0.2;
@@ -89,14 +94,19 @@ export class Sessions {
         typeof route === "number" ? io.send(route, frame) : sources.links.sendOnConnection(route, frame),
       schedule: (session) => {
         this.#scheduled.add(session);
-        this.#timer.setBy(session.reliable.dueAt);
+        this.#timer.setBy(session.reliableDueAt);
       },
       checkBy: (at) => checkTimer.setBy(at <= sources.links.now ? at : Math.ceil(at / gridMs) * gridMs),
       settle: (now, token, failure) => this.#settle(now, token, failure),
-      replyBytes: () => [...this.#scheduled].reduce((sum, { reliable }) => sum + reliable.replies.bytes, 0),
+      replyBytes: () => [...this.#scheduled].reduce((sum, { reliableOut }) => sum + reliableOut.replies.bytes, 0),
     };
     this.table = new SessionTable(this.context);
     this.dialer = new Dialer(this.context, io);
+  }
+
+  /** Registers direct fan-out, which is constructed after the sessions. Must be called before the first input. */
+  observeBroadcasts(observer: BroadcastObserver): void {
+    (this.context as Writable<SessionContext>).observer = observer;
   }
 
   /** Sends messages, or one question, as one frame. The outcome is an event. */
@@ -110,7 +120,7 @@ export class Sessions {
     else {
       const session = this.table.open(process);
       if (session.isOver) this.#settle(now, token, "gone");
-      else session.reliable.send(now, request, token);
+      else session.reliableOut.send(now, request, token);
     }
     this.#setTimer();
   }
@@ -132,7 +142,7 @@ export class Sessions {
   /** A peer drains. @returns a function that says whether the messages and questions that it has coming are settled */
   flushTo(now: number, id: PeerId): () => boolean {
     this.#recall(now, id);
-    const watermarks = this.table.ofPeer(id).map(({ reliable }) => reliable.watermark());
+    const watermarks = this.table.ofPeer(id).map(({ reliableOut }) => reliableOut.watermark());
     return () => watermarks.every((isReached) => isReached());
   }
 
@@ -141,7 +151,7 @@ export class Sessions {
     const session = this.table.find(id, epoch);
     if (session === undefined) return false;
     if (session.hasReliableWork || now - session.reliableUsedAt < reliableIdleMs) return true;
-    return session.isPresent && (session.broadcast.isAwaited || now - session.broadcastUsedAt < broadcastIdleMs);
+    return session.isPresent && (session.broadcastOut.isAwaited || now - session.broadcastUsedAt < broadcastIdleMs);
   }
 
   /** A standing link has come up, has ended, or takes bytes again. */
@@ -152,7 +162,7 @@ export class Sessions {
       this.context.observer.linkLost(now, session);
       session.detach(now);
     }
-    session.broadcast.write(now);
+    session.broadcastOut.write(now);
     this.dialer.connect(now, session);
   }
 
@@ -166,14 +176,14 @@ export class Sessions {
         this.dialer.cancel(session);
         session.detach(now);
       }
-      session.reliable.giveUp(now, "gone");
+      session.reliableOut.giveUp(now, "gone");
     }
     this.#setTimer();
   }
 
   /** A process has shown that it runs. It gets the replies that were parked for it. */
   resume(now: number, { id, epoch }: PeerProcess): void {
-    if (!this.#hasLeft) this.table.find(id, epoch)?.reliable.resume(now);
+    if (!this.#hasLeft) this.table.find(id, epoch)?.reliableOut.resume(now);
   }
 
   /** Sends the acks that are owed, and fails everything that is open. */
@@ -181,10 +191,10 @@ export class Sessions {
     this.#hasLeft = true;
     this.dialer.leave();
     for (const { token } of this.#questions.all()) this.#unanswered(now, token, "closed");
-    for (const { reliable, broadcast } of this.table.all) {
-      if (broadcast.ackAt !== never) broadcast.sendAck("nothing");
-      reliable.sendAckBy(Number.MAX_VALUE);
-      reliable.giveUp(now, "left");
+    for (const { reliableOut, reliableIn, broadcastIn } of this.table.all) {
+      if (broadcastIn.ackAt !== never) broadcastIn.sendAck("nothing");
+      reliableIn.sendAckBy(Number.MAX_VALUE);
+      reliableOut.giveUp(now, "left");
     }
     this.context.directLinks.closeTo();
   }
@@ -202,7 +212,7 @@ export class Sessions {
       const { origin: id, epoch: itsEpoch, address } = frame.batch;
       if (id === contact.id) return;
       const session = this.table.open({ id, epoch: itsEpoch, address });
-      const message = session.reliable.receive(now, route, frame, this.#admits);
+      const message = session.reliableIn.receive(now, route, frame, this.#admits);
       if (message !== undefined) this.#deliver(now, session.key, message);
     }
     this.#setTimer();
@@ -259,11 +269,14 @@ export class Sessions {
   }
 
   #deliver(now: number, sessionKey: string, message: Direct): void {
-    const question = isReply(message) ? this.#questions.find(sessionKey, message.about) : undefined;
-    if (question !== undefined) {
-      if (!question.staysOpen) this.#questions.delete(question.token);
-      this.#io.emit(now, { type: "answered", token: question.token, message });
-    } else if (!isReply(message) || message.about === lossReportNumber) this.#io.emit(now, { type: "direct", message });
+    const subject = subjectOf(message);
+    if (subject.type === "application") this.#io.emit(now, { type: "direct", message });
+    else if (subject.type === "reply") {
+      const request = this.#questions.find(sessionKey, subject.seq);
+      if (request === undefined) return;
+      if (!request.staysOpen) this.#questions.delete(request.token);
+      this.#io.emit(now, { type: "answered", token: request.token, message });
+    } else this.#io.emit(now, { type: "fanout-relayed", subject, message });
   }
 
   #settle(now: number, token: number, code?: DirectFailure): void {
@@ -284,8 +297,9 @@ export class Sessions {
 
   #timeout(now: number): void {
     for (const session of [...this.#scheduled]) {
-      session.reliable.timeout(now);
-      if (session.reliable.isParked) this.#park(session);
+      session.reliableOut.timeout(now);
+      session.reliableIn.sendAckBy(now);
+      if (session.reliableOut.isParked) this.#park(session);
     }
     for (let due = this.#questions.first; due !== undefined && due.deadline <= now; due = this.#questions.first) {
       this.#unanswered(now, due.token, "timeout");
@@ -295,12 +309,13 @@ export class Sessions {
 
   #park(session: Session): void {
     this.#parked.delete(session);
-    let count = session.reliable.replies.count;
+    let count = session.reliableOut.replies.count;
     for (const other of [...this.#parked].reverse()) {
-      const { reliable } = other;
-      if (reliable.isParked) count += reliable.replies.count;
-      if (reliable.isParked && count > reliableLimits.allParkedReplies) reliable.giveUp(this.context.links.now, "left");
-      if (!reliable.isParked) this.#parked.delete(other);
+      const { reliableOut } = other;
+      if (reliableOut.isParked) count += reliableOut.replies.count;
+      if (reliableOut.isParked && count > reliableLimits.allParkedReplies)
+        reliableOut.giveUp(this.context.links.now, "left");
+      if (!reliableOut.isParked) this.#parked.delete(other);
     }
     this.#parked.add(session);
   }
@@ -309,7 +324,7 @@ export class Sessions {
   #setTimer(): void {
     let next = this.#questions.first?.deadline ?? never;
     for (const session of this.#scheduled) {
-      const { dueAt } = session.reliable;
+      const dueAt = session.reliableDueAt;
       if (dueAt === never) this.#scheduled.delete(session);
       else if (dueAt < next) next = dueAt;
     }

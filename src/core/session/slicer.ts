@@ -13,9 +13,13 @@ export function sliceOf({ topic, payload, note = "" }: Content, offset: number, 
 
 /** Joins the slices of one session. Their sender cuts one message at a time, and may give it up at any point. */
 export class SliceJoiner {
-  /** What has come of an incomplete payload. Only this class changes it. */
-  bytes = 0;
+  #bytes = 0;
   #payload: Uint8Array | undefined;
+
+  /** The bytes received so far of an incomplete payload. */
+  get bytes(): number {
+    return this.#bytes;
+  }
 
   /** @returns the whole message, `more` before its last slice, or `refused` for a slice that continues nothing */
   take(frame: Direct, maxPayloadBytes: number): Direct | "more" | "refused" {
@@ -24,13 +28,13 @@ export class SliceJoiner {
     const [offset, total] = [Number(head[1]), Number(head[2])];
     const { topic, payload: slice } = frame.batch.messages[0]!;
     if (offset + slice.length > total || total > maxPayloadBytes) return "refused";
-    if (offset === 0) [this.#payload, this.bytes] = [new Uint8Array(total), 0];
+    if (offset === 0) [this.#payload, this.#bytes] = [new Uint8Array(total), 0];
     const payload = this.#payload;
-    if (payload?.length !== total || offset !== this.bytes) return "refused";
+    if (payload?.length !== total || offset !== this.#bytes) return "refused";
     payload.set(slice, offset);
-    this.bytes += slice.length;
-    if (this.bytes < total) return "more";
-    [this.#payload, this.bytes] = [undefined, 0];
+    this.#bytes += slice.length;
+    if (this.#bytes < total) return "more";
+    [this.#payload, this.#bytes] = [undefined, 0];
     return { ...frame, batch: new NewBatch(frame.batch, [{ topic, payload, note: head[3] || undefined }]) };
   }
 }

@@ -12,7 +12,8 @@ import { FlapDamping, type FlapDampingEvent } from "../failure/flap-damping.js";
 import { type HealthCheckEvent, HealthChecker } from "../failure/health-checker.js";
 import { Suspicion, type SuspicionEvent } from "../failure/suspicion.js";
 import { UntestedPeers } from "../failure/untested-peers.js";
-import { DirectFanout, type FanoutEvent } from "../fanout/direct-fanout.js";
+import { DirectFanout } from "../fanout/direct-fanout.js";
+import type { FanoutEvent } from "../fanout/events.js";
 import { CatchUp, type CatchUpEvent } from "../history/catch-up.js";
 import { FinalSync } from "../history/final-sync.js";
 import { Gaps, type GapsEvent, type IsRunning } from "../history/gaps.js";
@@ -192,7 +193,7 @@ export class Components {
     const isLarge = () => this.holdsAll && this.directory.table.present > smallNetworkMax;
     this.keepalive = new Keepalive(config.links, io, isLarge);
     const { history, sequencer, keepalive, own } = this;
-    const isComing: IsComing = (id, knownSince) => this.fanout.isComing(links.now, id, knownSince);
+    const isComing: IsComing = (id, knownSince) => this.fanout.receiver.isComing(links.now, id, knownSince);
     const fetch = new RepairFetcher(history, io, isComing, (id) => links.lastDownloadFrom(id));
     this.plumtree = new Plumtree(self.contact.id, config.broadcast, history, fetch, io);
     this.repairSender = new RepairSender(history, io, signatures, links);

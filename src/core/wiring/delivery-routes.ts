@@ -9,7 +9,6 @@ type Targets = Pick<
   | "comparison"
   | "counters"
   | "effects"
-  | "fanout"
   | "gaps"
   | "history"
   | "joinStatus"
@@ -74,11 +73,5 @@ export class DeliveryRoutes {
     // Entries restored from files may be unknown to the neighbors.
     if (state.size > 0) for (const neighbor of neighbors) comparison.compare(neighbor, ["entries"]);
     effects.notify(event);
-  }
-
-  onDirectMessage(now: number, event: EventOf<"direct">): void {
-    const { effects, fanout } = this.#components;
-    if (event.message.about === 0) effects.notify(event);
-    else fanout.receiveRelayed(now, event.message);
   }
 }

@@ -294,7 +294,10 @@ export class EventRouter {
 
       // Direct messages
       case "direct":
-        this.#delivery.onDirectMessage(now, event);
+        components.effects.notify(event);
+        break;
+      case "fanout-relayed":
+        components.fanout.receiver.receiveRelayed(now, event.subject, event.message);
         break;
       case "corresponds":
         components.sessions.accept(now, event.link, event.contact, event.message);

@@ -155,9 +155,10 @@ export class FrameDispatcher {
       // Older releases send these on a channel.
       if ((connection.hello.capabilities & sessionCapability) === 0) return false;
       sessions.receive(now, connection, connection.hello.self.id, message);
-    } else if (type === "straight" || type === "straight-receipt") fanout.receive(now, connection, message);
+    } else if (type === "straight" || type === "straight-receipt") fanout.receiver.receive(now, connection, message);
     else if (type === "timed-receipt") sessions.receiveTimed(now, connection, message);
-    else if (type === "interest" || type === "dropped" || type === "spread") fanout.receive(now, connection, message);
+    else if (type === "interest" || type === "dropped" || type === "spread")
+      fanout.receiver.receive(now, connection, message);
     else if (type === "dial-request") requestedDials.test(now, connection, message);
     else if (type === "dial-report") dialability.reported(now, connection, message);
     else if (type === "call") requestedDials.called(now, connection, message);

@@ -91,7 +91,7 @@ test.each([
   const session = sessions.table.find(other.id, 1)!;
   expect(session.ownRoute).toBeUndefined();
   const ends = { to: processOf(1).id, toEpoch: 1, by: other.id, byEpoch: 1 };
-  const ack = { type, ...ends, seq: session.reliable.sentSeq, sentAt: 3_500, delayMs: 3_500 };
+  const ack = { type, ...ends, seq: session.reliableOut.sentSeq, sentAt: 3_500, delayMs: 3_500 };
   if (method === "receive") sessions.receive(3_500, standing, other.id, ack);
   else sessions.receiveTimed(3_500, standing, ack);
   expect(session.ownRoute).toBe(standing);

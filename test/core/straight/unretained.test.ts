@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { applyPage, OwnInterest } from "../../../src/compat/core/session/interest.js";
 import { straightCapability } from "../../../src/core/model/message.js";
+import { applyPage, OwnInterest } from "../../../src/core/session/interest.js";
 import { OwnTopics } from "../../../src/core/topics/own-topics.js";
 import { TopicSet } from "../../../src/core/topics/topic-set.js";
 import { stateOf } from "../../support/api-world.js";

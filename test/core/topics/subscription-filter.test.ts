@@ -1,6 +1,6 @@
 /** The Bloom filter with which a publisher of `retain: false` skips most peers. It must never skip a reader. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { BroadcastLane } from "../../../src/core/session/broadcast-lane.js";
+import { SubscriptionFilter } from "../../../src/core/session/subscription-filter.js";
 import { TopicSet } from "../../../src/core/topics/topic-set.js";
 import { settled, upTo } from "../straight/streams.js";
 
@@ -18,7 +18,7 @@ async function fleet() {
 
 test("a message with one reader looks up the topics of few peers", async () => {
   const { publish } = await fleet();
-  const reads = vi.spyOn(BroadcastLane.prototype, "reads");
+  const reads = vi.spyOn(SubscriptionFilter.prototype, "reads");
   onTestFinished(() => reads.mockRestore());
   await publish("own3");
   expect(new Set(reads.mock.contexts).size).toBeLessThan(4);

@@ -3,9 +3,11 @@
  *
  * That release tells it on the link to each publisher. While such a peer is in the network, all do: see `core/topics/`.
  */
-import { type InterestPage, interestPageMax, type TopicEntry } from "../../../core/model/message.js";
-import { type OwnTopics, toldMax } from "../../../core/topics/own-topics.js";
-import { exact, type TopicSet } from "../../../core/topics/topic-set.js";
+
+import { type InterestPage, interestPageMax, type TopicEntry } from "../model/message.js";
+import { type OwnTopics, toldMax } from "../topics/own-topics.js";
+import { exact, type TopicSet } from "../topics/topic-set.js";
+import type { Writable } from "../writable.js";
 
 /** Applies a page of another peer. One that tells far more topics than any release does counts as reading all. */
 export function applyPage(interest: TopicSet, { added, removed }: InterestPage): void {
@@ -17,9 +19,11 @@ export function applyPage(interest: TopicSet, { added, removed }: InterestPage):
 /** The interest of this peer. */
 export class OwnInterest {
   /** Grows with each {@link takeChanges}. */
-  version = 1;
+  readonly version: number = 1;
+  readonly #writable: Writable<OwnInterest> = this;
   /** The entries of the table that have changed since then. */
-  readonly changed = new Set<string>();
+  readonly #changed = new Set<string>();
+  readonly changed: ReadonlySet<string> = this.#changed;
   readonly #own: OwnTopics;
   #refits = 0;
 
@@ -27,13 +31,17 @@ export class OwnInterest {
     this.#own = own;
   }
 
+  markChanged(topic: string): void {
+    this.#changed.add(topic);
+  }
+
   /** Begins the next version. @returns its pages for peers that have the version before */
   takeChanges(): InterestPage[] {
-    const changes = this.#own.entriesOf("subscribes", this.changed);
+    const changes = this.#own.entriesOf("subscribes", this.#changed);
     const isWhole = this.#refits !== this.#own.refits;
     this.#refits = this.#own.refits;
-    this.changed.clear();
-    this.version++;
+    this.#changed.clear();
+    this.#writable.version++;
     return isWhole ? this.whole() : this.#pagesOf(changes, false);
   }
 

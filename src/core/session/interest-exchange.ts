@@ -4,40 +4,44 @@
  * Current peers use the exchange with each other only as a round trip: its answer shows that a link works again, and
  * comes behind the batches that were held back.
  */
-import type { InterestPage, StraightMessage, StraightReceipt } from "../../../core/model/message.js";
-import { TopicSet } from "../../../core/topics/topic-set.js";
+import type { InterestPage, StraightMessage, StraightReceipt } from "../model/message.js";
+import { TopicSet } from "../topics/topic-set.js";
+import type { Writable } from "../writable.js";
 import { applyPage, type OwnInterest } from "./interest.js";
 
-/** The drop-oldest lane of the session. */
-interface Lane {
-  send(frame: StraightMessage): void;
-  sendAck(wants: StraightReceipt["wants"]): void;
-  expectAck(now: number): void;
-  progressed(now: number): void;
-  interestChanged(now: number): void;
+/** The parts of its session that the exchange uses. */
+interface SessionParts {
+  sendControl(frame: StraightMessage): void;
+  readonly broadcastIn: { sendAck(wants: StraightReceipt["wants"]): void };
+  readonly broadcastOut: {
+    expectAck(now: number): void;
+    progressed(now: number): void;
+    interestChanged(now: number): void;
+  };
 }
 
 /** The interests of this process and one other. */
 export class InterestExchange {
   /** What the other process has told, and its version. Undefined if it was not asked. */
-  theirs: TopicSet | undefined = undefined;
-  version = 0;
-  isAsking = false;
+  readonly theirs: TopicSet | undefined = undefined;
+  readonly version: number = 0;
+  readonly isAsking: boolean = false;
   /** Whether it is told the changes of this peer's interest. */
-  isWatching = false;
+  readonly isWatching: boolean = false;
   /** The versions of this peer's interest that it has acknowledged, and of which a relay has warned it. */
-  ackedVersion = 0;
-  warnedVersion = 0;
-  isBeingWarned = false;
+  readonly ackedVersion: number = 0;
+  readonly warnedVersion: number = 0;
+  readonly isBeingWarned: boolean = false;
+  readonly #writable: Writable<InterestExchange> = this;
   readonly #own: OwnInterest;
-  readonly #lane: Lane;
+  readonly #session: SessionParts;
   #outdatedBelow = 0;
   /** A new interest counts only when it is whole. */
   #incomplete: TopicSet | undefined;
 
-  constructor(own: OwnInterest, lane: Lane) {
+  constructor(own: OwnInterest, session: SessionParts) {
     this.#own = own;
-    this.#lane = lane;
+    this.#session = session;
   }
 
   get isUnacked(): boolean {
@@ -56,27 +60,38 @@ export class InterestExchange {
   /** Asks for the interest, now and at each change. */
   ask(now: number): void {
     if (this.isAsking) return;
-    this.isAsking = true;
-    this.#lane.sendAck("interest");
-    this.#lane.expectAck(now);
+    this.#writable.isAsking = true;
+    this.#session.broadcastIn.sendAck("interest");
+    this.#session.broadcastOut.expectAck(now);
   }
 
   /** Tells this peer's interest, now and at each change. */
   tell(now: number, pages: readonly InterestPage[] = this.#own.whole()): void {
-    this.isWatching = true;
-    for (const page of pages) this.#lane.send(page);
-    if (this.isUnacked) this.#lane.expectAck(now);
+    this.#writable.isWatching = true;
+    for (const page of pages) this.#session.sendControl(page);
+    if (this.isUnacked) this.#session.broadcastOut.expectAck(now);
   }
 
   /** Asks for the batches that are held back. An interest without changes does that: its ack comes behind them. */
   askForHeld(version: number): void {
-    this.#lane.send({ type: "interest", version, isNew: false, isLast: true, added: [], removed: [] });
+    this.#session.sendControl({ type: "interest", version, isNew: false, isLast: true, added: [], removed: [] });
+  }
+
+  /** A relayed notice that this peer's interest has changed is now in flight. */
+  beginWarning(): void {
+    this.#writable.isBeingWarned = true;
+  }
+
+  /** The notice about this version was acknowledged, or has failed. */
+  endWarning(version: number, isAcked: boolean): void {
+    this.#writable.isBeingWarned = false;
+    if (isAcked) this.#writable.warnedVersion = version;
   }
 
   acked(now: number, version: number): void {
     if (version <= this.ackedVersion) return;
-    this.ackedVersion = version;
-    this.#lane.progressed(now);
+    this.#writable.ackedVersion = version;
+    this.#session.broadcastOut.progressed(now);
   }
 
   receive(now: number, page: InterestPage): void {
@@ -86,15 +101,15 @@ export class InterestExchange {
     if (changed !== undefined) applyPage(changed, page);
     if (!page.isLast) return;
     const isAnswer = this.isAsking && this.#incomplete !== undefined;
-    this.theirs = changed;
+    this.#writable.theirs = changed;
     this.#incomplete = undefined;
-    this.version = page.version;
-    this.#lane.interestChanged(now);
+    this.#writable.version = page.version;
+    this.#session.broadcastOut.interestChanged(now);
     if (isAnswer) {
-      this.isAsking = false;
-      this.#lane.progressed(now);
+      this.#writable.isAsking = false;
+      this.#session.broadcastOut.progressed(now);
     }
-    this.#lane.sendAck("nothing");
+    this.#session.broadcastIn.sendAck("nothing");
   }
 
   /** The other interest has a version that no link has brought. Until one does, the process reads everything. */
@@ -106,8 +121,8 @@ export class InterestExchange {
 
   /** The table serves again. */
   end(): void {
-    this.theirs = undefined;
-    this.isWatching = this.isAsking = false;
+    this.#writable.theirs = undefined;
+    this.#writable.isWatching = this.#writable.isAsking = false;
     this.#outdatedBelow = 0;
   }
 }

@@ -18,14 +18,16 @@ import type { PooledConnection } from "../links/connection-pool.js";
 import { type Batch, type Content, lastOfBatch, NewBatch } from "../model/batch.js";
 import { ackDelayCapability, type Direct, type DirectKind, sessionCapability } from "../model/message.js";
 import type { DirectFailure } from "../peer-events.js";
-import { AckDelay, type AckTiming, stallResolutionMs } from "../timing/ack-delay.js";
+import { AckDelay, type AckTiming } from "../timing/ack-delay.js";
 import { backoffMs } from "../timing/backoff.js";
 import { MinRttEstimator } from "../timing/min-rtt.js";
 import { never } from "../timing/timers.js";
 import type { Flow } from "../timing/uplink-window.js";
+import type { Writable } from "../writable.js";
 import { Lane, reliableLimits as limits } from "./lane.js";
 import type { LaneContext, RemoteProcess, Route } from "./remote-process.js";
-import { SliceJoiner, sliceOf } from "./slicer.js";
+import { sliceOf } from "./slicer.js";
+import { isReply } from "./subject.js";
 
 /**
  * A frame never overtakes an earlier one with the same key:
@@ -40,7 +42,7 @@ export type OrderingKey = number | "job" | DirectKind | "none";
 /** Messages that go out as one frame. */
 export interface ReliableMessages {
   readonly kind: DirectKind;
-  /** The number of the question that this answers. Otherwise 0, but see `BroadcastLane.relay`. */
+  /** The number of the question that this answers. Otherwise 0, but see `BroadcastSender.relay`. */
   readonly about: number;
   /** At least one message. The caller must not change them afterwards. */
   readonly contents: readonly Content[];
@@ -55,6 +57,11 @@ export interface ReliableMessages {
 
 /** Who is told the outcome: the application by its token, or a part of the core. */
 type Outcome = number | ((now: number, isAcked: boolean) => void);
+
+/** The parts of its session that the sender uses. */
+interface SessionParts extends RemoteProcess {
+  readonly reliableIn: { takeAck(now: number): number };
+}
 
 interface Entry {
   readonly messages: ReliableMessages;
@@ -84,21 +91,9 @@ const silenceMaxMs = 12_000;
 const slowBytesPerMs = 250;
 /** A payload up to one TLS record waits for no larger one with another ordering key. */
 export const smallMaxBytes = 16_384;
-/** The ack of a question waits to be piggybacked on the answer. */
-export const questionAckDelayMs = 50;
-/** The ack of a reply waits for the next question, but briefly: a closing responder waits for that ack. */
-const replyAckDelayMs = 5;
-
-/** Less than this fills no window. On a saturated machine every ack is late, and timing them all would add to its load. */
-const burstMinBytes = 4_096;
 
 /** See `windowMinBytes`. It is longer than a round trip over a satellite, or the window could not grow there. */
 const rateMs = 1_000;
-
-/** Whether it replies to a question. */
-export function isReply({ kind, about }: Pick<Direct, "kind" | "about">): boolean {
-  return about !== 0 && kind !== "message";
-}
 
 /** The key of the frames that must wait while this one does. */
 function blockedKeyOf({ kind, orderingKey }: ReliableMessages): OrderingKey {
@@ -106,7 +101,7 @@ function blockedKeyOf({ kind, orderingKey }: ReliableMessages): OrderingKey {
 }
 
 /** Whether the other end of a route sends and reads timed receipts. */
-function hasAckDelay(route: Route | undefined): route is PooledConnection {
+export function hasAckDelay(route: Route | undefined): route is PooledConnection {
   return typeof route === "object" && (route.hello.capabilities & ackDelayCapability) !== 0;
 }
 
@@ -120,50 +115,38 @@ function cut(rest: Entry, bytes: number): Entry {
 }
 
 /** The reliable lane of one session. */
-export class ReliableLane {
+export class ReliableSender {
   /** What is queued, by the limit that applies. Replies have their own, because their sender can't slow down. */
   readonly requests = { count: 0, bytes: 0 };
   readonly replies = { count: 0, bytes: 0 };
   readonly control = { count: 0, bytes: 0 };
   /** The last number in each direction. */
-  sentSeq = 0;
-  receivedSeq = 0;
+  readonly sentSeq: number;
+  /** When {@link timeout} must run, provided that the lane is active. */
+  readonly retryAt: number = never;
   /** Whether it holds only failures for an absent asker. These cause no dials. */
-  isParked = false;
-  readonly joiner = new SliceJoiner();
+  readonly isParked: boolean = false;
   readonly distance = new MinRttEstimator();
+  readonly #writable: Writable<ReliableSender> = this;
   /** When the oldest unacknowledged frame was written, if it measures the distance. */
   #timedAt = never;
-  readonly #remote: RemoteProcess;
+  readonly #remote: SessionParts;
   readonly #context: LaneContext;
   readonly #queue = new Lane<Entry>();
   /** Large entries that wait for room in the window of slices, and what must not pass them. */
   readonly #bulk = new Queue<Entry>();
   readonly #lastOfKey = new Map<OrderingKey, Entry>();
   readonly #slices: Flow;
-  /** The numbers of refused messages that their sender may still hold. */
-  readonly #refused = new Queue<number>();
   #writtenOn: Route | undefined;
   /** The payload that was acknowledged within {@link rateMs} before the last ack, and the time of that ack. */
   #recentBytes = 0;
   #ackedAt = -never;
   readonly #ackDelay = new AckDelay();
   #retries = 0;
-  #retryAt = never;
   #expiresAt = never;
-  /** The ack that this side owes. It goes back on the route of the last frame. */
-  #ackAt = never;
-  #ackRoute: Route | undefined;
-  #unackedBytes = 0;
-  /** The earliest time at which a frame that it covers may have arrived. */
-  #arrivedAt = never;
-  /** Whether it covers a slice, whose sender measures the link by it. */
-  #coversSlice = false;
-  /** The payload that has come since the last pause, and the time of its last frame. */
-  #burstBytes = 0;
-  #receivedAt = -never;
 
-  constructor(remote: RemoteProcess, context: LaneContext) {
+  constructor(remote: SessionParts, context: LaneContext, sentSeq: number) {
+    this.sentSeq = sentSeq;
     this.#remote = remote;
     this.#context = context;
     this.#slices = context.io.admission.uplink.open(limits.windowBytes);
@@ -171,11 +154,6 @@ export class ReliableLane {
 
   get isActive(): boolean {
     return this.#queue.size > 0 && !this.isParked;
-  }
-
-  /** When {@link timeout} must run. */
-  get dueAt(): number {
-    return Math.min(this.#ackAt, this.isActive ? this.#retryAt : never);
   }
 
   send(now: number, messages: ReliableMessages, outcome: Outcome): void {
@@ -241,11 +219,10 @@ export class ReliableLane {
       if (queue.writtenCount === 0) this.#timedAt = kind === "question" && queue.next.slicedAt === never ? now : never;
       queue.next.writtenAt = now;
       queue.advance();
-      if (this.#ackAt !== never) this.#sendTimedAck(now);
-      this.#clearAck();
+      const heard = this.#remote.reliableIn.takeAck(now);
       // Earlier numbers were acknowledged or given up, so the receiver must not wait for them.
       const first = (queue.first?.batch ?? broken("frames are numbered in order")).seq;
-      const frame: Direct = { type: "direct", to, toEpoch, kind, about, first, heard: this.#ackSeq, batch };
+      const frame: Direct = { type: "direct", to, toEpoch, kind, about, first, heard, batch };
       // The signature keeps a relay from forging frames in this peer's name.
       this.#context.send(route, isRelayed ? this.#context.self.signatures.sign(frame) : frame);
     }
@@ -275,72 +252,23 @@ export class ReliableLane {
     return true;
   }
 
-  /** A frame has come. @returns its message, unless it is a duplicate, is refused, or awaits more slices */
-  receive(now: number, route: Route, frame: Direct, admits: (topic: string) => boolean): Direct | undefined {
-    const { batch, first, kind } = frame;
-    this.receivedSeq = Math.max(this.receivedSeq, first - 1);
-    while (this.#refused.first !== undefined && this.#refused.first < first) this.#refused.shift();
-    const isNext = batch.seq === this.receivedSeq + 1 && (kind !== "question" || this.replies.count < limits.replies);
-    const taken = isNext ? this.joiner.take(frame, this.#context.maxPayloadBytes) : "refused";
-    if (taken !== "refused") this.receivedSeq = lastOfBatch(batch);
-    const message = typeof taken === "string" ? undefined : taken;
-    const isRefused = message?.kind === "message" && message.about === 0 && !batch.topics.every(admits);
-    if (isRefused) this.#refused.push(batch.seq);
-    if (message?.kind === "no-handler") this.#dropRefused(now, message.about);
-    this.#unackedBytes += batch.payloadBytes;
-    // The sender's windows grow with these acks, and that of slices measures their delay.
-    const isPrompt = kind === "message" || taken !== frame || this.#unackedBytes > smallMaxBytes;
-    const delayMs = isPrompt ? 0 : kind === "question" ? questionAckDelayMs : replyAckDelayMs;
-    this.#ackAt = Math.min(this.#ackAt, now + delayMs);
-    this.#ackRoute = route;
-    this.#arrivedAt = Math.min(this.#arrivedAt, now - this.#context.links.stalledMs);
-    this.#coversSlice ||= taken !== frame;
-    this.#burstBytes = batch.payloadBytes + (now - this.#receivedAt > stallResolutionMs ? 0 : this.#burstBytes);
-    this.#receivedAt = now;
-    this.acked(now, frame.heard);
-    this.resume(now);
-    if (isRefused) this.#refuse(now, batch);
-    this.sendAckBy(now);
-    if (this.#ackAt !== never) this.#remote.schedule();
-    return isRefused ? undefined : message;
-  }
-
-  /** Sends an ack that could not be piggybacked, if it is due by then. */
-  sendAckBy(at: number): void {
-    if (this.#ackAt > at || this.#ackRoute === undefined) return;
-    const isSent = this.#sendTimedAck(this.#context.links.now);
-    this.#clearAck();
-    if (isSent) return;
-    const { id: to, epoch: toEpoch } = this.#remote.process;
-    const { contact, epoch: byEpoch } = this.#context.self;
-    this.#context.send(this.#ackRoute, {
-      type: "receipt",
-      to,
-      toEpoch,
-      by: contact.id,
-      byEpoch,
-      seq: this.#ackSeq,
-    });
-  }
-
   /** The own route is gone, so a relay should take over unless a dial is quick. */
   retrySoon(now: number): void {
     if (!this.isActive || !this.#remote.isListed) return;
-    this.#retryAt = Math.min(this.#retryAt, now + retryMs / 10);
+    this.#writable.retryAt = Math.min(this.retryAt, now + retryMs / 10);
     this.#remote.schedule();
   }
 
   timeout(now: number): void {
-    if (this.isActive && this.#retryAt <= now) {
+    if (this.isActive && this.retryAt <= now) {
       const { progressAt } = this.#remote;
       if (progressAt + limits.timeoutMs > this.#expiresAt) this.#setDeadlines(progressAt);
     }
-    if (this.isActive && this.#retryAt <= now) {
+    if (this.isActive && this.retryAt <= now) {
       const { load } = this.#context.io;
       if (load.afterTurns(this.#expiresAt - limits.timeoutMs, limits.timeoutMs) <= now) this.#expire(now);
       else this.#retry(now);
     }
-    this.sendAckBy(now);
   }
 
   /** Fails everything. Replies stay while their asker may run. They get new numbers; the asker ignores a second one. */
@@ -357,37 +285,11 @@ export class ReliableLane {
       const reply = failure === "timeout" ? this.#failureFor(messages, "its answer could not be delivered") : messages;
       this.#queue.push(this.#count(this.#entryOf(reply, undefined), 1));
     }
-    this.isParked &&= this.#queue.size > 0;
-  }
-
-  get #ackSeq(): number {
-    return this.#refused.first === undefined ? this.receivedSeq : this.#refused.first - 1;
-  }
-
-  /** Sends the owed ack with its delay, if the sender could take that delay for a slow link. @returns whether it has */
-  #sendTimedAck(now: number): boolean {
-    const [link, delayMs] = [this.#ackRoute, now - this.#arrivedAt];
-    const isLateBurst = this.#burstBytes >= burstMinBytes && delayMs > questionAckDelayMs + stallResolutionMs;
-    if (!this.#coversSlice && !isLateBurst) return false;
-    // A relay would take the ack for its own.
-    if (!hasAckDelay(link) || link.hello.self.id !== this.#remote.process.id) return false;
-    this.#context.links.sendOnConnection(link, { type: "timed-receipt", seq: this.#ackSeq, sentAt: now, delayMs });
-    return true;
-  }
-
-  #clearAck(): void {
-    this.#ackAt = this.#arrivedAt = never;
-    this.#unackedBytes = 0;
-    this.#coversSlice = false;
-  }
-
-  #refuse(now: number, { seq, topics, publishedAt }: Batch): void {
-    const contents = [{ topic: topics[0]!, payload: new Uint8Array(0) }];
-    this.send(now, { kind: "no-handler", about: seq, orderingKey: "none", contents, publishedAt }, () => {});
+    this.#writable.isParked &&= this.#queue.size > 0;
   }
 
   /** Fails the message with this number, if there is one. Refusals come in order, so all before it was accepted. */
-  #dropRefused(now: number, seq: number): void {
+  dropRefused(now: number, seq: number): void {
     for (let index = 0; ; index++) {
       const entry = this.#queue.at(index);
       if (entry?.batch === undefined || entry.batch.seq > seq) return;
@@ -470,11 +372,11 @@ export class ReliableLane {
     if (kind === "question" && this.sentSeq < questionFloorOf(epoch)) {
       // The receiver skips numbers only below the first unacknowledged one.
       if (entry !== this.#queue.first) return undefined;
-      this.sentSeq = questionFloorOf(epoch);
+      this.#writable.sentSeq = questionFloorOf(epoch);
     }
     const seq = this.sentSeq + 1;
     const isSlice = entry.bytes < contents[0]!.payload.length;
-    this.sentSeq += contents.length;
+    this.#writable.sentSeq += contents.length;
     if (kind === "question" && typeof entry.outcome === "number")
       this.#context.questions.numbered(entry.outcome, this.#remote.key, seq);
     const part = isSlice ? [sliceOf(contents[0]!, entry.offset, entry.bytes)] : contents;
@@ -498,7 +400,7 @@ export class ReliableLane {
 
   /** Something has moved, so all deadlines begin again. */
   #restart(now: number): void {
-    this.isParked = false;
+    this.#writable.isParked = false;
     this.#setDeadlines(now);
     this.write(now);
   }
@@ -511,7 +413,7 @@ export class ReliableLane {
 
   #retryLater(now: number): void {
     const transferMs = Math.floor((this.#queue.first?.bytes ?? 0) / slowBytesPerMs);
-    this.#retryAt = now + Math.min(backoffMs(this.#retries, retryMs, retryMaxMs) + transferMs, retryMaxMs);
+    this.#writable.retryAt = now + Math.min(backoffMs(this.#retries, retryMs, retryMaxMs) + transferMs, retryMaxMs);
     this.#remote.schedule();
   }
 
@@ -529,7 +431,7 @@ export class ReliableLane {
       !io.admission.permits("optional") && remote.isDialing && remote.dials === 1 && this.#writtenOn === undefined;
     if ((isSlow && remote.isConnected) || awaitsDial) {
       // On a grid, so that all sessions share one wake-up.
-      this.#retryAt = (Math.floor(now / retryMs) + 2) * retryMs;
+      this.#writable.retryAt = (Math.floor(now / retryMs) + 2) * retryMs;
       return;
     }
     if (remote.reroute(now, ++this.#retries % stuckRetries === 0)) this.#queue.rewind();
@@ -546,6 +448,6 @@ export class ReliableLane {
     else for (const entry of all) if (entry.messages.kind !== "question") this.#tell(now, entry, "timeout");
     if (this.#queue.size === 0) return;
     if (isListed) this.#restart(now);
-    else this.isParked = true;
+    else this.#writable.isParked = true;
   }
 }

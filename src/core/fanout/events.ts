@@ -1,0 +1,30 @@
+import type { Batch, MessageId } from "../model/batch.js";
+import type { PeerId } from "../model/identity.js";
+import type { Forward } from "../model/message.js";
+import type { Gap } from "../peer-events.js";
+import { fingerprintOf } from "../session/remote-process.js";
+import type { FanoutSenderEvent } from "./sender.js";
+
+/** Events of direct fan-out. */
+export type FanoutEvent =
+  /** A batch has come from its origin. `isForAll`: the origin sends it to all peers that this one knows. */
+  | { readonly type: "first-hand"; readonly batch: Batch; readonly ageMs: number; readonly isForAll: boolean }
+  | { readonly type: "unretained"; readonly batch: Batch; readonly arrivedAt: number }
+  | FanoutSenderEvent
+  /** Queues have become shorter, or a slow reader is no longer waited for. */
+  | { readonly type: "readers-have-room" }
+  /** Some peer may lack these messages, so they must be announced. */
+  | ({ readonly type: "incomplete"; readonly count: number } & MessageId)
+  /** A batch that went straight must go on along a tree, to the neighbors that did not get it so. */
+  | {
+      readonly type: "relay";
+      readonly id: MessageId;
+      readonly tree: PeerId;
+      readonly isFor: (id: PeerId, epoch: number) => boolean;
+    }
+  | { readonly type: "gap"; readonly gap: Gap };
+
+/** The event that forwards a batch to the peers that its publisher has no connection to. */
+export function relayEventOf(id: MessageId, { tree, to }: Forward): FanoutEvent {
+  return { type: "relay", id, tree, isFor: (peer, epoch) => to.includes(fingerprintOf(peer, epoch) >>> 0) };
+}

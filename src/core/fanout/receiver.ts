@@ -1,0 +1,200 @@
+import type { ComponentContext } from "../component.js";
+import type { PooledConnection } from "../links/connection-pool.js";
+import type { MessageId } from "../model/batch.js";
+import type { Direct, StraightMessage } from "../model/message.js";
+import { queuedBytesOf } from "../session/broadcast-receiver.js";
+import type { Session, SessionContext } from "../session/session.js";
+import type { SessionTable } from "../session/session-table.js";
+import type { FanoutSubject } from "../session/subject.js";
+import { never, type Timer } from "../timing/timers.js";
+import { type FanoutEvent, relayEventOf } from "./events.js";
+import type { InterestRounds } from "./interest-rounds.js";
+import type { FanoutSources } from "./route-selector.js";
+import { holdMs } from "./sender.js";
+import type { SubscriptionTimes } from "./subscription-times.js";
+
+/** Limit for all frames that wait for their publisher's directory record. */
+const earlyMaxBytes = 16_777_216;
+
+/** What the receiver needs from the rest of direct fan-out. */
+interface ReceiverSources extends FanoutSources {
+  readonly rounds: InterestRounds;
+  readonly subscriptionTimes: SubscriptionTimes;
+}
+
+/**
+ * Handles the incoming frames of direct fan-out: passes each to its session, and emits the new batches and gaps.
+ *
+ * The application must learn of a peer before it gets that peer's messages. If a batch arrives ahead of its publisher's
+ * directory record, the connection's frames are therefore buffered until the record arrives or the connection closes.
+ *
+ * Invariants:
+ * - The frames of one connection are handled in order.
+ * - A `straight` frame is accepted only on a connection to its batch's origin.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#direct-fan-out
+ */
+export class FanoutReceiver {
+  readonly #sources: ReceiverSources;
+  readonly #context: SessionContext;
+  readonly #table: SessionTable;
+  readonly #io: ComponentContext<FanoutEvent>;
+  readonly #checkTimer: Timer;
+  /** The frames that wait for a directory record. */
+  readonly #early = new Map<PooledConnection, StraightMessage[]>();
+  #earlyBytes = 0;
+  #hasLeft = false;
+
+  constructor(sources: ReceiverSources, io: ComponentContext<FanoutEvent>) {
+    this.#sources = sources;
+    this.#context = sources.sessions.context;
+    this.#table = sources.sessions.table;
+    this.#io = io;
+    this.#checkTimer = io.timers.get("check-readers");
+  }
+
+  get isBuffering(): boolean {
+    return this.#early.size > 0;
+  }
+
+  /** Whether a message is still expected directly from its publisher, so that fetching it would create a duplicate. */
+  isComing(now: number, { origin, epoch, seq }: MessageId, knownSince = -never): boolean {
+    const session = this.#table.find(origin, epoch);
+    if (session?.link === undefined || !session.isPresent) return false;
+    const { retainedSeq, retainedAt } = session.broadcastIn;
+    const since = seq === retainedSeq + 1 ? Math.max(retainedAt, knownSince) : retainedAt;
+    return retainedSeq > 0 && seq > retainedSeq && now < since + this.#io.load.scale(3 * holdMs);
+  }
+
+  receive(now: number, connection: PooledConnection, frame: StraightMessage): void {
+    const { self, members, links, topics, ownInterest } = this.#context;
+    const { self: sender, epoch } = connection.hello;
+    const origin = sender.id;
+    // Without a secret, anybody can greet in this peer's name.
+    if (this.#hasLeft || origin === self.contact.id) return;
+    const isEarly = frame.type === "straight" && members.get(origin) === undefined;
+    if ((isEarly || this.#early.size > 0) && this.#postpones(connection, frame, isEarly)) return;
+    const session = this.#table.onLink(now, connection);
+    const { broadcastIn, broadcastOut, interest } = session;
+    const queuedBytes = broadcastOut.queue.bytes;
+    session.markBroadcastUse(now);
+    if (!session.isPresent) this.#table.outdate();
+    switch (frame.type) {
+      case "straight": {
+        const { batch, ageMs, forward } = frame;
+        // The link proves only who has sent the batch.
+        if (batch.origin !== origin || batch.epoch !== epoch) links.cut(connection.link);
+        else if (broadcastIn.receive(now, frame)) {
+          if (frame.isRetained) {
+            this.#table.present(now);
+            this.#io.emit(now, {
+              type: "first-hand",
+              batch,
+              ageMs,
+              isForAll: (frame.audience | 0) === this.#table.audience,
+            });
+            if (forward !== undefined) this.#io.emit(now, relayEventOf(batch, forward));
+          } else this.#io.emit(now, { type: "unretained", batch, arrivedAt: now - ageMs });
+        }
+        if (ownInterest.changed.size > 0) {
+          this.#sources.rounds.sendChangesBy(now + holdMs);
+          topics.announce(now + holdMs);
+        }
+        if (frame.heard > 0) broadcastOut.acked(now, frame.heard);
+        break;
+      }
+      case "straight-receipt":
+        if (frame.version > 0) interest.acked(now, frame.version);
+        broadcastOut.acked(now, frame.heard);
+        if (frame.wants === "receipt") broadcastIn.sendAck("nothing");
+        else if (frame.wants === "interest" && !(connection.isCongested && interest.isWatching)) interest.tell(now);
+        break;
+      case "interest":
+        interest.receive(now, frame);
+        break;
+      case "dropped": {
+        const gap = broadcastIn.receiveDrop(frame);
+        if (gap !== undefined) this.#io.emit(now, { type: "gap", gap });
+        break;
+      }
+      case "spread":
+        this.#io.emit(now, { type: "incomplete", origin, epoch, seq: frame.seq, count: frame.count });
+        break;
+    }
+    if (broadcastOut.queue.bytes < queuedBytes) this.#io.emit(now, { type: "readers-have-room" });
+    if (this.#sources.rounds.open.length > 0) this.#sources.rounds.settle(now);
+  }
+
+  /** Handles a frame that arrived in the reliable lane. */
+  receiveRelayed(now: number, subject: FanoutSubject, frame: Direct): void {
+    const { origin: id, epoch, address } = frame.batch;
+    const session = this.#table.open({ id, epoch, address });
+    session.confirmFanoutSupport();
+    switch (subject.type) {
+      case "loss-report":
+        this.#receiveLosses(now, session, frame);
+        break;
+      case "interest-changed":
+        session.interest.outdate(now, subject.version);
+        this.#checkTimer.setBy(now);
+        break;
+      case "relayed-batch": {
+        const batch = session.broadcastIn.receiveRelayed(subject.seq, frame.batch);
+        if (batch !== undefined) this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
+        break;
+      }
+    }
+  }
+
+  /** Handles the buffered frames of publishers whose records have arrived. */
+  releaseBuffered(now: number): void {
+    for (const connection of [...this.#early.keys()]) {
+      if (this.#context.members.get(connection.hello.self.id) === undefined) continue;
+      for (const frame of this.#takeEarly(connection)) this.receive(now, connection, frame);
+    }
+  }
+
+  /** Discards the connection's buffered frames. */
+  onConnectionClosed(connection: PooledConnection): void {
+    this.#takeEarly(connection);
+  }
+
+  leave(): void {
+    this.#hasLeft = true;
+  }
+
+  #receiveLosses(now: number, session: Session, frame: Direct): void {
+    const { broadcastIn, losses, process } = session;
+    const isOutOfReach = this.#sources.isDirectoryKnown() && (!session.isListed || session.isSuspect);
+    for (const loss of losses.receive(frame)) {
+      const gap =
+        loss.kind === "dropped"
+          ? broadcastIn.receiveDrop({ type: "dropped", number: loss.number, count: loss.count, seq: loss.last })
+          : this.#sources.subscriptionTimes.gapOf(now, process, loss, isOutOfReach);
+      if (gap !== undefined) this.#io.emit(now, { type: "gap", gap });
+    }
+  }
+
+  /** Buffers a frame that is early, or that follows an early one. @returns whether it was buffered */
+  #postpones(connection: PooledConnection, frame: StraightMessage, isEarly: boolean): boolean {
+    const early = this.#early.get(connection);
+    if (early === undefined && !isEarly) return false;
+    if (early === undefined) this.#early.set(connection, [frame]);
+    else early.push(frame);
+    this.#earlyBytes += earlyBytesOf(frame);
+    if (this.#earlyBytes > earlyMaxBytes) this.#context.links.cut(connection.link);
+    return true;
+  }
+
+  #takeEarly(connection: PooledConnection): StraightMessage[] {
+    const early = this.#early.get(connection) ?? [];
+    this.#early.delete(connection);
+    for (const frame of early) this.#earlyBytes -= earlyBytesOf(frame);
+    return early;
+  }
+}
+
+function earlyBytesOf(frame: StraightMessage): number {
+  if (frame.type === "straight") return queuedBytesOf(frame.batch) + 512 * frame.batch.topics.length;
+  return frame.type === "interest" ? 512 * (1 + frame.added.length + frame.removed.length) : 100;
+}

@@ -1,0 +1,112 @@
+import type { PeerConfig } from "../config.js";
+import type { Batch } from "../model/batch.js";
+import type { PeerId } from "../model/identity.js";
+import { smallNetworkMax } from "../model/members.js";
+import { type Forward, listMax } from "../model/message.js";
+import { isObserver } from "../model/reserved-tags.js";
+import type { Session, SessionContext } from "../session/session.js";
+import type { SessionTable } from "../session/session-table.js";
+import type { Sessions } from "../session/sessions.js";
+import type { BandwidthEstimator } from "./bandwidth-estimator.js";
+
+/** How a retained batch reaches all peers by direct fan-out. */
+export interface FanoutRoute {
+  /** The sessions that get the batch directly. */
+  readonly receivers: readonly Session[];
+  /** The remaining peers, and the tree along which the receivers forward the batch to them. */
+  readonly forward: Forward | undefined;
+}
+
+/** What direct fan-out needs from the other components. */
+export interface FanoutSources {
+  readonly sessions: Sessions;
+  /** The tree for a batch of this peer. */
+  chooseTree(now: number): PeerId;
+  isDirectoryKnown(): boolean;
+}
+
+/**
+ * How many dials a peer that was never connected gets before batches fall back to a tree. It may just be too busy to
+ * accept, and a tree would double everyone's work. In the meantime, it fetches the batches that others announce.
+ */
+const firstDialsMax = 5;
+/** A batch whose direct copies would total more than this uses a tree, which needs fewer copies from the publisher. */
+const copiesMaxBytes = 4_194_304;
+
+/**
+ * Chooses between direct fan-out and a tree for each retained batch. It has no state of its own.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#falling-back-to-a-tree
+ */
+export class RouteSelector {
+  readonly #config: PeerConfig;
+  readonly #sources: FanoutSources;
+  readonly #context: SessionContext;
+  readonly #table: SessionTable;
+  readonly #bandwidth: BandwidthEstimator;
+
+  constructor(config: PeerConfig, sources: FanoutSources, bandwidth: BandwidthEstimator) {
+    this.#config = config;
+    this.#sources = sources;
+    this.#context = sources.sessions.context;
+    this.#table = sources.sessions.table;
+    this.#bandwidth = bandwidth;
+  }
+
+  /** Whether the network is small enough for direct fan-out. */
+  get isSmall(): boolean {
+    const { directory, broadcast } = this.#config;
+    return directory.directory === "full" && this.#context.members.present <= broadcast.straightPeersMax;
+  }
+
+  /** Whether some present peer can be reached only through a tree. */
+  get needsTree(): boolean {
+    return [...this.#table.all].some((one) => one.isPresent && this.#needsTree(one));
+  }
+
+  /** Chooses the route, and requests missing connections for later batches. @returns undefined to use a tree */
+  select(now: number, batch: Batch): FanoutRoute | undefined {
+    const all =
+      this.isSmall && this.#sources.isDirectoryKnown() && !this.#isObserverWithoutLinks ? this.#table.present(now) : [];
+    return this.#shouldSendDirectly(now, batch, all) ? this.#routeOverConnections(now, all) : undefined;
+  }
+
+  /** An observer, such as a CLI command, joins briefly and should not dial every peer for a single message. */
+  get #isObserverWithoutLinks(): boolean {
+    const { members, io, self } = this.#context;
+    return self.tags !== undefined && isObserver({ tags: self.tags }) && members.present > io.neighbors.length + 1;
+  }
+
+  #shouldSendDirectly(now: number, { payloadBytes }: Batch, all: readonly Session[]): boolean {
+    if (all.length === 0 || !this.#bandwidth.takes(now, payloadBytes, all.length)) return false;
+    if (all.length > this.#config.overlay.activeViewMax && payloadBytes * all.length > copiesMaxBytes) return false;
+    for (const session of all) if (session.reach !== "healthy" && this.#needsTree(session)) return false;
+    return true;
+  }
+
+  /** A suspect is no reason to use a tree: if it is frozen, it would delay all of its descendants. */
+  #needsTree(session: Session): boolean {
+    if (session.reach !== "unreachable") return session.reach === "legacy";
+    return (session.supportsFanout || session.dials > firstDialsMax) && !session.isSuspect;
+  }
+
+  /** Uses the working connections, and a tree for the remaining peers. @returns undefined if too few are working */
+  #routeOverConnections(now: number, all: readonly Session[]): FanoutRoute | undefined {
+    const { members, topics } = this.#context;
+    const { dialer } = this.#sources.sessions;
+    const isServed = (one: Session): boolean => one.reach === "healthy" && dialer.isLinked(now, one);
+    if (members.present <= smallNetworkMax || all.every(isServed)) return { receivers: all, forward: undefined };
+    for (const one of all) if (one.link === undefined) dialer.prepare(now, one, all.length);
+    const receivers = all.filter(isServed);
+    // The rest pass it on along the tree, mostly to peers that have it. With fewer links, the tree alone is cheaper.
+    if (2 * receivers.length < all.length || all.length - receivers.length > listMax) return undefined;
+    // A peer of release 0.3 forwards nothing.
+    if (topics.isMixed) return undefined;
+    const rest = all.filter((one) => !isServed(one));
+    const tree = this.#sources.chooseTree(now);
+    // If the root lacks the batch, it travels up the tree as well, and each of the rest causes some two spare copies.
+    if (4 * rest.length > all.length && rest.some(({ process }) => process.id === tree)) return undefined;
+    const forward: Forward = { tree, to: rest.map(({ fingerprint }) => fingerprint >>> 0) };
+    return { receivers, forward };
+  }
+}

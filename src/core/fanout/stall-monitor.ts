@@ -1,0 +1,154 @@
+import type { ComponentContext } from "../component.js";
+import type { PeerConfig } from "../config.js";
+import { lastOfBatch } from "../model/batch.js";
+import { ackDelayMs } from "../session/broadcast-receiver.js";
+import type { Dialer } from "../session/dialer.js";
+import type { Session, SessionContext } from "../session/session.js";
+import type { SessionTable } from "../session/session-table.js";
+import { gridMs, type Sessions } from "../session/sessions.js";
+import { never, type Timer } from "../timing/timers.js";
+import type { FanoutEvent } from "./events.js";
+import type { InterestRounds } from "./interest-rounds.js";
+import type { FanoutSender } from "./sender.js";
+
+/** If a publisher ends within this time after sending a batch, some receiver may have missed that batch. */
+const recentMs = 60_000;
+
+/**
+ * Detects receivers that stop acknowledging, and lets gossip deliver what direct fan-out could not.
+ *
+ * It drives a session's `Reach`. After one timeout the session is stalled, and the other peers are asked to announce its
+ * unacknowledged batches. After a second one it is unreachable, and its queue is left to trees and relays.
+ *
+ * Invariants:
+ * - Announcements are requested at most once per batch.
+ * - A session does not become unreachable while its peer is suspect.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#incomplete-fan-out
+ */
+export class StallMonitor {
+  readonly #config: PeerConfig;
+  readonly #context: SessionContext;
+  readonly #table: SessionTable;
+  readonly #dialer: Dialer;
+  readonly #sender: FanoutSender;
+  readonly #rounds: InterestRounds;
+  readonly #io: ComponentContext<FanoutEvent>;
+  readonly #checkTimer: Timer;
+
+  constructor(
+    config: PeerConfig,
+    sessions: Sessions,
+    sender: FanoutSender,
+    rounds: InterestRounds,
+    io: ComponentContext<FanoutEvent>,
+  ) {
+    this.#config = config;
+    this.#context = sessions.context;
+    this.#table = sessions.table;
+    this.#dialer = sessions.dialer;
+    this.#sender = sender;
+    this.#rounds = rounds;
+    this.#io = io;
+    this.#checkTimer = io.timers.get("check-readers");
+  }
+
+  /** Sends the acks and loss reports that are due, and handles the sessions whose ack is overdue. */
+  check(now: number): void {
+    for (const session of this.#table.all) {
+      const { broadcastIn, broadcastOut } = session;
+      if (now >= broadcastIn.ackAt) broadcastIn.sendAck("nothing");
+      else if (broadcastIn.ackAt !== never) this.#context.checkBy(broadcastIn.ackAt);
+      if (session.isPresent) broadcastOut.reportLosses(now);
+      if (!session.isPresent || !broadcastOut.isAwaited) {
+        broadcastOut.stopWait();
+        continue;
+      }
+      if (this.#dialer.isUndialed(session)) broadcastOut.restartWait(now);
+      else {
+        broadcastOut.expectAck(now);
+        if (session.link === undefined) this.#dialer.connect(now, session);
+      }
+      // While the reader reports progress, the batch that it must acknowledge is on its way.
+      const dueAt = () =>
+        this.#io.load.deadline(
+          Math.max(broadcastOut.waitingSince, session.link?.progressAt ?? -never),
+          this.#stalledMsOf(session),
+        );
+      if (now >= dueAt()) this.#overdue(now, session);
+      this.#context.checkBy(dueAt());
+    }
+  }
+
+  /** A session's connection has closed, and is about to be detached. */
+  onConnectionLost(now: number, session: Session): void {
+    const { queue } = session.broadcastOut;
+    const stalledMs = this.#stalledMsOf(session);
+    // Acks for the head of a long backlog hide a stall. The next link must not carry that backlog again.
+    const isBehind = queue.writtenCount > 0 && now - queue.first!.publishedAt > stalledMs;
+    if (isBehind && session.reach === "healthy") this.#overdue(now, session);
+    // The process may have died in the middle of sending.
+    this.#announceFrom(now, session, 2 * stalledMs);
+    if (queue.toArray().some(({ isAwaited }) => isAwaited)) this.#sender.askAll(now, true);
+  }
+
+  /** Empties the queue for a process that has ended or is unreachable. */
+  giveUp(now: number, session: Session): void {
+    if (session.isPresent) this.requestAnnouncements(now, session);
+    else this.#announceFrom(now, session, recentMs);
+    // After a split, TCP may wait as long again before it retransmits. A new link is quicker.
+    session.detach(now);
+    session.broadcastOut.giveUp(now);
+    this.#checkTimer.setBy(now);
+  }
+
+  /**
+   * Asks the healthy receivers to announce the retained batches that this session has not acknowledged.
+   *
+   * Under overload all sessions stall, and a request for each would add to the load. Announcements reach every peer, so
+   * one request per batch is enough.
+   */
+  requestAnnouncements(now: number, { broadcastOut: { queue } }: Session): void {
+    const batches = queue.toArray().filter(({ frame, isSpread }) => frame.isRetained && !isSpread);
+    if (batches.length === 0) return;
+    for (const outbound of batches) outbound.isSpread = true;
+    const { origin, epoch, seq } = batches[0]!.frame.batch;
+    const count = lastOfBatch(batches.at(-1)!.frame.batch) - seq + 1;
+    for (const other of this.#table.all) {
+      if (other.link === undefined || other.reach !== "healthy") continue;
+      other.broadcastOut.release(now);
+      other.sendControl({ type: "spread", seq, count });
+    }
+    this.#io.emit(now, { type: "incomplete", origin, epoch, seq, count });
+  }
+
+  /** A reader that acknowledges nothing for this long is stalled. After twice the time it is unreachable. */
+  #stalledMsOf({ broadcastOut: { expectedDelayMs: delayMs } }: Session): number {
+    // The reader may count a few more peers than this one, and so be lazier.
+    const marginMs = gridMs + this.#config.links.probeTimeoutMs + (delayMs > ackDelayMs ? delayMs / 2 : 0);
+    return Math.max(delayMs, ackDelayMs) + marginMs;
+  }
+
+  #overdue(now: number, session: Session): void {
+    session.broadcastOut.restartWait(now);
+    // A suspect is soon dead or back. Its queue waits for that, as no other way would reach it either.
+    if (session.reach === "healthy" || session.isSuspect) {
+      if (session.reach === "healthy") session.markStalled();
+      session.broadcastOut.markLagging();
+      this.requestAnnouncements(now, session);
+      return;
+    }
+    session.markUnreachable();
+    this.giveUp(now, session);
+    this.#rounds.warn(now, session);
+    // The answer shows when a link works again.
+    session.interest.ask(now);
+    this.#context.connect(now, session);
+  }
+
+  /** Announces the batches of a process, if its last one is so recent that other readers may lack it. */
+  #announceFrom(now: number, { process: { id: origin, epoch }, broadcastIn }: Session, withinMs: number): void {
+    if (now - broadcastIn.retainedAt >= withinMs) return;
+    this.#io.emit(now, { type: "incomplete", origin, epoch, seq: 1, count: broadcastIn.retainedSeq });
+  }
+}

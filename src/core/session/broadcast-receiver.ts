@@ -1,0 +1,144 @@
+import { type Batch, NewBatch, unretainedSeqMin } from "../model/batch.js";
+import type { PeerId } from "../model/identity.js";
+import { smallNetworkMax } from "../model/members.js";
+import type { Dropped, Straight, StraightReceipt } from "../model/message.js";
+import type { Gap } from "../peer-events.js";
+import { never } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
+import type { InterestExchange } from "./interest-exchange.js";
+import { broadcastLimits } from "./lane.js";
+import type { LaneContext, RemoteProcess } from "./remote-process.js";
+
+/** How long an ack waits to be piggybacked on a batch in the other direction. */
+export const ackDelayMs = 1_500;
+/** For retained batches, the delay grows by {@link ackDelayMs} per this many peers, up to the factor below. */
+const peersPerLaziness = 6;
+const lazinessMax = 20;
+/** The receiver acknowledges at once after an eighth of the sender's window. */
+export const ackEveryBytes = broadcastLimits.windowBytes / 8;
+
+/** The size of a batch in queues and windows, including an estimate of its overhead. */
+export function queuedBytesOf({ payloadBytes, count }: Batch): number {
+  return payloadBytes + 2 * count + 200;
+}
+
+/**
+ * How long the ack of a retained batch may be delayed between this peer and another.
+ *
+ * In a large network, batches from any one publisher are rare, so a short delay would cost one ack frame per batch and
+ * receiver. A longer delay is safe, because anti-entropy finds a lost retained batch within seconds.
+ */
+export function retainedAckDelayMs({ members, topics }: LaneContext, id: PeerId): number {
+  if (members.present <= smallNetworkMax || topics.isLegacy(id)) return ackDelayMs;
+  return ackDelayMs * Math.min(lazinessMax, members.present / peersPerLaziness);
+}
+
+/**
+ * The receiving half of a session's drop-oldest lane: discards duplicates, schedules acks and detects gaps.
+ *
+ * It either owes an ack by {@link ackAt}, or owes none.
+ *
+ * Invariants:
+ * - Frame numbers and unretained sequence numbers only increase, so a batch that arrives both directly and through a
+ *   relay is accepted once.
+ * - Each unretained message is counted once, as either received or lost.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#acknowledgements-and-backpressure
+ */
+export class BroadcastReceiver {
+  /** When the pending ack is due, or `never`. */
+  readonly ackAt: number = never;
+  /** When the last retained batch arrived, and the sequence number of its last message. */
+  readonly retainedAt: number = -never;
+  readonly retainedSeq: number = 0;
+  readonly #writable: Writable<BroadcastReceiver> = this;
+  readonly #remote: RemoteProcess;
+  readonly #interest: InterestExchange;
+  readonly #context: LaneContext;
+  /** The highest frame number received, and the bytes received since the last ack. */
+  #receivedNumber = 0;
+  #unackedBytes = 0;
+  /** How many unretained messages were received or reported as lost, and the sequence number of the last one. */
+  #takenCount = 0;
+  #takenSeq = unretainedSeqMin - 1;
+  /** All losses up to this sequence number have been reported. */
+  #reportedSeq = unretainedSeqMin - 1;
+
+  constructor(remote: RemoteProcess, interest: InterestExchange, context: LaneContext) {
+    this.#remote = remote;
+    this.#interest = interest;
+    this.#context = context;
+  }
+
+  /** Records a batch and schedules its ack. @returns false for a duplicate */
+  receive(now: number, { number, batch, isRetained, wantsReceipt }: Straight): boolean {
+    let isNew = number > this.#receivedNumber;
+    if (isNew) {
+      this.#receivedNumber = number;
+      if (isRetained) {
+        this.#writable.retainedAt = now;
+        this.#writable.retainedSeq = batch.seq + batch.count - 1;
+      } else {
+        isNew = this.#takeUnretained(batch);
+        if (isNew) this.#reportedSeq = this.#takenSeq;
+      }
+    }
+    this.#unackedBytes += queuedBytesOf(batch);
+    if (wantsReceipt || this.#unackedBytes >= ackEveryBytes) this.sendAck("nothing");
+    else if (isRetained ? this.ackAt === never : this.ackAt > now + ackDelayMs) {
+      this.#writable.ackAt =
+        now + (isRetained ? retainedAckDelayMs(this.#context, this.#remote.process.id) : ackDelayMs);
+      this.#context.checkBy(this.ackAt);
+    }
+    return isNew;
+  }
+
+  /** Restores an unretained batch that arrived in the reliable lane. @returns undefined for a duplicate */
+  receiveRelayed(seq: number, { origin, epoch, publishedAt, address, messages }: Batch): Batch | undefined {
+    const original = new NewBatch({ origin, epoch, seq, publishedAt, address }, messages);
+    return this.#takeUnretained(original) ? original : undefined;
+  }
+
+  /** The publisher has dropped batches for this peer. @returns the gap, if any of their messages never arrived */
+  receiveDrop({ number, count: all, seq: last }: Dropped): Gap | undefined {
+    const first = this.#reportedSeq + 1;
+    const count = number > this.#receivedNumber ? Math.min(all - this.#takenCount, last - first + 1) : 0;
+    this.#receivedNumber = Math.max(this.#receivedNumber, number);
+    // If later relayed batches have overtaken this frame, they hide losses until the next one.
+    if (last >= this.#takenSeq) this.#takenSeq = this.#reportedSeq = last;
+    this.sendAck("nothing");
+    if (count <= 0) return undefined;
+    this.#takenCount += count;
+    return { origin: this.#remote.process.id, epoch: this.#remote.process.epoch, first, last, count };
+  }
+
+  /** Repeats the last ack and any request for interest, which may have been lost with the previous connection. */
+  onConnected(): void {
+    const { isAsking } = this.#interest;
+    if (isAsking || this.#receivedNumber > 0) this.sendAck(isAsking ? "interest" : "nothing");
+  }
+
+  sendAck(wants: StraightReceipt["wants"]): void {
+    this.#remote.sendControl({
+      type: "straight-receipt",
+      heard: this.takeAck(),
+      version: this.#interest.version,
+      wants,
+    });
+  }
+
+  /** Clears the pending ack, which the caller must send. @returns the frame number to acknowledge */
+  takeAck(): number {
+    this.#writable.ackAt = never;
+    this.#unackedBytes = 0;
+    return this.#receivedNumber;
+  }
+
+  /** @returns false if this batch, or a later one, has come before */
+  #takeUnretained({ seq, count }: Batch): boolean {
+    if (seq <= this.#takenSeq) return false;
+    this.#takenCount += count;
+    this.#takenSeq = seq + count - 1;
+    return true;
+  }
+}

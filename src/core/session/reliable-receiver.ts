@@ -1,0 +1,146 @@
+import { Queue } from "../collections/queue.js";
+import { type Batch, lastOfBatch } from "../model/batch.js";
+import type { Direct } from "../model/message.js";
+import { stallResolutionMs } from "../timing/ack-delay.js";
+import { never } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
+import { reliableLimits } from "./lane.js";
+import { hasAckDelay, type ReliableSender, smallMaxBytes } from "./reliable-sender.js";
+import type { LaneContext, RemoteProcess, Route } from "./remote-process.js";
+import { SliceJoiner } from "./slicer.js";
+import { subjectOf } from "./subject.js";
+
+/** How long the ack of a request waits to be piggybacked on the reply. */
+export const questionAckDelayMs = 50;
+/** How long the ack of a reply waits for the next request. It is short, because a closing responder waits for it. */
+const replyAckDelayMs = 5;
+/** Smaller bursts get no timed ack. They cannot fill a window, and timing them would add load to a saturated machine. */
+const burstMinBytes = 4_096;
+
+/**
+ * The receiving half of a session's reliable lane: accepts frames in order, reassembles slices and schedules acks.
+ *
+ * It either owes an ack by {@link ackAt}, or owes none.
+ *
+ * Invariants:
+ * - Only the next sequence number is accepted, unless the sender has abandoned the numbers before a frame.
+ * - A peer that is shutting down refuses a message with a `no-handler` reply. Acks are cumulative, so they stay below
+ *   that message until its sender has dropped it. Releases up to 0.4 ignore the reply, and fail the message when this
+ *   peer leaves.
+ *
+ * Specification: docs/internals/protocol/sessions.md#direct-messages
+ */
+export class ReliableReceiver {
+  /** The last sequence number accepted. */
+  readonly receivedSeq: number;
+  /** When the pending ack is due, or `never`. */
+  readonly ackAt: number = never;
+  readonly joiner = new SliceJoiner();
+  readonly #writable: Writable<ReliableReceiver> = this;
+  readonly #remote: RemoteProcess;
+  readonly #sender: ReliableSender;
+  readonly #context: LaneContext;
+  /** The numbers of refused messages that their sender may still hold. */
+  readonly #refused = new Queue<number>();
+  /** The route of the last frame, on which the ack returns. */
+  #ackRoute: Route | undefined;
+  #unackedBytes = 0;
+  /** The earliest time at which an unacknowledged frame may have arrived. */
+  #arrivedAt = never;
+  /** Whether the pending ack covers a slice. The sender uses such acks to measure the link. */
+  #coversSlice = false;
+  /** The payload bytes received since the last pause in traffic, and when the last frame arrived. */
+  #burstBytes = 0;
+  #receivedAt = -never;
+
+  constructor(remote: RemoteProcess, sender: ReliableSender, context: LaneContext, receivedSeq: number) {
+    this.#remote = remote;
+    this.#sender = sender;
+    this.#context = context;
+    this.receivedSeq = receivedSeq;
+  }
+
+  /** @returns the frame's message, unless it is a duplicate, out of order, refused, or still missing slices */
+  receive(now: number, route: Route, frame: Direct, admits: (topic: string) => boolean): Direct | undefined {
+    const { batch, first, kind } = frame;
+    this.#writable.receivedSeq = Math.max(this.receivedSeq, first - 1);
+    while (this.#refused.first !== undefined && this.#refused.first < first) this.#refused.shift();
+    const isNext =
+      batch.seq === this.receivedSeq + 1 &&
+      (kind !== "question" || this.#sender.replies.count < reliableLimits.replies);
+    const taken = isNext ? this.joiner.take(frame, this.#context.maxPayloadBytes) : "refused";
+    if (taken !== "refused") this.#writable.receivedSeq = lastOfBatch(batch);
+    const message = typeof taken === "string" ? undefined : taken;
+    const isRefused =
+      message?.kind === "message" && subjectOf(message).type === "application" && !batch.topics.every(admits);
+    if (isRefused) this.#refused.push(batch.seq);
+    if (message?.kind === "no-handler") this.#sender.dropRefused(now, message.about);
+    this.#unackedBytes += batch.payloadBytes;
+    // The sender's windows grow with these acks, and that of slices measures their delay.
+    const isPrompt = kind === "message" || taken !== frame || this.#unackedBytes > smallMaxBytes;
+    const delayMs = isPrompt ? 0 : kind === "question" ? questionAckDelayMs : replyAckDelayMs;
+    this.#writable.ackAt = Math.min(this.ackAt, now + delayMs);
+    this.#ackRoute = route;
+    this.#arrivedAt = Math.min(this.#arrivedAt, now - this.#context.links.stalledMs);
+    this.#coversSlice ||= taken !== frame;
+    this.#burstBytes = batch.payloadBytes + (now - this.#receivedAt > stallResolutionMs ? 0 : this.#burstBytes);
+    this.#receivedAt = now;
+    this.#sender.acked(now, frame.heard);
+    this.#sender.resume(now);
+    if (isRefused) this.#refuse(now, batch);
+    this.sendAckBy(now);
+    if (this.ackAt !== never) this.#remote.schedule();
+    return isRefused ? undefined : message;
+  }
+
+  /** Sends an ack that could not be piggybacked, if it is due by then. */
+  sendAckBy(at: number): void {
+    if (this.ackAt > at || this.#ackRoute === undefined) return;
+    const isSent = this.#sendTimedAck(this.#context.links.now);
+    this.#clearAck();
+    if (isSent) return;
+    const { id: to, epoch: toEpoch } = this.#remote.process;
+    const { contact, epoch: byEpoch } = this.#context.self;
+    this.#context.send(this.#ackRoute, {
+      type: "receipt",
+      to,
+      toEpoch,
+      by: contact.id,
+      byEpoch,
+      seq: this.#ackSeq,
+    });
+  }
+
+  /** Clears the pending ack, which the caller piggybacks on a frame. @returns the sequence number to acknowledge */
+  takeAck(now: number): number {
+    if (this.ackAt !== never) this.#sendTimedAck(now);
+    this.#clearAck();
+    return this.#ackSeq;
+  }
+
+  get #ackSeq(): number {
+    return this.#refused.first === undefined ? this.receivedSeq : this.#refused.first - 1;
+  }
+
+  /** Sends the ack with its delay, if the sender could mistake that delay for a slow link. @returns whether it was sent */
+  #sendTimedAck(now: number): boolean {
+    const [link, delayMs] = [this.#ackRoute, now - this.#arrivedAt];
+    const isLateBurst = this.#burstBytes >= burstMinBytes && delayMs > questionAckDelayMs + stallResolutionMs;
+    if (!this.#coversSlice && !isLateBurst) return false;
+    // A relay would take the ack for its own.
+    if (!hasAckDelay(link) || link.hello.self.id !== this.#remote.process.id) return false;
+    this.#context.links.sendOnConnection(link, { type: "timed-receipt", seq: this.#ackSeq, sentAt: now, delayMs });
+    return true;
+  }
+
+  #clearAck(): void {
+    this.#writable.ackAt = this.#arrivedAt = never;
+    this.#unackedBytes = 0;
+    this.#coversSlice = false;
+  }
+
+  #refuse(now: number, { seq, topics, publishedAt }: Batch): void {
+    const contents = [{ topic: topics[0]!, payload: new Uint8Array(0) }];
+    this.#sender.send(now, { kind: "no-handler", about: seq, orderingKey: "none", contents, publishedAt }, () => {});
+  }
+}

@@ -1,0 +1,62 @@
+/**
+ * The meaning of a `direct` frame's `about` field.
+ *
+ * Older releases must be able to parse and relay these frames, so each new use was given a range of the existing field.
+ * Only this file knows the ranges.
+ *
+ * Specification: docs/internals/protocol/sessions.md#34-direct
+ */
+
+import { unretainedSeqMin } from "../model/batch.js";
+import type { Direct } from "../model/message.js";
+
+/** A frame that direct fan-out sends in the reliable lane, where a neighbor can relay it. */
+export type FanoutSubject =
+  /** An unretained batch, whose first message had this sequence number when it was published. */
+  | { readonly type: "relayed-batch"; readonly seq: number }
+  /** The sender's subscriptions have changed, but it has no connection on which to send this version of them. */
+  | { readonly type: "interest-changed"; readonly version: number }
+  /** Unretained messages were lost: see `loss-report.ts`. */
+  | { readonly type: "loss-report" };
+
+/** What a frame of the reliable lane is about. */
+export type Subject =
+  /** A message or request for the application. */
+  | { readonly type: "application" }
+  /** The reply to the request, or the refusal of the message, with this sequence number. */
+  | { readonly type: "reply"; readonly seq: number }
+  | FanoutSubject;
+
+/** No request ever has this sequence number. */
+const lossReportNumber = Number.MAX_SAFE_INTEGER;
+const application: Subject = { type: "application" };
+
+/** Decodes `about`. Every value is valid. */
+export function subjectOf({ kind, about }: Pick<Direct, "kind" | "about">): Subject {
+  if (about === 0) return application;
+  if (about === lossReportNumber) return { type: "loss-report" };
+  if (kind !== "message") return { type: "reply", seq: about };
+  return about < unretainedSeqMin
+    ? { type: "interest-changed", version: about }
+    : { type: "relayed-batch", seq: about };
+}
+
+/** The value of `about` for a subject. */
+export function encodeSubject(subject: Subject): number {
+  switch (subject.type) {
+    case "application":
+      return 0;
+    case "reply":
+    case "relayed-batch":
+      return subject.seq;
+    case "interest-changed":
+      return subject.version;
+    case "loss-report":
+      return lossReportNumber;
+  }
+}
+
+/** Whether a frame is queued as a reply, and so is kept for an absent receiver. This includes loss reports. */
+export function isReply({ kind, about }: Pick<Direct, "kind" | "about">): boolean {
+  return about !== 0 && kind !== "message";
+}
