@@ -12,12 +12,12 @@ import type { ClassicMessage } from "../../core/classic.js";
 import type { Dialect, DownReason, LinkId } from "../../core/effects.js";
 import { type Address, canonicalIp } from "../../core/model/address.js";
 import type { Message } from "../../core/model/message.js";
-import { onBytes } from "./direct-reads.js";
+import { downReasonOf } from "../addresses/socket-address.js";
 import { isDenial } from "../platform/permissions.js";
 import { warnOnce } from "../platform/process-warning.js";
-import type { Turned } from "./refusals.js";
 import type { Proof } from "../security/security.js";
-import { downReasonOf } from "../addresses/socket-address.js";
+import { onBytes } from "./direct-reads.js";
+import type { Turned } from "./refusals.js";
 
 /** A message on a link: native or classic, like the dialect of the link. */
 export type AnyMessage = Message | ClassicMessage;
@@ -36,19 +36,16 @@ export interface ConnectionOwner {
 
 /** One socket, and the link that it carries. */
 export abstract class Connection {
-  /** Changes only before the link is up, if another dial takes the connection over: see tls-handshakes.ts. */
-  link: LinkId;
   readonly remote: Address;
   /** Whether the other side has dialed. */
   readonly isInbound: boolean;
-  /** What the TLS handshake has proven about the other side; undefined without encryption. */
-  proof: Proof | undefined;
-  /** Whether the core knows this link, or (if this side dialed) still waits for it. */
-  isKnown = true;
   protected readonly socket: Socket;
-  /** This side broke the link while the core handled an input. The core is told when the socket has closed. */
-  protected isDoomed = false;
   protected isUnref = false;
+  #link: LinkId;
+  #proof: Proof | undefined;
+  #isAttached = true;
+  /** This side destroyed the socket during an input. Inputs can't nest, so the core is told when the socket closes. */
+  #isAborted = false;
   #failure: DownReason | undefined;
   #isBlocked = false;
   /** Delayed until {@link unblock}: the dial, and the report that the socket has closed. */
@@ -62,7 +59,7 @@ export abstract class Connection {
     remote: Address,
     isInbound: boolean,
   ) {
-    this.link = link;
+    this.#link = link;
     this.remote = remote;
     this.isInbound = isInbound;
     this.socket = socket;
@@ -84,9 +81,24 @@ export abstract class Connection {
 
   abstract readonly dialect: Dialect;
 
+  /** Changes only before the link is up: see {@link reattach}. */
+  get link(): LinkId {
+    return this.#link;
+  }
+
+  /** What the TLS handshake has proven about the other side; undefined without encryption. */
+  get proof(): Proof | undefined {
+    return this.#proof;
+  }
+
+  /** Whether the core uses this link, or is still waiting for its dial. */
+  get isKnown(): boolean {
+    return this.#isAttached;
+  }
+
   /** Whether the core may still send messages here, and receive them. */
   get isOpen(): boolean {
-    return this.isKnown && !this.isDoomed;
+    return this.#isAttached && !this.#isAborted;
   }
 
   /** Whether TCP has not connected yet. */
@@ -97,6 +109,22 @@ export abstract class Connection {
   /** The IP of this side; undefined before the socket has one. */
   get localIp(): string | undefined {
     return canonicalIp(this.socket.localAddress ?? "");
+  }
+
+  /** Records that the other side's certificate has been verified. */
+  authenticate(proof: Proof): void {
+    this.#proof = proof;
+  }
+
+  /** Separates the connection from its link, so that the core gets no further events. The socket stays as it is. */
+  detach(): void {
+    this.#isAttached = false;
+  }
+
+  /** Lets a later dial reuse a handshake that the core had given up on: see `TlsHandshakes`. */
+  reattach(link: LinkId): void {
+    this.#link = link;
+    this.#isAttached = true;
   }
 
   /** Reads bytes that have arrived. Nobody may change these bytes any more. */
@@ -162,7 +190,7 @@ export abstract class Connection {
   /** Breaks the link while the core handles an input. */
   protected doom(reason: DownReason): void {
     this.#failure = reason;
-    this.isDoomed = true;
+    this.#isAborted = true;
     this.#isBlocked = false;
     this.socket.destroy();
   }

@@ -12,12 +12,12 @@ import type { Batch } from "../../core/model/batch.js";
 import { type Message, sessionCapability } from "../../core/model/message.js";
 import type { AckTiming } from "../../core/timing/ack-delay.js";
 import { distrustNotice, FrameWriter, NativeReader, nativePreamble, referencedBytes } from "../../wire/native.js";
-import { now } from "../platform/clock.js";
-import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
-import { Fragmenter } from "./fragmenter.js";
 import type { ReadBreak } from "../pacing/read-break.js";
 import type { ReadSlices } from "../pacing/read-slices.js";
 import type { StallWatch } from "../pacing/stall-watch.js";
+import { now } from "../platform/clock.js";
+import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
+import { Fragmenter } from "./fragmenter.js";
 
 /** With this many bytes, messages are written at once, so that the kernel can begin to send. */
 const flushAtBytes = 131_072;
@@ -241,8 +241,9 @@ export class NativeConnection extends Connection {
     }
     if (message.type === "straight") {
       // A single new batch goes before the publisher's own work. So does any whose receipt the publisher waits for.
-      const isSingle = message.ageMs === 0 && this.#owner.inputAt - this.#batchAt >= streamPauseMaxMs;
-      if (message.ageMs === 0) this.#batchAt = this.#owner.inputAt;
+      const { inputAt } = this.#owner;
+      const isSingle = message.ageMs === 0 && inputAt - this.#batchAt >= streamPauseMaxMs;
+      if (message.ageMs === 0) this.#batchAt = inputAt;
       if (message.wantsReceipt || (isSingle && !this.#owner.isInPublishLoop)) {
         this.#write();
         return;

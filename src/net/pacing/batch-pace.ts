@@ -17,7 +17,7 @@ const stepMs = 0.5;
 const pauseMaxMs = 50;
 
 /** See {@link PeerRunner.soon}. */
-export function batchPace(loop: PublishLoop): PeerRunner["soon"] {
+export function batchPace(loop: Readonly<PublishLoop>): PeerRunner["soon"] {
   const budget = new TokenBucket(perSecondMax, burstMax);
   let closedAt = Number.NEGATIVE_INFINITY;
   return (callback, unconfirmed = 0) => {

@@ -19,9 +19,9 @@ export class WriteCoalescing {
   /** Whether connections were added since the last flush. Only this class changes it. */
   hasNew = false;
   readonly #onWritten: () => void;
-  #unflushed: NativeConnection[] = [];
+  #unflushed: Readonly<NativeConnection>[] = [];
   /** Connections that have just written, and wait for the timer. */
-  #waiting: NativeConnection[] = [];
+  #waiting: Readonly<NativeConnection>[] = [];
   #timer: NodeJS.Timeout | undefined;
 
   /** @param onWritten - called after the waiting connections have written */
@@ -29,7 +29,7 @@ export class WriteCoalescing {
     this.#onWritten = onWritten;
   }
 
-  add(connection: NativeConnection): void {
+  add(connection: Readonly<NativeConnection>): void {
     this.#unflushed.push(connection);
     this.hasNew = true;
   }

@@ -1,0 +1,162 @@
+/** Translates the events of connections into inputs to the core. */
+
+import type { Socket } from "node:net";
+import type { Dialect, DownReason, LinkId } from "../../core/effects.js";
+import type { Address } from "../../core/model/address.js";
+import type { AckTiming } from "../../core/timing/ack-delay.js";
+import { defaultMaxPayloadBytes } from "../../wire/native.js";
+import { ClassicConnection, type ClassicOwner } from "../connections/classic-connection.js";
+import type { AnyMessage, Connection } from "../connections/connection.js";
+import { NativeConnection, type NativeLimits, type NativeOwner } from "../connections/native-connection.js";
+import type { Turned } from "../connections/refusals.js";
+import { PublishLoop } from "../pacing/publish-loop.js";
+import { ReadBreak } from "../pacing/read-break.js";
+import { ReadSlices } from "../pacing/read-slices.js";
+import { StallWatch } from "../pacing/stall-watch.js";
+import type { WriteCoalescing } from "../pacing/write-coalescing.js";
+import { now } from "../platform/clock.js";
+import type { ConnectionDeadlines } from "./connection-deadlines.js";
+import type { ConnectionTable } from "./connection-table.js";
+import type { CoreLoop } from "./core-loop.js";
+import type { DialectOptions } from "./dialect-options.js";
+
+/** What the link events need from their driver. */
+export interface LinkEventSources {
+  readonly loop: Readonly<CoreLoop>;
+  readonly table: ConnectionTable;
+  readonly deadlines: ConnectionDeadlines;
+  onRefusal(refusal: Turned): void;
+  /** A socket has closed, and its connection has been removed from the table. */
+  onClosed(connection: Connection): void;
+}
+
+/**
+ * Creates the connections of one driver, and receives their events.
+ *
+ * The core gets at most one `linkDown` for a link, and no input for a link that it has closed. An overdue timer can
+ * close any link, so each method checks the connection only after it has called `inputTime`.
+ */
+export class LinkEvents implements ClassicOwner, NativeOwner {
+  readonly stalls = new StallWatch();
+  readonly readBreak = new ReadBreak();
+  readonly reads = new ReadSlices(this.stalls);
+  readonly publishLoop: Readonly<PublishLoop> = new PublishLoop();
+  readonly writes: Readonly<WriteCoalescing>;
+  readonly #loop: Readonly<CoreLoop>;
+  readonly #sources: LinkEventSources;
+  readonly #limits: NativeLimits;
+
+  constructor(options: DialectOptions, sources: LinkEventSources) {
+    const { maxPayloadBytes, queueMaxBytes = 1_048_576 } = options;
+    const largestBytes = maxPayloadBytes ?? defaultMaxPayloadBytes;
+    const queueHardMaxBytes = options.queueHardMaxBytes ?? 16 * queueMaxBytes + largestBytes;
+    this.#limits = { maxPayloadBytes, queueMaxBytes, queueHardMaxBytes };
+    this.#sources = sources;
+    this.#loop = sources.loop;
+    this.writes = sources.loop.writes;
+  }
+
+  get inputAt(): number {
+    return this.#loop.inputAt;
+  }
+
+  get isInPublishLoop(): boolean {
+    return this.publishLoop.isRunning;
+  }
+
+  /** Wraps a socket in a connection. The core is not told until the link is up. */
+  open(link: LinkId, socket: Socket, remote: Address, dialect: Dialect, isInbound: boolean): Connection {
+    const connection =
+      dialect === "native"
+        ? new NativeConnection(this, this.#limits, socket, link, remote, isInbound)
+        : new ClassicConnection(this, socket, link, remote, isInbound);
+    this.#sources.table.add(connection);
+    // The socket may have been accepted before `unref` was called.
+    if (isInbound && this.#sources.table.isUnref) connection.unref();
+    return connection;
+  }
+
+  up(connection: Connection): void {
+    const at = this.#loop.inputTime();
+    if (this.#loop.isStopped || !connection.isKnown) return;
+    if (connection instanceof NativeConnection) {
+      this.#sources.deadlines.stopHandshake(connection);
+      connection.open();
+    }
+    this.#loop.core.linkUp(at, connection.link, connection.remote, connection.dialect);
+    this.#loop.flush();
+  }
+
+  received(from: Connection, messages: readonly AnyMessage[]): void {
+    if (this.#loop.isStopped) return;
+    const core = this.#loop.core;
+    const { link } = from;
+    // What an overdue timer sends shares its writes with the replies to these messages.
+    const at = this.#loop.inputTime(this.#loop.runTimers);
+    for (let i = 0; i < messages.length && from.isOpen; i++) core.receive(at, link, messages[i]!);
+    const last = messages[messages.length - 1];
+    if (last?.type === "direct" && last.kind === "question" && core.nextWake < this.#loop.timerAt)
+      this.#loop.deferTimer();
+    if (last?.type === "straight-receipt") this.publishLoop.acked();
+    // Waiting subscribers go first: a receipt can wait for them, but a relayed batch must not.
+    if (this.writes.hasNew && last?.type === "straight") this.#loop.flushSoon();
+    else this.#loop.flush();
+  }
+
+  fragmentsAcked(connection: NativeConnection, acks: readonly (AckTiming | undefined)[]): void {
+    if (this.#loop.isStopped) return;
+    const at = this.#loop.inputTime();
+    for (const timing of acks) if (connection.isOpen) this.#loop.core.fragmentAcked?.(at, connection.link, timing);
+    this.#loop.flush();
+  }
+
+  receiving(connection: NativeConnection): void {
+    if (!this.#loop.isStopped)
+      this.#loop.call((core, at) => connection.isOpen && core.receiving?.(at, connection.link));
+  }
+
+  ended(connection: Connection): void {
+    const at = this.#loop.inputTime();
+    if (this.#loop.isStopped || !connection.isKnown) return;
+    this.#loop.core.linkEnded(at, connection.link);
+    this.#loop.flush();
+  }
+
+  down(connection: Connection, reason: DownReason): void {
+    const at = this.#loop.inputTime();
+    if (!connection.isKnown) return;
+    connection.detach();
+    if (this.#loop.isStopped) return;
+    this.#loop.core.linkDown(at, connection.link, reason);
+    this.#loop.flush();
+  }
+
+  closed(connection: Connection): void {
+    this.#sources.table.remove(connection);
+    this.#sources.deadlines.stopAll(connection);
+    this.#sources.onClosed(connection);
+  }
+
+  settling(connection: ClassicConnection): void {
+    if (this.#loop.isStopped) return;
+    this.#sources.deadlines.startSilence(connection, now());
+    this.#loop.onDeadlineStarted();
+  }
+
+  settled(connection: ClassicConnection): void {
+    this.#sources.deadlines.stopSilence(connection);
+  }
+
+  lingers(connection: NativeConnection): void {
+    this.#sources.deadlines.startLinger(connection, now());
+    this.#loop.onDeadlineStarted();
+  }
+
+  congestionChanged(connection: NativeConnection): void {
+    this.#loop.onCongestionChanged(connection);
+  }
+
+  turned(refusal: Turned): void {
+    this.#sources.onRefusal(refusal);
+  }
+}
