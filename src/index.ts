@@ -1,6 +1,26 @@
 /** Hearsay's public API: peers, seeds, a virtual network to test with, and the classic network. */
 
+export type {
+  AnswerOptions,
+  Job,
+  Question,
+  QuestionHandler,
+  Reply,
+  Responder,
+  Worker,
+} from "./api/calls/inbound-call.js";
+export { AnswerError, type ErrorDetail, HearsayError, type HearsayErrorCode } from "./api/errors.js";
 export type { AttemptFailedEvent } from "./api/events/attempt-failed-event.js";
+export type { HandlerErrorEvent, NoWorkerEvent } from "./api/events/call-events.js";
+export type { Listener, ListenOptions } from "./api/events/emitter.js";
+export type { OverflowEvent, PeerEventMap, StorageEvent } from "./api/events/peer-events.js";
+export type { QueueTroubleCause, QueueTroubleEvent } from "./api/events/queue-trouble-event.js";
+export type { IncomingCall, Interceptor, OutgoingCall } from "./api/interceptors.js";
+export type { Change, Latest, LatestOptions, Presence, Present, SharedValue } from "./api/maps/shared-maps.js";
+export type { NativePeerState, PeersWhere, PeerTraitsWanted } from "./api/membership/peer-filter.js";
+export type { MessageHeaders, NoteOptions } from "./api/messages/message-note.js";
+export { type Json, json, text } from "./api/messages/payload.js";
+export { printMessageId, type ReceivedMessage } from "./api/messages/received-message.js";
 export type {
   DispatchOptions,
   DrainOptions,
@@ -12,9 +32,6 @@ export type {
   TopicsOptions,
   WorkOptions,
 } from "./api/options/call-options.js";
-export type { HandlerErrorEvent, NoWorkerEvent } from "./api/events/call-events.js";
-export type { AnswerOptions, Job, Question, QuestionHandler, Reply, Responder, Worker } from "./api/calls/inbound-call.js";
-export type { PeerTopics, TopicsResult, TopicsSurvey } from "./api/topics/survey.js";
 export {
   type ClassicPeerConfig,
   classicPeerDefaults,
@@ -24,30 +41,21 @@ export {
   type SeedConfig,
   seedDefaults,
 } from "./api/options/defaults.js";
+export type { BackoffOptions } from "./api/options/retry-backoff.js";
+export type { Published } from "./api/outbound/publications.js";
+export type { Queued, UnsentEvent } from "./api/outbound/sender.js";
+export type { Answer, Answers, MissingAnswer } from "./api/outbound/unicast.js";
+export type { AskOptions, CloseOptions, Peer, PublishOptions, ReadyOptions } from "./api/peer.js";
+export type { PeerCounters, PeerCounterValues } from "./api/peer-counters.js";
 export type { DrainHook, DrainTask, DrainTasks } from "./api/shutdown/drain-hooks.js";
-export type { Listener, ListenOptions } from "./api/events/emitter.js";
-export { AnswerError, type ErrorDetail, HearsayError, type HearsayErrorCode } from "./api/errors.js";
 export { globMatcher, globPrefix } from "./api/subscribe/glob.js";
 export { GlobIndex } from "./api/subscribe/glob-index.js";
-export type { OverflowEvent, PeerEventMap, StorageEvent } from "./api/peer-services.js";
-export type { IncomingCall, Interceptor, OutgoingCall } from "./api/interceptors.js";
 export type { Delivery, Listening, MessageHandler, MessageListenOptions } from "./api/subscribe/listeners.js";
 export type { Overflow } from "./api/subscribe/message-buffer.js";
-export type { MessageHeaders, NoteOptions } from "./api/messages/message-note.js";
-export { type Json, json, text } from "./api/messages/payload.js";
-export type { AskOptions, CloseOptions, Peer, PublishOptions, ReadyOptions } from "./api/peer.js";
-export type { NativePeerState, PeersWhere, PeerTraitsWanted } from "./api/membership/peer-filter.js";
-export type { PeerCounters, PeerCounterValues } from "./api/peer-counters.js";
-export type { Published } from "./api/outbound/publications.js";
-export type { QueueTroubleCause, QueueTroubleEvent } from "./api/events/queue-trouble-event.js";
-export { printMessageId, type ReceivedMessage } from "./api/messages/received-message.js";
-export type { Answer, Answers, MissingAnswer } from "./api/outbound/unicast.js";
-export type { BackoffOptions } from "./api/options/retry-backoff.js";
-export type { Queued, UnsentEvent } from "./api/outbound/sender.js";
-export type { Change, Latest, LatestOptions, Presence, Present, SharedValue } from "./api/maps/shared-maps.js";
 export type { SubscribeOptions, Subscription } from "./api/subscribe/subscription.js";
-export type { TopicState } from "./api/topics/topic-counts.js";
 export type { TopicMatch } from "./api/subscribe/topic-filter.js";
+export type { PeerTopics, TopicsResult, TopicsSurvey } from "./api/topics/survey.js";
+export type { TopicState } from "./api/topics/topic-counts.js";
 export type { Exchange } from "./api/topics/topic-types.js";
 export { type ClassicPeerEvent, PeerError } from "./classic/classic-peer-core.js";
 export type { DeathReport, Gossip } from "./core/classic.js";

@@ -1,13 +1,14 @@
 /** What modules with a protocol of their own, such as `hearsay/queue`, need of a peer beyond its public methods. */
 import type { PeerId } from "../core/model/identity.js";
 import type { PeerState } from "../core/model/record.js";
+import type { QuestionHandler } from "./calls/inbound-call.js";
 import type { AttemptFailedEvent } from "./events/attempt-failed-event.js";
 import type { HandlerErrorEvent } from "./events/call-events.js";
-import type { QuestionHandler } from "./calls/inbound-call.js";
-import type { PeerInbox, StorageEvent } from "./peer-services.js";
-import type { Interceptors } from "./interceptors.js";
-import type { Bytes } from "./messages/payload.js";
 import type { QueueTroubleEvent } from "./events/queue-trouble-event.js";
+import type { Interceptors } from "./interceptors.js";
+import type { StorageEvent } from "./maps/shared-maps.js";
+import type { Bytes } from "./messages/payload.js";
+import type { PeerInbox } from "./peer-services.js";
 import type { Schedule } from "./scheduling/schedule.js";
 
 /** The property of a peer that has its hooks. In the global registry, because a module may be in another bundle. */
@@ -36,7 +37,7 @@ export class ExtensionHooks {
 
   /** Unlike `Peer.isDraining`, this stays false if the peer closes without a drain. */
   get hasDrainBegun(): boolean {
-    return this.#inbox.drainHooks.hasBegun;
+    return this.#inbox.drainHooks.phase !== "idle";
   }
 
   /** When the peer's drain times out, by `schedule.now`. Infinity until it begins. */
@@ -76,9 +77,6 @@ export class ExtensionHooks {
 
   /** Makes `close` await the hook first. Its error fails a `drain`. @returns a function that removes the hook */
   onClose(hook: () => Promise<void>): () => void {
-    const { closeHooks, drainHooks } = this.#inbox;
-    const guarded = (): Promise<void> => hook().catch((error) => void drainHooks.errors.push(error));
-    closeHooks.add(guarded);
-    return () => void closeHooks.delete(guarded);
+    return this.#inbox.drainHooks.addCloseHook(hook);
   }
 }

@@ -3,11 +3,30 @@
 /** A running peer, as applications see it. It is the same over real sockets and in the virtual network. */
 
 import type { Address } from "../core/model/address.js";
-import type { Batch } from "../core/model/batch.js";
 import type { PeerId } from "../core/model/identity.js";
 import type { PeerState, Tags } from "../core/model/record.js";
 import type { NeighborState } from "../core/peer-events.js";
 import type { Bivariant } from "./added.js";
+import { AnswerStream } from "./calls/answer-stream.js";
+import { defaultTimeoutMs, withTimeout } from "./calls/call.js";
+import type { AnswerOptions, QuestionHandler, Worker } from "./calls/inbound-call.js";
+import { closedError, HearsayError } from "./errors.js";
+import type { Listener, ListenOptions } from "./events/emitter.js";
+import { checkEvent, type PeerEventMap } from "./events/peer-events.js";
+import { ExtensionHooks, extensionKey } from "./extension.js";
+import type { Interceptor, OutgoingCall } from "./interceptors.js";
+import type { Latest, LatestOptions, Presence } from "./maps/shared-maps.js";
+import { Followers } from "./membership/followers.js";
+import { ownerOf } from "./membership/ownership.js";
+import {
+  isWanted,
+  type NativePeerState,
+  type OwnerOptions,
+  ownTags,
+  type PeersWhere,
+} from "./membership/peer-filter.js";
+import { type NoteOptions, noteOf, writeNote } from "./messages/message-note.js";
+import { PayloadCopies } from "./messages/payload.js";
 import {
   type AskOptions,
   type CloseOptions,
@@ -29,32 +48,22 @@ import {
   timeLimit,
   type WorkOptions,
 } from "./options/call-options.js";
-import { AnswerStream } from "./calls/answer-stream.js";
-import { defaultTimeoutMs, withTimeout } from "./calls/call.js";
-import type { AnswerOptions, QuestionHandler, Worker } from "./calls/inbound-call.js";
-import { findPeers, mayAnswer, type TopicsResult, type TopicsSurvey, topicsOf } from "./topics/survey.js";
-import type { DrainHook, DrainTasks } from "./shutdown/drain-hooks.js";
-import type { Listener, ListenOptions } from "./events/emitter.js";
-import { abortError, closedError, HearsayError } from "./errors.js";
-import { ExtensionHooks, extensionKey } from "./extension.js";
-import { Followers } from "./membership/followers.js";
-import { checkEvent, type PeerEventMap, type PeerInbox } from "./peer-services.js";
-import type { Interceptor, OutgoingCall } from "./interceptors.js";
-import { LastWork } from "./shutdown/graceful-shutdown.js";
-import type { Listening, MessageHandler, MessageListenOptions } from "./subscribe/listeners.js";
-import { type NoteOptions, noteOf, writeNote } from "./messages/message-note.js";
 import { checkNames, choice } from "./options/option-names.js";
-import { ownerOf } from "./membership/ownership.js";
-import { withWholes } from "./outbound/multipart.js";
-import { PayloadCopies } from "./messages/payload.js";
-import { isWanted, type NativePeerState, type OwnerOptions, ownTags, type PeersWhere } from "./membership/peer-filter.js";
-import type { PeerCounters, PeerCounterValues } from "./peer-counters.js";
+import { warnOfUnknown } from "./options/unknown-options.js";
 import type { Published } from "./outbound/publications.js";
-import type { Answer, Answers } from "./outbound/unicast.js";
-import type { PeerRunner } from "./runner.js";
 import { inBursts, type Queued } from "./outbound/sender.js";
-import type { Latest, LatestOptions, Presence } from "./maps/shared-maps.js";
-import type { ReaderInterest, SubscribeOptions, Subscription, SubscriptionRequest } from "./subscribe/subscription.js";
+import type { Answer, Answers } from "./outbound/unicast.js";
+import type { PeerCounters, PeerCounterValues } from "./peer-counters.js";
+import type { PeerInbox } from "./peer-services.js";
+import type { PeerRunner } from "./runner.js";
+import { abortable } from "./scheduling/waiting.js";
+import type { DrainHook, DrainTasks } from "./shutdown/drain-hooks.js";
+import { LastWork } from "./shutdown/graceful-shutdown.js";
+import { watchedPromise } from "./shutdown/watched-promise.js";
+import { beginReading, type ReadingStart } from "./subscribe/begin-reading.js";
+import type { Listening, MessageHandler, MessageListenOptions } from "./subscribe/listeners.js";
+import type { SubscribeOptions, Subscription, SubscriptionRequest } from "./subscribe/subscription.js";
+import { findPeers, mayAnswer, type TopicsResult, type TopicsSurvey, topicsOf } from "./topics/survey.js";
 import { checkTopic } from "./topics/topic.js";
 import type { TopicState } from "./topics/topic-counts.js";
 import type {
@@ -68,9 +77,6 @@ import type {
   TopicOrPattern,
   ValueOf,
 } from "./topics/topic-types.js";
-import { warnOfUnknown } from "./options/unknown-options.js";
-import { abortable, deferred } from "./scheduling/waiting.js";
-import { watchedPromise } from "./shutdown/watched-promise.js";
 
 export type { AskOptions, CloseOptions, PublishOptions, ReadyOptions } from "./options/call-options.js";
 
@@ -561,56 +567,15 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     return this.#inbox.listeners.add({ filter, handler, muted, onError, signal, awaitOnDrain, ...start }, past);
   }
 
-  /** Tells the core of a new subscription or listener, and gets the messages that it begins with. */
   #beginReading(
     reader: "subscription" | "listener",
-    { filter, order, signal }: Pick<SubscriptionRequest, "filter" | "order" | "signal">,
+    request: Pick<SubscriptionRequest, "filter" | "order" | "signal">,
     history: "retained" | "none",
-  ): { interest: ReaderInterest; since: number; past: readonly Batch[] } {
+  ): ReadingStart {
     choice("history", history, ["retained", "none"]);
     this.#mustBeOpen();
-    const { interests } = filter;
-    return this.#runner.call((core, now) => {
-      const { fanout } = core;
-      let { isExact } = filter;
-      let isEnded = false;
-      let ready: ReturnType<typeof deferred<void>> | undefined;
-      const failReady = (): void =>
-        ready?.reject(signal?.aborted ? abortError(signal) : new HearsayError("closed", `the ${reader} has ended`));
-      const unsubscribe = (): void => {
-        for (const topic of interests) fanout.unsubscribed(topic, isExact);
-        this.#inbox.announceSoon();
-      };
-      for (const topic of interests) fanout.subscribed(now, topic, isExact);
-      const interest: ReaderInterest = {
-        end() {
-          isEnded = true;
-          unsubscribe();
-          failReady();
-        },
-        markApproximate() {
-          unsubscribe();
-          isExact = false;
-          for (const topic of interests) fanout.subscribed(now, topic, isExact);
-        },
-        ready: (options) => {
-          warnOfUnknown(`${reader}.ready`, options, {}, this.#runner.warn);
-          if (ready !== undefined) return ready.promise;
-          ready = deferred();
-          const told = this.#inbox.schedule.resuming(() => {
-            if (!core.isSkippingHistory) ready!.resolve();
-            else this.#until(() => !core.isSkippingHistory, ["caught-up"], signal).then(ready!.resolve, failReady);
-          });
-          if (isEnded) failReady();
-          else this.#runner.call((_core, later) => fanout.tellAll(later, told));
-          return ready.promise;
-        },
-      };
-      if (history === "none") return { interest, since: now, past: [] };
-      const kept = core.retained(order, interests.length === 1 && interests[0] !== "*" ? interests[0] : undefined);
-      const past = withWholes(kept.filter(({ topics }) => topics.some((topic) => filter.matches(topic))));
-      return { interest, since: Number.NEGATIVE_INFINITY, past };
-    });
+    const until = (isDone: () => boolean): Promise<void> => this.#until(isDone, ["caught-up"], request.signal);
+    return beginReading({ runner: this.#runner, inbox: this.#inbox, until }, reader, request, history);
   }
 
   /**

@@ -1,6 +1,6 @@
 /** The list of a native peer's events, and how operators see each: in the log, and in the endpoint's event stream. */
 
-import type { PeerEventMap } from "../api/peer-services.js";
+import type { PeerEventMap } from "../api/events/peer-events.js";
 import type { Peer } from "../api/peer.js";
 import type { Address } from "../core/model/address.js";
 import type { PeerState, Tags } from "../core/model/record.js";

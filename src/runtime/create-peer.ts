@@ -2,30 +2,31 @@
 
 import { createHash } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
-import { Emitter } from "../api/events/emitter.js";
 import { HearsayError } from "../api/errors.js";
-import { type PeerEventMap, PeerInbox } from "../api/peer-services.js";
+import { Emitter } from "../api/events/emitter.js";
+import type { PeerEventMap } from "../api/events/peer-events.js";
 import { Peer } from "../api/peer.js";
+import { PeerInbox } from "../api/peer-services.js";
 import type { PeerRunner } from "../api/runner.js";
 import type { AnyTopics } from "../api/topics/topic-types.js";
 import { bridgeWith } from "../classic/bridge.js";
 import type { PeerId } from "../core/model/identity.js";
 import { PeerCore } from "../core/peer-core.js";
 import type { PeerEvent } from "../core/peer-events.js";
-import { isolated } from "../net/platform/async-context.js";
-import { batchPace } from "../net/pacing/batch-pace.js";
-import { now } from "../net/platform/clock.js";
+import { isEverywhere, likelyIp, ownAddress } from "../net/addresses/socket-address.js";
+import { causeOf, Refusals, reasonOf, type Turned } from "../net/connections/refusals.js";
 import { Driver } from "../net/driver/driver.js";
+import { batchPace } from "../net/pacing/batch-pace.js";
+import { isolated } from "../net/platform/async-context.js";
+import { now } from "../net/platform/clock.js";
 import { warnOfFakeTimers } from "../net/platform/fake-timers.js";
 import { nextTurn } from "../net/platform/next-turn.js";
 import { systemRandom } from "../net/platform/random.js";
-import { causeOf, Refusals, reasonOf, type Turned } from "../net/connections/refusals.js";
 import { isConfined } from "../net/security/exposure.js";
 import { createIdentity, type Identity } from "../net/security/keys.js";
 import { securityOf } from "../net/security/options.js";
 import type { Security } from "../net/security/security.js";
 import { signaturesOf } from "../net/security/signatures.js";
-import { isEverywhere, likelyIp, ownAddress } from "../net/addresses/socket-address.js";
 import { logTo } from "../observe/peer-logger.js";
 import { PeerReporter, parseQuestion, reportTopic } from "../observe/peer-report.js";
 import type { PeerWatch, WatchOptions } from "../observe/peer-watch.js";
@@ -128,12 +129,12 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
         if (event.type === "turned-away") refusals.add(event.reason);
         if (event.type === "duplicate-identity" && !inbox.events.has(event.type)) inbox.warn(event.message);
         reporter.heard(event, driver.core.inspection);
-        inbox.notify(event);
+        inbox.sink.notify(event);
       },
       turned(turned) {
         joining.turned(turned);
         refusals.add(reasonOf(turned));
-        inbox.notify(turnedEvent(turned));
+        inbox.sink.notify(turnedEvent(turned));
       },
       late(forMs) {
         reporter.late(identity.id, forMs);
@@ -164,19 +165,19 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
         workLater: () => driver.callLater((core, at) => core.work(at)),
         arrived:
           onArrival === undefined
-            ? (batch, _round, arrivedAt) => inbox.arrived(batch, arrivedAt)
+            ? (batch, _round, arrivedAt) => inbox.sink.arrived(batch, arrivedAt)
             : (batch, round, arrivedAt) => {
                 onArrival({ batch, round, from: driver.core.inspection.bringer(batch) });
-                inbox.arrived(batch, arrivedAt);
+                inbox.sink.arrived(batch, arrivedAt);
               },
-        unretained: inbox.unretained.bind(inbox),
-        ordered: inbox.ordered.bind(inbox),
+        unretained: inbox.sink.unretained.bind(inbox.sink),
+        ordered: inbox.sink.ordered.bind(inbox.sink),
       });
     },
   );
   if (security !== undefined) {
     security.onMarks = () => driver.call((core, at) => core.setProfile(at, { secrets: security.secrets }));
-    security.onTrouble = (event) => inbox.notify(event);
+    security.onTrouble = (event) => inbox.sink.notify(event);
   }
   const { id } = driver.core.self.contact;
   const runner: PeerRunner = {

@@ -1,6 +1,7 @@
 /** A virtual peer with the public API. */
-import { PeerInbox } from "../api/peer-services.js";
+
 import { Peer } from "../api/peer.js";
+import { PeerInbox } from "../api/peer-services.js";
 import type { PeerRunner } from "../api/runner.js";
 import type { ClassicMessage, MakeClassicSide } from "../core/classic.js";
 import type { PeerConfig } from "../core/config.js";
@@ -59,7 +60,7 @@ export class VirtualPeer {
           clockMs,
         }),
       (event) => {
-        this.#inbox.notify(event);
+        this.#inbox.sink.notify(event);
         onActivity();
       },
     );
@@ -109,15 +110,15 @@ function effectsOn(effects: Effects<AnyMessage, PeerEvent>, inbox: PeerInbox, on
     meetings: effects.meetings,
     fragments: effects.fragments,
     arrived(batch, _round, arrivedAt) {
-      inbox.arrived(batch, arrivedAt);
+      inbox.sink.arrived(batch, arrivedAt);
       onActivity();
     },
     unretained(batch, arrivedAt) {
-      inbox.unretained(batch, arrivedAt);
+      inbox.sink.unretained(batch, arrivedAt);
       onActivity();
     },
     ordered(batch, arrivedAt) {
-      inbox.ordered(batch, arrivedAt);
+      inbox.sink.ordered(batch, arrivedAt);
       onActivity();
     },
   };

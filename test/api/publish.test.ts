@@ -35,7 +35,7 @@ describe("publishing", () => {
 
   test("takes an answer that comes before the core returns", async () => {
     const { peer, core, inbox } = scene();
-    core.answer = ({ token }) => inbox.notify(published(token));
+    core.answer = ({ token }) => inbox.sink.notify(published(token));
     expect(await peer.publish("news", "hello", { allowAlone: true })).toMatchObject({ neighbors: 3 });
     expect(core.requests[0]).toMatchObject({ allowAlone: true });
   });

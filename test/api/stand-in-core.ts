@@ -1,7 +1,7 @@
 /** A peer whose core is a stand-in: tests say what the core tells, and see what it is asked. */
 
-import { PeerInbox } from "../../src/api/peer-services.js";
 import { Peer } from "../../src/api/peer.js";
+import { PeerInbox } from "../../src/api/peer-services.js";
 import type { PeerRequests } from "../../src/api/runner.js";
 import type { Address } from "../../src/core/model/address.js";
 import { type Batch, type Envelope, NewBatch } from "../../src/core/model/batch.js";
@@ -115,15 +115,15 @@ export function scene() {
   /** The core is fed something, and tells this. */
   const tell = (...events: PeerEvent[]) =>
     runner.call(() => {
-      for (const event of events) inbox.notify(event);
+      for (const event of events) inbox.sink.notify(event);
     });
   /** Messages arrive, each at its turn. */
   const hear = (...envelopes: Envelope[]) =>
     runner.call((_core, now) => {
       for (const envelope of envelopes) {
         core.past.push(envelope);
-        inbox.arrived(batchOf(envelope), now);
-        inbox.ordered(batchOf(envelope), now);
+        inbox.sink.arrived(batchOf(envelope), now);
+        inbox.sink.ordered(batchOf(envelope), now);
       }
     });
   const peer = new Peer({ id, network: "test", maxPayloadBytes: 1_000, directory: "full" }, runner, inbox);

@@ -1,8 +1,8 @@
 /** A subscription costs what it reads. These tests count work, not time. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { PeerInbox } from "../../src/api/peer-services.js";
-import { isWantedTopic } from "../../src/api/topics/topic.js";
 import { TopicFilter } from "../../src/api/subscribe/topic-filter.js";
+import { isWantedTopic } from "../../src/api/topics/topic.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
 import { TopicIndex } from "../../src/core/history/topic-index.js";
 import { NewBatch } from "../../src/core/model/batch.js";
@@ -44,7 +44,7 @@ test.each(["new", "past"])("each subscriber of a %s batch holds its own copy of 
   const readers = ["tick", "tick", "t*"].map((topic) =>
     inbox.subscribe({ ...request, topic, filter: new TopicFilter([topic]) }, when === "past" ? [mixed] : []),
   );
-  if (when === "new") inbox.ordered(mixed, 0);
+  if (when === "new") inbox.sink.ordered(mixed, 0);
   for (const reader of readers) {
     const { seq, payload } = (await reader.next()).value!;
     expect([seq, payload[0], payload.buffer.byteLength, reader.buffered]).toEqual([2, 7, 1, 0]);

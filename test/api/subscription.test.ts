@@ -79,9 +79,9 @@ describe("a subscription", () => {
     core.past = [second];
     core.early = [second];
     const [inOrder, any] = [peer.subscribe("news"), peer.subscribe("news", { order: "any" })];
-    inbox.arrived(batchOf(third), 0);
-    inbox.arrived(batchOf(first), 0);
-    for (const envelope of [first, second, third]) inbox.ordered(batchOf(envelope), 0);
+    inbox.sink.arrived(batchOf(third), 0);
+    inbox.sink.arrived(batchOf(first), 0);
+    for (const envelope of [first, second, third]) inbox.sink.ordered(batchOf(envelope), 0);
     await peer.close();
     expect(await readAll(inOrder)).toEqual([1, 2, 3]);
     expect(await readAll(any)).toEqual([2, 3, 1]);

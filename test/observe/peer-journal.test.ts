@@ -1,7 +1,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { PeerInbox } from "../../src/api/peer-services.js";
 import { Peer } from "../../src/api/peer.js";
+import { PeerInbox } from "../../src/api/peer-services.js";
 import { joinAddress } from "../../src/core/model/address.js";
 import { parsePeerId } from "../../src/core/model/identity.js";
 import type { PeerState } from "../../src/core/model/record.js";
@@ -44,7 +44,7 @@ async function written(events: readonly PeerEvent[]): Promise<{ lines: string[];
     onWarning: (line) => result.warnings.push(line),
     onEvent: ({ type }) => result.told.push(type),
   });
-  for (const event of events) inbox.notify(event);
+  for (const event of events) inbox.sink.notify(event);
   await turn();
   return result;
 }

@@ -21,8 +21,8 @@ interface Failures {
   count: number;
   /** Probes since the ejection. */
   probes: number;
-  /** 0 unless it is ejected. */
-  probeAt: number;
+  /** When it gets its next probe. Undefined unless it is ejected. */
+  probeAt: number | undefined;
 }
 
 /** The recent failures of one peer's responders. */
@@ -41,15 +41,15 @@ export class FailureAccrual {
   /** A request goes there. If it is a probe, the next one must wait. */
   chosen(topic: string, now: number): void {
     const failures = this.#failures.get(this.#responderOf(topic));
-    if (failures === undefined || failures.probeAt === 0 || now < failures.probeAt) return;
+    if (failures?.probeAt === undefined || now < failures.probeAt) return;
     failures.probeAt = now + backoffMs(++failures.probes, ejectionMinMs, ejectionMaxMs);
   }
 
   failed(responder: string, now: number): void {
-    const failures = this.#failures.get(responder) ?? { count: 0, probes: 0, probeAt: 0 };
+    const failures = this.#failures.get(responder) ?? { count: 0, probes: 0, probeAt: undefined };
     lruSet(this.#failures, responder, failures, respondersMax);
     failures.count = Math.min(failuresMax, failures.count + 1);
-    if (failures.count === failuresMax && failures.probeAt === 0) failures.probeAt = now + ejectionMinMs;
+    if (failures.count === failuresMax) failures.probeAt ??= now + ejectionMinMs;
   }
 
   succeeded(topic: string): void {

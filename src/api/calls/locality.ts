@@ -22,12 +22,7 @@ export function nearest(
   if (farMs === Number.POSITIVE_INFINITY) return all;
   const near = all.filter((one, index) => {
     const rttMs = rtts[index]?.minMs ?? leastMs;
-    return rttMs <= nearMaxMs && rttMs + waitMsAt(one, clockMs, rttMs) < farMs;
+    return rttMs <= nearMaxMs && rttMs + one.load.expectedWaitMs(clockMs, rttMs) < farMs;
   });
   return near.length > 0 ? near : all;
-}
-
-/** How long a request would wait if the responder ran one at a time. Its silence counts too, as it may be frozen. */
-function waitMsAt({ busy, answerMs, progressAt }: Provider, clockMs: number, rttMs: number): number {
-  return busy === 0 ? 0 : busy * Math.max(1, answerMs - rttMs, clockMs - progressAt - rttMs);
 }

@@ -3,12 +3,14 @@
 import { OfferWatch } from "../../compat/api/offer-watch.js";
 import { lruSet } from "../../core/collections/lru.js";
 import type { PeerId } from "../../core/model/identity.js";
+import type { Random } from "../../core/random.js";
 import type { TopicSet } from "../../core/topics/topic-set.js";
 import type { NativePeerState } from "../membership/peer-filter.js";
 import type { Miss } from "../outbound/unicast.js";
 import type { CallContext } from "./context.js";
 import { type Control, contentOf } from "./control.js";
 import { FailureAccrual } from "./failure-accrual.js";
+import { ResponderLoad } from "./responder-load.js";
 
 /** The longest wait of the first calls for the offers of others. */
 const startMaxMs = 1_000;
@@ -23,17 +25,7 @@ export type Offers = Pick<TopicSet, "match">;
 /** One process that is alive or suspect. */
 export class Provider {
   peer: NativePeerState;
-  /** Requests that it has not answered yet. */
-  busy = 0;
-  /** How long its last answer took, and when it last answered or became busy, by the machine's clock. */
-  answerMs = Number.POSITIVE_INFINITY;
-  progressAt = 0;
-  /** When it last got a job, as a count of {@link Providers.turns}. */
-  turn = 0;
-  /** Whether it has refused a demand, as a worker of release 0.3 does. */
-  hasNoCredits = false;
-  /** Whether it has refused a request as `busy`, and answered none since. */
-  isOverloaded = false;
+  readonly load = new ResponderLoad();
   readonly failures = new FailureAccrual();
   /** Undefined until they are known. */
   offers: Offers | undefined;
@@ -41,6 +33,8 @@ export class Provider {
   watch: OfferWatch | undefined;
   /** Topics that it has refused while it {@link isLegacy}. */
   readonly refused = new Set<string>();
+  #turn = 0;
+  #hasNoCredits = false;
 
   constructor(peer: NativePeerState) {
     this.peer = peer;
@@ -49,6 +43,31 @@ export class Provider {
   /** See {@link OfferWatch.isLegacy}. */
   get isLegacy(): boolean {
     return this.watch?.isLegacy === true;
+  }
+
+  /** Its position in the round robin among equally loaded workers. The lowest is next. */
+  get turn(): number {
+    return this.#turn;
+  }
+
+  /** Whether it runs release 0.3, which has no job credits, so that jobs must be pushed to it. */
+  get hasNoCredits(): boolean {
+    return this.#hasNoCredits;
+  }
+
+  /** Gives a new worker a random position at the front. Otherwise all dispatchers would begin with the same worker. */
+  joinRoundRobin(random: Random): void {
+    this.#turn ||= -1 - random.below(2 ** 30);
+  }
+
+  /** Moves it to the back of the round robin. @param turn - from {@link Providers.nextTurn} */
+  takeTurn(turn: number): void {
+    this.#turn = turn;
+  }
+
+  /** It has rejected a `demand` as an unknown request. */
+  onCreditsUnsupported(): void {
+    this.#hasNoCredits = true;
   }
 
   answers(topic: string): boolean {
@@ -74,8 +93,6 @@ interface ProviderSources extends CallContext {
 
 /** All providers of one peer, itself included. */
 export class Providers {
-  /** Number of jobs sent so far. */
-  turns = 0;
   readonly #sources: ProviderSources;
   readonly #byId = new Map<PeerId, Provider>();
   /** The epochs of the processes that may still work on calls that have ended here. */
@@ -91,6 +108,7 @@ export class Providers {
   /** What has changed since the list was made. */
   #outdated: "nothing" | "offers" | "peers" = "peers";
   #isFresh = false;
+  #lastTurn = 0;
 
   constructor(sources: ProviderSources) {
     this.#sources = sources;
@@ -157,6 +175,11 @@ export class Providers {
     if ((reason !== "dead" && reason !== "timeout") || (this.#abandoned.get(id) ?? -1) >= epoch) return;
     lruSet(this.#abandoned, id, epoch, topicsMax);
     schedule.soon(() => schedule.after(cancelAgainMs, () => this.outdate(true)));
+  }
+
+  /** The next position in the round robin, which the job queues of all topics share. */
+  nextTurn(): number {
+    return ++this.#lastTurn;
   }
 
   /** Those that may answer a topic. */

@@ -6,8 +6,8 @@
 import type { PeerState } from "../../core/model/record.js";
 import type { Random } from "../../core/random.js";
 import { HearsayError } from "../errors.js";
-import { type Note, writeNote } from "../messages/message-note.js";
 import { ownerOf } from "../membership/ownership.js";
+import { type Note, writeNote } from "../messages/message-note.js";
 import type { Bytes } from "../messages/payload.js";
 import { Answer, type Miss } from "../outbound/unicast.js";
 import type { PeerRequests } from "../runner.js";
@@ -76,7 +76,7 @@ export class Request extends Call<Answer | AnswerStream> {
     }
     if (provider !== undefined) {
       this.#sentAt = this.sources.schedule.clockMs();
-      if (provider.busy++ === 0) provider.progressAt = this.#sentAt;
+      provider.load.onSent(this.#sentAt);
       provider.failures.chosen(topic, now);
       this.send(provider, { topic, payload, note: writeNote(withTimeout(note, this.#deadline - now)) }, "none");
       if (this.request.key === undefined) this.#watchHandshake(provider);
@@ -99,11 +99,9 @@ export class Request extends Call<Answer | AnswerStream> {
   }
 
   answered(payload: Bytes, note: Note | undefined): void {
-    const { peer, failures } = this.provider!;
+    const { peer, failures, load } = this.provider!;
     failures.succeeded(this.request.topic);
-    this.provider!.isOverloaded = false;
-    this.provider!.progressAt = this.sources.schedule.clockMs();
-    this.provider!.answerMs = this.provider!.progressAt - this.#sentAt;
+    load.onAnswered(this.sources.schedule.clockMs(), this.#sentAt);
     if (note?.state === undefined) this.succeed(new Answer(peer, payload, note));
     else {
       const stream = new AnswerStream(this.request, this.sources, peer, payload, note);
@@ -116,13 +114,13 @@ export class Request extends Call<Answer | AnswerStream> {
   missing(reason: Miss, message: string, note: Note | undefined): void {
     const provider = this.provider!;
     const { topic, retry } = this.request;
-    provider.busy--;
+    provider.load.onEnded();
     this.provider = undefined;
     if (!provider.isLegacy) this.sources.providers.unanswered(provider.peer, reason);
     if (reason === "no-handler") this.sources.providers.refused(provider, topic);
     else this.#error = errorOf(reason, message, topic, provider.peer, note);
     if (reason === "busy") {
-      provider.isOverloaded = true;
+      provider.load.onBusy();
       this.#refusals++;
     }
     const { schedule } = this.sources;
@@ -141,7 +139,7 @@ export class Request extends Call<Answer | AnswerStream> {
   }
 
   protected ended(provider: Provider | undefined): void {
-    if (provider !== undefined) provider.busy--;
+    if (provider !== undefined) provider.load.onEnded();
     else this.sources.parked.delete(this);
   }
 
@@ -163,7 +161,7 @@ export class Request extends Call<Answer | AnswerStream> {
         this.fail(error);
       }
       if (this.isSettled || !this.sources.requests.withdraw(this.token)) return;
-      provider.busy--;
+      provider.load.onEnded();
       this.provider = undefined;
       this.#needsLink = true;
       this.place();
@@ -187,7 +185,7 @@ export class Request extends Call<Answer | AnswerStream> {
     const { topic, isWanted } = this.request;
     let all = this.sources.providers.responders(topic);
     if (this.#tried !== undefined) all = all.filter((provider) => !this.#tried!.includes(provider));
-    if (this.#refusals >= refusalsMax) all = all.filter(({ isOverloaded }) => !isOverloaded);
+    if (this.#refusals >= refusalsMax) all = all.filter(({ load }) => !load.isRejecting);
     return isWanted === undefined ? all : all.filter(({ peer }) => isWanted(peer));
   }
 
@@ -203,7 +201,7 @@ export class Request extends Call<Answer | AnswerStream> {
       return choices[peers.indexOf(ownerOf(key, peers)!)];
     }
     choices = preferred(choices, ({ peer }) => peer.status === "alive");
-    if (this.#refusals > 0) choices = preferred(choices, ({ isOverloaded }) => !isOverloaded);
+    if (this.#refusals > 0) choices = preferred(choices, ({ load }) => !load.isRejecting);
     choices = preferred(choices, ({ failures }) => failures.isEmpty || !failures.isEjected(topic, now));
     choices = this.sources.schedule.runner.call((core, at, clockMs) =>
       nearest(
@@ -217,7 +215,7 @@ export class Request extends Call<Answer | AnswerStream> {
     const first = random.below(choices.length);
     const one = choices[first]!;
     const other = choices[(first + 1 + random.below(choices.length - 1)) % choices.length]!;
-    return other.busy < one.busy ? other : one;
+    return other.load.inFlight < one.load.inFlight ? other : one;
   }
 }
 
@@ -228,14 +226,14 @@ export class Request extends Call<Answer | AnswerStream> {
  */
 function linked(core: PeerRequests, now: number, all: readonly Provider[], random: Random): readonly Provider[] {
   const ready = all.filter(({ peer }) => core.isLinkedTo(peer.id));
-  if (ready.length === 0) return preferred(all, ({ busy }) => busy > 0);
+  if (ready.length === 0) return preferred(all, ({ load }) => load.inFlight > 0);
   // A neighbor's link also carries the trees, whose backlog can take seconds to read.
   const free = ready.filter(({ peer }) => !core.hasBacklogWith(peer.id));
-  if (ready.length < all.length && ready.every(({ busy }) => busy > 0)) {
+  if (ready.length < all.length && ready.every(({ load }) => load.inFlight > 0)) {
     const others = all.filter((provider) => !ready.includes(provider));
     core.prepareLink(now, others[random.below(others.length)]!.peer.id, free.length === 0);
   }
-  return preferred(free.length > 0 ? free : ready, ({ busy }) => busy === 0);
+  return preferred(free.length > 0 ? free : ready, ({ load }) => load.inFlight === 0);
 }
 
 /** The good ones, if there are any. */

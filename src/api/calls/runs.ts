@@ -79,8 +79,7 @@ const noBytes = new Uint8Array(0);
 
 /** The questions and jobs that one peer works on. */
 export class Runs {
-  /** Number of requests and jobs that have no reply yet, and that a drain waits for. Read-only outside. */
-  calls = 0;
+  #calls = 0;
   readonly #sources: CallContext;
   readonly #routing: Routing;
   readonly #copies: PayloadCopies;
@@ -108,6 +107,11 @@ export class Runs {
       questions: () => Array.from(this.#runs, ({ question }) => question),
       abort: (process) => this.abortAll(new HearsayError("gone", "the caller has died"), process),
     });
+  }
+
+  /** Number of unanswered requests and jobs that a drain waits for. */
+  get calls(): number {
+    return this.#calls;
   }
 
   /** Number of all that have no reply yet. */
@@ -144,7 +148,7 @@ export class Runs {
     this.#runs.add(run);
     if (key !== undefined) {
       this.#byCall.set(key, run);
-      if (handler.awaitOnDrain !== false) this.calls++;
+      if (handler.awaitOnDrain !== false) this.#calls++;
     }
     if (this.#isDraining) question.drain();
     if (handler.kind === "internal") this.#begin(run);
@@ -431,7 +435,7 @@ export class Runs {
     run.isOver = true;
     const { key, handler, question, queued } = run;
     this.#runs.delete(run);
-    if (key !== undefined && handler.awaitOnDrain !== false) this.calls--;
+    if (key !== undefined && handler.awaitOnDrain !== false) this.#calls--;
     if (key !== undefined && this.#byCall.get(key) === run) this.#byCall.delete(key);
     if (queued !== undefined) this.#queue.remove(queued);
     run.stream?.close();

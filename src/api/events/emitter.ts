@@ -47,7 +47,7 @@ export class Emitter<Events extends object> {
   readonly #registrations = new Map<PropertyKey, Set<Registration>>();
   /** Each function rejects a promise of `once`. They are called when no more events will come. */
   readonly #waiting = new Set<() => void>();
-  readonly #calls: HandlerQueue;
+  readonly #calls: Pick<HandlerQueue, "push">;
   readonly #events = new Queue<Queued>();
   /** Calls in the handler queue that have not begun. Each takes the oldest event. */
   #scheduled = 0;
@@ -55,7 +55,7 @@ export class Emitter<Events extends object> {
   #isEnded = false;
 
   /** @param calls - where the calls of listeners wait. Default: a queue of its own, without slices */
-  constructor(calls: HandlerQueue = new HandlerQueue(new HandlerSlices({ runner: undefined }))) {
+  constructor(calls: Pick<HandlerQueue, "push"> = new HandlerQueue(new HandlerSlices({ runner: undefined }))) {
     this.#calls = calls;
   }
 

@@ -148,8 +148,7 @@ export class JobQueue {
     if (missing <= 0) return;
     const shares = usable.map((worker) => {
       const { open = 0, demand = 0 } = this.#states.get(worker) ?? {};
-      // Dispatchers that start together must not all begin with the same worker.
-      worker.turn ||= -1 - random.below(2 ** 30);
+      worker.joinRoundRobin(random);
       const slots = this.isIsolated ? 1 : worker.concurrency(this.#topic);
       return { worker, open, slots, before: demand, demand };
     });
@@ -157,7 +156,7 @@ export class JobQueue {
       const best = leastLoaded(shares, jobs);
       if (best === undefined) break;
       best.demand++;
-      best.worker.turn = ++providers.turns;
+      best.worker.takeTurn(providers.nextTurn());
     }
     for (const { worker, before, demand } of shares) {
       if (demand > before) this.#demand(worker, demand);
@@ -187,7 +186,7 @@ export class JobQueue {
       schedule.soon(() => {
         if (state.token !== token) return;
         this.#endDemand(state);
-        if (reason === "no-handler") worker.hasNoCredits = true;
+        if (reason === "no-handler") worker.onCreditsUnsupported();
         else this.#pause(state);
         this.goOn();
       });

@@ -26,11 +26,15 @@ interface Line extends Pick<WaitingJob, "failedAt" | "isLastAttempt"> {
 
 /** The waiting jobs of one queue. In all methods, `workers` are the living workers of its topic. */
 export class WaitingJobs {
-  /** Read-only outside. */
-  size = 0;
+  #size = 0;
   /** By {@link lineOf}. None of them is empty. */
   readonly #lines = new Map<string, Line>();
   readonly #breakers = new WeakMap<Provider, RetryBreaker>();
+
+  /** Number of waiting jobs. */
+  get size(): number {
+    return this.#size;
+  }
 
   add(job: WaitingJob): void {
     const { failedAt, isLastAttempt } = job;
@@ -42,14 +46,14 @@ export class WaitingJobs {
     };
     this.#lines.set(lineOf(job), line);
     line.jobs.add(job);
-    this.size++;
+    this.#size++;
   }
 
   remove(job: WaitingJob): void {
     const { jobs } = this.#lines.get(lineOf(job))!;
     jobs.remove(job).place = -1;
     if (jobs.items.length === 0) this.#lines.delete(lineOf(job));
-    this.size--;
+    this.#size--;
   }
 
   breakerOf(worker: Provider): RetryBreaker {

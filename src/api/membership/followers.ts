@@ -1,9 +1,9 @@
 /** The listeners of `Peer.follow`. A change of members costs one pass over them, with one reading of the directory. */
 import type { PeerId } from "../../core/model/identity.js";
 import type { PeerState } from "../../core/model/record.js";
+import type { Schedule } from "../scheduling/schedule.js";
 import { ownerOf } from "./ownership.js";
 import type { NativePeerState } from "./peer-filter.js";
-import type { Schedule } from "../scheduling/schedule.js";
 
 /** What followers need of their peer. */
 export interface FollowerSources {
@@ -17,8 +17,8 @@ interface Follower {
   readonly key: string;
   readonly isWanted: (peer: PeerState) => boolean;
   readonly listener: (owner: NativePeerState | undefined) => void;
-  /** The owner that the listener knows. Null before its first call. */
-  owner: PeerId | undefined | null;
+  /** The owner that the listener was last called with. Undefined if the key had none. */
+  owner: PeerId | undefined | "unreported";
 }
 
 /** The followers of one peer. */
@@ -40,7 +40,7 @@ export class Followers {
 
   /** Calls the listener now, and at each change of the key's owner. @returns a function that ends it */
   add(key: string, isWanted: Follower["isWanted"], listener: Follower["listener"]): () => void {
-    const follower: Follower = { key, isWanted, listener, owner: null };
+    const follower: Follower = { key, isWanted, listener, owner: "unreported" };
     this.#all.add(follower);
     try {
       this.#tell(follower, this.#sources.candidates());

@@ -16,9 +16,9 @@
 import { Queue } from "../../core/collections/queue.js";
 import type { Content } from "../../core/model/batch.js";
 import { HearsayError } from "../errors.js";
-import type { Published } from "./publications.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import type { Wait } from "../scheduling/waiting.js";
+import type { Published } from "./publications.js";
 
 /** Each message costs this much besides its payload, so that limits in bytes also limit the count. */
 const messageCost = 1_000;
@@ -131,8 +131,7 @@ export class Burst {
 
 /** The messages to all peers, or to one, in the order of the calls. */
 export class SendLine {
-  /** The cost of all that was ever confirmed, or has failed. Read-only outside. */
-  settledCost = 0;
+  #settledCost = 0;
   readonly #goOnSoon: () => void;
   readonly #onEmpty: () => void;
   readonly #messages = new Queue<Outgoing | Burst>();
@@ -147,6 +146,11 @@ export class SendLine {
     this.#onEmpty = onEmpty;
   }
 
+  /** The total cost of all messages that have been acknowledged or have failed. */
+  get settledCost(): number {
+    return this.#settledCost;
+  }
+
   /** Messages that the core does not have yet, or not whole. */
   get waiting(): number {
     return this.#messages.size;
@@ -154,12 +158,12 @@ export class SendLine {
 
   /** Whether the next message would count as queued at once. */
   get hasRoom(): boolean {
-    return this.#added - this.settledCost < roomCost;
+    return this.#added - this.#settledCost < roomCost;
   }
 
   /** @throws HearsayError `busy` */
   add(message: Outgoing): void {
-    if (this.#added - this.settledCost >= costMax) {
+    if (this.#added - this.#settledCost >= costMax) {
       throw new HearsayError(
         "busy",
         `${this.#messages.size} messages are already waiting to be sent: await each call of enqueue`,
@@ -189,9 +193,9 @@ export class SendLine {
   }
 
   settled(cost: number): void {
-    this.settledCost += cost;
+    this.#settledCost += cost;
     if (this.#messages.size > 0) this.#goOnSoon();
-    else if (this.settledCost === this.#added) this.#onEmpty();
+    else if (this.#settledCost === this.#added) this.#onEmpty();
   }
 
   /** All waiting messages fail. */
@@ -210,11 +214,11 @@ export class SendLine {
   #goOn(): void {
     for (;;) {
       const outside = this.#outside;
-      while (outside.first && outside.first.position - this.settledCost < roomCost) outside.shift()!.onQueued?.();
+      while (outside.first && outside.first.position - this.#settledCost < roomCost) outside.shift()!.onQueued?.();
       const message = this.#messages.first;
-      if (message === undefined || this.#opened - this.settledCost >= openCostMax) break;
+      if (message === undefined || this.#opened - this.#settledCost >= openCostMax) break;
       if (message.sendPart()) this.#messages.shift();
     }
-    if (this.settledCost === this.#added) this.#onEmpty();
+    if (this.#settledCost === this.#added) this.#onEmpty();
   }
 }

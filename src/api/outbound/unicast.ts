@@ -131,8 +131,7 @@ const ignored = new AnswerWait(() => {});
 
 /** The direct messages that one peer sends. */
 export class Requests {
-  /** Answers that were unconfirmed when this peer left. Read-only outside. */
-  lostAnswers = 0;
+  #lostAnswers = 0;
   readonly #sending = new Map<number, Wait<undefined>>();
   readonly #asked = new BusyMap<number, OpenQuestion>();
   readonly #schedule: Schedule;
@@ -140,6 +139,11 @@ export class Requests {
 
   constructor(schedule: Schedule) {
     this.#schedule = schedule;
+  }
+
+  /** Number of replies that were still unacknowledged when this peer left. */
+  get lostAnswers(): number {
+    return this.#lostAnswers;
   }
 
   /** Messages and answers that their receivers have not confirmed. */
@@ -285,7 +289,7 @@ export class Requests {
       default: {
         const wait = this.#sending.get(event.token);
         this.#sending.delete(event.token);
-        if (event.type === "send-failed" && event.code === "left" && wait instanceof AnswerWait) this.lostAnswers++;
+        if (event.type === "send-failed" && event.code === "left" && wait instanceof AnswerWait) this.#lostAnswers++;
         if (event.type === "sent") wait?.resolve(undefined);
         else wait?.reject(event.code === "left" ? closedError() : new HearsayError(event.code, failures[event.code]));
       }

@@ -38,11 +38,11 @@ const catchUpMaxMs = 100;
 
 /** The queue of one peer. */
 export class HandlerQueue {
-  /** The time that all calls have taken so far. Read-only outside. */
+  /** The time that all calls have taken so far. */
   usedMs = 0;
-  /** How many calls have begun so far. Read-only outside. */
+  /** How many calls have begun so far. */
   begun = 0;
-  /** How many times calls have blocked the event loop for a whole slice. Read-only outside. */
+  /** How many times calls have blocked the event loop for a whole slice. */
   fullSlices = 0;
   readonly #slices: HandlerSlices;
   readonly #order = new CallOrder<QueuedCall>();

@@ -1,9 +1,10 @@
 /** Runs code of the API later: after the core's current input, or after a time. Nothing runs once the core has ended. */
-import { CallPacing } from "./call-pacing.js";
+
 import { closedError } from "../errors.js";
+import type { PeerRunner } from "../runner.js";
+import { CallPacing } from "./call-pacing.js";
 import { HandlerQueue } from "./handler-queue.js";
 import { HandlerSlices } from "./handler-slices.js";
-import type { PeerRunner } from "../runner.js";
 import { abortable, type Wait } from "./waiting.js";
 
 /** The schedule of one peer. */
@@ -11,15 +12,15 @@ export class Schedule {
   runner!: PeerRunner;
   /** Reads the clock of the machine, in milliseconds since 1970. */
   clockMs!: () => number;
-  isEnded = false;
+  /** Set by {@link end}. Every call reads it, so it is a field rather than a getter. */
+  readonly isEnded: boolean = false;
   /** All calls of the application's handlers share these. */
   readonly slices: HandlerSlices = new HandlerSlices(this);
   /** All that waits to reach the application. */
-  readonly queue: HandlerQueue = new HandlerQueue(this.slices);
+  readonly queue: Readonly<HandlerQueue> = new HandlerQueue(this.slices);
   /** Every promise of the API goes through this. */
   readonly pacing: CallPacing = new CallPacing(this.slices);
-  /** The inbox calls these last, when the core has ended. */
-  readonly endListeners = new Set<() => void>();
+  readonly #endListeners = new Set<() => void>();
 
   /** The core's time, in milliseconds. Not for code that the core has called. */
   get now(): number {
@@ -53,11 +54,20 @@ export class Schedule {
     };
   }
 
+  /** Stops all scheduled code, runs `tearDown`, and then calls the listeners of {@link whenEnded}. Idempotent. */
+  end(tearDown: () => void): void {
+    if (this.isEnded) return;
+    (this as { isEnded: boolean }).isEnded = true;
+    tearDown();
+    for (const listener of this.#endListeners) listener();
+    this.#endListeners.clear();
+  }
+
   /** Calls the listener when the core has ended. @returns a function that removes the listener */
   whenEnded(listener: () => void): () => void {
     if (this.isEnded) listener();
-    else this.endListeners.add(listener);
-    return () => this.endListeners.delete(listener);
+    else this.#endListeners.add(listener);
+    return () => this.#endListeners.delete(listener);
   }
 
   /** Like {@link abortable}, but the end of the core rejects it with `closed`. `begin` returns its clean-ups. */

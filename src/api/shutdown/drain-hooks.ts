@@ -30,26 +30,47 @@ interface Entry {
   readonly hook: DrainHook;
 }
 
-/** The drain hooks of one peer. */
+type DrainState =
+  | { readonly phase: "idle" }
+  | { readonly phase: "draining" | "finished"; readonly deadline: number; readonly signal: AbortSignal };
+
+/**
+ * The hooks, tasks and backlogs that delay one peer's shutdown.
+ *
+ * The phase moves from `idle` to `draining`, and to `finished` when the drain stops waiting and closes the peer. A
+ * `close` without a drain leaves it `idle`. Each hook runs at most once, and its error never interrupts the shutdown.
+ */
 export class DrainHooks {
-  /** What hooks have thrown. */
-  readonly errors: unknown[] = [];
-  /** Read-only outside. */
-  hasBegun = false;
-  /** When the drain times out. Read-only outside. */
-  deadline: number = Number.POSITIVE_INFINITY;
-  /** Whether the drain has stopped waiting, and is closing the peer. */
-  isOver = false;
   readonly #schedule: Schedule;
   readonly #waiting = new Set<Entry>();
   readonly #running = new Set<Entry>();
   readonly #counting = new Set<{ readonly count: () => number }>();
   readonly #sources = new Set<{ readonly source: DrainTasks }>();
-  /** Undefined until the drain begins. */
-  #signal: AbortSignal | undefined;
+  readonly #closeHooks = new Set<() => Promise<void>>();
+  readonly #errors: unknown[] = [];
+  #state: DrainState = { phase: "idle" };
 
   constructor(schedule: Schedule) {
     this.#schedule = schedule;
+  }
+
+  get phase(): DrainState["phase"] {
+    return this.#state.phase;
+  }
+
+  /** When the drain times out; `Infinity` until it begins. */
+  get deadline(): number {
+    return this.#state.phase === "idle" ? Number.POSITIVE_INFINITY : this.#state.deadline;
+  }
+
+  /** What hooks have thrown. `drain` rejects with the first of these. */
+  get errors(): readonly unknown[] {
+    return this.#errors;
+  }
+
+  /** The hooks that `close` must await. They never reject. */
+  get closeHooks(): ReadonlySet<() => Promise<void>> {
+    return this.#closeHooks;
   }
 
   /** Number of hooks that have not finished. */
@@ -97,18 +118,28 @@ export class DrainHooks {
     if (typeof hook !== "function") throw new HearsayError("bad-option", "the drain hook must be a function");
     const entry = { hook };
     this.#waiting.add(entry);
-    if (this.#signal !== undefined) this.#callSoon(this.#signal);
+    if (this.#state.phase !== "idle") this.#callSoon(this.#state.signal);
     return () => void this.#waiting.delete(entry);
   }
 
   /** Calls all hooks, also those that are added later. */
   begin(timeoutMs: number): void {
-    this.hasBegun = true;
-    this.deadline = this.#schedule.now + timeoutMs;
     const controller = new AbortController();
-    this.#signal = controller.signal;
+    this.#state = { phase: "draining", deadline: this.#schedule.now + timeoutMs, signal: controller.signal };
     this.#schedule.whenEnded(() => controller.abort(closedError()));
     this.#callSoon(controller.signal);
+  }
+
+  /** Records that the drain has stopped waiting, and is about to close the peer. */
+  finish(): void {
+    if (this.#state.phase === "draining") this.#state = { ...this.#state, phase: "finished" };
+  }
+
+  /** See `ExtensionHooks.onClose`. @returns a function that removes the hook */
+  addCloseHook(hook: () => Promise<void>): () => void {
+    const guarded = (): Promise<void> => hook().catch((error) => void this.#errors.push(error));
+    this.#closeHooks.add(guarded);
+    return () => void this.#closeHooks.delete(guarded);
   }
 
   /** An entry that throws is dropped, and fails the drain as a hook does. */
@@ -118,7 +149,7 @@ export class DrainHooks {
       try {
         results.push(ask(entry));
       } catch (error) {
-        this.errors.push(error);
+        this.#errors.push(error);
         entries.delete(entry);
       }
     }
@@ -140,7 +171,7 @@ export class DrainHooks {
     try {
       await entry.hook(signal);
     } catch (error) {
-      if (!signal.aborted) this.errors.push(error);
+      if (!signal.aborted) this.#errors.push(error);
     } finally {
       this.#running.delete(entry);
     }

@@ -1,9 +1,10 @@
 /** The steps of `drain` and `close`: what a peer waits for before it leaves. */
-import type { CloseOptions } from "../options/call-options.js";
-import { describeOpenWork, describeTasks } from "./drain-report.js";
+
 import { HearsayError } from "../errors.js";
+import type { CloseOptions } from "../options/call-options.js";
 import type { PeerInbox } from "../peer-services.js";
 import type { PeerRunner } from "../runner.js";
+import { describeOpenWork, describeTasks } from "./drain-report.js";
 
 /** Without a limit of the caller: the longest wait for responders, and for each further acknowledgement. */
 const patienceMs = 500;
@@ -75,7 +76,7 @@ export class LastWork {
         this.#inbox.warn(`drain has given up after ${limitMs} ms on ${describeTasks(drainHooks.tasks)}`);
       }
     }
-    drainHooks.isOver = true;
+    drainHooks.finish();
     await peer.close({ timeoutMs: Math.max(this.#leftMs!, patienceMs) });
     unfinished += requests.lostAnswers;
     if (drainHooks.errors.length > 0) throw drainHooks.errors[0];
@@ -85,13 +86,14 @@ export class LastWork {
 
   /** @param refuseCalls - is called when responders and listeners no longer need the peer */
   async close(refuseCalls: () => void): Promise<void> {
-    const { publications, server, maps, schedule, closeHooks, drainHooks } = this.#inbox;
+    const { publications, server, maps, schedule, drainHooks } = this.#inbox;
+    const { closeHooks } = drainHooks;
     try {
       server.withdraw("closing");
-      const awaited = (): number => server.running - (drainHooks.isOver ? server.runs.unawaited : 0);
+      const awaited = (): number => server.running - (drainHooks.phase === "finished" ? server.runs.unawaited : 0);
       if (awaited() > 0) await this.#settle(() => awaited() === 0, patienceMs);
       // A responder that has started the drain may be about to answer.
-      if (drainHooks.isOver && server.runs.unawaited > 0) {
+      if (drainHooks.phase === "finished" && server.runs.unawaited > 0) {
         await this.#settle(() => server.running === 0, patienceMs, patienceMs);
       }
       this.#admitMessages(() => false);

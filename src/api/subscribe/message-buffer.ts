@@ -7,9 +7,9 @@
 
 import { Queue } from "../../core/collections/queue.js";
 import type { Batch, Content } from "../../core/model/batch.js";
-import { backlogMax } from "../scheduling/handler-queue.js";
 import { isExpired, readNote } from "../messages/message-note.js";
 import { copiesOf, messagesOf, type ReceivedMessage } from "../messages/received-message.js";
+import { backlogMax } from "../scheduling/handler-queue.js";
 import type { TopicFilter } from "./topic-filter.js";
 
 /** What happens when the buffer of a subscription is full. */
@@ -35,8 +35,7 @@ const exemptMax = { bufferMax: 2 * backlogMax.count, bufferMaxBytes: 2 * backlog
 
 /** The messages that wait for one subscriber. */
 export class MessageBuffer {
-  /** Messages that found no room. Read-only outside. */
-  lost = 0;
+  #lost = 0;
   readonly #limits: BufferLimits;
   readonly #isWanted: (topic: string) => boolean;
   readonly #startMs: number;
@@ -69,6 +68,11 @@ export class MessageBuffer {
     }
   }
 
+  /** Number of messages dropped because the buffer was full. */
+  get lost(): number {
+    return this.#lost;
+  }
+
   /** Number of waiting messages, with those from history. */
   get size(): number {
     return this.#pastCount + this.#count;
@@ -81,7 +85,7 @@ export class MessageBuffer {
 
   /** True after a loss with the overflow `error`. The buffer then accepts no more messages. */
   get isBroken(): boolean {
-    return this.lost > 0 && this.#limits.overflow === "error";
+    return this.#lost > 0 && this.#limits.overflow === "error";
   }
 
   /** How many messages are left to finish, up to the last direct one. `begun`: those that were read, but not finished. */
@@ -111,10 +115,10 @@ export class MessageBuffer {
    * @returns number of messages lost: this one, or older ones
    */
   add(message: ReceivedMessage, burst: number): number {
-    const before = this.lost;
+    const before = this.#lost;
     const bytes = message.payload.length;
     while (this.#isFull(bytes) || this.isBroken) {
-      this.lost++;
+      this.#lost++;
       if (this.#limits.overflow !== "drop-oldest") return 1;
       this.#dropOldest();
     }
@@ -124,7 +128,7 @@ export class MessageBuffer {
     if (message.isDirect) this.#gatedDirects++;
     this.#count++;
     this.#bytes += bytes;
-    return this.lost - before;
+    return this.#lost - before;
   }
 
   /**
@@ -136,12 +140,12 @@ export class MessageBuffer {
   skipAhead(): number {
     const { overflow, bufferMax, bufferMaxBytes } = this.#limits;
     if (overflow !== "drop-oldest") return 0;
-    const before = this.lost;
+    const before = this.#lost;
     while (this.#readable.size > 1 && (this.#count > 2 * bufferMax || this.#bytes > 2 * bufferMaxBytes)) {
-      this.lost++;
+      this.#lost++;
       this.#dropOldest();
     }
-    return this.lost - before;
+    return this.#lost - before;
   }
 
   /** Makes the messages of a burst readable. */

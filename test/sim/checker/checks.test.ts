@@ -1,11 +1,11 @@
 /** The checker itself: its plans, and for each guarantee a bug that it must report. */
 
 import { afterEach, expect, test, vi } from "vitest";
+import { Request } from "../../../src/api/calls/requester.js";
+import { CoreEventSink } from "../../../src/api/core-event-sink.js";
 import { DispatchedJob } from "../../../src/api/jobs/dispatched-job.js";
 import { Isolation } from "../../../src/api/jobs/isolation.js";
-import { Request } from "../../../src/api/calls/requester.js";
 import { WorkerSlots } from "../../../src/api/jobs/worker-slots.js";
-import { PeerInbox } from "../../../src/api/peer-services.js";
 import { Presence } from "../../../src/api/maps/views.js";
 import { Peer } from "../../../src/api/peer.js";
 import { Absence } from "../../../src/core/history/absence.js";
@@ -123,7 +123,7 @@ const bugs = [
     bug: "a message comes twice",
     promise: "once, in order",
     plan: planOf([0, 1], [{ kind: "publish" }]),
-    plant: () => wrap(PeerInbox.prototype, "ordered", (ordered, ...args) => [ordered(...args), ordered(...args)]),
+    plant: () => wrap(CoreEventSink.prototype, "ordered", (ordered, ...args) => [ordered(...args), ordered(...args)]),
   },
   {
     bug: "a payload is cut short",
@@ -160,7 +160,7 @@ const bugs = [
     bug: "a death is not reported",
     promise: "failures are noticed",
     plan: planOf([0, 1], [], [{ atMs: 5_000, slot: 1, do: "crash", downMs: 0 }]),
-    plant: () => wrap(PeerInbox.prototype, "notify", (notify, event) => event.type === "dead" || notify(event)),
+    plant: () => wrap(CoreEventSink.prototype, "notify", (notify, event) => event.type === "dead" || notify(event)),
   },
   {
     bug: "an untracked entry stays",

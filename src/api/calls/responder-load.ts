@@ -1,0 +1,48 @@
+/**
+ * How busy one responder is, judged only by this peer's own requests. Every {@link onSent} is followed by exactly one
+ * {@link onEnded}. Times come from the wall clock.
+ *
+ * See docs/internals/scheduling.md, "Choosing a responder".
+ */
+export class ResponderLoad {
+  #inFlight = 0;
+  #isRejecting = false;
+  #lastLatencyMs = Number.POSITIVE_INFINITY;
+  /** When it last replied, or was sent a request while it had none. */
+  #progressAt = 0;
+
+  /** Number of requests that it has not answered yet. */
+  get inFlight(): number {
+    return this.#inFlight;
+  }
+
+  /** Whether it has rejected a request as `busy`, and answered none since. */
+  get isRejecting(): boolean {
+    return this.#isRejecting;
+  }
+
+  /** How long a new request would wait if they ran one at a time. Silence counts too, as the responder may be frozen. */
+  expectedWaitMs(clockMs: number, rttMs: number): number {
+    if (this.#inFlight === 0) return 0;
+    return this.#inFlight * Math.max(1, this.#lastLatencyMs - rttMs, clockMs - this.#progressAt - rttMs);
+  }
+
+  onSent(clockMs: number): void {
+    if (this.#inFlight++ === 0) this.#progressAt = clockMs;
+  }
+
+  onAnswered(clockMs: number, sentAt: number): void {
+    this.#isRejecting = false;
+    this.#progressAt = clockMs;
+    this.#lastLatencyMs = clockMs - sentAt;
+  }
+
+  onBusy(): void {
+    this.#isRejecting = true;
+  }
+
+  /** A request was answered, has failed, or has moved to another responder. */
+  onEnded(): void {
+    this.#inFlight--;
+  }
+}

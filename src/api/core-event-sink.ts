@@ -1,0 +1,132 @@
+/** The entry point for everything that the core reports to the API. */
+
+import type { Batch } from "../core/model/batch.js";
+import type { PeerEvent } from "../core/peer-events.js";
+import type { Caller } from "./calls/caller.js";
+import type { Server } from "./calls/server.js";
+import type { ToldEvent } from "./events/peer-events.js";
+import type { SharedMaps, StorageEvent } from "./maps/shared-maps.js";
+import { isPart, type PartJoiner } from "./outbound/multipart.js";
+import type { Publications } from "./outbound/publications.js";
+import type { RequestEvent, Requests } from "./outbound/unicast.js";
+import type { Schedule } from "./scheduling/schedule.js";
+import type { Routes } from "./subscribe/subscription-index.js";
+
+const memberEvents: ReadonlySet<string> = new Set(["joined", "join", "update", "alive", "dead", "leave"]);
+
+/** A message in parts is given up after one or two such times without a part. Until then, history can repair it. */
+const partPauseMs = 600_000;
+
+/** The services that consume the core's events. */
+export interface EventConsumers {
+  readonly schedule: Schedule;
+  readonly inOrder: Routes;
+  readonly inAnyOrder: Routes;
+  readonly parts: PartJoiner;
+  readonly publications: Publications;
+  readonly requests: Requests;
+  readonly maps: SharedMaps;
+  readonly server: Server;
+  readonly caller: Caller;
+  onMembersChange(): void;
+  emit(event: ToldEvent): void;
+}
+
+/**
+ * Routes messages to subscriptions, acknowledgements and replies to their promises, and other events to listeners.
+ *
+ * The core calls these methods in the middle of an input. They must therefore neither call the core nor run application
+ * code, and only queue work for later: see docs/internals/scheduling.md, "Handler order".
+ */
+export class CoreEventSink {
+  readonly #services: EventConsumers;
+  /** Whether a sweep for abandoned multipart messages is scheduled. */
+  #isSweeping = false;
+
+  constructor(services: EventConsumers) {
+    this.#services = services;
+  }
+
+  /** A batch has arrived for the first time. Earlier ones of its publisher may be missing. */
+  arrived(batch: Batch, arrivedAt: number): void {
+    if (this.#services.inAnyOrder.all.size > 0 && !isPart(batch)) this.#services.inAnyOrder.deliver(batch, arrivedAt);
+  }
+
+  /** A batch is next in the order of its publisher. */
+  ordered(batch: Batch, arrivedAt: number): void {
+    if (isPart(batch)) this.#takePart(batch, arrivedAt, false);
+    else this.#services.inOrder.deliver(batch, arrivedAt);
+  }
+
+  /** A batch that no peer keeps. It comes in order, so it goes to all subscribers at once. */
+  unretained(batch: Batch, arrivedAt: number): void {
+    this.arrived(batch, arrivedAt);
+    this.ordered(batch, arrivedAt);
+  }
+
+  /** The core reports anything else. */
+  notify(event: PeerEvent | StorageEvent): void {
+    if (event.type === "published") this.#published(event);
+    else if (event.type === "publish-failed") this.#services.publications.failed(event);
+    else if (event.type === "direct" && event.message.kind === "message") this.#direct(event.message.batch);
+    else if (event.type === "direct") this.#services.server.take(event.message.batch);
+    else if (isOfRequests(event)) this.#services.requests.notify(event);
+    else if (event.type === "entry") this.#services.maps.changed(event.entry);
+    else if (event.type !== "state-known") this.#onApplicationEvent(event);
+  }
+
+  /** Calls and followers react to a change of membership before the listeners get its event. */
+  #onApplicationEvent(event: ToldEvent): void {
+    if (event.type === "dead" && event.peer.id !== undefined) {
+      this.#services.caller.providers.died(event.peer.id, event.peer.epoch);
+    }
+    if (event.type === "dead" || event.type === "leave") {
+      const { id, epoch } = event.peer;
+      if (id !== undefined)
+        this.#services.schedule.soon(() => this.#services.server.peerEnded(id, epoch, event.type === "leave"));
+    }
+    if (memberEvents.has(event.type)) this.#services.onMembersChange();
+    this.#services.emit(event);
+  }
+
+  /** When `publish` resolves, this peer's own listeners have had the message. */
+  #published(event: Extract<PeerEvent, { type: "published" }>): void {
+    const { queue } = this.#services.schedule;
+    const mayBeQueued = !queue.isEmpty && event.batch.topics.some((one) => this.#services.inOrder.has(one));
+    const run = this.#services.publications.published(event);
+    if (mayBeQueued) queue.push({ bytes: 0, run });
+    else run();
+  }
+
+  /** Delivers to all subscribers of the topic, whatever their `order`: direct messages are always in order. */
+  #direct(batch: Batch): void {
+    if (isPart(batch)) this.#takePart(batch, Number.POSITIVE_INFINITY, true);
+    else
+      for (const routes of [this.#services.inOrder, this.#services.inAnyOrder])
+        routes.deliver(batch, Number.POSITIVE_INFINITY, true);
+  }
+
+  /** Parts are collected also if nobody reads their topic: a subscription may begin before the last one. */
+  #takePart(part: Batch, arrivedAt: number, isDirect: boolean): void {
+    const whole = this.#services.parts.take(part, arrivedAt, isDirect);
+    if (!this.#isSweeping) this.#services.schedule.soon(() => this.#sweepParts());
+    this.#isSweeping = true;
+    const readers =
+      whole === undefined
+        ? []
+        : [this.#services.inOrder, this.#services.inAnyOrder].filter((one) => one.has(whole.topic));
+    const batch = readers.length > 0 ? whole!.toBatch() : undefined;
+    for (const routes of readers) routes.deliver(batch!, whole!.arrivedAt, isDirect);
+  }
+
+  #sweepParts(): void {
+    this.#services.parts.sweep();
+    this.#isSweeping = !this.#services.parts.isEmpty;
+    if (this.#isSweeping) this.#services.schedule.after(partPauseMs, () => this.#sweepParts());
+  }
+}
+
+function isOfRequests(event: PeerEvent | StorageEvent): event is RequestEvent {
+  const { type } = event;
+  return type === "answered" || type === "sent" || type === "unanswered" || type === "send-failed";
+}

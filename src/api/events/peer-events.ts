@@ -1,0 +1,65 @@
+/** The events that `Peer.on` delivers. */
+
+import { listenedEvents, type PeerEvent } from "../../core/peer-events.js";
+import { HearsayError } from "../errors.js";
+import type { StorageEvent } from "../maps/shared-maps.js";
+import type { UnsentEvent } from "../outbound/sender.js";
+import type { RequestEvent } from "../outbound/unicast.js";
+import type { AttemptFailedEvent } from "./attempt-failed-event.js";
+import type { HandlerErrorEvent, NoWorkerEvent } from "./call-events.js";
+import type { QueueTroubleEvent } from "./queue-trouble-event.js";
+
+/** A subscription lost messages because its buffer was full. One event for each turn of the event loop. */
+export interface OverflowEvent {
+  readonly type: "overflow";
+  /** Topic of the subscription. Undefined if it is for all topics. */
+  readonly topic: string | undefined;
+  /** Messages lost since the last such event. */
+  readonly dropped: number;
+}
+
+export type { StorageEvent };
+
+/** The events of the API, and those of the core that the API does not consume itself. */
+export type ToldEvent =
+  | Exclude<
+      PeerEvent,
+      RequestEvent | { readonly type: "direct" | "published" | "publish-failed" | "entry" | "state-known" }
+    >
+  | AttemptFailedEvent
+  | HandlerErrorEvent
+  | NoWorkerEvent
+  | OverflowEvent
+  | QueueTroubleEvent
+  | UnsentEvent
+  | StorageEvent;
+
+/** All events of a peer, by name. Each event also has its name as `type`. */
+export type PeerEventMap = { readonly [Type in ToldEvent["type"]]: Extract<ToldEvent, { readonly type: Type }> };
+
+const eventNames: { readonly [Type in keyof PeerEventMap]: true } = {
+  ...listenedEvents,
+  "attempt-failed": true,
+  "handler-error": true,
+  "no-worker": true,
+  overflow: true,
+  "queue-trouble": true,
+  storage: true,
+  unsent: true,
+};
+
+/** @throws HearsayError `bad-option` for an unknown event: its listener would never be called */
+export function checkEvent(type: string): void {
+  if (Object.hasOwn(eventNames, type)) return;
+  const hint =
+    type === "message"
+      ? "messages come from subscribe(topic) or listen(topic, handler)"
+      : `there are ${Object.keys(eventNames).join(", ")}`;
+  throw new HearsayError("bad-option", `there is no event ${type}; ${hint}`);
+}
+
+/** The peer whose later calls and replies must not overtake this event. */
+export function senderOf(event: ToldEvent): string | undefined {
+  if (event.type === "gap") return event.origin;
+  return "peer" in event ? event.peer.id : undefined;
+}
