@@ -101,7 +101,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   {
     name: "nobody is ever buried",
     file: "src/core/wiring/failure-routes.ts",
-    from: "directory.table.bury(now, record, accusations);",
+    from: "directory.table.markDead(now, record, accusations);",
     to: "directory.table.clear(now, record);",
     violates: "everyone agrees",
     foundBy: 1_920,
@@ -175,7 +175,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   {
     name: "a comparison repairs no record",
     file: "src/core/directory/directory.ts",
-    from: "return this.news.tellOf(now, neighbor, ids);",
+    from: "return this.news.sendEntries(now, neighbor, ids);",
     to: "return 0;",
     violates: "any",
     foundBy: 4,
@@ -256,8 +256,8 @@ export const swarmBugs: readonly SwarmBug[] = [
   {
     name: "the signature of a repair is not checked",
     file: "src/core/wiring/batch-verifier.ts",
-    from: "const verdict = self.signatures.judge(batch);",
-    to: 'const verdict = message.type === "repair" ? "believed" : self.signatures.judge(batch);',
+    from: "const verdict = self.signatures.verify(batch);",
+    to: 'const verdict = message.type === "repair" ? "believed" : self.signatures.verify(batch);',
     violates: "own name only",
     foundBy: 1_649,
   },
@@ -280,8 +280,8 @@ export const swarmBugs: readonly SwarmBug[] = [
   {
     name: "the signature of a goodbye is not checked",
     file: "src/core/directory/directory.ts",
-    from: "const verdict = this.#signatures.judge(statement);",
-    to: 'const verdict = statement.hasLeft ? "believed" : this.#signatures.judge(statement);',
+    from: "const verdict = this.#signatures.verify(statement);",
+    to: 'const verdict = statement.hasLeft ? "believed" : this.#signatures.verify(statement);',
     violates: "own name only",
     foundBy: 2_299,
   },

@@ -42,7 +42,7 @@ function idOf(number: number): PeerId {
   return parsePeerId(number.toString(16).padStart(32, "0"))!;
 }
 
-const nothing = { versionsFor: () => noDigests, isOver: () => true, tell: () => 0 };
+const nothing = { digestsFor: () => noDigests, isOver: () => true, tell: () => 0 };
 
 /** A peer of this world. */
 export class ReconcilePeer {
@@ -97,7 +97,7 @@ export class ReconcilePeer {
       directory: nothing,
       messages: this.#inventory,
       entries: nothing,
-      topics: { ...nothing, versionsFor: () => undefined },
+      topics: { ...nothing, digestsFor: () => undefined },
     };
     this.#comparison = new AntiEntropy(config.reconcileIntervalMs, sets, io);
   }

@@ -52,25 +52,25 @@ export interface EpochState {
 
 /** The views of one peer; see `PeerCore.inspection`. */
 export class Inspection {
-  readonly #parts: Components;
+  readonly #components: Components;
 
-  constructor(parts: Components) {
-    this.#parts = parts;
+  constructor(components: Components) {
+    this.#components = components;
   }
 
   /** Whether this peer has ever known another member, or a seed has confirmed that it is the first one. */
   get hasFoundNetwork(): boolean {
-    return this.#parts.joinStatus.hasFoundNetwork;
+    return this.#components.joinStatus.hasFoundNetwork;
   }
 
   get config(): PeerConfig {
-    return this.#parts.config;
+    return this.#components.config;
   }
 
   links(): { readonly contact: Contact; readonly link: LinkId }[] {
-    return this.#parts.overlay.neighbors.map(({ contact, link }) => ({
+    return this.#components.overlay.neighbors.map(({ contact, link }) => ({
       contact,
-      link: this.#parts.links.connectionOf(link)!,
+      link: this.#components.links.connectionOf(link)!,
     }));
   }
 
@@ -79,54 +79,54 @@ export class Inspection {
    * full uplink take trees even then.
    */
   get sendsStraight(): boolean {
-    const { fanout, overlay, isDirectoryKnown } = this.#parts;
+    const { fanout, overlay, isDirectoryKnown } = this.#components;
     if (!fanout.routes.isSmall || !isDirectoryKnown || fanout.routes.needsTree) return false;
     return overlay.neighbors.every((one) => isCapable(one, straightCapability));
   }
 
   trees(now: number): TreeState[] {
-    return Array.from(this.#parts.plumtree.trees.all(), (tree) => treeState(now, tree));
+    return Array.from(this.#components.plumtree.trees.all(), (tree) => treeState(now, tree));
   }
 
   inventory(): EpochState[] {
-    return [...this.#parts.history.allEpochs()].map(epochState);
+    return [...this.#components.history.allEpochs()].map(epochState);
   }
 
   /** Number of messages that are retained, and their size in bytes. */
   get kept(): { readonly messages: number; readonly bytes: number } {
-    const { size, bytes } = this.#parts.history;
+    const { size, bytes } = this.#components.history;
     return { messages: size, bytes };
   }
 
   /** All entries of the shared maps, in no order. Deleted keys are included. */
   entries(): Iterable<Entry> {
-    return this.#parts.state.all();
+    return this.#components.maps.all();
   }
 
   get entriesHeld(): number {
-    return this.#parts.state.size;
+    return this.#components.maps.size;
   }
 
   /** Number of timeouts that the API has set. An idle peer has none. */
   get alarms(): number {
-    return this.#parts.alarms.size;
+    return this.#components.alarms.size;
   }
 
   /** Number of sessions that still send, dial or wait for an acknowledgement. An idle peer has none. */
   get activeSessions(): number {
-    const sessions = [...this.#parts.sessions.table.all];
+    const sessions = [...this.#components.sessions.table.all];
     return sessions.filter((one) => one.hasReliableWork || one.isDialing || one.broadcastOut.queue.size > 0).length;
   }
 
   accusationsOf(id: PeerId): readonly Accusation[] {
-    return this.#parts.directory.table.accusationsOf(id);
+    return this.#components.directory.table.accusationsOf(id);
   }
 
   /** The peer that sent a batch. Undefined for own batches, those of classic peers, and those that are not kept. */
   bringer(id: MessageId): Contact | undefined {
-    const slot = this.#parts.history.get(id)?.from;
-    if (slot === firstHand) return this.#parts.directory.table.get(id.origin);
-    return this.#parts.overlay.neighbors.find((neighbor) => neighbor.slot === slot)?.contact;
+    const slot = this.#components.history.get(id)?.from;
+    if (slot === firstHand) return this.#components.directory.table.get(id.origin);
+    return this.#components.overlay.neighbors.find((neighbor) => neighbor.slot === slot)?.contact;
   }
 }
 

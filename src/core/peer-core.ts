@@ -58,8 +58,8 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** A snapshot. */
   get counters(): Required<PeerCounters> {
-    const { counters, links, checker } = this.#components;
-    return { ...counters, dials: links.dialCount, checks: checker.checkCount };
+    const { counters, links, healthChecker } = this.#components;
+    return { ...counters, dials: links.dialCount, checks: healthChecker.checkCount };
   }
 
   /** Whether this peer has no neighbor, and only seeds are left to ask. */
@@ -79,7 +79,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#components.joinStatus.start(now);
     this.#components.directory.start(now);
     this.#router.drain(now);
-    this.#components.checker.start(now);
+    this.#components.healthChecker.start(now);
     this.#components.watermarks.start(now);
     this.#components.classic.start(now, beginning.seeds);
     this.#components.registration.start(now, beginning.seeds);
@@ -100,10 +100,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#components.sessions.leave(now);
     this.#router.drain(now);
     this.#beginInput(now).leave();
-    this.#components.state.leave();
+    this.#components.maps.leave();
     this.#components.directory.leave(now);
     this.#router.drain(now);
-    this.#components.checker.leave();
+    this.#components.healthChecker.leave();
     this.#components.dialability.leave();
     this.#components.relays.stop();
     this.#components.reverseDials.leave();
@@ -180,27 +180,27 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   /** The shared maps. Its methods that take the time are inputs, but emit nothing. Those that emit are wrapped below. */
-  get state(): Omit<ReplicatedMaps, "set" | "restore" | "work"> {
-    return this.#components.state;
+  get maps(): Omit<ReplicatedMaps, "set" | "restore" | "work"> {
+    return this.#components.maps;
   }
 
   /** See {@link ReplicatedMaps.set}. */
   setEntry(now: number, request: EntryRequest): StoreLimit | undefined {
-    const limit = this.#components.state.set(now, request);
+    const limit = this.#components.maps.set(now, request);
     this.#router.drain(now);
     return limit;
   }
 
   /** See {@link ReplicatedMaps.restore}. */
   restoreEntries(now: number, entries: Iterable<Entry>, isOlder: boolean): void {
-    this.#components.state.restore(now, entries, isOlder);
+    this.#components.maps.restore(now, entries, isOlder);
     this.#router.drain(now);
   }
 
   /** The input that `workLater` asks for. */
   work(now: number): void {
     this.#beginInput(now);
-    this.#components.state.work(now);
+    this.#components.maps.work(now);
     this.#router.drain(now);
   }
 
@@ -265,7 +265,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** All peers in the directory, this one included, and the classic neighbors. */
   peers(): readonly PeerState[] {
-    return this.#components.states.all();
+    return this.#components.peerStates.all();
   }
 
   /** Number of peers that are alive or suspect, this one included. */
@@ -274,7 +274,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   peer(id: PeerId): PeerState | undefined {
-    return this.#components.states.of(id);
+    return this.#components.peerStates.of(id);
   }
 
   /** Changes this peer's tags, or the secrets that it accepts. The caller checks them. */
@@ -353,7 +353,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   resolved(now: number, name: Address, addresses: readonly Address[]): void {
     this.#beginInput(now);
-    this.#components.overlay.resolved(now, name, addresses);
+    this.#components.overlay.onResolved(now, name, addresses);
     this.#router.drain(now);
   }
 
@@ -364,7 +364,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     self.contact.address = address;
     directory.change(now, { address });
     registration.renew(now);
-    dialability.moved(now);
+    dialability.onAddressChanged(now);
     this.#router.drain(now);
   }
 

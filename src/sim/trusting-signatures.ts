@@ -9,5 +9,5 @@ export const trustingSignatures: Signatures = {
   isSigning: true,
   // Only an entry with a proof waits for its check.
   sign: (statement) => ("key" in statement ? { ...statement, proof: emptyProof } : statement),
-  judge: () => "believed",
+  verify: () => "believed",
 };

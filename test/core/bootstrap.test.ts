@@ -15,14 +15,14 @@ function callsOf(addresses: readonly Address[], known: readonly Contact[], met?:
   const calls: number[] = [];
   const { io } = partIo<never>();
   const handshakes = new Handshakes({ contact: contactOf(1, 0), epoch: 1, network: "test" }, io);
-  const reconnect = new Reconnect(handshakes, { known: () => known, knowsAll: true }, io);
+  const reconnect = new Reconnect(handshakes, { known: () => known, hasFullDirectory: true }, io);
   reconnect.expect(0, addresses);
   while (io.timers.next !== Number.POSITIVE_INFINITY) {
     const now = io.timers.next;
     io.timers.run(now);
     for (const handshake of [...handshakes.all]) {
       calls.push(now / minuteMs);
-      if (handshake.address === met) reconnect.found({ address: met });
+      if (handshake.address === met) reconnect.forget({ address: met });
       handshakes.close(handshake);
     }
   }

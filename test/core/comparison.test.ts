@@ -44,14 +44,14 @@ class Pair {
       const table = this.tables[own];
       const news = new DirectoryGossip(50, table, io);
       const directory: ReplicatedSet = {
-        versionsFor: () => table.versions,
+        digestsFor: () => table.digests,
         isOver: (id: PeerId) => table.get(id) !== undefined,
-        tell: (now, to, ids) => news.tellOf(now, to, ids),
+        tell: (now, to, ids) => news.sendEntries(now, to, ids),
       };
-      const messages: ReplicatedSet = { versionsFor: () => noDigests, isOver: () => true, tell: () => 0 };
+      const messages: ReplicatedSet = { digestsFor: () => noDigests, isOver: () => true, tell: () => 0 };
       return new AntiEntropy(
         2_000,
-        { directory, messages, entries: messages, topics: { ...messages, versionsFor: () => undefined } },
+        { directory, messages, entries: messages, topics: { ...messages, digestsFor: () => undefined } },
         { ...io, emit: () => {} },
       );
     };
@@ -70,7 +70,7 @@ class Pair {
   }
 
   get areEqual(): boolean {
-    const [one, other] = [this.tables[0].versions, this.tables[1].versions];
+    const [one, other] = [this.tables[0].digests, this.tables[1].digests];
     return one.lower === other.lower && one.upper === other.upper && one.count === other.count;
   }
 }
@@ -93,7 +93,7 @@ describe("comparing directories", () => {
       const dice = random.below(10);
       if (dice !== 0) pair.tables[0].put(pair.now, dice === 1 ? newer : record);
       if (dice !== 2) pair.tables[1].put(pair.now, dice === 3 ? newer : record);
-      if (dice === 4) for (const table of pair.tables) table.bury(pair.now, record, []);
+      if (dice === 4) for (const table of pair.tables) table.markDead(pair.now, record, []);
     }
     // One side may know nothing at all: a newcomer.
     pair.compare();

@@ -28,6 +28,6 @@ test("a neighbor makes the test for an accuser that can't be dialed itself", () 
   const members = { get: (id) => ({ tags: id === idOf(2) ? {} : { "hearsay.relays": addressOf(2) } }) };
   const dialability = new Dialability({ contact: contactOf(9), epoch: 1, network: "test" }, true, { members }, io);
   for (const number of [1, 2]) neighbors.push({ contact: contactOf(number), capabilities: relayCapability });
-  dialability.accusedBy(0, contactOf(3));
+  dialability.onAccused(0, contactOf(3));
   expect(dialed).toEqual([addressOf(2)]);
 });

@@ -33,7 +33,7 @@ function scene(): Scene {
     if (event.type === "was-away") away.push(event.forMs);
     else if (event.type === "taken") taken.push([event.neighbor.slot, event.mark]);
     else if (event.type === "acked") acked.push([event.neighbor.slot, event.isInTime]);
-    else if (event.type === "doubted") doubted.push([event.neighbor.slot, now]);
+    else if (event.type === "probe-missed") doubted.push([event.neighbor.slot, now]);
     else {
       lost.push([event.neighbor.slot, event.type, now]);
       watch.neighborDown(now, event.neighbor);
@@ -67,7 +67,7 @@ describe("keepalive", () => {
     expect(rttOf(world)).toBe(3);
     for (let now = 500; now <= 60_000; now += 500) {
       world.run(now);
-      world.watch.heard(now, neighbors[0]!);
+      world.watch.onFrame(now, neighbors[0]!);
       const nonce = Number(world.sent.at(-1)!.split(" ")[2]);
       world.watch.receive(now, neighbors[0]!, { type: "ack", nonce });
     }
@@ -104,7 +104,7 @@ describe("keepalive", () => {
     world.watch.neighborUp(0, neighbors[0]!);
     world.run(2_700);
     expect(world.sent).toHaveLength(4);
-    world.watch.heard(2_700, neighbors[0]!);
+    world.watch.onFrame(2_700, neighbors[0]!);
     world.watch.receive(2_700, neighbors[0]!, { type: "ack", nonce: 1 });
     // It may be the first one that is answered.
     expect(rttOf(world)).toBe(2_700);
@@ -149,7 +149,7 @@ describe("keepalive", () => {
     expect([world.doubted, world.lost, world.away.length]).toEqual([[], [], 1]);
     world.run(126_000);
     expect(world.lost).toEqual([]);
-    world.watch.heard(126_000, neighbors[0]!);
+    world.watch.onFrame(126_000, neighbors[0]!);
     world.run(160_000);
     expect(world.lost.map(([slot]) => slot)).toEqual([1, 0]);
   });
@@ -159,7 +159,7 @@ describe("keepalive", () => {
     world.watch.neighborUp(0, neighbors[0]!);
     for (let now = 500; now <= 10_000 && world.lost.length === 0; now += 500) {
       world.run(now);
-      if (world.lost.length === 0) world.watch.heard(now, neighbors[0]!);
+      if (world.lost.length === 0) world.watch.onFrame(now, neighbors[0]!);
     }
     expect(world.lost).toEqual([[0, "unresponsive", 6_000]]);
   });
@@ -170,8 +170,8 @@ describe("keepalive", () => {
       const { watch } = scene();
       watch.neighborUp(0, neighbors[0]!);
       expect(watch.isUnresponsive(900, neighbors[0]!)).toBe(false);
-      watch.heard(gapMs, neighbors[0]!);
-      watch.heard(gapMs + 600, neighbors[0]!);
+      watch.onFrame(gapMs, neighbors[0]!);
+      watch.onFrame(gapMs + 600, neighbors[0]!);
       // One that was stopped would hear by then.
       expect(watch.isUnresponsive(2 * gapMs - 1, neighbors[0]!)).toBe(false);
       expect(watch.isUnresponsive(2 * gapMs, neighbors[0]!)).toBe(true);
@@ -245,11 +245,11 @@ describe("keepalive", () => {
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.receive(0, neighbors[0]!, { type: "probe", nonce: 99 });
     expect(world.sent).toEqual(["7 probe 1", "7 ack 99"]);
-    world.watch.congested(100, neighbors[0]!, true);
+    world.watch.onCongestion(100, neighbors[0]!, true);
     expect(world.watch.stateOf(neighbors[0]!).isCongested).toBe(true);
     for (let now = 500; now <= 15_000; now += 500) {
       world.run(now);
-      if (world.lost.length === 0) world.watch.heard(now, neighbors[0]!);
+      if (world.lost.length === 0) world.watch.onFrame(now, neighbors[0]!);
     }
     expect(world.lost.map(([slot, why]) => [slot, why])).toEqual([[0, "slow"]]);
     expect(world.lost[0]![2]).toBeGreaterThanOrEqual(10_100);
@@ -259,11 +259,11 @@ describe("keepalive", () => {
 test("the ten seconds of a congested neighbor begin with its last progress", () => {
   const world = scene();
   world.watch.neighborUp(0, neighbors[0]!);
-  world.watch.congested(0, neighbors[0]!, true);
+  world.watch.onCongestion(0, neighbors[0]!, true);
   for (let now = 500; now <= 45_000; now += 500) {
     world.run(now);
-    world.watch.heard(now, neighbors[0]!);
-    if (now <= 30_000) world.watch.progressed(now, neighbors[0]!);
+    world.watch.onFrame(now, neighbors[0]!);
+    if (now <= 30_000) world.watch.onProgress(now, neighbors[0]!);
   }
   expect(world.lost).toEqual([[0, "slow", 40_000]]);
 });
@@ -274,7 +274,7 @@ test.each([
 ])("a neighbor that acknowledges an upload %s, and no probe, has lost touch or not", (_how, fromMs, hasLost) => {
   const world = scene();
   world.watch.neighborUp(0, neighbors[0]!);
-  for (let now = fromMs; now <= 10_000; now += 500) world.watch.uploaded(now, neighbors[0]!);
+  for (let now = fromMs; now <= 10_000; now += 500) world.watch.onUploadAcked(now, neighbors[0]!);
   expect(world.watch.hasLostTouch(10_000, neighbors[0]!)).toBe(hasLost);
 });
 
@@ -283,8 +283,8 @@ test("a neighbor that streams and never answers a probe is given up after two mi
   world.watch.neighborUp(0, neighbors[0]!);
   for (let now = 500; now <= 150_000; now += 500) {
     world.run(now);
-    world.watch.heard(now, neighbors[0]!);
-    world.watch.progressed(now, neighbors[0]!);
+    world.watch.onFrame(now, neighbors[0]!);
+    world.watch.onProgress(now, neighbors[0]!);
   }
   expect(world.lost).toEqual([[0, "unresponsive", 126_000]]);
 });
@@ -294,12 +294,12 @@ test("no neighbor is dropped as slow when all links are congested", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.neighborUp(0, neighbors[1]!);
-    world.watch.congested(0, neighbors[0]!, true);
-    if (isAll) world.watch.congested(0, neighbors[1]!, true);
+    world.watch.onCongestion(0, neighbors[0]!, true);
+    if (isAll) world.watch.onCongestion(0, neighbors[1]!, true);
     for (let now = 100; now <= 15_000; now += 100) {
       world.run(now);
       for (const slot of [0, 1])
-        if (world.lost.every(([one]) => one !== slot)) world.watch.heard(now, neighbors[slot]!);
+        if (world.lost.every(([one]) => one !== slot)) world.watch.onFrame(now, neighbors[slot]!);
       const asked = world.sent.findLast((line) => line.startsWith("8 probe"))!;
       world.watch.receive(now, neighbors[1]!, { type: "ack", nonce: Number(asked.split(" ")[2]) });
     }
@@ -311,7 +311,7 @@ test("no neighbor is dropped as slow when all links are congested", () => {
 function answer(world: Scene, afterMs: number): void {
   world.now += afterMs;
   const nonce = Number(world.sent.at(-1)!.split(" ")[2]);
-  world.watch.heard(world.now, neighbors[0]!);
+  world.watch.onFrame(world.now, neighbors[0]!);
   world.watch.receive(world.now, neighbors[0]!, { type: "ack", nonce });
 }
 

@@ -29,7 +29,7 @@ class OverlayCore extends ToyCore<OverlayEvent> {
       usesOf: () => 0,
       isWaitingForSeeds: () => false,
       known,
-      knowsAll: false,
+      hasFullDirectory: false,
       isLarge: () => this.isLarge,
     };
     const io = this.partIo<OverlayEvent>(random, (_now, event) => effects.notify(event));
@@ -169,7 +169,7 @@ export class OverlayWorld extends World<OverlayPeer> {
       const seen = this.#seen.get(peer) ?? 0;
       if (seen === peer.events.length) continue;
       this.#seen.set(peer, peer.events.length);
-      if (peer.process.frozen || !peer.events.slice(seen).some(({ type }) => type === "lonely")) continue;
+      if (peer.process.frozen || !peer.events.slice(seen).some(({ type }) => type === "contacts-needed")) continue;
       const found = sample(this.random, alive, 6).flatMap((one) => (one === peer ? [] : [one.address]));
       peer.call((core) => {
         for (const address of found) core.overlay.meetAddress(address);

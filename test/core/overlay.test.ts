@@ -65,8 +65,8 @@ describe("joining", () => {
     const world = new OverlayWorld(1, { helpsLonely: false });
     const peer = world.startPeer([contactOf(0, 50_000).address]);
     world.run(60_000);
-    expect(peer.eventsOf("lonely").length).toBeGreaterThan(20);
-    expect(peer.eventsOf("lonely").length).toBeLessThan(45);
+    expect(peer.eventsOf("contacts-needed").length).toBeGreaterThan(20);
+    expect(peer.eventsOf("contacts-needed").length).toBeLessThan(45);
   });
 
   test("a peer never links to itself, whatever address it is given", () => {

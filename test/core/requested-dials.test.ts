@@ -37,9 +37,9 @@ function asked(remote: string, inHello: string) {
   const standing = { remote: at(remote), hello: helloOf(selfOf(2, inHello)) } as PooledConnection;
   return {
     done,
-    test: (host: string) => part.test(0, standing, { type: "dial-request", address: at(host) }),
+    test: (host: string) => part.onTestRequest(0, standing, { type: "dial-request", address: at(host) }),
     call: (from: number, host: string, to: number, meeting?: string) =>
-      part.called(0, standing, { type: "call", to: idOf(to), from: selfOf(from, host).contact, meeting }),
+      part.onReverseDialRequest(0, standing, { type: "call", to: idOf(to), from: selfOf(from, host).contact, meeting }),
   };
 }
 

@@ -24,7 +24,7 @@ function stateOf(epochs: Readonly<Record<PeerId, number>> = {}) {
     epochs[id] === undefined ? undefined : ({ epoch: epochs[id], status: "alive" } as never);
   const sources = { members: { get }, peer: get, signatures: noSignatures, clockMs: (now: number) => now };
   const state = new ReplicatedMaps(self as never, { ...sources, isSearching: () => false, hasOthers: () => true }, io);
-  state.alone(0);
+  state.onAlone(0);
   state.neighborUp(0, neighbor);
   const pass = (from: number, until: number) => run(until, from);
   return { state, sent, pass };
@@ -39,7 +39,7 @@ describe("presence", () => {
     const { state, sent, pass } = stateOf();
     state.receive(2_000, neighbor, { type: "entries", isAll: false, entries: [said] });
     expect([...state.all()]).toEqual([said]);
-    state.tell(2_000, neighbor, state.replica.store.index.versions.ids(), false);
+    state.tell(2_000, neighbor, state.replica.store.index.digests.ids(), false);
     state.tell(2_000, neighbor, [], true);
     pass(2_000, 62_000);
     expect([entriesOf(sent), [...state.all()]]).toEqual([[], []]);

@@ -4,14 +4,14 @@ import { IdleDetector } from "../../src/core/timing/idle-detector.js";
 
 describe("idle detection", () => {
   test("a peer is idle from 30 s after the last change until the next one", () => {
-    const stillness = new IdleDetector();
-    expect(stillness.factor(0)).toBe(4);
-    expect(stillness.markActive(100)).toBe(true);
-    expect(stillness.markActive(200)).toBe(false);
-    expect(stillness.factor(30_199)).toBe(1);
-    expect(stillness.factor(30_200)).toBe(4);
-    expect(stillness.markActive(30_300)).toBe(true);
-    expect(stillness.factor(30_300)).toBe(1);
+    const idleDetector = new IdleDetector();
+    expect(idleDetector.factor(0)).toBe(4);
+    expect(idleDetector.markActive(100)).toBe(true);
+    expect(idleDetector.markActive(200)).toBe(false);
+    expect(idleDetector.factor(30_199)).toBe(1);
+    expect(idleDetector.factor(30_200)).toBe(4);
+    expect(idleDetector.markActive(30_300)).toBe(true);
+    expect(idleDetector.factor(30_300)).toBe(1);
   });
 
   test("idle peers seldom check non-neighbors, and a death speeds the checks up", () => {

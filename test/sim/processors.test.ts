@@ -123,7 +123,7 @@ describe("a process whose work takes time", () => {
   test("gets a late timer before waiting input, and no call passes that timer", () => {
     const { network, other, send } = linked({ verifyMs: 100 });
     other.call((core) => {
-      chargedSignatures(noSignatures, other.work).judge({} as never);
+      chargedSignatures(noSignatures, other.work).verify({} as never);
       core.nextWake = 1_050;
     });
     send("hello");

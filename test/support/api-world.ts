@@ -66,11 +66,11 @@ export class ApiWorld {
     if (bandwidth !== "unlimited") this.network.setBandwidth(bandwidth);
     this.#tuning = tuning;
     this.#isSettlingByItself = options.isSettlingByItself ?? true;
-    const judge: Signatures["judge"] = (statement) => {
+    const verify: Signatures["verify"] = (statement) => {
       if ("topics" in statement) this.verified++;
-      return simulatedSignatures.judge(statement);
+      return simulatedSignatures.verify(statement);
     };
-    this.#signatures = isSigning ? { ...simulatedSignatures, judge } : noSignatures;
+    this.#signatures = isSigning ? { ...simulatedSignatures, verify } : noSignatures;
   }
 
   get peers(): Peer[] {

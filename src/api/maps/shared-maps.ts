@@ -8,14 +8,14 @@ import { keysMax, valuesMaxBytes } from "../../core/maps/store.js";
 import { type Entry, valueMaxBytes } from "../../core/model/message.js";
 import type { PeerState } from "../../core/model/record.js";
 import { closedError, HearsayError } from "../errors.js";
-import type { Changes } from "./changes.js";
-import { OpenMaps } from "./open-maps.js";
-import { type SharedValue, sharedValueOf } from "./values.js";
-import { Latest, type MapSource, Presence } from "./views.js";
 import { PayloadCopies } from "../messages/payload.js";
 import type { PeerRequests, SavedMap, Snapshot } from "../runner.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import { checkTopic, isBroad, isInternal, isWantedTopic } from "../topics/topic.js";
+import type { Changes } from "./changes.js";
+import { OpenMaps } from "./open-maps.js";
+import { type SharedValue, sharedValueOf } from "./values.js";
+import { Latest, type MapSource, Presence } from "./views.js";
 
 export type { Change } from "./changes.js";
 export type { Present, SharedValue } from "./values.js";
@@ -75,7 +75,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
   readonly #schedule: Schedule;
   readonly #report: (event: StorageEvent) => void;
   /** For reading. Changes go through `PeerRunner.call`. */
-  #state!: PeerRequests["state"];
+  #state!: PeerRequests["maps"];
   #refusesWrites = false;
 
   constructor(schedule: Schedule, report: (event: StorageEvent) => void) {
@@ -89,8 +89,8 @@ export class SharedMaps implements MapSource, MapsWatcher {
 
   /** Connects with the core that holds the entries. */
   start(): void {
-    this.#state = this.#schedule.runner.call((core) => core.state);
-    this.#state.watcher = this;
+    this.#state = this.#schedule.runner.call((core) => core.maps);
+    this.#state.watch(this);
   }
 
   latest(name: string, { file }: LatestOptions): Latest {
@@ -161,7 +161,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
       const { runner } = this.#schedule;
       const saved = kind === "latest" ? this.#kept.get(name)?.snapshot.flush() : undefined;
       const sent = new Promise<FlushOutcome>((end) =>
-        runner.call(({ state }, now) => state.flushes.begin(now, this.#schedule.resuming(end))),
+        runner.call(({ maps }, now) => maps.flushes.begin(now, this.#schedule.resuming(end))),
       );
       Promise.all([sent, saved]).then(([outcome]) => {
         if (outcome !== "timeout") resolve();
@@ -213,11 +213,11 @@ export class SharedMaps implements MapSource, MapsWatcher {
       outcome = how;
     };
     if (this.#unconfirmedKeys(1).size === 0) end("confirmed");
-    else runner.call(({ state }, now) => state.flushes.begin(now, end));
+    else runner.call(({ maps }, now) => maps.flushes.begin(now, end));
     // The files come first too, because a process that closes slowly is often killed. `close` reports their failures.
     const firstSaves = Promise.allSettled(Array.from(this.#kept.values(), ({ snapshot }) => snapshot.flush()));
     const feedsUntil = this.#schedule.now + feedingMaxMs;
-    const isFeeding = (): boolean => runner.call(({ state }, now) => now < feedsUntil && state.isFeeding(now));
+    const isFeeding = (): boolean => runner.call(({ maps }, now) => now < feedsUntil && maps.isFeeding(now));
     const isCutOff = runner.call((core) => core.neighbors().length === 0);
     const isLate = await settle(() => outcome !== undefined && !isFeeding());
     await firstSaves;
@@ -274,10 +274,10 @@ export class SharedMaps implements MapSource, MapsWatcher {
     }
     const kept = { file, snapshot, isRead: false };
     this.#kept.set(name, kept);
-    this.#schedule.runner.call(({ state }, now) => state.reading(now, true));
+    this.#schedule.runner.call(({ maps }, now) => maps.reading(now, true));
     void snapshot.open().then(() => {
       kept.isRead = true;
-      if (!this.#schedule.isEnded) this.#schedule.runner.call(({ state }, now) => state.reading(now, false));
+      if (!this.#schedule.isEnded) this.#schedule.runner.call(({ maps }, now) => maps.reading(now, false));
       this.progressed();
     });
   }

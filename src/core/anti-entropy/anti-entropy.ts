@@ -28,7 +28,7 @@ import type { Digest, DigestSource } from "./digest-index.js";
 /** A set that anti-entropy keeps equal between neighbors. */
 export interface ReplicatedSet {
   /** The digests to compare with this neighbor. Undefined to skip the set, for example during its initial sync. */
-  versionsFor(neighbor: Neighbor): DigestSource | undefined;
+  digestsFor(neighbor: Neighbor): DigestSource | undefined;
   /** Asks a neighbor for everything that it has. @returns false if that neighbor can't be asked */
   askForAll?(neighbor: Neighbor): boolean;
   /** Whether an id that only the neighbor has is known here, and has ended: then there is no need to ask for it. */
@@ -49,12 +49,12 @@ export interface AntiEntropyEvent {
 }
 
 /** The state of one neighbor. */
-interface Side {
+interface NeighborState {
   /**
    * Replies left for this neighbor in this interval. They are limited, because a tiny request can ask for everything.
    */
   answersLeft: number;
-  readonly toldAllAt: Map<SetName, number>;
+  readonly sentAllAt: Map<SetName, number>;
   /** The neighbor's last directory digest, and when it arrived. */
   last: Digest | undefined;
   lastAt: number;
@@ -71,7 +71,7 @@ const answerBytes = 65_536;
 /** A neighbor that has less than this share of the ids gets everything. */
 const fewShare = 0.25;
 /** A neighbor does not get everything again for this long: it may never want most of it. */
-const toldAllMs = 10_000;
+const sentAllMs = 10_000;
 /** A prefix with at most this many ids is compared id by id. */
 const fewIds = 8;
 /** If this many prefixes differ, sending everything is quicker than finding each difference. */
@@ -90,9 +90,9 @@ export class AntiEntropy {
   readonly #sets: Readonly<Record<SetName, ReplicatedSet>>;
   readonly #io: ComponentContext<AntiEntropyEvent>;
   readonly #timer: Timer;
-  readonly #stillness = new IdleDetector();
+  readonly #idleDetector = new IdleDetector();
   /** The neighbor that was compared with last is at the end. */
-  readonly #sides = new Map<Neighbor, Side>();
+  readonly #neighbors = new Map<Neighbor, NeighborState>();
   readonly #passedOver = new Set<SetName>();
 
   /** @param intervalMs - time between comparisons, ±25 %; four times as long while nothing differs */
@@ -109,25 +109,25 @@ export class AntiEntropy {
 
   /** Adds a neighbor. `goesFirst`: whether this side starts the comparison. */
   neighborUp(now: number, neighbor: Neighbor, goesFirst: boolean): void {
-    this.#sides.set(neighbor, { answersLeft: answersMax, toldAllAt: new Map(), last: undefined, lastAt: 0 });
+    this.#neighbors.set(neighbor, { answersLeft: answersMax, sentAllAt: new Map(), last: undefined, lastAt: 0 });
     this.markActive(now);
     if (!this.#timer.isOn) this.#timer.set(this.#nextTurn(now));
     if (goesFirst) this.compare(neighbor);
   }
 
   neighborDown(neighbor: Neighbor): void {
-    this.#sides.delete(neighbor);
-    if (this.#sides.size === 0) this.#timer.clear();
+    this.#neighbors.delete(neighbor);
+    if (this.#neighbors.size === 0) this.#timer.clear();
   }
 
   /** Something has changed here, or is different elsewhere. After a quiet time the next comparison comes sooner. */
   markActive(now: number): void {
-    if (this.#stillness.markActive(now) && this.#sides.size > 0) this.#timer.setBy(this.#nextTurn(now));
+    if (this.#idleDetector.markActive(now) && this.#neighbors.size > 0) this.#timer.setBy(this.#nextTurn(now));
   }
 
   /** Whether any neighbor has sent this directory digest after `since`. */
   isOfNeighbor({ lower, upper }: Digest, since: number): boolean {
-    for (const { last, lastAt } of this.#sides.values()) {
+    for (const { last, lastAt } of this.#neighbors.values()) {
       if (last?.lower === lower && last.upper === upper && lastAt > since) return true;
     }
     return false;
@@ -135,9 +135,9 @@ export class AntiEntropy {
 
   compare(neighbor: Neighbor, sets: readonly SetName[] = setNames): void {
     for (const set of sets) {
-      const versions = this.#sets[set].versionsFor(neighbor);
-      if (versions === undefined) continue;
-      const { lower, upper, count } = versions;
+      const digests = this.#sets[set].digestsFor(neighbor);
+      if (digests === undefined) continue;
+      const { lower, upper, count } = digests;
       this.#io.send(neighbor.link, { type: "summary", set, lower, upper, count });
     }
   }
@@ -145,11 +145,11 @@ export class AntiEntropy {
   /** Compares with the next neighbor that is not congested. */
   timeout(now: number): void {
     this.#timer.setWithSlack(now, this.#nextTurn(now));
-    for (const side of this.#sides.values()) side.answersLeft = answersMax;
-    for (const [neighbor, side] of this.#sides) {
+    for (const state of this.#neighbors.values()) state.answersLeft = answersMax;
+    for (const [neighbor, state] of this.#neighbors) {
       if (neighbor.isCongested) continue;
-      this.#sides.delete(neighbor);
-      this.#sides.set(neighbor, side);
+      this.#neighbors.delete(neighbor);
+      this.#neighbors.set(neighbor, state);
       this.compare(neighbor);
       return;
     }
@@ -157,49 +157,56 @@ export class AntiEntropy {
 
   /** Handles an anti-entropy frame. @returns false if it is invalid, and its sender misbehaves */
   receive(now: number, neighbor: Neighbor, message: Summary | Sums | VersionsOf | Ask): boolean {
-    const side = this.#sides.get(neighbor);
-    if (side === undefined || side.answersLeft <= 0) return true;
-    if (this.#sets[message.set].versionsFor(neighbor) === undefined) return true;
-    side.answersLeft--;
+    const state = this.#neighbors.get(neighbor);
+    if (state === undefined || state.answersLeft <= 0) return true;
+    if (this.#sets[message.set].digestsFor(neighbor) === undefined) return true;
+    state.answersLeft--;
     switch (message.type) {
       case "summary":
-        this.#summary(now, neighbor, side, message);
+        this.#onSummary(now, neighbor, state, message);
         return true;
       case "sums":
-        return this.#sums(now, neighbor, side, message);
+        return this.#onSums(now, neighbor, state, message);
       case "versions":
-        return this.#versions(now, neighbor, side, message);
+        return this.#onVersions(now, neighbor, state, message);
       case "ask":
-        this.#tell(now, neighbor, side, message.set, message.ids);
+        this.#sendItems(now, neighbor, state, message.set, message.ids);
         return true;
     }
   }
 
   #nextTurn(now: number): number {
     const { load, random } = this.#io;
-    const intervalMs = Math.max(this.#intervalMs * this.#stillness.factor(now), load.scale(this.#intervalMs));
+    const intervalMs = Math.max(this.#intervalMs * this.#idleDetector.factor(now), load.scale(this.#intervalMs));
     return load.coalesce(now + nearly(random, intervalMs));
   }
 
-  #tell(now: number, neighbor: Neighbor, side: Side, set: SetName, ids: Iterable<PeerId>, isAll = false): void {
-    side.answersLeft -= Math.floor(this.#sets[set].tell(now, neighbor, ids, isAll) / answerBytes);
+  #sendItems(
+    now: number,
+    neighbor: Neighbor,
+    state: NeighborState,
+    set: SetName,
+    ids: Iterable<PeerId>,
+    isAll = false,
+  ): void {
+    state.answersLeft -= Math.floor(this.#sets[set].tell(now, neighbor, ids, isAll) / answerBytes);
   }
 
-  #summary(now: number, neighbor: Neighbor, side: Side, { set, lower, upper, count }: Summary): void {
-    const versions = this.#sets[set].versionsFor(neighbor)!;
+  #onSummary(now: number, neighbor: Neighbor, state: NeighborState, { set, lower, upper, count }: Summary): void {
+    const digests = this.#sets[set].digestsFor(neighbor)!;
     if (set === "directory") {
-      side.last = { lower, upper };
-      side.lastAt = now;
+      state.last = { lower, upper };
+      state.lastAt = now;
     }
     // A neighbor that has nothing gets an answer even if there is nothing to send: it may wait to know that it has
     // everything.
-    if (count === 0 || count < versions.count * fewShare) {
-      if (wasToldAll(now, side, set)) return;
-      if (versions.count > 0) side.toldAllAt.set(set, now);
-      this.#tell(now, neighbor, side, set, versions.ids(), true);
+    if (count === 0 || count < digests.count * fewShare) {
+      if (wasSentAll(now, state, set)) return;
+      if (digests.count > 0) state.sentAllAt.set(set, now);
+      this.#sendItems(now, neighbor, state, set, digests.ids(), true);
       return;
     }
-    if (lower === versions.lower && upper === versions.upper) return;
+    if (lower === digests.lower && upper === digests.upper) return;
     this.markActive(now);
     this.#io.emit(now, { type: "differs", set });
     if (now - neighbor.since >= youngMs && !this.#passedOver.has(set)) {
@@ -207,68 +214,73 @@ export class AntiEntropy {
       return;
     }
     this.#passedOver.delete(set);
-    if (versions.count < count * fewShare) this.compare(neighbor, [set]);
-    else this.#io.send(neighbor.link, { type: "sums", set, parts: versions.sums([""]) });
+    if (digests.count < count * fewShare) this.compare(neighbor, [set]);
+    else this.#io.send(neighbor.link, { type: "sums", set, parts: digests.sums([""]) });
   }
 
-  #sums(now: number, neighbor: Neighbor, side: Side, { set, parts }: Sums): boolean {
+  #onSums(now: number, neighbor: Neighbor, state: NeighborState, { set, parts }: Sums): boolean {
     const { link } = neighbor;
     const prefixes = parts.map(({ prefix }) => prefix);
     if (!areAlike(prefixes) || prefixes[0]!.length >= prefixMax) return false;
-    const versions = this.#sets[set].versionsFor(neighbor)!;
-    const own = versions.sums(prefixes);
+    const digests = this.#sets[set].digestsFor(neighbor)!;
+    const own = digests.sums(prefixes);
     const differing = parts.flatMap(({ prefix, sums }, part) =>
       sums.flatMap((sum, digit) => (sum === own[part]!.sums[digit] ? [] : [prefix + digit.toString(16)])),
     );
-    if (differing.length > manyPrefixes && !wasToldAll(now, side, set) && this.#sets[set].askForAll?.(neighbor)) {
-      side.toldAllAt.set(set, now);
-      this.#tell(now, neighbor, side, set, versions.ids(), true);
+    if (differing.length > manyPrefixes && !wasSentAll(now, state, set) && this.#sets[set].askForAll?.(neighbor)) {
+      state.sentAllAt.set(set, now);
+      this.#sendItems(now, neighbor, state, set, digests.ids(), true);
       return true;
     }
     const longer: string[] = [];
     const few: string[] = [];
     let ids: PeerId[] = [];
-    const tellVersions = () => {
+    const sendVersions = () => {
       if (few.length === 0) return;
-      const told = ids.slice(0, listMax).map((id) => ({ id, version: versions.of(id)! }));
+      const told = ids.slice(0, listMax).map((id) => ({ id, version: digests.of(id)! }));
       this.#io.send(link, { type: "versions", set, prefixes: few.splice(0), versions: told });
       ids = [];
     };
-    const found = versions.under(differing, prefixes[0]!.length + 1 < prefixMax ? fewIds : undefined);
+    const found = digests.under(differing, prefixes[0]!.length + 1 < prefixMax ? fewIds : undefined);
     for (const prefix of differing) {
       const its = found.get(prefix);
       if (its === undefined) {
         longer.push(prefix);
         continue;
       }
-      if (few.length === prefixesMax || ids.length + its.length > listMax) tellVersions();
+      if (few.length === prefixesMax || ids.length + its.length > listMax) sendVersions();
       few.push(prefix);
       ids.push(...its);
     }
-    tellVersions();
+    sendVersions();
     for (let i = 0; i < longer.length; i += prefixesMax) {
-      this.#io.send(link, { type: "sums", set, parts: versions.sums(longer.slice(i, i + prefixesMax)) });
+      this.#io.send(link, { type: "sums", set, parts: digests.sums(longer.slice(i, i + prefixesMax)) });
     }
     return true;
   }
 
-  #versions(now: number, neighbor: Neighbor, side: Side, { set, prefixes, versions: told }: VersionsOf): boolean {
+  #onVersions(
+    now: number,
+    neighbor: Neighbor,
+    state: NeighborState,
+    { set, prefixes, versions: told }: VersionsOf,
+  ): boolean {
     if (!areAlike(prefixes)) return false;
     const theirs = new Map(told.map(({ id, version }) => [id, version]));
-    const versions = this.#sets[set].versionsFor(neighbor)!;
+    const digests = this.#sets[set].digestsFor(neighbor)!;
     const given: PeerId[] = [];
     const lacking: PeerId[] = [];
-    for (const ids of versions.under(prefixes).values()) {
+    for (const ids of digests.under(prefixes).values()) {
       for (const id of ids) {
         const version = theirs.get(id);
         theirs.delete(id);
-        if (version === versions.of(id)) continue;
+        if (version === digests.of(id)) continue;
         given.push(id);
         if (version !== undefined) lacking.push(id);
       }
     }
     for (const id of theirs.keys()) if (!this.#sets[set].isOver?.(id)) lacking.push(id);
-    if (given.length > 0) this.#tell(now, neighbor, side, set, given);
+    if (given.length > 0) this.#sendItems(now, neighbor, state, set, given);
     for (let i = 0; i < lacking.length; i += listMax) {
       this.#io.send(neighbor.link, { type: "ask", set, ids: lacking.slice(i, i + listMax) });
     }
@@ -276,8 +288,8 @@ export class AntiEntropy {
   }
 }
 
-function wasToldAll(now: number, { toldAllAt }: Side, set: SetName): boolean {
-  return now - (toldAllAt.get(set) ?? longAgo) < toldAllMs;
+function wasSentAll(now: number, { sentAllAt }: NeighborState, set: SetName): boolean {
+  return now - (sentAllAt.get(set) ?? longAgo) < sentAllMs;
 }
 
 /** Whether there are prefixes, all of the same length and without duplicates. */

@@ -8,8 +8,10 @@
  * Digests are added, not xored. For a given xor, 64 linear equations yield a matching set; for a given sum it takes a
  * search. An attacker with enough time can still do that, and hide something from its own neighbors.
  */
+
 import type { PeerId } from "../model/identity.js";
 import type { PrefixSums } from "../model/message.js";
+import type { Writable } from "../writable.js";
 
 /** 64 bits, as two unsigned 32-bit numbers. */
 export interface Digest {
@@ -33,9 +35,10 @@ export type DigestSource = Pick<DigestIndex, "count" | "lower" | "upper" | "of" 
  * Specification: docs/internals/protocol/anti-entropy.md, "Digests".
  */
 export class DigestIndex {
+  readonly #writable: Writable<DigestIndex> = this;
   /** The lower half of the digest of the whole set. */
-  lower = 0;
-  upper = 0;
+  readonly lower: number = 0;
+  readonly upper: number = 0;
   readonly #entries = new Map<PeerId, Entry>();
 
   /** How many ids have a digest. */
@@ -51,8 +54,8 @@ export class DigestIndex {
     else this.#entries.set(id, entry);
     entry.lower = (entry.lower + sign * lower) >>> 0;
     entry.upper = (entry.upper + sign * upper) >>> 0;
-    this.lower = (this.lower + sign * lower) >>> 0;
-    this.upper = (this.upper + sign * upper) >>> 0;
+    this.#writable.lower = (this.lower + sign * lower) >>> 0;
+    this.#writable.upper = (this.upper + sign * upper) >>> 0;
   }
 
   /** The lower half of an id's digest; undefined if it has none. */

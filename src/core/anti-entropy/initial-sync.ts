@@ -7,8 +7,10 @@
  *
  * The wait for a silent neighbor ends with its link, never with a timer.
  */
+
 import type { Neighbor } from "../model/identity.js";
 import type { Timer, TimerName, Timers } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
 
 /**
  * Time between two checks. A busy peer sends its distance only then, because each update costs a frame on every link.
@@ -41,8 +43,9 @@ export type Progress = { readonly distance: number; readonly isWaiting: boolean 
  * Specification: docs/internals/protocol/anti-entropy.md, "Catching up".
  */
 export abstract class InitialSync<Request = unknown> {
+  readonly #writable: Writable<InitialSync<Request>> = this;
   /** Whether everything has arrived, or there was no other peer. */
-  isDone = false;
+  readonly isDone: boolean = false;
   protected distance: number;
   protected hasSearched = false;
   /** Whether a neighbor that has everything has answered in full. */
@@ -131,7 +134,7 @@ export abstract class InitialSync<Request = unknown> {
   }
 
   #end(now: number, isAlone: boolean): void {
-    this.isDone = true;
+    this.#writable.isDone = true;
     this.#timer.clear();
     this.ended(now, isAlone);
     this.sources.clear();

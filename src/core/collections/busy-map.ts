@@ -1,3 +1,5 @@
+import type { Writable } from "../writable.js";
+
 /**
  * A map whose entries come and go thousands of times a second.
  *
@@ -6,14 +8,15 @@
  * took a tenth of the time of a request. A new `Map` ends the chain.
  */
 export class BusyMap<Key, Value> {
+  readonly #writable: Writable<BusyMap<Key, Value>> = this;
   /** Use this for everything but `set`. Don't keep a reference, because `set` may replace it. */
-  current = new Map<Key, Value>();
+  readonly current = new Map<Key, Value>();
   #sets = 0;
 
   /** Must not be called during an iteration. */
   set(key: Key, value: Value): void {
     if (++this.#sets > 256 + 2 * this.current.size) {
-      this.current = new Map(this.current);
+      this.#writable.current = new Map(this.current);
       this.#sets = 0;
     }
     this.current.set(key, value);

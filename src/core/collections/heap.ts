@@ -1,7 +1,8 @@
 /** A binary heap from which any item can be removed. Each item stores its index there as `place`. */
 export class Heap<Item extends { place: number }> {
+  readonly #items: Item[] = [];
   /** The items in heap order. The first is the earliest. */
-  readonly items: Item[] = [];
+  readonly items: readonly Item[] = this.#items;
   readonly #isBefore: (one: Item, other: Item) => boolean;
 
   constructor(isBefore: (one: Item, other: Item) => boolean) {
@@ -9,22 +10,22 @@ export class Heap<Item extends { place: number }> {
   }
 
   add(item: Item): void {
-    item.place = this.items.push(item) - 1;
+    item.place = this.#items.push(item) - 1;
     this.#sift(item);
   }
 
   /** Removes an item that is in the heap. @returns that item */
   remove(item: Item): Item {
-    const last = this.items.at(-1)!;
+    const last = this.#items.at(-1)!;
     this.#swap(item, last);
-    this.items.pop();
+    this.#items.pop();
     if (last !== item) this.#sift(last);
     return item;
   }
 
   /** Moves an item up or down to its place. */
   #sift(item: Item): void {
-    const { items } = this;
+    const items = this.#items;
     while (item.place > 0 && this.#isBefore(item, items[(item.place - 1) >> 1]!)) {
       this.#swap(item, items[(item.place - 1) >> 1]!);
     }
@@ -41,7 +42,7 @@ export class Heap<Item extends { place: number }> {
     const { place } = one;
     one.place = other.place;
     other.place = place;
-    this.items[one.place] = one;
-    this.items[other.place] = other;
+    this.#items[one.place] = one;
+    this.#items[other.place] = other;
   }
 }

@@ -1,4 +1,5 @@
 /** A first-in, first-out queue in a ring buffer. `Array.shift` copies a long array at each call. */
+import type { Writable } from "../writable.js";
 
 /** Capacities are powers of two, so that an index wraps with a mask. */
 const capacityMin = 4;
@@ -7,18 +8,19 @@ const keptCapacity = 1_024;
 
 /** Items in the order in which they were pushed. */
 export class Queue<Item> {
+  readonly #writable: Writable<Queue<Item>> = this;
   /** Number of items. It is a field, because a getter would cost every message several calls. */
-  size = 0;
+  readonly size: number = 0;
   /** The oldest item, which stays in the queue. */
-  first: Item | undefined;
+  readonly first: Item | undefined;
   /** Free slots hold undefined. */
   #ring: (Item | undefined)[] = new Array(capacityMin);
   #head = 0;
 
   push(item: Item): void {
     if (this.size === this.#ring.length) this.#resize(2 * this.size);
-    if (this.size === 0) this.first = item;
-    this.#ring[(this.#head + this.size++) & (this.#ring.length - 1)] = item;
+    if (this.size === 0) this.#writable.first = item;
+    this.#ring[(this.#head + this.#writable.size++) & (this.#ring.length - 1)] = item;
   }
 
   /** Removes the oldest item. */
@@ -28,8 +30,8 @@ export class Queue<Item> {
     const ring = this.#ring;
     ring[this.#head] = undefined;
     this.#head = (this.#head + 1) & (ring.length - 1);
-    this.first = ring[this.#head];
-    if (4 * --this.size < ring.length && ring.length > keptCapacity) this.#resize(ring.length / 2);
+    this.#writable.first = ring[this.#head];
+    if (4 * --this.#writable.size < ring.length && ring.length > keptCapacity) this.#resize(ring.length / 2);
     return item;
   }
 
@@ -46,8 +48,8 @@ export class Queue<Item> {
   /** Removes all items. @returns them, oldest first */
   takeAll(): Item[] {
     const items = this.toArray();
-    this.size = 0;
-    this.first = undefined;
+    this.#writable.size = 0;
+    this.#writable.first = undefined;
     this.#resize(capacityMin);
     return items;
   }

@@ -2,7 +2,9 @@
  * Arithmetic on {@link Ranges}: sets of sequence numbers, stored as ranges. The time of an operation depends on the
  * number of ranges only. So a claim of 2⁵³ messages costs no more than a claim of two.
  */
+
 import type { Ranges } from "../model/message.js";
+import type { Writable } from "../writable.js";
 
 /** The most ranges in one {@link Ranges} on the wire. */
 export const rangesMax = 256;
@@ -102,9 +104,10 @@ export function holesOf(bounds: Ranges): number[] {
 
 /** A set of sequence numbers. Numbers are mostly added at its end, and removed at its beginning. */
 export class SequenceRanges {
+  readonly #writable: Writable<SequenceRanges> = this;
   /** The lowest and the highest number; 0 for an empty set. */
-  first = 0;
-  last = 0;
+  readonly first: number = 0;
+  readonly last: number = 0;
   // Peers keep thousands of these sets, most of them with one range. Arrays for these would take most of the memory.
   /** All ranges, if there are several; otherwise undefined. */
   #bounds: number[] | undefined = undefined;
@@ -139,7 +142,7 @@ export class SequenceRanges {
   add(first: number, last = first): boolean {
     // Fast path: most numbers arrive in order.
     if (first === this.last + 1 && this.last !== 0) {
-      this.last = last;
+      this.#writable.last = last;
       if (this.#bounds !== undefined) this.#bounds[this.#bounds.length - 1] = last;
       return true;
     }
@@ -155,7 +158,7 @@ export class SequenceRanges {
 
   remove(first: number, last = first): void {
     // Fast path: most numbers are removed from the beginning.
-    if (this.#bounds === undefined && first === this.first && last < this.last) this.first = last + 1;
+    if (this.#bounds === undefined && first === this.first && last < this.last) this.#writable.first = last + 1;
     else this.#set(subtract(this.bounds, [first, last]));
   }
 
@@ -166,8 +169,8 @@ export class SequenceRanges {
   }
 
   #set(bounds: number[]): void {
-    this.first = bounds.length === 0 ? 0 : bounds[0]!;
-    this.last = bounds.length === 0 ? 0 : bounds[bounds.length - 1]!;
+    this.#writable.first = bounds.length === 0 ? 0 : bounds[0]!;
+    this.#writable.last = bounds.length === 0 ? 0 : bounds[bounds.length - 1]!;
     this.#bounds = bounds.length > 2 ? bounds : undefined;
   }
 }

@@ -37,7 +37,7 @@ export class DirectoryBootstrap extends InitialSync {
     this.#io = io;
   }
 
-  acked(now: number, neighbor: Neighbor): void {
+  onAck(now: number, neighbor: Neighbor): void {
     this.#firstAnswerAt = Math.min(this.#firstAnswerAt, now);
     this.heard(now, neighbor, 0);
   }

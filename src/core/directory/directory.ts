@@ -44,7 +44,7 @@ export type DirectoryEvent =
   /** A neighbor that was declared dead says that it is alive. */
   | { readonly type: "returned"; readonly neighbor: Neighbor; readonly record: PeerRecord }
   /** What this peer knows of others is too old to be trusted. */
-  | { readonly type: "distrusted" };
+  | { readonly type: "invalidated" };
 
 /** After this long stopped or without neighbors, a peer empties its directory. Old entries would revive dead peers. */
 const outdatedAfterMs = 300_000;
@@ -61,28 +61,33 @@ const outdatedAfterMs = 300_000;
 export class Directory implements ReplicatedSet {
   /** The entries. Outside, only the verdicts of failure detection change them. */
   readonly table: DirectoryTable;
-  readonly news: DirectoryGossip;
+  readonly gossip: DirectoryGossip;
   readonly partitions: Partitions;
   readonly #io: ComponentContext<DirectoryEvent>;
   readonly #own: OwnRecord;
   readonly #signatures: Signatures;
   /** Whether the message that is being read contains a forged statement. */
   #hasForgery = false;
-  readonly #introductions = new JoinRateLimiter();
-  readonly #holdsAll: boolean;
+  readonly #joinLimiter = new JoinRateLimiter();
+  readonly #hasFullDirectory: boolean;
   /** Since when this peer has had no neighbor. */
   #aloneSince = Number.POSITIVE_INFINITY;
-  #isOver = true;
+  #isStopped = true;
   /** The address in an authentic record with this peer's id that is about to be refuted. */
   #rivalAddress: Address | undefined;
   /** Undefined while this peer can be dialed. */
   #relays: readonly Address[] | undefined;
 
-  constructor(self: ComponentSelf, config: PeerConfig, stillness: IdleDetector, io: ComponentContext<DirectoryEvent>) {
+  constructor(
+    self: ComponentSelf,
+    config: PeerConfig,
+    idleDetector: IdleDetector,
+    io: ComponentContext<DirectoryEvent>,
+  ) {
     this.#io = io;
-    this.#holdsAll = config.directory.directory === "full";
+    this.#hasFullDirectory = config.directory.directory === "full";
     this.#own = new OwnRecord(self, io.timers, (now, record) => {
-      this.#say(now, record, "refutation");
+      this.#publishOwn(now, record, "refutation");
       // The backoff of refutations also limits these dials.
       if (this.#rivalAddress !== undefined) io.emit(now, { type: "own-id-seen", address: this.#rivalAddress });
       this.#rivalAddress = undefined;
@@ -90,16 +95,16 @@ export class Directory implements ReplicatedSet {
     this.#signatures = self.signatures;
     const changed: Changed = (now, change, record) => io.emit(now, { type: "changed", change, record });
     this.table = new DirectoryTable(config.directory, io.timers, changed, config.history.retainedMaxAgeMs);
-    this.news = new DirectoryGossip(config.directory.newsHoldMs, this.table, io);
-    this.partitions = new Partitions(self.contact.id, this.table, stillness, io);
+    this.gossip = new DirectoryGossip(config.directory.newsHoldMs, this.table, io);
+    this.partitions = new Partitions(self.contact.id, this.table, idleDetector, io);
     io.timers.add("send-pulse", (now) => {
-      if (this.partitions.isPulseDue(now)) this.#say(now, this.#own.change({}));
+      if (this.partitions.isPulseDue(now)) this.#publishOwn(now, this.#own.change({}));
     });
   }
 
   /** Whether all other peers have died or left. A directory that holds only neighbors cannot tell. */
   get isLastMember(): boolean {
-    return this.#holdsAll && this.table.present === 1 && !this.own.hasLeft;
+    return this.#hasFullDirectory && this.table.present === 1 && !this.own.hasLeft;
   }
 
   get own(): PeerRecord {
@@ -107,8 +112,8 @@ export class Directory implements ReplicatedSet {
   }
 
   /** See {@link ReplicatedSet}. Directories that hold neighbors only have nothing in common to compare. */
-  versionsFor(): DigestIndex {
-    return this.#holdsAll ? this.table.versions : noDigests;
+  digestsFor(): DigestIndex {
+    return this.#hasFullDirectory ? this.table.digests : noDigests;
   }
 
   /** See {@link ReplicatedSet}. A peer that died or left long ago is no longer in the digest, and needs no fetching. */
@@ -118,28 +123,28 @@ export class Directory implements ReplicatedSet {
 
   /** See {@link ReplicatedSet}. */
   tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
-    return this.news.tellOf(now, neighbor, ids);
+    return this.gossip.sendEntries(now, neighbor, ids);
   }
 
   start(now: number): void {
-    this.#isOver = false;
+    this.#isStopped = false;
     this.#aloneSince = now;
     this.table.put(now, this.#own.record);
-    if (this.#holdsAll) this.partitions.start(now);
+    if (this.#hasFullDirectory) this.partitions.start(now);
   }
 
   /** Tells all neighbors that this peer leaves. The directory does nothing afterwards. */
   leave(now: number): void {
-    if (this.#isOver) return;
-    this.#say(now, this.#own.change({ hasLeft: true }));
-    this.news.flush(now);
-    this.#isOver = true;
+    if (this.#isStopped) return;
+    this.#publishOwn(now, this.#own.change({ hasLeft: true }));
+    this.gossip.flush(now);
+    this.#isStopped = true;
   }
 
   /** Changes this peer's own record. The caller checks the values. */
   change(now: number, changes: Partial<PeerProfile & Pick<PeerRecord, "address">>): void {
     const record = this.#own.change({ ...changes, tags: withRelays(changes.tags ?? this.own.tags, this.#relays) });
-    if (!this.#isOver) this.#say(now, record);
+    if (!this.#isStopped) this.#publishOwn(now, record);
   }
 
   /** Names this peer's relays in its record. Undefined: it can be dialed. */
@@ -149,7 +154,7 @@ export class Directory implements ReplicatedSet {
   }
 
   /** Up to `count` other peers that may be alive, for a peer that has lost all neighbors. */
-  some(count: number): Contact[] {
+  fallbackContacts(count: number): Contact[] {
     const found = new Map<PeerId, Contact>();
     for (let tries = 0; tries < 4 * count && found.size < count; tries++) {
       const record = this.table.next();
@@ -163,7 +168,7 @@ export class Directory implements ReplicatedSet {
   // Neighbors
 
   neighborUp(now: number, neighbor: Neighbor): void {
-    if (now - this.#aloneSince > outdatedAfterMs) this.#distrust(now);
+    if (now - this.#aloneSince > outdatedAfterMs) this.#invalidate(now);
     this.#aloneSince = Number.POSITIVE_INFINITY;
     this.#io.send(neighbor.link, { type: "news", records: [this.own], ended: [], accusations: [] });
   }
@@ -171,9 +176,9 @@ export class Directory implements ReplicatedSet {
   /** `hasEnded`: the neighbor said goodbye. */
   neighborDown(now: number, neighbor: Neighbor, hasEnded: boolean): void {
     const { id } = neighbor.contact;
-    this.#introductions.neighborDown(neighbor);
+    this.#joinLimiter.neighborDown(neighbor);
     if (this.#io.neighbors.length === 0) this.#aloneSince = now;
-    if (hasEnded && !this.#holdsAll && !this.#isOver && this.table.isPresent(id)) this.table.remove(id);
+    if (hasEnded && !this.#hasFullDirectory && !this.#isStopped && this.table.isPresent(id)) this.table.remove(id);
   }
 
   /** Reads news from a neighbor. @returns false if the news contains a forged statement */
@@ -184,23 +189,23 @@ export class Directory implements ReplicatedSet {
     for (const record of records) {
       if (!isCredible(record)) continue;
       this.table.forgetHearsay(record);
-      this.#record(now, neighbor, record);
+      this.#onRecord(now, neighbor, record);
     }
     for (const { record, agoMs } of ended) {
       if (!isCredible(record)) continue;
-      if (this.table.get(record.id) !== undefined) this.#record(now, neighbor, record, agoMs);
-      else if (this.#holdsAll && agoMs < this.table.endedMaxAgeMs && this.#isIntroduced(now, neighbor, record)) {
-        if (!this.#isSaid(record)) continue;
+      if (this.table.get(record.id) !== undefined) this.#onRecord(now, neighbor, record, agoMs);
+      else if (this.#hasFullDirectory && agoMs < this.table.endedMaxAgeMs && this.#mayAdd(now, neighbor, record)) {
+        if (!this.#isAuthentic(record)) continue;
         if (record.hasLeft) this.table.put(now, record, agoMs);
         else {
           const some = accusations.filter((accusation) => isAbout(accusation, record)).slice(0, accusersMax + 1);
-          const its = some.filter((accusation) => this.#isSaid(accusation));
+          const its = some.filter((accusation) => this.#isAuthentic(accusation));
           this.table.putDead(now, record, its, agoMs);
         }
       }
     }
     for (const accusation of accusations) {
-      this.#accusation(now, neighbor, accusation, endedIds.has(accusation.subject));
+      this.#onAccusation(now, neighbor, accusation, endedIds.has(accusation.subject));
     }
     return !this.#hasForgery;
   }
@@ -208,58 +213,61 @@ export class Directory implements ReplicatedSet {
   // Results of failure detection
 
   /** A peer is accused. Its list of accusations may grow while it is suspect. */
-  accused(now: number, { record, accusation, accusations, from }: Extract<SuspicionEvent, { type: "accused" }>): void {
+  onAccused(
+    now: number,
+    { record, accusation, accusations, from }: Extract<SuspicionEvent, { type: "accused" }>,
+  ): void {
     this.table.accuse(now, record, accusations);
-    if (this.#holdsAll) this.news.tellAccusation(now, accusation, from, accusations);
+    if (this.#hasFullDirectory) this.gossip.spreadAccusation(now, accusation, from, accusations);
   }
 
   /** This process was stopped or blocked for `forMs`. */
-  wasAway(now: number, forMs: number): void {
-    if (forMs > outdatedAfterMs) this.#distrust(now);
+  onStall(now: number, forMs: number): void {
+    if (forMs > outdatedAfterMs) this.#invalidate(now);
   }
 
   // Other parts of the network
 
   /** A seed has named these peers. */
-  met(now: number, contacts: readonly Contact[]): void {
-    if (this.#holdsAll && !this.#isOver) this.partitions.named(now, contacts);
+  onSeedContacts(now: number, contacts: readonly Contact[]): void {
+    if (this.#hasFullDirectory && !this.#isStopped) this.partitions.onSeedContacts(now, contacts);
   }
 
   /** A random peer has sent its digest. `isOfNeighbor`: a neighbor has sent the same one since the last change. */
-  compared(now: number, record: PeerRecord, { lower, upper }: Digest, isOfNeighbor: boolean): void {
-    const own = this.versionsFor();
+  onDigestCompared(now: number, record: PeerRecord, { lower, upper }: Digest, isOfNeighbor: boolean): void {
+    const own = this.digestsFor();
     const isSame = lower === own.lower && upper === own.upper;
-    this.partitions.compared(now, record, isSame || isOfNeighbor);
+    this.partitions.onDigestCompared(now, record, isSame || isOfNeighbor);
   }
 
   // Statements of other peers
 
   /** Whether a statement is authentic. This takes a tenth of a millisecond, so cheaper checks come first. */
-  #isSaid(statement: Statement): boolean {
-    const verdict = this.#signatures.judge(statement);
+  #isAuthentic(statement: Statement): boolean {
+    const verdict = this.#signatures.verify(statement);
     if (verdict === "forged") this.#hasForgery = true;
     return verdict === "believed";
   }
 
-  #record(now: number, neighbor: Neighbor, record: PeerRecord, agoMs = 0): void {
+  #onRecord(now: number, neighbor: Neighbor, record: PeerRecord, agoMs = 0): void {
     const { id } = record;
     if (id === this.own.id) {
       if (!isNewer(record, this.own)) return;
       // Even a forged record needs a refutation: peers without a secret believe it.
-      if (this.#isSaid(record) && !record.hasLeft) this.#rivalAddress = record.address;
-      this.#own.impersonated(now, record);
+      if (this.#isAuthentic(record) && !record.hasLeft) this.#rivalAddress = record.address;
+      this.#own.onNewerRecord(now, record);
       return;
     }
     const isItself = id === neighbor.contact.id;
-    if (!this.#holdsAll && !isItself) return;
+    if (!this.#hasFullDirectory && !isItself) return;
     const known = this.table.get(id);
     if (known !== undefined && !isNewer(record, known)) {
-      this.news.heard(neighbor, record);
+      this.gossip.onDuplicate(neighbor, record);
       if (isItself) this.#correct(neighbor, known, record);
       return;
     }
-    if (known === undefined && !this.#isIntroduced(now, neighbor, record)) return;
-    if (!this.#isSaid(record)) return;
+    if (known === undefined && !this.#mayAdd(now, neighbor, record)) return;
+    if (!this.#isAuthentic(record)) return;
     if (this.#isBack(record)) {
       if (isItself) {
         this.#io.emit(now, { type: "returned", neighbor, record });
@@ -274,8 +282,8 @@ export class Directory implements ReplicatedSet {
   /**
    * Whether a neighbor may add this peer to the directory. It may always add itself, and others within its rate limit.
    */
-  #isIntroduced(now: number, neighbor: Neighbor, { id }: PeerRecord): boolean {
-    return this.#introductions.take(now, neighbor, this.table.present) || id === neighbor.contact.id;
+  #mayAdd(now: number, neighbor: Neighbor, { id }: PeerRecord): boolean {
+    return this.#joinLimiter.take(now, neighbor, this.table.present) || id === neighbor.contact.id;
   }
 
   /** Whether a peer that was declared dead says that it is alive, in the same epoch. */
@@ -300,41 +308,41 @@ export class Directory implements ReplicatedSet {
     const isJoin = before === undefined && record.incarnation === record.epoch;
     if (!this.table.put(now, record, agoMs)) return;
     this.#io.emit(now, { type: "renewed", record, hasRestarted, before });
-    if (this.#holdsAll)
-      this.news.tellRecord(now, record, from, isRefutation ? "refutation" : isJoin ? "join" : "change");
+    if (this.#hasFullDirectory)
+      this.gossip.spreadRecord(now, record, from, isRefutation ? "refutation" : isJoin ? "join" : "change");
   }
 
   /** `isOver`: the accused is already dead. Its accuser may have died since. */
-  #accusation(now: number, from: Neighbor, accusation: Accusation, isOver: boolean): void {
+  #onAccusation(now: number, from: Neighbor, accusation: Accusation, isOver: boolean): void {
     const { subject, accuser } = accusation;
     const ownId = this.own.id;
     if (subject === ownId) {
       if (!isAbout(accusation, this.own)) return;
-      this.#isSaid(accusation);
-      this.#own.accused(now);
+      this.#isAuthentic(accusation);
+      this.#own.onAccused(now);
       const record = this.table.get(accuser);
       if (record !== undefined) this.#io.emit(now, { type: "accused-by", accuser: record });
     }
     // Ignore echoes of this peer's own accusations, and peers that accuse themselves.
-    else if (!this.#holdsAll || accuser === ownId || accuser === subject) return;
+    else if (!this.#hasFullDirectory || accuser === ownId || accuser === subject) return;
     else if (isOver ? this.table.get(accuser) !== undefined : this.table.isPresent(accuser)) {
       const record = this.table.get(subject);
       if (record === undefined || !isAbout(accusation, record)) return;
       const isKnown = this.table
         .accusationsOf(subject)
         .some((one) => one.accuser === accuser && !outweighs(accusation, one));
-      if (!isKnown && this.#isSaid(accusation)) this.#io.emit(now, { type: "heard-accusation", accusation, from });
+      if (!isKnown && this.#isAuthentic(accusation)) this.#io.emit(now, { type: "heard-accusation", accusation, from });
     }
   }
 
-  #say(now: number, record: PeerRecord, kind?: RecordKind): void {
+  #publishOwn(now: number, record: PeerRecord, kind?: RecordKind): void {
     this.table.put(now, record);
-    this.news.tellRecord(now, record, undefined, kind);
+    this.gossip.spreadRecord(now, record, undefined, kind);
   }
 
   /** Forgets the other peers after a long absence. Anti-entropy then fetches current records from the neighbors. */
-  #distrust(now: number): void {
-    this.#io.emit(now, { type: "distrusted" });
-    this.table.distrust(now, this.own.id);
+  #invalidate(now: number): void {
+    this.#io.emit(now, { type: "invalidated" });
+    this.table.invalidate(now, this.own.id);
   }
 }

@@ -16,8 +16,8 @@ import type { DirectoryTable } from "./table.js";
 /** Why a record is gossiped, which sets its priority. A refutation must beat a deadline, while a join can wait. */
 export type RecordKind = "join" | "change" | "refutation";
 
-interface Rumor<Word> {
-  readonly word: Word;
+interface Rumor<Item> {
+  readonly item: Item;
   to: readonly Neighbor[];
 }
 
@@ -69,19 +69,19 @@ export class DirectoryGossip {
   }
 
   /** Passes a record on to all neighbors but `from`. It replaces an older record of the same peer that still waits. */
-  tellRecord(now: number, record: PeerRecord, from?: Neighbor, kind: RecordKind = "change"): void {
+  spreadRecord(now: number, record: PeerRecord, from?: Neighbor, kind: RecordKind = "change"): void {
     const at = this.#throttle.nextAt(now, kind === "refutation" ? urgentBurst : burst);
     this.#spread(kind === "join" ? this.#io.load.coalesce(at) : at, this.#records, record.id, record, from);
   }
 
   /** A neighbor has sent a record that was already known, so it is removed from that record's recipients. */
-  heard(neighbor: Neighbor, record: PeerRecord): void {
+  onDuplicate(neighbor: Neighbor, record: PeerRecord): void {
     const rumor = this.#records.get(record.id);
-    if (rumor !== undefined && !isNewer(rumor.word, record)) rumor.to = rumor.to.filter((other) => other !== neighbor);
+    if (rumor !== undefined && !isNewer(rumor.item, record)) rumor.to = rumor.to.filter((other) => other !== neighbor);
   }
 
   /** Passes an accusation on to all neighbors but `from`. `all` are the known accusations of its subject. */
-  tellAccusation(now: number, accusation: Accusation, from?: Neighbor, all: readonly Accusation[] = []): void {
+  spreadAccusation(now: number, accusation: Accusation, from?: Neighbor, all: readonly Accusation[] = []): void {
     const key = `${accusation.subject}${accusation.accuser}`;
     // A killed process has many accusers. Flooding each accusation would delay the two that decide the case.
     const at = isSurplus(accusation, all)
@@ -101,19 +101,19 @@ export class DirectoryGossip {
     this.#records.clear();
     this.#accusations.clear();
     for (const neighbor of this.#io.neighbors) {
-      const all = newsOf(wordsFor(neighbor, records), [], wordsFor(neighbor, accusations));
+      const all = newsOf(itemsFor(neighbor, records), [], itemsFor(neighbor, accusations));
       for (const news of all) this.#io.send(neighbor.link, news);
     }
   }
 
   /** Sends what is known of these peers, except those that ended long ago. @returns the bytes, as full messages */
-  tellOf(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
+  sendEntries(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
     const records: PeerRecord[] = [];
     const ended: Ended[] = [];
     const accusations: Accusation[] = [];
     for (const id of ids) {
       const record = this.#table.get(id);
-      if (record === undefined || !this.#table.isTold(id)) continue;
+      if (record === undefined || !this.#table.isReplicated(id)) continue;
       const agoMs = this.#table.endedAgo(now, id);
       if (agoMs === undefined) records.push(record);
       else ended.push({ record, agoMs });
@@ -124,22 +124,22 @@ export class DirectoryGossip {
     return all.length * messageMaxBytes;
   }
 
-  #spread<Word>(
+  #spread<Item>(
     at: number,
-    rumors: Map<string, Rumor<Word>>,
+    rumors: Map<string, Rumor<Item>>,
     key: string,
-    word: Word,
+    item: Item,
     from: Neighbor | undefined,
   ): void {
     const to = this.#io.neighbors.filter((neighbor) => neighbor !== from);
     if (to.length === 0) return;
-    rumors.set(key, { word, to });
+    rumors.set(key, { item, to });
     this.#timer.setBy(at);
   }
 }
 
-function wordsFor<Word>(neighbor: Neighbor, rumors: readonly Rumor<Word>[]): Word[] {
-  return rumors.filter(({ to }) => to.includes(neighbor)).map(({ word }) => word);
+function itemsFor<Item>(neighbor: Neighbor, rumors: readonly Rumor<Item>[]): Item[] {
+  return rumors.filter(({ to }) => to.includes(neighbor)).map(({ item }) => item);
 }
 
 /** Packs entries into few messages. Accusations travel with the record that they are about, or after all records. */

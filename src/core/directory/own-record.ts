@@ -8,6 +8,7 @@ import { type PeerProfile, type PeerRecord, profileOf } from "../model/record.js
 import type { Signatures } from "../model/signatures.js";
 import type { Timer, Timers } from "../timing/timers.js";
 import { longAgo } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
 
 /** The shortest pause between two refutations. It must be shorter than the time to refute an accusation. */
 const pauseMinMs = 100;
@@ -20,7 +21,8 @@ const pauseMaxMs = 30_000;
  * Specification: docs/internals/protocol/directory.md, "Records".
  */
 export class OwnRecord {
-  record: PeerRecord;
+  readonly #writable: Writable<OwnRecord> = this;
+  readonly record: PeerRecord;
   readonly #signatures: Signatures;
   readonly #refuteTimer: Timer;
   #refutedAt = longAgo;
@@ -42,29 +44,29 @@ export class OwnRecord {
 
   /**
    * This peer is accused in its current incarnation. Accusations with a lower one are outdated. Those with a higher one
-   * have no effect without such a record, which {@link impersonated} handles.
+   * have no effect without such a record, which {@link onNewerRecord} handles.
    */
-  accused(now: number): void {
-    this.#contradicted(now, this.record.incarnation, pauseMinMs);
+  onAccused(now: number): void {
+    this.#scheduleRefutation(now, this.record.incarnation, pauseMinMs);
   }
 
   /** Others know a record of this peer that is newer than its own. */
-  impersonated(now: number, record: PeerRecord): void {
+  onNewerRecord(now: number, record: PeerRecord): void {
     // A single such record dates from before a restart, when the clock was ahead: the first refutation settles it. More
     // of them come from another process with this identity.
     const isSoon = now - this.#refutedAt < 4 * this.#pauseMs;
     this.#pauseMs = isSoon ? Math.min(pauseMaxMs, this.#pauseMs * 1.5) : pauseMinMs;
-    this.#contradicted(now, record.incarnation, this.#pauseMs);
+    this.#scheduleRefutation(now, record.incarnation, this.#pauseMs);
   }
 
   change(changes: Partial<PeerProfile & Pick<PeerRecord, "hasLeft" | "address">>): PeerRecord {
     this.#refuteTimer.clear();
     const incarnation = Math.max(this.record.incarnation, this.#above) + 1;
-    this.record = this.#signatures.sign({ ...this.record, ...changes, incarnation });
+    this.#writable.record = this.#signatures.sign({ ...this.record, ...changes, incarnation });
     return this.record;
   }
 
-  #contradicted(now: number, incarnation: number, pauseMs: number): void {
+  #scheduleRefutation(now: number, incarnation: number, pauseMs: number): void {
     this.#above = Math.max(this.#above, incarnation);
     this.#refuteTimer.setBy(Math.max(now, this.#refutedAt + pauseMs));
   }

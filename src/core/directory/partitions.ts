@@ -17,7 +17,7 @@ import type { Timer } from "../timing/timers.js";
 import type { DirectoryTable } from "./table.js";
 
 /** A peer belongs to another part of the network. This peer must link to it. */
-export type PartitionEvent = { readonly type: "separated"; readonly contact: Contact };
+export type PartitionEvent = { readonly type: "partition-found"; readonly contact: Contact };
 
 /** Interval of the pulse, and of the check for the lowest id. Four times as long while nothing changes. */
 const pulseMs = 10_000;
@@ -41,20 +41,20 @@ const strangersMax = 64;
 export class Partitions {
   readonly #ownId: PeerId;
   readonly #table: DirectoryTable;
-  readonly #stillness: IdleDetector;
+  readonly #idleDetector: IdleDetector;
   readonly #io: ComponentContext<PartitionEvent>;
   readonly #pulseTimer: Timer;
   readonly #strangerTimer: Timer;
   readonly #strangers = new Map<PeerId, Contact>();
   #differences = 0;
 
-  constructor(ownId: PeerId, table: DirectoryTable, stillness: IdleDetector, io: ComponentContext<PartitionEvent>) {
+  constructor(ownId: PeerId, table: DirectoryTable, idleDetector: IdleDetector, io: ComponentContext<PartitionEvent>) {
     this.#ownId = ownId;
     this.#table = table;
-    this.#stillness = stillness;
+    this.#idleDetector = idleDetector;
     this.#io = io;
     this.#pulseTimer = io.timers.get("send-pulse");
-    this.#strangerTimer = io.timers.add("call-stranger", (now) => this.callStranger(now));
+    this.#strangerTimer = io.timers.add("call-stranger", (now) => this.dialStranger(now));
   }
 
   start(now: number): void {
@@ -63,7 +63,7 @@ export class Partitions {
 
   /** Whether this peer must renew its record. */
   isPulseDue(now: number): boolean {
-    this.#pulseTimer.set(now + pulseMs * this.#stillness.factor(now));
+    this.#pulseTimer.set(now + pulseMs * this.#idleDetector.factor(now));
     return this.hasLowestId;
   }
 
@@ -78,11 +78,11 @@ export class Partitions {
    * so all are on the same side. The neighbors count because a peer that was declared dead differs from all others
    * until it is readmitted.
    */
-  compared(now: number, contact: Contact, isSame: boolean): void {
+  onDigestCompared(now: number, contact: Contact, isSame: boolean): void {
     if (isSame) this.#differences = 0;
     else if (now - this.#table.changedAt >= freshMs && ++this.#differences >= differencesNeeded) {
       this.#differences = 0;
-      this.#io.emit(now, { type: "separated", contact });
+      this.#io.emit(now, { type: "partition-found", contact });
     }
   }
 
@@ -92,7 +92,7 @@ export class Partitions {
   }
 
   /** A seed has named these peers. Only a few peers dial each stranger. The ids decide which ones. */
-  named(now: number, contacts: readonly Contact[]): void {
+  onSeedContacts(now: number, contacts: readonly Contact[]): void {
     for (const contact of contacts) {
       if (this.#table.isPresent(contact.id) || this.#strangers.size >= strangersMax) continue;
       if (drawOf(this.#ownId, contact.id) * this.#table.present >= callersWanted) continue;
@@ -102,12 +102,12 @@ export class Partitions {
   }
 
   /** Links to the next stranger that the directory still lacks. */
-  callStranger(now: number): void {
+  dialStranger(now: number): void {
     for (const [id, contact] of this.#strangers) {
       this.#strangers.delete(id);
       if (this.#table.isPresent(id)) continue;
       if (this.#strangers.size > 0) this.#setTimer(now);
-      this.#io.emit(now, { type: "separated", contact });
+      this.#io.emit(now, { type: "partition-found", contact });
       return;
     }
   }

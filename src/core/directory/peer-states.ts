@@ -13,14 +13,14 @@ interface Sources {
   readonly directory: Directory;
   readonly classic: ClassicSide;
   readonly neighbors: readonly Neighbor[];
-  readonly checker: HealthChecker;
+  readonly healthChecker: HealthChecker;
   readonly keepalive: Keepalive;
 }
 
 /** Builds {@link PeerState} snapshots, and answers directory queries. */
 export class PeerStates {
   readonly #sources: Sources;
-  readonly #questions = new PageBudget();
+  readonly #rateLimit = new PageBudget();
 
   constructor(sources: Sources) {
     this.#sources = sources;
@@ -44,7 +44,7 @@ export class PeerStates {
     if (message.type !== "directory-request") return undefined;
     const classic = this.#sources.classic.neighbors().map(stateWithoutRecord);
     const known = [...this.#sources.directory.table.records(), ...classic];
-    if (!this.#questions.take(now, known.length)) return undefined;
+    if (!this.#rateLimit.take(now, known.length)) return undefined;
     return pageAfter(known, message.after, (one) => entryOf(now, "status" in one ? one : this.stateOf(one)));
   }
 
@@ -54,10 +54,10 @@ export class PeerStates {
   }
 
   stateOf(record: PeerRecord): PeerState {
-    const { directory, neighbors, checker, keepalive } = this.#sources;
+    const { directory, neighbors, healthChecker, keepalive } = this.#sources;
     const { id, address, epoch, incarnation } = record;
     const neighbor = neighbors.find(({ contact }) => contact.id === id);
-    const sighting = checker.sightingOf(id);
+    const sighting = healthChecker.sightingOf(id);
     return {
       id,
       address,

@@ -15,6 +15,7 @@ import { type Accusation, isNewer, type PeerRecord, type PeerStatus } from "../m
 import { applicationTags, isUndialable } from "../model/reserved-tags.js";
 import type { Timer, Timers } from "../timing/timers.js";
 import { longAgo } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
 
 /** What happened to an entry. */
 export type ChangeType = "join" | "update" | "suspect" | "alive" | "dead" | "leave";
@@ -23,19 +24,19 @@ export type ChangeType = "join" | "update" | "suspect" | "alive" | "dead" | "lea
 export type Changed = (now: number, type: ChangeType, record: PeerRecord) => void;
 
 /** The status of a peer that is not alive. Live peers have none, which saves memory. */
-interface Note {
+interface StatusEntry {
   status: "suspect" | "dead" | "left";
   since: number;
   /** The accusations behind a suspicion or a death. */
   accusations: readonly Accusation[];
   /** Whether the entry counts in the digest, and is sent to neighbors. */
-  isTold: boolean;
+  isReplicated: boolean;
   /** Whether the peer was already dead when this directory first heard of it. The death was not judged here. */
   readonly isHearsay?: boolean;
 }
 
 /** After {@link DirectoryTable.invalidate}, a peer that nobody mentions for this long is dead. */
-const doubtMs = 15_000;
+const unconfirmedMaxMs = 15_000;
 /** Tombstones are replicated for at least this long, and longer if messages are retained longer. */
 export const endedMinAgeMs = 600_000;
 /** Tombstones are replicated for at most this long, because the size of a directory is limited. */
@@ -56,50 +57,51 @@ const lookMs = 10_000;
  * Specification: docs/internals/protocol/directory.md, "Dead and departed peers".
  */
 export class DirectoryTable implements Members {
+  readonly #writable: Writable<DirectoryTable> = this;
   /** Digests of the replicated entries. */
-  readonly versions = new DigestIndex();
+  readonly digests = new DigestIndex();
   /** How long neighbors are told of a peer that has died or left. */
   readonly endedMaxAgeMs: number;
   /** When an entry last changed. A new incarnation without other changes does not count. */
-  changedAt = longAgo;
+  readonly changedAt: number = longAgo;
   readonly #config: DirectoryConfig;
-  readonly #doubtTimer: Timer;
+  readonly #unconfirmedTimer: Timer;
   readonly #forgetTimer: Timer;
-  readonly #told: Changed;
+  readonly #onChange: Changed;
   readonly #records = new Map<PeerId, PeerRecord>();
-  readonly #notes = new Map<PeerId, Note>();
+  readonly #notes = new Map<PeerId, StatusEntry>();
   /** Number of peers that are dead or have left. */
   #ended = 0;
-  /** Peers known before the last {@link distrust}, and not mentioned since. */
-  readonly #doubtful = new Map<PeerId, PeerRecord>();
+  /** Peers known before the last {@link invalidate}, and not mentioned since. */
+  readonly #unconfirmed = new Map<PeerId, PeerRecord>();
   #cursor = this.#records.values();
 
   /** @param retainedMaxAgeMs - how long messages are kept: newcomers must know the publishers of these */
   constructor(config: DirectoryConfig, timers: Timers, changed: Changed, retainedMaxAgeMs = 0) {
     this.#config = config;
     this.endedMaxAgeMs = Math.max(endedMinAgeMs, Math.min(endedMostAgeMs, retainedMaxAgeMs));
-    this.#doubtTimer = timers.add("bury-unmentioned-peers", (now) => this.endDoubt(now));
+    this.#unconfirmedTimer = timers.add("bury-unmentioned-peers", (now) => this.expireUnconfirmed(now));
     this.#forgetTimer = timers.add("forget-ended-peers", (now) => this.forget(now));
-    this.#told = changed;
+    this.#onChange = changed;
   }
 
   get present(): number {
     return this.#records.size - this.#ended;
   }
 
-  /** Whether peers that were known before {@link distrust} are neither back nor dead. */
+  /** Whether peers that were known before {@link invalidate} are neither back nor dead. */
   get isRelearning(): boolean {
-    return this.#doubtful.size > 0;
+    return this.#unconfirmed.size > 0;
   }
 
   /** See {@link Members}. */
   get summary(): Summary {
-    const { lower, upper, count } = this.versions;
+    const { lower, upper, count } = this.digests;
     return { type: "summary", set: "directory", lower, upper, count };
   }
 
   /** See {@link Members}. */
-  get observers(): number {
+  get possibleAccusers(): number {
     return this.#config.directory === "neighbors" ? 1 : this.present - 1;
   }
 
@@ -135,14 +137,14 @@ export class DirectoryTable implements Members {
   }
 
   /** Whether a peer's entry is sent to neighbors. False if it died or left long ago. */
-  isTold(id: PeerId): boolean {
-    return this.#records.has(id) && this.#notes.get(id)?.isTold !== false;
+  isReplicated(id: PeerId): boolean {
+    return this.#records.has(id) && this.#notes.get(id)?.isReplicated !== false;
   }
 
   /** Milliseconds since a peer died or left. Undefined if it has not, or if neighbors are no longer told of it. */
   endedAgo(now: number, id: PeerId): number | undefined {
     const note = this.#notes.get(id);
-    if (note === undefined || note.status === "suspect" || !note.isTold) return undefined;
+    if (note === undefined || note.status === "suspect" || !note.isReplicated) return undefined;
     return Math.max(0, now - note.since);
   }
 
@@ -160,16 +162,16 @@ export class DirectoryTable implements Members {
     const known = this.#records.get(id);
     if (known !== undefined && !isNewer(record, known)) return false;
     if (known === undefined && this.#isFull()) return false;
-    const doubtful = this.#doubtful.get(id);
-    this.#doubtful.delete(id);
-    const before = doubtful === undefined ? this.statusOf(id) : "alive";
+    const unconfirmed = this.#unconfirmed.get(id);
+    this.#unconfirmed.delete(id);
+    const before = unconfirmed === undefined ? this.statusOf(id) : "alive";
     if (known !== undefined) this.#tally(known, -1);
     this.#notes.delete(id);
     this.#records.set(id, record);
     if (record.hasLeft)
-      this.#note(now, record, { status: "left", since: now - agoMs, accusations: none, isTold: true });
+      this.#note(now, record, { status: "left", since: now - agoMs, accusations: none, isReplicated: true });
     this.#tally(record, 1);
-    this.#tellPut(now, known ?? doubtful, before, record);
+    this.#reportPut(now, known ?? unconfirmed, before, record);
     return true;
   }
 
@@ -180,7 +182,7 @@ export class DirectoryTable implements Members {
       note.accusations = accusations;
       return;
     }
-    this.#notes.set(record.id, { status: "suspect", since: now, accusations, isTold: true });
+    this.#notes.set(record.id, { status: "suspect", since: now, accusations, isReplicated: true });
     this.#changed(now, "suspect", record);
   }
 
@@ -190,10 +192,10 @@ export class DirectoryTable implements Members {
     this.#changed(now, "alive", record);
   }
 
-  bury(now: number, record: PeerRecord, accusations: readonly Accusation[]): void {
+  markDead(now: number, record: PeerRecord, accusations: readonly Accusation[]): void {
     if (!this.isPresent(record.id)) return;
     this.#tally(record, -1);
-    this.#note(now, record, { status: "dead", since: now, accusations, isTold: true });
+    this.#note(now, record, { status: "dead", since: now, accusations, isReplicated: true });
     this.#tally(record, 1);
     this.#changed(now, "dead", record);
   }
@@ -202,7 +204,7 @@ export class DirectoryTable implements Members {
   putDead(now: number, record: PeerRecord, accusations: readonly Accusation[], agoMs: number): void {
     if (this.#records.has(record.id) || this.#isFull()) return;
     this.#records.set(record.id, record);
-    this.#note(now, record, { status: "dead", since: now - agoMs, accusations, isTold: true, isHearsay: true });
+    this.#note(now, record, { status: "dead", since: now - agoMs, accusations, isReplicated: true, isHearsay: true });
     this.#tally(record, 1);
   }
 
@@ -217,17 +219,17 @@ export class DirectoryTable implements Members {
 
   /**
    * Forgets all other peers until somebody mentions them again. This peer was away for so long that others may have
-   * forgotten the dead, and the old entries would bring them back. See {@link endDoubt}.
+   * forgotten the dead, and the old entries would bring them back. See {@link expireUnconfirmed}.
    */
-  distrust(now: number, self: PeerId): void {
+  invalidate(now: number, self: PeerId): void {
     for (const [id, record] of this.#records) {
       // Keep the tombstones of processes that have certainly ended. Newcomers need them to accept their messages.
       const hasEnded = record.hasLeft || this.accusationsOf(id).some(({ evidence }) => evidence === "refused");
       if (id === self || (hasEnded && (this.endedAgo(now, id) ?? this.endedMaxAgeMs) < this.endedMaxAgeMs)) continue;
-      if (this.isPresent(id)) this.#doubtful.set(id, record);
+      if (this.isPresent(id)) this.#unconfirmed.set(id, record);
       this.remove(id);
     }
-    if (this.#doubtful.size > 0) this.#doubtTimer.set(now + doubtMs);
+    if (this.#unconfirmed.size > 0) this.#unconfirmedTimer.set(now + unconfirmedMaxMs);
   }
 
   /** Forgets a peer without telling the application. */
@@ -239,10 +241,10 @@ export class DirectoryTable implements Members {
     this.#notes.delete(id);
   }
 
-  /** Declares peers dead that nobody has mentioned since {@link distrust}. */
-  endDoubt(now: number): void {
-    for (const record of this.#doubtful.values()) this.#changed(now, "dead", record);
-    this.#doubtful.clear();
+  /** Declares peers dead that nobody has mentioned since {@link invalidate}. */
+  expireUnconfirmed(now: number): void {
+    for (const record of this.#unconfirmed.values()) this.#changed(now, "dead", record);
+    this.#unconfirmed.clear();
   }
 
   /** Forgets peers that died or left long ago. */
@@ -250,26 +252,26 @@ export class DirectoryTable implements Members {
     this.#forgetTimer.set(this.#ended > 0 ? nextLook(now) : Number.POSITIVE_INFINITY);
     for (const [id, note] of this.#notes) {
       if (note.status === "suspect") continue;
-      if (note.isTold && now - note.since >= this.endedMaxAgeMs) {
-        this.versions.tally(id, versionOf(this.#records.get(id)!, note.status === "dead"), -1);
-        note.isTold = false;
+      if (note.isReplicated && now - note.since >= this.endedMaxAgeMs) {
+        this.digests.tally(id, digestOf(this.#records.get(id)!, note.status === "dead"), -1);
+        note.isReplicated = false;
       }
       if (now - note.since >= this.endedMaxAgeMs + keptOutMs) this.remove(id);
     }
   }
 
   #changed(now: number, type: ChangeType, record: PeerRecord): void {
-    this.changedAt = now;
-    this.#told(now, type, record);
+    this.#writable.changedAt = now;
+    this.#onChange(now, type, record);
   }
 
   #isFull(): boolean {
     return this.#records.size >= this.#config.entriesMax;
   }
 
-  #note(now: number, { id }: PeerRecord, note: Note): void {
+  #note(now: number, { id }: PeerRecord, note: StatusEntry): void {
     this.#notes.set(id, note);
-    if (now - note.since >= this.endedMaxAgeMs) note.isTold = false;
+    if (now - note.since >= this.endedMaxAgeMs) note.isReplicated = false;
     this.#forgetTimer.setBy(nextLook(now));
   }
 
@@ -277,11 +279,11 @@ export class DirectoryTable implements Members {
   #tally(record: PeerRecord, sign: 1 | -1): void {
     const note = this.#notes.get(record.id);
     if (note !== undefined && note.status !== "suspect") this.#ended += sign;
-    if (note?.isTold === false) return;
-    this.versions.tally(record.id, versionOf(record, note?.status === "dead"), sign);
+    if (note?.isReplicated === false) return;
+    this.digests.tally(record.id, digestOf(record, note?.status === "dead"), sign);
   }
 
-  #tellPut(now: number, known: PeerRecord | undefined, before: PeerStatus | undefined, record: PeerRecord): void {
+  #reportPut(now: number, known: PeerRecord | undefined, before: PeerStatus | undefined, record: PeerRecord): void {
     const wasPresent = before === "alive" || before === "suspect";
     const isNewProcess = known === undefined || known.epoch !== record.epoch;
     // The peer has restarted. Its earlier process is gone, even if nobody noticed, and even if the new one has left too.
@@ -312,6 +314,6 @@ function areEqual(one: PeerRecord["tags"], other: PeerRecord["tags"]): boolean {
 }
 
 /** A hash of one state of a peer. */
-export function versionOf({ id, epoch, incarnation }: PeerRecord, isDead: boolean): Digest {
+export function digestOf({ id, epoch, incarnation }: PeerRecord, isDead: boolean): Digest {
   return hashOf(id, epoch, [incarnation, isDead ? 1 : 0]);
 }

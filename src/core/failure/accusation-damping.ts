@@ -43,7 +43,7 @@ export class AccusationDamping {
   }
 
   /** A peer that this one had accused of silence is alive. */
-  wasWrong(now: number): void {
+  onOwnAccusationRefuted(now: number): void {
     // Several mistakes at the same time have one cause, and count once.
     if (now < this.#mistakenAt + muteFirstMs) return;
     this.#mistakes = now - this.#mistakenAt > 3 * muteMaxMs ? 1 : this.#mistakes + 1;
@@ -51,7 +51,7 @@ export class AccusationDamping {
   }
 
   /** A peer has refuted although enough peers accused it. `isGone`: they said that its process was gone. */
-  refuted(now: number, id: PeerId, isGone: boolean): void {
+  onRefuted(now: number, id: PeerId, isGone: boolean): void {
     if (isGone) this.#goneRefutedAt = now;
     lruSet(this.#refuters, id, now, refutersMax);
   }

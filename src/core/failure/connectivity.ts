@@ -57,16 +57,16 @@ export class Connectivity {
     return this.arePeersSilent(now) && now - this.#seedAnsweredAt >= unheardMs;
   }
 
-  seedsProbed(now: number): void {
+  onSeedProbeDue(now: number): void {
     this.#seedsProbedAt = now;
   }
 
   /** Records that a due probe was sent. It is skipped while a neighbor still answers. */
-  seedsAsked(now: number): void {
+  onSeedProbeSent(now: number): void {
     this.#unansweredSince ??= now;
   }
 
-  seedAnswered(now: number): void {
+  onSeedAnswered(now: number): void {
     // A busy or distant peer probes the seeds late, and so may look cut off only because it had not asked. If its first
     // probe is answered promptly, there was no outage.
     const isPrompt = this.#unansweredSince !== undefined && now - this.#unansweredSince < seedProbeIntervalMs;

@@ -23,13 +23,13 @@ import { saysUnresponsive } from "./suspicion.js";
 
 /** A neighbor that was declared dead counts as alive again. */
 export interface FlapDampingEvent {
-  readonly type: "believed";
+  readonly type: "readmitted";
   readonly neighbor: Neighbor;
   /** The neighbor's newest record. */
   readonly record: PeerRecord;
 }
 
-interface Trial {
+interface Probation {
   record: PeerRecord;
   readonly death: Death;
   /** Points for prompt answers, less those lost by late or missing ones. */
@@ -73,7 +73,7 @@ export class FlapDamping {
   readonly #config: DirectoryConfig;
   readonly #keepalive: Pick<Keepalive, "probeNow">;
   readonly #io: ComponentContext<FlapDampingEvent>;
-  readonly #trials = new WeakMap<Neighbor, Trial>();
+  readonly #probations = new WeakMap<Neighbor, Probation>();
   readonly #deaths = new Map<PeerId, Death>();
 
   constructor(config: DirectoryConfig, keepalive: Pick<Keepalive, "probeNow">, io: ComponentContext<FlapDampingEvent>) {
@@ -82,7 +82,7 @@ export class FlapDamping {
     this.#io = io;
   }
 
-  died(now: number, id: PeerId, wasUnresponsive: boolean): void {
+  onDied(now: number, id: PeerId, wasUnresponsive: boolean): void {
     const before = this.#deaths.get(id);
     const isAgain = before !== undefined && now - before.at <= againMs;
     const count = isAgain ? before.count + 1 : 1;
@@ -91,7 +91,7 @@ export class FlapDamping {
   }
 
   /** Forgets a peer's deaths, because those of its earlier processes say nothing about the new one. */
-  restarted(id: PeerId): void {
+  onRestarted(id: PeerId): void {
     this.#deaths.delete(id);
   }
 
@@ -99,8 +99,8 @@ export class FlapDamping {
    * A neighbor that was declared dead says that it is alive. If this peer only heard of the death, it does not know the
    * number of deaths. It then assumes two for an unresponsive neighbor, one for others.
    */
-  returned(now: number, neighbor: Neighbor, record: PeerRecord, wasUnresponsive: boolean): void {
-    const known = this.#trials.get(neighbor);
+  onReturned(now: number, neighbor: Neighbor, record: PeerRecord, wasUnresponsive: boolean): void {
+    const known = this.#probations.get(neighbor);
     if (known !== undefined) {
       known.record = record;
       return;
@@ -108,34 +108,34 @@ export class FlapDamping {
     const death = this.#deaths.get(record.id) ?? { count: wasUnresponsive ? 2 : 1, at: now, wasUnresponsive };
     // An accusation of unresponsiveness may have arrived after the death was recorded.
     death.wasUnresponsive ||= wasUnresponsive;
-    this.#trials.set(neighbor, { record, death, score: 0, wellSince: now });
+    this.#probations.set(neighbor, { record, death, score: 0, wellSince: now });
     this.#keepalive.probeNow(now, neighbor);
   }
 
-  acked(now: number, neighbor: Neighbor, isInTime: boolean): void {
-    const trial = this.#trials.get(neighbor);
-    if (trial === undefined) return;
-    const { death, record } = trial;
+  onAck(now: number, neighbor: Neighbor, isInTime: boolean): void {
+    const probation = this.#probations.get(neighbor);
+    if (probation === undefined) return;
+    const { death, record } = probation;
     const needed = Math.min(scoreMax, scoreNeeded + scoreMore * (death.count - 1));
-    if (isInTime) trial.score = Math.min(needed, trial.score + 1);
-    else this.silent(now, neighbor);
-    if (trial.score < needed) this.#keepalive.probeNow(now, neighbor);
+    if (isInTime) probation.score = Math.min(needed, probation.score + 1);
+    else this.onProbeMissed(now, neighbor);
+    if (probation.score < needed) this.#keepalive.probeNow(now, neighbor);
     // The score is high enough. Keepalive's usual probes suffice for the rest of the time.
-    else if (now - trial.wellSince >= this.#calmMs(death)) {
-      this.#trials.delete(neighbor);
-      this.#io.emit(now, { type: "believed", neighbor, record });
+    else if (now - probation.wellSince >= this.#probationMs(death)) {
+      this.#probations.delete(neighbor);
+      this.#io.emit(now, { type: "readmitted", neighbor, record });
     }
   }
 
   /** A neighbor answered a probe late, or not at all. */
-  silent(now: number, neighbor: Neighbor): void {
-    const trial = this.#trials.get(neighbor);
-    if (trial === undefined) return;
-    trial.score = Math.max(0, trial.score - delayCost);
-    if (trial.score === 0) trial.wellSince = now;
+  onProbeMissed(now: number, neighbor: Neighbor): void {
+    const probation = this.#probations.get(neighbor);
+    if (probation === undefined) return;
+    probation.score = Math.max(0, probation.score - delayCost);
+    if (probation.score === 0) probation.wellSince = now;
   }
 
-  #calmMs({ wasUnresponsive, count }: Death): number {
+  #probationMs({ wasUnresponsive, count }: Death): number {
     const { flapDampingMs } = this.#config;
     return wasUnresponsive && count > 1 ? backoffMs(count - 2, flapDampingMs, flapDampingMs * 2 ** doublingsMax) : 0;
   }

@@ -29,6 +29,7 @@ import { nearly, sample } from "../random.js";
 import { type IdleDetector, idleFactor } from "../timing/idle-detector.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import { never, type Timer } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
 import type { Suspicion, SuspicionSources } from "./suspicion.js";
 
 /** A checked peer sent the digest of its directory. */
@@ -48,7 +49,7 @@ export interface Sighting {
 export interface HealthCheckSources extends SuspicionSources {
   readonly suspicion: Suspicion;
   readonly keepalive: Keepalive;
-  readonly stillness: IdleDetector;
+  readonly idleDetector: IdleDetector;
   readonly links: Pick<ConnectionPool, "now" | "isConnecting" | "isStandingTo" | "lastProgressWith" | "wasHeardSince">;
 }
 
@@ -60,7 +61,7 @@ interface Check extends Exchange {
   /** Whether the peer has failed as a neighbor of this one. */
   isFirstHand: boolean;
   /** The peer was active a moment ago. If it can't be dialed now, it is unresponsive rather than silent. */
-  hasSpoken: boolean;
+  wasActive: boolean;
   /** Whether to compare directories with the peer after it answers. */
   isComparing: boolean;
   /** Whether only the sweep has asked for this check, without any sign of failure. */
@@ -115,8 +116,9 @@ const silences: ReadonlySet<DownReason> = new Set(["timeout", "unreachable", "re
  * Specification: docs/internals/protocol/directory.md, "Health checks".
  */
 export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
+  readonly #writable: Writable<HealthChecker> = this;
   /** Checks begun since the start. */
-  checkCount = 0;
+  readonly checkCount: number = 0;
   readonly #config: DirectoryConfig;
   readonly #sources: HealthCheckSources;
   readonly #sweepTimer: Timer;
@@ -146,7 +148,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
 
   start(now: number): void {
     this.#isRunning = true;
-    this.appeared(now, this.self.contact);
+    this.onPeerAppeared(now, this.self.contact);
     if (this.#config.directory === "full") this.#sweepTimer.set(now + this.#sweepPauseMs(now));
   }
 
@@ -164,7 +166,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
    * A peer has joined or moved, and may not know yet that it is behind NAT. So failed dials to it don't count for a
    * while. If it dies meanwhile, peers with links to it still notice.
    */
-  appeared(now: number, { id }: Contact): void {
+  onPeerAppeared(now: number, { id }: Contact): void {
     const testMs = untestedFactor * this.#config.checkTimeoutMs;
     const until = this.io.delays.deadline(undefined, now, testMs);
     this.#sources.untested.add(id, until, now + testMs);
@@ -174,32 +176,32 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
 
   // Reasons for a check
 
-  /** Checks a neighbor that is silent, or whose link has failed. `hasSpoken`: the peer was active a moment ago. */
-  check(now: number, id: PeerId, hasSpoken = false): void {
+  /** Checks a neighbor that is silent, or whose link has failed. `wasActive`: the peer was active a moment ago. */
+  check(now: number, id: PeerId, wasActive = false): void {
     const { members } = this.#sources;
     const record = members.get(id);
     // An active peer is checked even if others declared it dead: they may not know that it is unresponsive.
-    const isOfUse = members.isPresent(id) || hasSpoken;
+    const isOfUse = members.isPresent(id) || wasActive;
     if (record === undefined || !isOfUse) return;
     // A former neighbor is a real peer, so the rate limit against invented peers must not block its check.
     this.#dials.delete(record.address);
     const check = this.#begin(now, record);
     if (check === undefined) return;
     check.isUrgent = check.isFirstHand = true;
-    check.hasSpoken ||= hasSpoken;
+    check.wasActive ||= wasActive;
   }
 
   /**
    * Accuses a neighbor that has missed a probe here and failed another peer's check. This peer's own check continues,
    * and may still reach it or find stronger evidence.
    */
-  confirm(now: number, id: PeerId): void {
+  confirmSilence(now: number, id: PeerId): void {
     const check = this.all.find(({ record }) => record.id === id);
-    if (check !== undefined) this.#missed(now, { ...check, isUrgent: false }, "silent");
+    if (check !== undefined) this.#onCheckFailed(now, { ...check, isUrgent: false }, "silent");
   }
 
   /** Another component could not dial a peer that should be present. */
-  dialFailed(now: number, { id, address }: Contact, reason: DownReason): void {
+  onDialFailed(now: number, { id, address }: Contact, reason: DownReason): void {
     const { members } = this.#sources;
     const record = members.get(id);
     if (record === undefined || record.address !== address || !members.isPresent(id) || !this.#isRunning) return;
@@ -238,7 +240,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
    * A seed has answered. If this peer has long been without any neighbor, it may be the last one alive. Then no news of
    * deaths can come, and the sweep would take minutes, so it checks all peers that it does not suspect yet.
    */
-  seedAnswered(now: number): void {
+  onSeedAnswered(now: number): void {
     const { members, suspicion } = this.#sources;
     if (this.io.neighbors.length > 0 || !suspicion.connectivity.arePeersSilent(now)) return;
     for (const { id } of members.records()) {
@@ -252,13 +254,13 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   }
 
   /** Speeds up the sweep after a death or a sign of a partition, because more peers may be affected. */
-  hurry(now: number, turns = hurriedPerDeath): void {
+  speedUpSweep(now: number, turns = hurriedPerDeath): void {
     this.#hurried = Math.min(hurriedMax, this.#hurried + turns);
-    this.stirred(now);
+    this.rescheduleSweep(now);
   }
 
   /** Something has changed after a quiet time: the next sweep comes sooner. */
-  stirred(now: number): void {
+  rescheduleSweep(now: number): void {
     if (this.#sweepTimer.isOn) this.#sweepTimer.setBy(now + this.#sweepPauseMs(now));
   }
 
@@ -290,7 +292,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     check.state = "dialing";
     check.redialAt = now + Math.ceil(this.#config.checkTimeoutMs * hangUpShare);
     // A proxy may have hung up while the peer is healthy, so this is no evidence that the peer is unresponsive.
-    check.hasSpoken = false;
+    check.wasActive = false;
     this.setTimer();
   }
 
@@ -302,16 +304,16 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     if (state === "asked" || message.type !== "hello") {
       this.close(check);
       if (state === "asked" && message.type === "summary") {
-        if (isChannel(link)) this.#relax(now, message);
+        if (isChannel(link)) this.#slowDownSweep(now, message);
         this.io.emit(now, { type: "compared", record, theirs: message });
       }
     } else if (message.self.id !== record.id || message.network !== this.self.network) {
       this.close(check);
-      this.#missed(now, check, "replaced");
+      this.#onCheckFailed(now, check, "replaced");
     } else {
       if (check.isComparing) this.say(now, check, "asked", this.#sources.members.summary);
       else this.close(check);
-      this.#answered(now, check, message.epoch);
+      this.#onCheckPassed(now, check, message.epoch);
     }
   }
 
@@ -422,14 +424,14 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
       if (dialed.id !== id && !dialed.changes.take(now, 1)) return undefined;
       lruSet(this.#dials, address, { id, changes: dialed.changes }, sightingsMax);
     }
-    this.checkCount++;
+    this.#writable.checkCount++;
     // This reuses a pooled connection if there is one. A killed peer has none left, so its dial is refused at once.
     return this.begin(now, this.io.dial(address, id), {
       record,
       begunAt: now,
       isUrgent: false,
       isFirstHand: false,
-      hasSpoken: false,
+      wasActive: false,
       isComparing: false,
       isRoutine: false,
       isUnreachable: false,
@@ -440,11 +442,11 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     });
   }
 
-  #answered(now: number, { record, greetedAt }: Check, epoch: number): void {
+  #onCheckPassed(now: number, { record, greetedAt }: Check, epoch: number): void {
     const { suspicion } = this.#sources;
     lruSet(this.#sightings, record.id, { seenAt: now, rttMs: now - greetedAt }, sightingsMax);
     // A reply from a restarted process does not clear the old one. The new one will send its own record.
-    if (epoch === record.epoch) suspicion.found(now, record);
+    if (epoch === record.epoch) suspicion.onCheckPassed(now, record);
   }
 
   /**
@@ -454,16 +456,16 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     if (check.state === "asked") return;
     if (reason === "refused") {
       this.#dials.delete(check.record.address);
-      this.#missed(now, check, "refused");
+      this.#onCheckFailed(now, check, "refused");
     } else if (silences.has(reason)) {
       check.isUnreachable ||= reason === "unreachable";
       if (check.isUnreachable) this.#dials.delete(check.record.address);
-      this.#missed(now, check, "silent");
+      this.#onCheckFailed(now, check, "silent");
     }
   }
 
-  #missed(now: number, check: Check, evidence: Evidence): void {
-    const { record, isUrgent, isRoutine, hasSpoken, isUnreachable, state, begunAt } = check;
+  #onCheckFailed(now: number, check: Check, evidence: Evidence): void {
+    const { record, isUrgent, isRoutine, wasActive, isUnreachable, state, begunAt } = check;
     const { members, suspicion, keepalive, links } = this.#sources;
     const { id, address, epoch } = record;
     const current = members.get(id);
@@ -471,10 +473,10 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     if (isRoutine && this.#defersUntested(now, record, evidence)) return;
     // Every peer verifies a reported refusal. If each then accused too, all would gossip, sweep and report to the
     // seeds.
-    if (!check.isFirstHand && suspicion.isSaidGone(id)) return;
+    if (!check.isFirstHand && suspicion.isReportedGone(id)) return;
     // Without a neighbor no gossip comes, so only the sweep can find further deaths.
     const isGone = evidence === "refused" || (isUnreachable && isUndialable(current));
-    if (isGone && this.io.neighbors.length === 0) this.hurry(now);
+    if (isGone && this.io.neighbors.length === 0) this.speedUpSweep(now);
     // A peer that sends anything is not silent, but behind with its reading. Keepalive finds one that never catches up.
     const wasHeard = links.wasHeardSince(id, begunAt);
     // If all neighbors are silent, the fault is probably local, so this peer normally accuses nobody. The exception is
@@ -482,10 +484,10 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     // machine still accepts connections, unless it is behind NAT.
     const mayBePaused = maxPauseMsOf(current) > 0 && (!isUnreachable || isUndialable(current));
     if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
-    else if (suspicion.credibility.mayAccuse(now) && (mayBePaused || !keepalive.isIsolated)) {
+    else if (suspicion.damping.mayAccuse(now) && (mayBePaused || !keepalive.isIsolated)) {
       const neighbor = this.#neighbor(id);
       // A frozen process is silent and not unresponsive: its machine still accepts connections.
-      const isUndialed = maxPauseMsOf(current) > 0 ? !mayBePaused : hasSpoken && state === "dialing";
+      const isUndialed = maxPauseMsOf(current) > 0 ? !mayBePaused : wasActive && state === "dialing";
       const isUnresponsive = isUndialed || (neighbor !== undefined && keepalive.isUnresponsive(now, neighbor));
       if (isUnresponsive) this.#accuse(now, current, "unresponsive", isUrgent);
       else if (!wasHeard) this.#accuse(now, current, "silent", isUrgent);
@@ -525,15 +527,15 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   /**
    * Slows the sweep down if a pooled peer has the same directory. Connected peers notice each other's deaths anyway.
    */
-  #relax(now: number, { lower, upper }: Summary): void {
+  #slowDownSweep(now: number, { lower, upper }: Summary): void {
     const own = this.#sources.members.summary;
     if (lower !== own.lower || upper !== own.upper || this.#hurried > 0) return;
     this.#sweepTimer.setWithSlack(now, now + nearly(this.io.random, this.#config.sweepIntervalMs * idleFactor));
   }
 
   #sweepPauseMs(now: number): number {
-    const { members, stillness } = this.#sources;
-    const calmFactor = members.present > smallNetworkMax ? idleFactor : stillness.factor(now);
+    const { members, idleDetector } = this.#sources;
+    const calmFactor = members.present > smallNetworkMax ? idleFactor : idleDetector.factor(now);
     const factor = this.#hurried > 0 ? hurryShare : calmFactor;
     return nearly(this.io.random, this.io.load.scale(this.#config.sweepIntervalMs * factor));
   }

@@ -36,9 +36,9 @@ export type SuspicionEvent =
   /** A peer is no longer suspect. */
   | { readonly type: "cleared"; readonly record: PeerRecord }
   /** A suspect has too few accusers, or doubtful ones: this peer must check it. */
-  | { readonly type: "unclear"; readonly record: PeerRecord }
+  | { readonly type: "check-needed"; readonly record: PeerRecord }
   /** This peer has heard from no other peer for a while. An answer of a seed would show that the fault is not its own. */
-  | { readonly type: "unheard" }
+  | { readonly type: "peers-silent" }
   | { readonly type: "died"; readonly record: PeerRecord; readonly accusations: readonly Accusation[] };
 
 /** What {@link Suspicion} reads from other components. */
@@ -138,7 +138,7 @@ export class Suspicion {
   readonly #sources: SuspicionSources;
   readonly #io: ComponentContext<SuspicionEvent>;
   readonly #timer: Timer;
-  readonly credibility = new AccusationDamping();
+  readonly damping = new AccusationDamping();
   readonly connectivity: Connectivity;
   readonly #cases = new Map<PeerId, Case>();
 
@@ -163,7 +163,7 @@ export class Suspicion {
   }
 
   /** Whether enough accusers say that a peer's process is gone. */
-  isSaidGone(id: PeerId): boolean {
+  isReportedGone(id: PeerId): boolean {
     return (this.#cases.get(id)?.goneAt ?? never) !== never;
   }
 
@@ -183,17 +183,17 @@ export class Suspicion {
   }
 
   /** A neighbor is silent or lost. If all of them are, the seeds are probed, even before anybody is accused. */
-  neighborFailed(now: number): void {
+  scheduleSeedProbe(now: number): void {
     this.#timer.setBy(Math.max(now, this.connectivity.seedProbeAt));
   }
 
   accuse(now: number, { id, incarnation }: PeerRecord, evidence: Evidence): void {
     const accusation = { subject: id, incarnation, accuser: this.#self.contact.id, evidence };
-    this.weigh(now, this.#self.signatures.sign(accusation), undefined);
+    this.onAccusation(now, this.#self.signatures.sign(accusation), undefined);
   }
 
   /** Adds an accusation. It must be about the newest record of its subject. */
-  weigh(now: number, accusation: Accusation, from: Neighbor | undefined): void {
+  onAccusation(now: number, accusation: Accusation, from: Neighbor | undefined): void {
     const { members } = this.#sources;
     const record = members.get(accusation.subject);
     if (record === undefined) return;
@@ -202,16 +202,16 @@ export class Suspicion {
   }
 
   /** A peer has answered this one. Its accusations are dropped, and count again only if others repeat them. */
-  found(now: number, record: PeerRecord): void {
+  onCheckPassed(now: number, record: PeerRecord): void {
     const one = this.#cases.get(record.id);
     if (one?.incarnation !== record.incarnation) return;
-    if (one.goneAt !== never) this.credibility.refuted(now, record.id, true);
+    if (one.goneAt !== never) this.damping.onRefuted(now, record.id, true);
     this.#cases.delete(record.id);
     this.#io.emit(now, { type: "cleared", record });
   }
 
   /** A peer has renewed its record. Earlier accusations no longer count. */
-  renewed(now: number, record: PeerRecord, hasRestarted: boolean): void {
+  onRecordRenewed(now: number, record: PeerRecord, hasRestarted: boolean): void {
     const one = this.#cases.get(record.id);
     if (one === undefined) return;
     this.#cases.delete(record.id);
@@ -219,9 +219,9 @@ export class Suspicion {
     if (record.hasLeft || decisive(one).length === 0) return;
     const { id } = this.#self.contact;
     const wasWrong = one.accusations.some(({ accuser, evidence }) => accuser === id && evidence !== "refused");
-    if (wasWrong) this.credibility.wasWrong(now);
+    if (wasWrong) this.damping.onOwnAccusationRefuted(now);
     if (hasRestarted || one.agreedAt === undefined) return;
-    this.credibility.refuted(now, record.id, this.#isGone(now, one.accusations));
+    this.damping.onRefuted(now, record.id, this.#isGone(now, one.accusations));
   }
 
   clear(): void {
@@ -249,8 +249,8 @@ export class Suspicion {
           one.checkAt = this.#nextCheckAt(now);
           // Recheck the quorum: the peer whose accusation was awaited may have died or left.
           if (one.agreedAt === undefined && this.#isAgreed(now, one.accusations)) this.#schedule(now, one);
-          if (this.#mustCheck(now, one)) this.#io.emit(now, { type: "unclear", record });
-          else if (this.#hasLostAccusers(one)) this.found(now, record);
+          if (this.#mustCheck(now, one)) this.#io.emit(now, { type: "check-needed", record });
+          else if (this.#hasLostAccusers(one)) this.onCheckPassed(now, record);
           else this.#repeat(now, record, one);
         }
         this.#timer.setBy(Math.min(one.checkAt, deadline));
@@ -264,10 +264,10 @@ export class Suspicion {
     if (this.#sources.members.present === 1) return;
     const isDue = now >= connectivity.seedProbeAt;
     if (isDue) {
-      connectivity.seedsProbed(now);
-      this.#io.emit(now, { type: "unheard" });
+      connectivity.onSeedProbeDue(now);
+      this.#io.emit(now, { type: "peers-silent" });
     }
-    if (connectivity.isProbingSeeds || this.#cases.size > 0) this.neighborFailed(now);
+    if (connectivity.isProbingSeeds || this.#cases.size > 0) this.scheduleSeedProbe(now);
   }
 
   /**
@@ -339,7 +339,7 @@ export class Suspicion {
     const isHearsay = accusations.every(
       ({ accuser, evidence }) => evidence === "refused" && accuser !== this.#self.contact.id,
     );
-    if (isHearsay && !isUndialable(record)) this.#io.emit(now, { type: "unclear", record });
+    if (isHearsay && !isUndialable(record)) this.#io.emit(now, { type: "check-needed", record });
   }
 
   /** When a suspect is dead unless it refutes. */
@@ -366,7 +366,7 @@ export class Suspicion {
     const usualAt = isGone
       ? load.afterTurns(goneAt, graceMs, goneTurns)
       : Math.max(pauseEndsAt, load.afterTurns(silentSince, silentMs, silentTurns));
-    const factor = this.credibility.factor(now, isGone, this.#sources.members.observers);
+    const factor = this.damping.factor(now, isGone, this.#sources.members.possibleAccusers);
     return factor === 1 ? usualAt : Math.max(usualAt, load.after(agreedAt, Math.min(doubtMaxMs, graceMs * factor)));
   }
 
@@ -385,12 +385,12 @@ export class Suspicion {
    */
   #mustCheck(now: number, one: Case): boolean {
     const { accusations, agreedAt, since, hearingSince } = one;
-    const { observers } = this.#sources.members;
+    const { possibleAccusers } = this.#sources.members;
     // Neither refuted nor confirmed for so long: the accusation may have reached only some peers, and not the accused.
     const isStale = agreedAt === undefined && now - since >= this.#unconfirmedMs(one) / 2;
     if (isStale && hearingSince < now) return true;
-    if (this.#isGone(now, accusations) && this.credibility.factor(now, true, observers) > 1) return true;
-    return observers <= accusersMax || this.#io.random.below(observers) < accusersMax;
+    if (this.#isGone(now, accusations) && this.damping.factor(now, true, possibleAccusers) > 1) return true;
+    return possibleAccusers <= accusersMax || this.#io.random.below(possibleAccusers) < accusersMax;
   }
 
   /**
@@ -412,7 +412,7 @@ export class Suspicion {
   }
 
   #nextCheckAt(now: number): number {
-    const spreadMs = Math.min(15_000, Math.max(2_000, this.#sources.members.observers * checkSpacingMs));
+    const spreadMs = Math.min(15_000, Math.max(2_000, this.#sources.members.possibleAccusers * checkSpacingMs));
     return now + checkAfterMs + this.#io.random.below(spreadMs);
   }
 
@@ -421,7 +421,7 @@ export class Suspicion {
     if (accusations.length >= silentAccusersMin || this.#isGone(now, accusations)) return true;
     // Small networks need fewer accusers. But a joining peer does not know the size of its network yet.
     if (!this.#sources.isDirectoryKnown()) return false;
-    return this.#suffice(now, accusations, silentAccusersMin) && !this.#hasLostRelays(accusations[0]!.subject);
+    return this.#hasQuorum(now, accusations, silentAccusersMin) && !this.#hasLostRelays(accusations[0]!.subject);
   }
 
   /** Whether a peer behind NAT has no relay left. That explains its silence, and a relay may be restarting. */
@@ -437,12 +437,12 @@ export class Suspicion {
 
   /** Whether enough accusers say that the process is gone. */
   #isGone(now: number, accusations: readonly Accusation[]): boolean {
-    return this.#suffice(now, accusations.filter(saysGone), goneAccusersMin);
+    return this.#hasQuorum(now, accusations.filter(saysGone), goneAccusersMin);
   }
 
   /** @param most - the number of accusers needed in a large network */
-  #suffice(now: number, accusations: readonly Accusation[], most: number): boolean {
-    if (accusations.length >= accusersNeeded(most, this.#sources.members.observers)) return true;
+  #hasQuorum(now: number, accusations: readonly Accusation[], most: number): boolean {
+    if (accusations.length >= accusersNeeded(most, this.#sources.members.possibleAccusers)) return true;
     return accusations.length > 0 && !this.#hasOtherWitness(now, accusations);
   }
 
@@ -456,7 +456,7 @@ export class Suspicion {
    */
   #hasOtherWitness(now: number, accusations: readonly Accusation[]): boolean {
     const { members, untested } = this.#sources;
-    if (members.observers - this.#cases.size > smallNetworkMax) return true;
+    if (members.possibleAccusers - this.#cases.size > smallNetworkMax) return true;
     const { subject } = accusations[0]!;
     const ownId = this.#self.contact.id;
     const address = members.get(subject)?.address;

@@ -33,7 +33,7 @@ export class Inventory implements ReplicatedSet {
   }
 
   /** See {@link ReplicatedSet}. A newcomer that wants no past shows nothing, so neighbors tell it everything. */
-  versionsFor(): DigestIndex {
+  digestsFor(): DigestIndex {
     return this.#parts.gaps.isNew ? noDigests : this.#parts.history.versions;
   }
 

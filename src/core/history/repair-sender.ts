@@ -208,7 +208,7 @@ export class RepairSender {
     const { batch, from } = retained;
     if (from !== firstHand || !this.#signatures.isSigning || this.#verified.has(batch)) return true;
     this.#sentBytes += checkBytes;
-    const isGenuine = this.#signatures.judge(batch) === "believed";
+    const isGenuine = this.#signatures.verify(batch) === "believed";
     if (isGenuine) this.#verified.add(batch);
     else this.#history.discard(now, retained);
     return isGenuine;

@@ -596,7 +596,7 @@ export class ConnectionPool {
     if (!isAble || connection.isStanding || !connection.hasGreeted || !this.isOpen(connection)) return;
     connection.isStanding = true;
     this.#byPeer.set(id, [...(this.#byPeer.get(id) ?? []), connection]);
-    this.#timing.admission.uplink.fanOut.receiverCount = this.#byPeer.size;
+    this.#timing.admission.uplink.starts.setReceiverCount(this.#byPeer.size);
   }
 
   #channel(now: number, connection: Connection, { action, number }: Channel): void {
@@ -724,7 +724,7 @@ export class ConnectionPool {
     const others = this.#byPeer.get(id)!.filter((other) => other !== connection);
     if (others.length === 0) this.#byPeer.delete(id);
     else this.#byPeer.set(id, others);
-    this.#timing.admission.uplink.fanOut.receiverCount = this.#byPeer.size;
+    this.#timing.admission.uplink.starts.setReceiverCount(this.#byPeer.size);
   }
 
   #place(link: LinkId, connection: Connection, number: number): void {

@@ -41,7 +41,7 @@ export type KeepaliveEvent =
       readonly askedAt: number;
     }
   /** A probe was not answered in time: the first sign of a failure. */
-  | { readonly type: "doubted"; readonly neighbor: Neighbor }
+  | { readonly type: "probe-missed"; readonly neighbor: Neighbor }
   /** A probe was not answered in time, and another peer's check has failed too. */
   | { readonly type: "confirmed-silent"; readonly neighbor: Neighbor }
   /** The neighbor must be dropped: it is silent, reads too slowly, or answers no probe. */
@@ -161,7 +161,7 @@ export class Keepalive {
     this.#setTimer(now);
   }
 
-  heard(now: number, neighbor: Neighbor): void {
+  onFrame(now: number, neighbor: Neighbor): void {
     const watched = this.#all.get(neighbor);
     // Fast path: hundreds of frames may arrive within one millisecond.
     if (watched === undefined || watched.heardAt === now) return;
@@ -171,7 +171,7 @@ export class Keepalive {
   }
 
   /** Bulk data moves on a neighbor's link. A probe or its ack may wait behind that. */
-  progressed(now: number, neighbor: Neighbor): void {
+  onProgress(now: number, neighbor: Neighbor): void {
     const watched = this.#all.get(neighbor);
     if (watched === undefined || watched.unansweredSince === never) return;
     if (now - watched.askedAt > transferFactor * this.#config.unresponsiveMaxMs) return;
@@ -183,7 +183,7 @@ export class Keepalive {
   }
 
   /** The neighbor has acknowledged bulk data, behind which a probe may wait. After a stall that ack may be old. */
-  uploaded(now: number, neighbor: Neighbor): void {
+  onUploadAcked(now: number, neighbor: Neighbor): void {
     const watched = this.#all.get(neighbor);
     if (watched === undefined || this.hasLostTouch(now, neighbor)) return;
     if (this.#io.load.stalledMs(watched.confirmedAt) === 0) watched.confirmedAt = now;
@@ -221,7 +221,7 @@ export class Keepalive {
    * confirm the first one's check with a missed probe alone. But if this peer has heard from the neighbor during the
    * accuser's probe and check, only the accuser's link was at fault, and a later silence needs a check of its own.
    */
-  accused(now: number, id: PeerId, checkTimeoutMs: number): void {
+  onAccused(now: number, id: PeerId, checkTimeoutMs: number): void {
     const watched = [...this.#all.values()].find(({ neighbor }) => neighbor.contact.id === id);
     if (watched === undefined || !watched.takesTurns || watched.isAccused) return;
     watched.isAccused = now - watched.heardAt >= this.#config.probeTimeoutMs + checkTimeoutMs;
@@ -243,7 +243,7 @@ export class Keepalive {
     if (watched !== undefined && watched.nonce === 0) this.#probe(now, watched);
   }
 
-  congested(now: number, neighbor: Neighbor, isNow: boolean): void {
+  onCongestion(now: number, neighbor: Neighbor, isNow: boolean): void {
     const watched = this.#all.get(neighbor);
     if (watched === undefined) return;
     watched.congestedSince = isNow ? Math.min(watched.congestedSince, now) : never;
@@ -344,7 +344,7 @@ export class Keepalive {
   /** More links may be broken, so stop waiting for round-robin probes, and probe every silent neighbor. */
   #onProbeMissed(now: number, { neighbor, isAccused }: Watched): void {
     for (const other of this.#all.values()) other.expectedAt = longAgo;
-    this.#io.emit(now, { type: "doubted", neighbor });
+    this.#io.emit(now, { type: "probe-missed", neighbor });
     if (isAccused) this.#io.emit(now, { type: "confirmed-silent", neighbor });
   }
 

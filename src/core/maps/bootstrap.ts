@@ -48,7 +48,7 @@ interface Source {
  * Specification: docs/internals/protocol/maps.md, "Initial sync".
  */
 export class MapBootstrap extends InitialSync<Source> {
-  readonly #parts: MapBootstrapSources;
+  readonly #maps: MapBootstrapSources;
   readonly #send: ComponentContext<never>["send"];
   /** The entry count of the largest full copy received so far, or -1 before the first. */
   #copiedCount = -1;
@@ -56,9 +56,9 @@ export class MapBootstrap extends InitialSync<Source> {
   #ahead: Neighbor | undefined;
   #aheadCount = 0;
 
-  constructor(parts: MapBootstrapSources, io: Pick<ComponentContext<never>, "send" | "timers">) {
-    super(rules, io.timers, parts.isSearching);
-    this.#parts = parts;
+  constructor(maps: MapBootstrapSources, io: Pick<ComponentContext<never>, "send" | "timers">) {
+    super(rules, io.timers, maps.isSearching);
+    this.#maps = maps;
     this.#send = io.send;
   }
 
@@ -70,26 +70,26 @@ export class MapBootstrap extends InitialSync<Source> {
   }
 
   /** A neighbor is gone. If it was sending a copy, another one is asked at once. */
-  lost(now: number, neighbor: Neighbor): void {
+  onNeighborLost(now: number, neighbor: Neighbor): void {
     if (neighbor === this.#ahead) [this.#ahead, this.#aheadCount] = [undefined, 0];
     if (this.sources.delete(neighbor)) this.decide(now);
   }
 
-  offered(now: number, neighbor: Neighbor, { distance, count }: CopyOffer): void {
+  onOffer(now: number, neighbor: Neighbor, { distance, count }: CopyOffer): void {
     if (this.isDone) return;
     this.sources.get(neighbor)!.count = count;
     this.heard(now, neighbor, distance);
   }
 
   /** The last page of a copy has come. Release 0.2 makes no offers, and ends a copy only if it has all entries. */
-  copied(now: number, neighbor: Neighbor): void {
+  onCopyComplete(now: number, neighbor: Neighbor): void {
     const source = this.sources.get(neighbor);
     if (source === undefined) return;
     source.isCopying = false;
     if (neighbor === this.#ahead) this.#ahead = undefined;
     if (source.isWhole || !isCapable(neighbor, copiesCapability)) {
       this.isVouchedFor = true;
-      this.#copiedCount = Math.max(this.#copiedCount, source.count ?? this.#parts.count());
+      this.#copiedCount = Math.max(this.#copiedCount, source.count ?? this.#maps.count());
     }
     this.decide(now);
   }
@@ -97,7 +97,7 @@ export class MapBootstrap extends InitialSync<Source> {
   protected tell(neighbor: Neighbor): void {
     if (!isCapable(neighbor, copiesCapability)) return;
     const distance = this.isDone ? 0 : this.distance;
-    this.#send(neighbor.link, { type: "copy-offer", distance, count: this.#parts.count() });
+    this.#send(neighbor.link, { type: "copy-offer", distance, count: this.#maps.count() });
   }
 
   protected advance(next: number): Progress {
@@ -117,12 +117,12 @@ export class MapBootstrap extends InitialSync<Source> {
 
   protected ended(now: number): void {
     for (const neighbor of this.sources.keys()) this.tell(neighbor);
-    this.#parts.ended(now);
+    this.#maps.ended(now);
   }
 
   /** Copies a neighbor that is new too, but has more, for example from its file. Others wait for that. */
   #catchUp(): void {
-    const countMin = Math.max(this.#parts.count(), this.#aheadCount) * largerFactor;
+    const countMin = Math.max(this.#maps.count(), this.#aheadCount) * largerFactor;
     for (const [neighbor, source] of this.sources) {
       if (this.#ahead !== undefined || source.isCopying || source.count! <= countMin) continue;
       this.#ahead = neighbor;

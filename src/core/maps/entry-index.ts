@@ -6,6 +6,7 @@
 import { type Digest, type DigestSource, hashOf, idOfText, saltedDigest } from "../anti-entropy/digest-index.js";
 import type { PeerId } from "../model/identity.js";
 import type { PrefixSums } from "../model/message.js";
+import type { Writable } from "../writable.js";
 import { nameOf, rosterMap, type StoredEntry } from "./entry.js";
 
 const bucketDigits = 3;
@@ -21,30 +22,30 @@ type Buckets = Map<number, StoredEntry[]>;
 export class EntryIndex {
   readonly #buckets: Buckets = new Map();
   /** Digests salted with the key. Otherwise two keys with the same writer and time would have the same one. */
-  readonly versions = new EntryDigests(this.#buckets, ({ word }, hash) => saltedDigest(hash, word));
+  readonly digests = new EntryDigests(this.#buckets, ({ word }, hash) => saltedDigest(hash, word));
   /** The digests as release 0.2 computes them. It knows no rosters. */
   readonly unsalted = new EntryDigests(this.#buckets, ({ entry }, hash) =>
     entry.map === rosterMap ? undefined : hash,
   );
 
-  add(held: StoredEntry): void {
-    const bucket = this.#buckets.get(held.word >>> bucketShift);
-    if (bucket === undefined) this.#buckets.set(held.word >>> bucketShift, [held]);
-    else bucket.push(held);
+  add(stored: StoredEntry): void {
+    const bucket = this.#buckets.get(stored.word >>> bucketShift);
+    if (bucket === undefined) this.#buckets.set(stored.word >>> bucketShift, [stored]);
+    else bucket.push(stored);
   }
 
-  remove(held: StoredEntry): void {
-    const bucket = this.#buckets.get(held.word >>> bucketShift)!;
-    bucket[bucket.indexOf(held)] = bucket.at(-1)!;
+  remove(stored: StoredEntry): void {
+    const bucket = this.#buckets.get(stored.word >>> bucketShift)!;
+    bucket[bucket.indexOf(stored)] = bucket.at(-1)!;
     bucket.pop();
-    if (bucket.length === 0) this.#buckets.delete(held.word >>> bucketShift);
+    if (bucket.length === 0) this.#buckets.delete(stored.word >>> bucketShift);
   }
 
   /** Adds the current entry to the digests, or subtracts it. */
-  tally(held: StoredEntry, sign: 1 | -1): void {
-    const hash = hashOfEntry(held);
-    this.versions.tally(held, hash, sign);
-    this.unsalted.tally(held, hash, sign);
+  tally(stored: StoredEntry, sign: 1 | -1): void {
+    const hash = hashOfEntry(stored);
+    this.digests.tally(stored, hash, sign);
+    this.unsalted.tally(stored, hash, sign);
   }
 
   get(id: PeerId): StoredEntry | undefined {
@@ -54,31 +55,32 @@ export class EntryIndex {
 
 /** The digests of all entries under one hash function. */
 export class EntryDigests implements DigestSource {
-  count = 0;
-  lower = 0;
-  upper = 0;
+  readonly #writable: Writable<EntryDigests> = this;
+  readonly count: number = 0;
+  readonly lower: number = 0;
+  readonly upper: number = 0;
   readonly #buckets: Buckets;
-  readonly #versionOf: (held: StoredEntry, hash: Digest) => Digest | undefined;
+  readonly #digestOf: (stored: StoredEntry, hash: Digest) => Digest | undefined;
   readonly #bucketSums = new Map<number, number>();
 
-  constructor(buckets: Buckets, versionOf: (held: StoredEntry, hash: Digest) => Digest | undefined) {
+  constructor(buckets: Buckets, digestOf: (stored: StoredEntry, hash: Digest) => Digest | undefined) {
     this.#buckets = buckets;
-    this.#versionOf = versionOf;
+    this.#digestOf = digestOf;
   }
 
-  tally(held: StoredEntry, hash: Digest, sign: 1 | -1): void {
-    const version = this.#versionOf(held, hash);
-    if (version === undefined) return;
-    const bucket = held.word >>> bucketShift;
-    this.count += sign;
-    this.lower = (this.lower + sign * version.lower) >>> 0;
-    this.upper = (this.upper + sign * version.upper) >>> 0;
-    this.#bucketSums.set(bucket, ((this.#bucketSums.get(bucket) ?? 0) + sign * version.lower) | 0);
+  tally(stored: StoredEntry, hash: Digest, sign: 1 | -1): void {
+    const digest = this.#digestOf(stored, hash);
+    if (digest === undefined) return;
+    const bucket = stored.word >>> bucketShift;
+    this.#writable.count += sign;
+    this.#writable.lower = (this.lower + sign * digest.lower) >>> 0;
+    this.#writable.upper = (this.upper + sign * digest.upper) >>> 0;
+    this.#bucketSums.set(bucket, ((this.#bucketSums.get(bucket) ?? 0) + sign * digest.lower) | 0);
   }
 
   of(id: PeerId): number | undefined {
-    const held = find(this.#buckets, id);
-    return held === undefined ? undefined : this.#lowerOf(held);
+    const stored = find(this.#buckets, id);
+    return stored === undefined ? undefined : this.#lowerOf(stored);
   }
 
   *ids(): Iterable<PeerId> {
@@ -88,9 +90,9 @@ export class EntryDigests implements DigestSource {
   under(prefixes: readonly string[], most = Number.POSITIVE_INFINITY): Map<string, PeerId[]> {
     const found = new Map<string, PeerId[]>();
     for (const prefix of prefixes) {
-      const helds = this.#under(prefix, most);
-      if (helds.length > most) continue;
-      found.set(prefix, helds.filter((held) => this.#lowerOf(held) !== undefined).map(idOf));
+      const entries = this.#under(prefix, most);
+      if (entries.length > most) continue;
+      found.set(prefix, entries.filter((stored) => this.#lowerOf(stored) !== undefined).map(idOf));
     }
     return found;
   }
@@ -102,7 +104,8 @@ export class EntryDigests implements DigestSource {
         const digit = (word >>> (28 - 4 * prefix.length)) & 15;
         sums[digit] = (sums[digit]! + lower) >>> 0;
       };
-      if (prefix.length >= bucketDigits) for (const held of this.#under(prefix)) add(held.word, this.#lowerOf(held));
+      if (prefix.length >= bucketDigits)
+        for (const stored of this.#under(prefix)) add(stored.word, this.#lowerOf(stored));
       else {
         const [first, last] = wordsUnder(prefix);
         for (let bucket = first >>> bucketShift; bucket <= last >>> bucketShift; bucket++) {
@@ -113,8 +116,8 @@ export class EntryDigests implements DigestSource {
     });
   }
 
-  #lowerOf(held: StoredEntry): number | undefined {
-    return this.#versionOf(held, hashOfEntry(held))?.lower;
+  #lowerOf(stored: StoredEntry): number | undefined {
+    return this.#digestOf(stored, hashOfEntry(stored))?.lower;
   }
 
   /** Stops looking when it has found more than `most`. */
@@ -122,9 +125,9 @@ export class EntryDigests implements DigestSource {
     const [first, last] = wordsUnder(prefix);
     const found: StoredEntry[] = [];
     for (let bucket = first >>> bucketShift; bucket <= last >>> bucketShift; bucket++) {
-      for (const held of this.#buckets.get(bucket) ?? []) {
-        const word = held.word >>> 0;
-        if (word >= first && word <= last && found.push(held) > most) return found;
+      for (const stored of this.#buckets.get(bucket) ?? []) {
+        const word = stored.word >>> 0;
+        if (word >= first && word <= last && found.push(stored) > most) return found;
       }
     }
     return found;
@@ -137,7 +140,7 @@ function wordsUnder(prefix: string): [first: number, last: number] {
 
 function find(buckets: Buckets, id: PeerId): StoredEntry | undefined {
   const word = Number.parseInt(id.slice(0, 8), 16) | 0;
-  return buckets.get(word >>> bucketShift)?.find((held) => held.word === word && idOf(held) === id);
+  return buckets.get(word >>> bucketShift)?.find((stored) => stored.word === word && idOf(stored) === id);
 }
 
 function idOf({ entry }: StoredEntry): PeerId {

@@ -17,9 +17,9 @@ export interface FlushSources {
   /** Runs {@link Flushes.timeout}. */
   readonly timer: Timer;
   readonly load: LocalLoad;
-  feeds(): Iterable<ReplicationStream>;
+  streams(): Iterable<ReplicationStream>;
   /** Whether a neighbor stays, and so keeps what it confirms. An observer may leave at any moment. */
-  keeps(feed: ReplicationStream): boolean;
+  keeps(stream: ReplicationStream): boolean;
   /** Whether another peer is there to keep the writes. Undefined while this peer is still looking for one. */
   hasKeeper(): boolean | undefined;
 }
@@ -39,8 +39,9 @@ interface Flush {
  * Specification: docs/internals/protocol/maps.md, "Flow control".
  */
 export class Flushes {
+  readonly #unconfirmed = new Set<StoredEntry>();
   /** This peer's writes that no other peer has confirmed. */
-  readonly unconfirmed = new Set<StoredEntry>();
+  readonly unconfirmed: ReadonlySet<StoredEntry> = this.#unconfirmed;
   readonly #sources: FlushSources;
   /** The oldest comes first. */
   readonly #open = new Set<Flush>();
@@ -50,51 +51,61 @@ export class Flushes {
     this.#sources = sources;
   }
 
+  /** Records a write of this peer. */
+  track(stored: StoredEntry): void {
+    this.#unconfirmed.add(stored);
+  }
+
+  /** Forgets a write that was replaced or removed. */
+  untrack(stored: StoredEntry): void {
+    this.#unconfirmed.delete(stored);
+  }
+
   /** Calls `end` when all writes so far are confirmed, or will not be. It may be called before this returns. */
   begin(now: number, end: Flush["end"]): void {
     const hasKeeper = this.#sources.hasKeeper();
-    if (this.unconfirmed.size === 0) end("confirmed");
+    if (this.#unconfirmed.size === 0) end("confirmed");
     else if (hasKeeper === false) end("alone");
     else {
-      const positions = new Map(Array.from(this.#sources.feeds(), (feed) => [feed, feed.writtenPosition]));
+      const positions = new Map(Array.from(this.#sources.streams(), (stream) => [stream, stream.writtenPosition]));
       this.#open.add({ positions, end, since: now, hadKeeper: hasKeeper === true });
-      for (const feed of positions.keys()) feed.send(now);
+      for (const stream of positions.keys()) stream.send(now);
       this.#sources.timer.setBy(now + flushTimeoutMs);
     }
   }
 
   /** Makes the open flushes wait for all writes that are now queued on this stream. */
-  extend(feed: ReplicationStream): void {
-    for (const { positions } of this.#open) positions.set(feed, feed.writtenPosition);
+  extend(stream: ReplicationStream): void {
+    for (const { positions } of this.#open) positions.set(stream, stream.writtenPosition);
   }
 
-  acked(now: number, feed: ReplicationStream, nonce: number): void {
-    const writes = feed.acked(now, nonce);
-    if (!this.#sources.keeps(feed)) return;
-    this.#progressAt = Math.max(this.#progressAt, feed.confirmedAt);
-    for (const [held, entry] of writes) if (held.entry === entry) this.unconfirmed.delete(held);
+  onAck(now: number, stream: ReplicationStream, nonce: number): void {
+    const writes = stream.onAck(now, nonce);
+    if (!this.#sources.keeps(stream)) return;
+    this.#progressAt = Math.max(this.#progressAt, stream.confirmedAt);
+    for (const [stored, entry] of writes) if (stored.entry === entry) this.#unconfirmed.delete(stored);
     for (const flush of this.#open) {
-      if (flush.positions.get(feed)! > feed.confirmedPosition) break;
+      if (flush.positions.get(stream)! > stream.confirmedPosition) break;
       this.#end(flush, "confirmed");
     }
   }
 
   /** The search for other peers has found none. */
-  alone(): void {
+  onAlone(): void {
     for (const flush of this.#open) if (!flush.hadKeeper) this.#end(flush, "alone");
   }
 
   /** The last other member has ended, so no confirmation will come. */
-  lastPeerEnded(): void {
-    this.alone();
-    for (const flush of this.#open) this.#end(flush, this.unconfirmed.size === 0 ? "confirmed" : "timeout");
+  onLastPeerEnded(): void {
+    this.onAlone();
+    for (const flush of this.#open) this.#end(flush, this.#unconfirmed.size === 0 ? "confirmed" : "timeout");
   }
 
   timeout(now: number): void {
     for (const flush of this.#open) {
       const deadline = this.#sources.load.afterTurns(Math.max(flush.since, this.#progressAt), flushTimeoutMs);
       if (deadline > now) this.#sources.timer.setBy(deadline);
-      else this.#end(flush, this.unconfirmed.size === 0 ? "confirmed" : "timeout");
+      else this.#end(flush, this.#unconfirmed.size === 0 ? "confirmed" : "timeout");
     }
   }
 

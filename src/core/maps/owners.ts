@@ -7,11 +7,11 @@ import type { Entry } from "../model/message.js";
 import type { PeerState } from "../model/record.js";
 import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.js";
 import { isPresent, rosterMap, type StoredEntry } from "./entry.js";
-import { isStruckOff } from "./roster.js";
+import { isDeletedByRoster } from "./roster.js";
 
 /** One process, and its presence entries. */
 export interface Owner extends EpochId {
-  readonly helds: Set<StoredEntry>;
+  readonly entries: Set<StoredEntry>;
   /** Its rosters, by id prefix: see `roster.ts`. */
   readonly rosters: Map<string, Entry>;
   tombstones: number;
@@ -29,8 +29,8 @@ export interface OwnerSources {
   readonly members: Pick<Members, "get">;
   peer(id: PeerId): PeerState | undefined;
   /** Brings the application's view of an entry up to date. */
-  show(held: StoredEntry): void;
-  remove(held: StoredEntry): void;
+  show(stored: StoredEntry): void;
+  remove(stored: StoredEntry): void;
 }
 
 /** Entries may arrive before the record of their owner. They wait this long for it. */
@@ -48,11 +48,11 @@ export class Owners {
   readonly #byId = new Map<PeerId, Owner[]>();
   readonly #reviewed = new Set<Owner>();
   readonly #sources: OwnerSources;
-  readonly #slices: WorkScheduler;
+  readonly #scheduler: WorkScheduler;
 
-  constructor(sources: OwnerSources, slices: WorkScheduler) {
+  constructor(sources: OwnerSources, scheduler: WorkScheduler) {
     this.#sources = sources;
-    this.#slices = slices;
+    this.#scheduler = scheduler;
   }
 
   /** Whether all entries that will be shown are shown: no record is missing, and no review is under way. */
@@ -72,13 +72,13 @@ export class Owners {
   /** Whether an entry's owner has left or restarted, or has deleted the entry through a roster. */
   isOver(entry: Entry): boolean {
     const owner = this.of(entry);
-    return this.#hasEnded(entry) || (owner !== undefined && isStruckOff(entry, owner.rosters));
+    return this.#hasEnded(entry) || (owner !== undefined && isDeletedByRoster(entry, owner.rosters));
   }
 
-  add(now: number, held: StoredEntry): void {
-    const { entry } = held;
+  add(now: number, stored: StoredEntry): void {
+    const { entry } = stored;
     const owner = this.of(entry) ?? this.#begin(now, entry);
-    owner.helds.add(held);
+    owner.entries.add(stored);
     if (entry.value === undefined) owner.tombstones++;
     if (entry.map !== rosterMap) return;
     owner.rosters.set(entry.key, entry);
@@ -86,34 +86,34 @@ export class Owners {
   }
 
   /** Undoes {@link add}. `successor`: the entry that takes the place. */
-  remove(held: StoredEntry, successor?: Entry): void {
-    const { entry } = held;
+  remove(stored: StoredEntry, successor?: Entry): void {
+    const { entry } = stored;
     const owner = this.of(entry)!;
     if (entry.value === undefined) owner.tombstones--;
     if (entry.map === rosterMap) owner.rosters.delete(entry.key);
     // The key keeps its position, so that a review ends even while keys change all the time.
     if (successor?.epoch === entry.epoch) return;
-    owner.helds.delete(held);
-    if (owner.helds.size > 0) return;
+    owner.entries.delete(stored);
+    if (owner.entries.size > 0) return;
     const others = this.#byId.get(owner.origin)!.filter((other) => other !== owner);
     if (others.length === 0) this.#byId.delete(owner.origin);
     else this.#byId.set(owner.origin, others);
   }
 
   /** The record or the status of a peer has changed. */
-  moved(now: number, id: PeerId): void {
+  onMemberChanged(now: number, id: PeerId): void {
     for (const owner of this.#byId.get(id) ?? []) {
       const wasPresent = owner.isPresent;
       this.#lookUp(now, owner);
       if (owner.isPresent === wasPresent && !this.#hasEnded(owner) && !isForgotten(now, owner)) continue;
-      if (owner.helds.size > atOnceMax) this.#reviewLater(now, owner);
-      else for (const held of owner.helds) this.#review(now, owner, held);
+      if (owner.entries.size > atOnceMax) this.#reviewLater(now, owner);
+      else for (const stored of owner.entries) this.#review(now, owner, stored);
     }
   }
 
   /** Drops the entries of owners that the directory has forgotten, which it does without an event. */
   tidy(now: number): void {
-    for (const { origin, isPresent } of this.#all()) if (!isPresent) this.moved(now, origin);
+    for (const { origin, isPresent } of this.#all()) if (!isPresent) this.onMemberChanged(now, origin);
   }
 
   #all(): Owner[] {
@@ -124,7 +124,7 @@ export class Owners {
     const owner: Owner = {
       origin,
       epoch,
-      helds: new Set(),
+      entries: new Set(),
       rosters: new Map(),
       tombstones: 0,
       isPresent: false,
@@ -152,23 +152,23 @@ export class Owners {
   #reviewLater(now: number, owner: Owner): void {
     owner.isStale = true;
     this.#reviewed.add(owner);
-    this.#slices.start(now, owner, () => this.#reviewAll(owner));
+    this.#scheduler.start(now, owner, () => this.#reviewAll(owner));
   }
 
   *#reviewAll(owner: Owner): Job {
     while (owner.isStale) {
       owner.isStale = false;
-      for (const held of owner.helds) {
-        this.#review(this.#slices.now, owner, held);
+      for (const stored of owner.entries) {
+        this.#review(this.#scheduler.now, owner, stored);
         yield costs.entry;
       }
     }
     this.#reviewed.delete(owner);
   }
 
-  #review(now: number, owner: Owner, held: StoredEntry): void {
-    if (isForgotten(now, owner) || this.isOver(held.entry)) this.#sources.remove(held);
-    else this.#sources.show(held);
+  #review(now: number, owner: Owner, stored: StoredEntry): void {
+    if (isForgotten(now, owner) || this.isOver(stored.entry)) this.#sources.remove(stored);
+    else this.#sources.show(stored);
   }
 }
 

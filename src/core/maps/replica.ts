@@ -29,13 +29,13 @@ export type Cause = "write" | "kept" | Arrival;
 /** What a replica needs of the rest of the peer. */
 export interface ReplicaSources extends EpochId, Pick<OwnerSources, "members" | "peer"> {
   readonly signatures: Signatures;
-  readonly slices: WorkScheduler;
+  readonly scheduler: WorkScheduler;
   /** The time of the machine's clock. Unlike `now`, it goes back when a wrong clock is corrected. */
   clockMs(now: number): number;
-  stored(now: number, held: StoredEntry, cause: Cause): void;
-  removed(held: StoredEntry): void;
-  /** `held.shown` will change to `next`. `peer`: the owner of a presence entry. */
-  showing(held: StoredEntry, next: Entry | undefined, peer: PeerState | undefined): void;
+  onStored(now: number, stored: StoredEntry, cause: Cause): void;
+  removed(stored: StoredEntry): void;
+  /** `stored.shown` will change to `next`. `peer`: the owner of a presence entry. */
+  showing(stored: StoredEntry, next: Entry | undefined, peer: PeerState | undefined): void;
 }
 
 /** Time of a default value, so that all others are newer. */
@@ -63,103 +63,103 @@ export class Replica {
 
   constructor(sources: ReplicaSources) {
     this.#sources = sources;
-    const { members, peer, slices } = sources;
+    const { members, peer, scheduler } = sources;
     this.owners = new Owners(
-      { members, peer, show: (held) => this.#show(held), remove: (held) => this.#remove(held) },
-      slices,
+      { members, peer, show: (stored) => this.#show(stored), remove: (stored) => this.#remove(stored) },
+      scheduler,
     );
   }
 
   /** A write of the application. @returns the limit that refuses it, if one does */
   set(now: number, request: EntryRequest): StoreLimit | undefined {
     const { kind, map, key, value } = request;
-    const held = this.store.get({ kind, map, key, origin: this.#sources.origin });
-    const known = held?.entry;
+    const stored = this.store.get({ kind, map, key, origin: this.#sources.origin });
+    const known = stored?.entry;
     const clockMs = this.#sources.clockMs(now);
     if (kind === "presence" && value === undefined && known?.value === undefined) return undefined;
     const isSet = known !== undefined && (known.value !== undefined || clockMs - known.time < tombstoneAgeMs);
     if (request.isDefault && isSet) return undefined;
     const time = Math.max(request.isDefault ? defaultTime : clockMs, (known?.time ?? 0) + 1);
-    const limit = this.store.exceeded(value, held);
-    if (limit === undefined) this.#say(now, request, time, held, "write");
+    const limit = this.store.exceeded(value, stored);
+    if (limit === undefined) this.#writeOwn(now, request, time, stored, "write");
     return limit;
   }
 
   /** Adds an entry from this peer's file. No age and no limit keeps it out. */
   restore(now: number, saved: Entry): void {
-    const held = this.store.get(saved);
-    if (held !== undefined) {
-      const known = held.entry;
-      if (known.time === saved.time && haveSameValue(known, saved)) held.isRestored = true;
-      else if (areRivalDefaults(known, saved)) this.#say(now, saved, defaultTime + 1, held, "kept");
-      if (held.entry.time >= saved.time) return;
+    const stored = this.store.get(saved);
+    if (stored !== undefined) {
+      const known = stored.entry;
+      if (known.time === saved.time && haveSameValue(known, saved)) stored.isRestored = true;
+      else if (areRivalDefaults(known, saved)) this.#writeOwn(now, saved, defaultTime + 1, stored, "kept");
+      if (stored.entry.time >= saved.time) return;
     }
     const needsProof = this.#sources.signatures.isSigning === true && saved.proof === undefined;
     const restored = needsProof
-      ? this.#say(now, saved, saved.time, held, "kept")
-      : this.#put(now, saved, held, "unchecked", "kept");
+      ? this.#writeOwn(now, saved, saved.time, stored, "kept")
+      : this.#put(now, saved, stored, "unchecked", "kept");
     restored.isRestored = true;
   }
 
   /** Repeats a write of this process with a later time, if `older` would win because a clock was ahead. */
   outdo(now: number, older: Entry): void {
-    const held = this.store.get(older);
-    if (held === undefined || held.isRestored || !this.#isOwn(held.entry)) return;
-    const { time } = held.entry;
-    if (time !== defaultTime && time <= older.time) this.#say(now, held.entry, older.time + 1, held, "write");
+    const stored = this.store.get(older);
+    if (stored === undefined || stored.isRestored || !this.#isOwn(stored.entry)) return;
+    const { time } = stored.entry;
+    if (time !== defaultTime && time <= older.time) this.#writeOwn(now, stored.entry, older.time + 1, stored, "write");
   }
 
-  /** Whether a neighbor's entry would change anything. `held`: what the store has under its name. */
-  matters(now: number, entry: Entry, held: StoredEntry | undefined): boolean {
+  /** Whether a neighbor's entry would change anything. `stored`: what the store has under its name. */
+  matters(now: number, entry: Entry, stored: StoredEntry | undefined): boolean {
     if (entry.map.includes("\0") || !canBeOutdone(now, entry.time)) return false;
-    if (entry.kind === "presence" && entry.origin === this.#sources.origin) return this.#isGhost(entry, held);
-    if (held !== undefined && !this.#isNewer(entry, held)) return false;
+    if (entry.kind === "presence" && entry.origin === this.#sources.origin) return this.#isGhost(entry, stored);
+    if (stored !== undefined && !this.#isNewer(entry, stored)) return false;
     if (entry.kind === "presence" && this.owners.isOver(entry)) return false;
-    if (entry.value !== undefined) return this.store.exceeded(entry.value, held, othersFactor) === undefined;
-    return held !== undefined || !this.#tombstones[entry.kind].isOver(this.#sources.clockMs(now), entry.time);
+    if (entry.value !== undefined) return this.store.exceeded(entry.value, stored, othersFactor) === undefined;
+    return stored !== undefined || !this.#tombstones[entry.kind].isOver(this.#sources.clockMs(now), entry.time);
   }
 
   /** Stores an authentic entry that {@link matters}, or overrides it with a write of this peer. */
-  take(now: number, arrival: Arrival, held: StoredEntry | undefined, proof: ProofState): void {
+  take(now: number, arrival: Arrival, stored: StoredEntry | undefined, proof: ProofState): void {
     const { entry } = arrival;
     const { origin, signatures } = this.#sources;
     if (entry.kind === "presence" && entry.origin === origin) {
-      this.#say(now, held?.entry ?? { ...entry, value: undefined }, entry.time + 1, held, "kept");
-    } else if (held?.isRestored && areRivalDefaults(held.entry, entry)) {
-      this.#say(now, held.entry, defaultTime + 1, held, "kept");
+      this.#writeOwn(now, stored?.entry ?? { ...entry, value: undefined }, entry.time + 1, stored, "kept");
+    } else if (stored?.isRestored && areRivalDefaults(stored.entry, entry)) {
+      this.#writeOwn(now, stored.entry, defaultTime + 1, stored, "kept");
     } else if (arrival.isEarly && entry.kind === "latest" && entry.proof === undefined && signatures.isSigning) {
       // The network is adopting a secret, and will soon reject unsigned values. So reissue this one with a signature.
-      this.#say(now, entry, entry.time, held, "kept");
-    } else this.#put(now, entry, held, proof, arrival);
+      this.#writeOwn(now, entry, entry.time, stored, "kept");
+    } else this.#put(now, entry, stored, proof, arrival);
   }
 
   /** Signs an entry if it is unsigned. With `mustBeValid`, it removes one with a wrong signature. @returns the cost */
-  prove(held: StoredEntry, mustBeValid: boolean): number {
+  prove(stored: StoredEntry, mustBeValid: boolean): number {
     const { signatures } = this.#sources;
-    const { entry, proof } = held;
+    const { entry, proof } = stored;
     if (proof === "valid" || (proof === "unchecked" && !mustBeValid)) return 0;
-    held.proof = "valid";
+    stored.proof = "valid";
     if (proof === "unchecked") {
-      if (signatures.judge(entry) !== "believed") this.#remove(held);
+      if (signatures.verify(entry) !== "believed") this.#remove(stored);
       return costs.verify;
     }
-    held.entry = signatures.sign(entry);
-    if (held.shown === entry) held.shown = held.entry;
+    stored.entry = signatures.sign(entry);
+    if (stored.shown === entry) stored.shown = stored.entry;
     return costs.sign;
   }
 
   /** While a file is read, signing in advance would only delay `ready`. */
   deferSigning(now: number, defers: boolean): void {
     this.#defersSigning = defers;
-    if (this.#unsigned.length > 0) this.#sources.slices.start(now, this.#sources.signatures, () => this.#signAll());
+    if (this.#unsigned.length > 0) this.#sources.scheduler.start(now, this.#sources.signatures, () => this.#signAll());
   }
 
   /** Removes expired tombstones, and the entries of forgotten owners. */
   tidy(now: number): void {
-    const { slices, clockMs } = this.#sources;
+    const { scheduler, clockMs } = this.#sources;
     this.owners.tidy(now);
     for (const tombstones of Object.values(this.#tombstones)) {
-      slices.start(now, tombstones, () => tombstones.collect(clockMs(now), (held) => this.#remove(held)));
+      scheduler.start(now, tombstones, () => tombstones.collect(clockMs(now), (stored) => this.#remove(stored)));
     }
   }
 
@@ -169,95 +169,97 @@ export class Replica {
    */
   compact(now: number, tombstonesMin: number): void {
     const own = this.owners.of(this.#sources);
-    if (own === undefined || own.tombstones < Math.max(tombstonesMin, own.helds.size / 8)) return;
-    this.#sources.slices.start(now, rosterMap, () => this.#writeRosters(own.helds, own.helds.size - own.tombstones));
+    if (own === undefined || own.tombstones < Math.max(tombstonesMin, own.entries.size / 8)) return;
+    this.#sources.scheduler.start(now, rosterMap, () =>
+      this.#writeRosters(own.entries, own.entries.size - own.tombstones),
+    );
   }
 
-  *#writeRosters(helds: Iterable<StoredEntry>, count: number): Job {
-    const { origin, epoch, slices } = this.#sources;
+  *#writeRosters(entries: Iterable<StoredEntry>, count: number): Job {
+    const { origin, epoch, scheduler } = this.#sources;
     // All writes from now on get a later time, so they need not be listed.
     const time = ++this.#presenceTime;
     this.#rosterTime = time;
     const draft = new RosterDraft(count);
-    for (const { entry, word } of helds) {
+    for (const { entry, word } of entries) {
       if (entry.value !== undefined && entry.map !== rosterMap) draft.add(entry, word);
       yield costs.entry;
     }
     for (const [key, value] of draft.rosters()) {
       const roster: Entry = { kind: "presence", map: rosterMap, key, origin, epoch, time, value };
-      this.#put(slices.now, roster, this.store.get(roster), "unsigned", "write");
+      this.#put(scheduler.now, roster, this.store.get(roster), "unsigned", "write");
       yield costs.entry + value.length / 16;
     }
     // Remove the tombstones within this job. Otherwise they would trigger another compaction.
-    for (const held of helds) {
-      if (held.entry.value === undefined && this.owners.isOver(held.entry)) this.#remove(held);
+    for (const stored of entries) {
+      if (stored.entry.value === undefined && this.owners.isOver(stored.entry)) this.#remove(stored);
       yield costs.entry;
     }
   }
 
   /** Stores a value under this process's name. */
-  #say(
+  #writeOwn(
     now: number,
     { kind, map, key, value }: EntryRequest,
     at: number,
-    held: StoredEntry | undefined,
+    stored: StoredEntry | undefined,
     cause: Cause,
   ): StoredEntry {
     const { origin, epoch } = this.#sources;
     const time = kind === "latest" ? at : Math.max(at, this.#rosterTime + 1);
     if (kind === "presence") this.#presenceTime = Math.max(this.#presenceTime, time);
-    return this.#put(now, { kind, map, key, origin, epoch, time, value }, held, "unsigned", cause);
+    return this.#put(now, { kind, map, key, origin, epoch, time, value }, stored, "unsigned", cause);
   }
 
   #put(now: number, entry: Entry, known: StoredEntry | undefined, proof: ProofState, cause: Cause): StoredEntry {
-    const { signatures, slices } = this.#sources;
+    const { signatures, scheduler } = this.#sources;
     if (known !== undefined) this.#release(known, entry);
-    const held = this.store.put(entry, known);
+    const stored = this.store.put(entry, known);
     if (signatures.isSigning) {
-      const isDue = proof === "unsigned" && held.proof !== "unsigned";
-      if (isDue && this.#unsigned.push(held) === 1) slices.start(now, signatures, () => this.#signAll());
-      held.proof = proof;
+      const isDue = proof === "unsigned" && stored.proof !== "unsigned";
+      if (isDue && this.#unsigned.push(stored) === 1) scheduler.start(now, signatures, () => this.#signAll());
+      stored.proof = proof;
     }
-    held.isRestored = false;
-    if (entry.value === undefined) this.#tombstones[entry.kind].all.add(held);
-    if (entry.kind === "presence") this.owners.add(now, held);
-    this.#show(held);
-    this.#sources.stored(now, held, cause);
-    return held;
+    stored.isRestored = false;
+    if (entry.value === undefined) this.#tombstones[entry.kind].add(stored);
+    if (entry.kind === "presence") this.owners.add(now, stored);
+    this.#show(stored);
+    this.#sources.onStored(now, stored, cause);
+    return stored;
   }
 
   /** Signs entries in the background, so that a joining peer need not wait for that. */
   *#signAll(): Job {
     while (this.#unsigned.length > 0 && !this.#defersSigning) {
-      const helds = this.#unsigned;
+      const entries = this.#unsigned;
       this.#unsigned = [];
-      for (const held of helds) yield costs.look + (held.isRemoved ? 0 : this.prove(held, false));
+      for (const stored of entries) yield costs.look + (stored.isRemoved ? 0 : this.prove(stored, false));
     }
   }
 
-  #remove(held: StoredEntry): void {
-    this.#release(held);
-    this.store.remove(held);
-    this.#sources.removed(held);
+  #remove(stored: StoredEntry): void {
+    this.#release(stored);
+    this.store.remove(stored);
+    this.#sources.removed(stored);
   }
 
   /** The current entry of a key is replaced by `successor`, or removed. */
-  #release(held: StoredEntry, successor?: Entry): void {
-    const { kind, epoch, value } = held.entry;
-    if (successor === undefined || (kind === "presence" && successor.epoch !== epoch)) this.#show(held, false);
-    if (value === undefined) this.#tombstones[kind].all.delete(held);
-    if (kind === "presence") this.owners.remove(held, successor);
+  #release(stored: StoredEntry, successor?: Entry): void {
+    const { kind, epoch, value } = stored.entry;
+    if (successor === undefined || (kind === "presence" && successor.epoch !== epoch)) this.#show(stored, false);
+    if (value === undefined) this.#tombstones[kind].delete(stored);
+    if (kind === "presence") this.owners.remove(stored, successor);
   }
 
-  #show(held: StoredEntry, stays = true): void {
-    const { entry, shown } = held;
+  #show(stored: StoredEntry, stays = true): void {
+    const { entry, shown } = stored;
     const owner = entry.kind === "presence" ? this.owners.of(entry) : undefined;
     const counts = stays && entry.value !== undefined && entry.map !== rosterMap && owner?.isPresent !== false;
     const next = counts ? entry : undefined;
     // The same value under another signature is no change.
     const isSame = next === shown || (next?.time === shown?.time && haveSameValue(next!, shown!));
-    if (!isSame) this.#sources.showing(held, next, owner?.peer);
-    held.shown = next;
+    if (!isSame) this.#sources.showing(stored, next, owner?.peer);
+    stored.shown = next;
   }
 
   #isOwn({ origin, epoch }: Entry): boolean {
@@ -268,10 +270,10 @@ export class Replica {
    * Whether a presence entry with this peer's id misleads a peer of release 0.2, which reads no rosters and compares
    * only times. It was untracked, or an earlier process wrote it with a clock that was ahead.
    */
-  #isGhost(entry: Entry, held: StoredEntry | undefined): boolean {
+  #isGhost(entry: Entry, stored: StoredEntry | undefined): boolean {
     if (entry.map === rosterMap) return false;
-    if (held === undefined) return this.#isOwn(entry) && entry.value !== undefined;
-    return !this.#isOwn(entry) && entry.time >= held.entry.time;
+    if (stored === undefined) return this.#isOwn(entry) && entry.value !== undefined;
+    return !this.#isOwn(entry) && entry.time >= stored.entry.time;
   }
 
   #isNewer(entry: Entry, { entry: known, proof }: StoredEntry): boolean {

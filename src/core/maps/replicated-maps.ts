@@ -15,6 +15,7 @@ import type { PeerEventOf, PeerSelf } from "../peer-events.js";
 import type { Timer, TimerHandler, TimerName } from "../timing/timers.js";
 import { longAgo } from "../timing/timers.js";
 import { costs, type Job, WorkScheduler } from "../timing/work-scheduler.js";
+import type { Writable } from "../writable.js";
 import { MapBootstrap } from "./bootstrap.js";
 import { rosterMap, type StoredEntry } from "./entry.js";
 import { Flushes } from "./flushes.js";
@@ -69,25 +70,26 @@ const lastCostMax = 8_000;
  * Specification: docs/internals/protocol/maps.md.
  */
 export class ReplicatedMaps implements ReplicatedSet {
+  readonly #writable: Writable<ReplicatedMaps> = this;
   readonly replica: Replica;
   readonly flushes: Flushes;
-  watcher: MapsWatcher | undefined;
+  #watcher: MapsWatcher | undefined;
   /** Whether this peer has received all entries that existed when it joined. */
-  isKnown = false;
+  readonly isKnown: boolean = false;
   readonly #id: PeerId;
   readonly #sources: MapsSources;
   readonly #io: ComponentContext<MapsEvent>;
   readonly #sendTimer: Timer;
   readonly #tidyTimer: Timer;
-  readonly #slices: WorkScheduler;
-  readonly #feeds = new Map<Neighbor, ReplicationStream>();
-  readonly #arrivals = new VerificationQueue();
-  readonly #firstCopy: MapBootstrap;
+  readonly #scheduler: WorkScheduler;
+  readonly #streams = new Map<Neighbor, ReplicationStream>();
+  readonly #unverified = new VerificationQueue();
+  readonly #bootstrap: MapBootstrap;
   readonly #legacyCopies = new Map<Neighbor, LegacyCopy>();
   /** Copies that wait until the files are read. */
   readonly #postponed = new Map<ReplicationStream, CopyRequest["scope"]>();
   #filesUnread = 0;
-  #toldAt = longAgo;
+  #sentAt = longAgo;
   #legacyAt = longAgo;
 
   constructor({ contact, epoch }: PeerSelf, sources: MapsSources, io: ComponentContext<MapsEvent>) {
@@ -97,30 +99,30 @@ export class ReplicatedMaps implements ReplicatedSet {
     const addTimer = (name: TimerName, handler: TimerHandler): Timer =>
       io.timers.add(name, (now) => {
         handler(now);
-        this.#progressed(now);
+        this.#checkSynced(now);
       });
     this.#sendTimer = addTimer("send-entries", (now) => this.#sendChanges(now));
     this.#tidyTimer = addTimer("tidy-entries", (now) => this.#tidy(now));
-    const workTimer = addTimer("work-on-entries", (now) => this.#slices.work(now));
+    const workTimer = addTimer("work-on-entries", (now) => this.#scheduler.work(now));
     const flushTimer = addTimer("expire-flushes", (now) => this.flushes.timeout(now));
-    this.#slices = new WorkScheduler(sources.workLater ?? ((now) => workTimer.set(now + 1)));
+    this.#scheduler = new WorkScheduler(sources.workLater ?? ((now) => workTimer.set(now + 1)));
     this.replica = new Replica({
       ...sources,
       origin: contact.id,
       epoch,
-      slices: this.#slices,
-      stored: (now, held, cause) => this.#stored(now, held, cause),
-      removed: (held) => this.flushes.unconfirmed.delete(held),
-      showing: (held, next, peer) => this.watcher?.showing(held, next, peer),
+      scheduler: this.#scheduler,
+      onStored: (now, stored, cause) => this.#onStored(now, stored, cause),
+      removed: (stored) => this.flushes.untrack(stored),
+      showing: (stored, next, peer) => this.#watcher?.showing(stored, next, peer),
     });
-    const count = (): number => this.size + this.#arrivals.size;
-    const ended = (now: number): void => this.#progressed(now);
-    this.#firstCopy = new MapBootstrap({ count, isSearching: sources.isSearching, ended }, io);
-    const feeds = (): Iterable<ReplicationStream> => this.#feeds.values();
+    const count = (): number => this.size + this.#unverified.size;
+    const ended = (now: number): void => this.#checkSynced(now);
+    this.#bootstrap = new MapBootstrap({ count, isSearching: sources.isSearching, ended }, io);
+    const streams = (): Iterable<ReplicationStream> => this.#streams.values();
     const keeps = ({ neighbor }: ReplicationStream): boolean => sources.peer(neighbor.contact.id)?.isObserver !== true;
     const hasKeeper = (): boolean | undefined =>
-      [...feeds()].some(keeps) || sources.hasOthers() || (this.#firstCopy.isDone ? false : undefined);
-    this.flushes = new Flushes({ timer: flushTimer, load: io.load, feeds, keeps, hasKeeper });
+      [...streams()].some(keeps) || sources.hasOthers() || (this.#bootstrap.isDone ? false : undefined);
+    this.flushes = new Flushes({ timer: flushTimer, load: io.load, streams, keeps, hasKeeper });
   }
 
   /** Number of entries, deleted keys included. */
@@ -131,7 +133,7 @@ export class ReplicatedMaps implements ReplicatedSet {
   /** Like {@link isKnown}, for one map. If its entries still wait for their check, they go first from now on. */
   isReady(kind: Entry["kind"], map: string): boolean {
     if (this.isKnown) return true;
-    if (this.#arrivals.hurry(kind, map) || !this.#firstCopy.isDone) return false;
+    if (this.#unverified.prioritize(kind, map) || !this.#bootstrap.isDone) return false;
     return kind === "latest" || this.replica.owners.isSettled;
   }
 
@@ -141,6 +143,11 @@ export class ReplicatedMaps implements ReplicatedSet {
   }
 
   // Inputs of the application
+
+  /** Sets the one watcher of all maps. */
+  watch(watcher: MapsWatcher): void {
+    this.#watcher = watcher;
+  }
 
   /** Sets a value for all peers. @returns the limit that refuses it, if one does */
   set(now: number, request: EntryRequest): StoreLimit | undefined {
@@ -157,7 +164,7 @@ export class ReplicatedMaps implements ReplicatedSet {
     this.#filesUnread += isReading ? 1 : -1;
     this.replica.deferSigning(now, this.#filesUnread > 0);
     if (this.#filesUnread > 0) return;
-    for (const [feed, scope] of this.#postponed) this.#copy(now, feed, scope);
+    for (const [stream, scope] of this.#postponed) this.#copy(now, stream, scope);
     this.#postponed.clear();
   }
 
@@ -171,136 +178,135 @@ export class ReplicatedMaps implements ReplicatedSet {
 
   /** Whether a neighbor is in the middle of reading many entries. */
   isFeeding(now: number): boolean {
-    return [...this.#feeds.values()].some((feed) => feed.isRead(now));
+    return [...this.#streams.values()].some((stream) => stream.isRead(now));
   }
 
   /** Sends the last changes, with a cost limit to protect the event loop. In virtual time there is no limit. */
   leave(): void {
     const costMax = this.#sources.workLater === undefined ? Number.POSITIVE_INFINITY : lastCostMax;
-    for (const feed of this.#feeds.values()) feed.sendLast(costMax);
+    for (const stream of this.#streams.values()) stream.sendLast(costMax);
   }
 
   // Inputs of other components
 
   /** There is no other peer, so there is nothing to wait for. */
-  alone(now: number): void {
-    this.flushes.alone();
-    this.#firstCopy.alone(now);
+  onAlone(now: number): void {
+    this.flushes.onAlone();
+    this.#bootstrap.alone(now);
   }
 
   neighborUp(now: number, neighbor: Neighbor): void {
-    const feed = new ReplicationStream(neighbor, {
-      slices: this.#slices,
+    const stream = new ReplicationStream(neighbor, {
+      scheduler: this.#scheduler,
       send: this.#io.send,
-      prove: (held, mustBeValid) => this.replica.prove(held, mustBeValid),
+      prove: (stored, mustBeValid) => this.replica.prove(stored, mustBeValid),
       unconfirmed: this.flushes.unconfirmed,
     });
-    this.#feeds.set(neighbor, feed);
+    this.#streams.set(neighbor, stream);
     // A new stream starts with all unconfirmed writes, so its ack can complete the open flushes.
-    this.flushes.extend(feed);
-    feed.send(now);
-    this.#firstCopy.neighborUp(now, neighbor);
-    if (!feed.isLegacy || this.#firstCopy.isDone) return;
+    this.flushes.extend(stream);
+    stream.send(now);
+    this.#bootstrap.neighborUp(now, neighbor);
+    if (!stream.isLegacy || this.#bootstrap.isDone) return;
     this.#legacyCopies.set(neighbor, new LegacyCopy((message) => this.#io.send(neighbor.link, message)));
     this.#requestLegacyCopies(now);
   }
 
   neighborDown(now: number, neighbor: Neighbor): void {
-    const feed = this.#feeds.get(neighbor);
-    if (feed === undefined) return;
-    if (feed.isLegacy) this.#legacyAt = now;
-    feed.end();
-    this.#feeds.delete(neighbor);
-    this.#postponed.delete(feed);
+    const stream = this.#streams.get(neighbor);
+    if (stream === undefined) return;
+    if (stream.isLegacy) this.#legacyAt = now;
+    stream.end();
+    this.#streams.delete(neighbor);
+    this.#postponed.delete(stream);
     this.#legacyCopies.delete(neighbor);
-    this.#firstCopy.lost(now, neighbor);
+    this.#bootstrap.onNeighborLost(now, neighbor);
   }
 
   /** The record or the status of a peer has changed. */
-  moved(now: number, id: PeerId): void {
-    this.replica.owners.moved(now, id);
-    this.#progressed(now);
+  onMemberChanged(now: number, id: PeerId): void {
+    this.replica.owners.onMemberChanged(now, id);
+    this.#checkSynced(now);
   }
 
   /** A neighbor has answered the probe of its replication stream. */
-  acked(now: number, neighbor: Neighbor, nonce: number): void {
-    this.flushes.acked(now, this.#feeds.get(neighbor)!, nonce);
+  onAck(now: number, neighbor: Neighbor, nonce: number): void {
+    this.flushes.onAck(now, this.#streams.get(neighbor)!, nonce);
   }
 
   receive(now: number, neighbor: Neighbor, message: Entries | Copy | CopyOffer | CopyRequest): void {
-    const feed = this.#feeds.get(neighbor)!;
-    if (message.type === "copy-offer") this.#firstCopy.offered(now, neighbor, message);
-    else if (message.type === "copy-request") this.#copy(now, feed, message.scope);
+    const stream = this.#streams.get(neighbor)!;
+    if (message.type === "copy-offer") this.#bootstrap.onOffer(now, neighbor, message);
+    else if (message.type === "copy-request") this.#copy(now, stream, message.scope);
     else {
-      const isEarly = !this.#firstCopy.isDone;
+      const isEarly = !this.#bootstrap.isDone;
       const isNews = !isEarly || message.type === "entries";
-      for (const entry of message.entries) this.#arrived(now, feed, { entry, from: neighbor, isNews, isEarly });
+      for (const entry of message.entries) this.#onEntry(now, stream, { entry, from: neighbor, isNews, isEarly });
       this.#legacyCopies.get(neighbor)?.received(message.entries);
-      if (message.type === "copy" || feed.isLegacy) feed.receivedCount += message.entries.length;
-      if (message.isAll) this.#copied(now, feed);
+      if (message.type === "copy" || stream.isLegacy) stream.onCopyPage(message.entries.length);
+      if (message.isAll) this.#onCopyComplete(now, stream);
     }
-    this.#progressed(now);
+    this.#checkSynced(now);
   }
 
   /** Does one slice of the long work. */
   work(now: number): void {
-    this.#slices.work(now);
-    this.#progressed(now);
+    this.#scheduler.work(now);
+    this.#checkSynced(now);
   }
 
   // Anti-entropy
 
   /** See {@link ReplicatedSet}. */
-  versionsFor(neighbor: Neighbor): DigestSource | undefined {
-    const feed = this.#feeds.get(neighbor)!;
-    if (!this.#firstCopy.isDone) return this.#legacyCopies.get(neighbor)?.versions;
-    if (feed.isBusy || this.#arrivals.early > 0 || this.#arrivals.size > arrivalsBusyMin) return undefined;
-    return this.replica.store.index[feed.isLegacy ? "unsalted" : "versions"];
+  digestsFor(neighbor: Neighbor): DigestSource | undefined {
+    const stream = this.#streams.get(neighbor)!;
+    if (!this.#bootstrap.isDone) return this.#legacyCopies.get(neighbor)?.versions;
+    if (stream.isBusy || this.#unverified.early > 0 || this.#unverified.size > arrivalsBusyMin) return undefined;
+    return this.replica.store.index[stream.isLegacy ? "unsalted" : "digests"];
   }
 
   /** See {@link ReplicatedSet}. Returns 0 bytes, because the stream has its own flow control. */
   tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number {
-    const feed = this.#feeds.get(neighbor)!;
+    const stream = this.#streams.get(neighbor)!;
     if (isAll) {
-      if (this.#firstCopy.isDone && (feed.isLegacy || this.size > 0)) this.#copy(now, feed, "known");
+      if (this.#bootstrap.isDone && (stream.isLegacy || this.size > 0)) this.#copy(now, stream, "known");
       return 0;
     }
-    if (this.#legacyCopies.get(neighbor)?.asked(now, ids)) this.#firstCopy.copied(now, neighbor);
+    if (this.#legacyCopies.get(neighbor)?.asked(now, ids)) this.#bootstrap.onCopyComplete(now, neighbor);
     for (const id of ids) {
-      const held = this.replica.store.index.get(id);
-      if (held !== undefined && this.#isWithin("known", held.entry)) feed.add(held);
+      const stored = this.replica.store.index.get(id);
+      if (stored !== undefined && this.#isWithin("known", stored.entry)) stream.add(stored);
     }
-    feed.send(now);
+    stream.send(now);
     return 0;
   }
 
   /** See {@link ReplicatedSet}. */
   askForAll(neighbor: Neighbor): boolean {
-    const { isLegacy } = this.#feeds.get(neighbor)!;
+    const { isLegacy } = this.#streams.get(neighbor)!;
     if (!isLegacy) this.#io.send(neighbor.link, { type: "copy-request", scope: "known" });
     return !isLegacy;
   }
 
-  #copy(now: number, feed: ReplicationStream, scope: CopyRequest["scope"]): void {
-    if (this.#filesUnread > 0) this.#postponed.set(feed, scope);
-    else feed.copy(now, this.#entriesWithin(scope));
+  #copy(now: number, stream: ReplicationStream, scope: CopyRequest["scope"]): void {
+    if (this.#filesUnread > 0) this.#postponed.set(stream, scope);
+    else stream.copy(now, this.#entriesWithin(scope));
   }
 
   /**
    * Handles the end of a neighbor's copy. Anti-entropy sends a copy only to the side with far fewer entries. If most of
    * them are obsolete here, the sender would never learn that, so it gets a copy in return.
    */
-  #copied(now: number, feed: ReplicationStream): void {
-    const isMostlyOver = feed.receivedCount > 2 * (this.size + this.#arrivals.size);
-    feed.receivedCount = 0;
-    if (!this.#firstCopy.isDone) this.#firstCopy.copied(now, feed.neighbor);
-    else if (isMostlyOver) this.#copy(now, feed, "known");
+  #onCopyComplete(now: number, stream: ReplicationStream): void {
+    const isMostlyOver = stream.takeReceivedCount() > 2 * (this.size + this.#unverified.size);
+    if (!this.#bootstrap.isDone) this.#bootstrap.onCopyComplete(now, stream.neighbor);
+    else if (isMostlyOver) this.#copy(now, stream, "known");
   }
 
   *#entriesWithin(scope: CopyRequest["scope"]): CopySource {
     // Unverified entries go first. One that is verified during the iteration is then found in the store.
-    if (scope === "all") yield* this.#arrivals.all();
-    for (const held of this.replica.store.all()) yield this.#isWithin(scope, held.entry) ? held : undefined;
+    if (scope === "all") yield* this.#unverified.all();
+    for (const stored of this.replica.store.all()) yield this.#isWithin(scope, stored.entry) ? stored : undefined;
   }
 
   /** Whether a copy includes an entry. The presence of forgotten peers is left out, or it would circulate forever. */
@@ -312,64 +318,64 @@ export class ReplicatedMaps implements ReplicatedSet {
     return scope === "known" || owners.of(entry)!.isPresent;
   }
 
-  #arrived(now: number, feed: ReplicationStream, arrival: Arrival): void {
+  #onEntry(now: number, stream: ReplicationStream, arrival: Arrival): void {
     const { entry } = arrival;
     // A neighbor that reads rosters needs no new tombstone for what this process has untracked.
     const isOwn = entry.kind === "presence" && entry.origin === this.#id && this.replica.owners.isKnown(entry);
-    if (isOwn && !feed.isLegacy && this.replica.owners.isOver(entry)) return;
-    const held = this.replica.store.get(entry);
-    if (!this.replica.matters(now, entry, held)) {
-      const hasIt = held?.entry.time === entry.time && held.entry.origin === entry.origin;
-      if (hasIt && !this.flushes.unconfirmed.has(held)) feed.skip(held);
-    } else if (!this.#sources.signatures.isSigning || entry.proof === undefined) this.#judge(now, arrival, held);
+    if (isOwn && !stream.isLegacy && this.replica.owners.isOver(entry)) return;
+    const stored = this.replica.store.get(entry);
+    if (!this.replica.matters(now, entry, stored)) {
+      const hasIt = stored?.entry.time === entry.time && stored.entry.origin === entry.origin;
+      if (hasIt && !this.flushes.unconfirmed.has(stored)) stream.skip(stored);
+    } else if (!this.#sources.signatures.isSigning || entry.proof === undefined) this.#verify(now, arrival, stored);
     // The neighbor wrote this entry, and the connection has authenticated it. So the signature needs no check.
-    else if (entry.origin === feed.neighbor.contact.id) this.replica.take(now, arrival, held, "unchecked");
+    else if (entry.origin === stream.neighbor.contact.id) this.replica.take(now, arrival, stored, "unchecked");
     else {
-      this.#arrivals.add(arrival);
-      this.#slices.start(now, this.#arrivals, () => this.#checkArrivals());
+      this.#unverified.add(arrival);
+      this.#scheduler.start(now, this.#unverified, () => this.#checkArrivals());
     }
   }
 
   *#checkArrivals(): Job {
-    while (this.#arrivals.size > 0) {
-      const { now } = this.#slices;
-      const arrival = this.#arrivals.take();
-      const held = this.replica.store.get(arrival.entry);
-      const matters = this.replica.matters(now, arrival.entry, held);
-      if (matters) this.#judge(now, arrival, held);
+    while (this.#unverified.size > 0) {
+      const { now } = this.#scheduler;
+      const arrival = this.#unverified.take();
+      const stored = this.replica.store.get(arrival.entry);
+      const matters = this.replica.matters(now, arrival.entry, stored);
+      if (matters) this.#verify(now, arrival, stored);
       yield matters ? costs.verify : costs.entry;
     }
   }
 
-  #judge(now: number, arrival: Arrival, held: StoredEntry | undefined): void {
-    const verdict = this.#sources.signatures.judge(arrival.entry);
-    if (verdict === "believed") this.replica.take(now, arrival, held, "valid");
-    else if (verdict === "forged" && this.#feeds.get(arrival.from)?.isLegacy) {
+  #verify(now: number, arrival: Arrival, stored: StoredEntry | undefined): void {
+    const verdict = this.#sources.signatures.verify(arrival.entry);
+    if (verdict === "believed") this.replica.take(now, arrival, stored, "valid");
+    else if (verdict === "forged" && this.#streams.get(arrival.from)?.isLegacy) {
       this.#io.emit(now, { type: "misbehaved", neighbor: arrival.from });
     }
   }
 
-  #stored(now: number, held: StoredEntry, cause: Cause): void {
-    const { entry } = held;
+  #onStored(now: number, stored: StoredEntry, cause: Cause): void {
+    const { entry } = stored;
     const arrival = typeof cause === "object" ? cause : undefined;
-    if (cause === "write") this.flushes.unconfirmed.add(held);
-    else this.flushes.unconfirmed.delete(held);
-    for (const feed of this.#feeds.values()) {
-      const { neighbor } = feed;
+    if (cause === "write") this.flushes.track(stored);
+    else this.flushes.untrack(stored);
+    for (const stream of this.#streams.values()) {
+      const { neighbor } = stream;
       const isWriter = neighbor.contact.id === entry.origin && neighbor.epoch === entry.epoch;
       if (arrival?.isNews === false || neighbor === arrival?.from || isWriter) continue;
-      feed.add(held, cause === "write");
+      stream.add(stored, cause === "write");
       // A roster stands in for tombstones that a flush waits for.
-      if (cause === "write" && entry.map === rosterMap) this.flushes.extend(feed);
+      if (cause === "write" && entry.map === rosterMap) this.flushes.extend(stream);
     }
-    if (this.#feeds.size > 0) this.#sendTimer.setBy(Math.max(now, this.#toldAt + holdMs));
+    if (this.#streams.size > 0) this.#sendTimer.setBy(Math.max(now, this.#sentAt + holdMs));
     this.#tidyLater(now);
     if (entry.map !== rosterMap) this.#io.emit(now, { type: "entry", entry });
   }
 
   #sendChanges(now: number): void {
-    this.#toldAt = now;
-    for (const feed of this.#feeds.values()) feed.send(now);
+    this.#sentAt = now;
+    for (const stream of this.#streams.values()) stream.send(now);
     this.#requestLegacyCopies(now);
   }
 
@@ -392,15 +398,15 @@ export class ReplicatedMaps implements ReplicatedSet {
   }
 
   #compact(now: number, tombstonesMin: number): void {
-    for (const { isLegacy } of this.#feeds.values()) if (isLegacy) this.#legacyAt = now;
+    for (const { isLegacy } of this.#streams.values()) if (isLegacy) this.#legacyAt = now;
     this.replica.compact(now, now - this.#legacyAt < legacyMemoryMs ? legacyTombstonesMax : tombstonesMin);
   }
 
-  #progressed(now: number): void {
-    if (this.isKnown || !this.#firstCopy.isDone) return;
+  #checkSynced(now: number): void {
+    if (this.isKnown || !this.#bootstrap.isDone) return;
     this.#legacyCopies.clear();
-    this.isKnown = this.#arrivals.early === 0 && this.replica.owners.isSettled;
-    this.watcher?.progressed();
+    this.#writable.isKnown = this.#unverified.early === 0 && this.replica.owners.isSettled;
+    this.#watcher?.progressed();
     if (this.isKnown) this.#io.emit(now, { type: "state-known" });
   }
 }

@@ -11,6 +11,7 @@ import { isCapable, type Neighbor } from "../model/identity.js";
 import { copiesCapability, type Entry, type Message } from "../model/message.js";
 import { longAgo } from "../timing/timers.js";
 import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.js";
+import type { Writable } from "../writable.js";
 import { bytesOf, pageMaxBytes, rosterMap, StoredEntry } from "./entry.js";
 
 /** Limit for unconfirmed bytes. It is far below the size at which a link counts as congested. */
@@ -29,10 +30,10 @@ export type CopySource = Iterator<StoredEntry | Entry | undefined, void, void>;
 
 /** What a stream needs from the maps. */
 export interface StreamSources {
-  readonly slices: WorkScheduler;
+  readonly scheduler: WorkScheduler;
   send(link: Neighbor["link"], message: Message): void;
   /** Signs an entry if it is unsigned. With `mustBeValid`, it removes one with a wrong signature. @returns the cost */
-  prove(held: StoredEntry, mustBeValid: boolean): number;
+  prove(stored: StoredEntry, mustBeValid: boolean): number;
   /** This peer's writes that no other peer has confirmed. */
   readonly unconfirmed: ReadonlySet<StoredEntry>;
 }
@@ -54,16 +55,17 @@ interface Mark {
  * Specification: docs/internals/protocol/maps.md, "Flow control".
  */
 export class ReplicationStream {
+  readonly #writable: Writable<ReplicationStream> = this;
   readonly neighbor: Neighbor;
   /** Whether the neighbor runs release 0.2: it knows no copies and no rosters, and hangs up at a wrong signature. */
   readonly isLegacy: boolean;
   /** The position after this peer's last write. */
-  writtenPosition = 0;
-  confirmedPosition = 0;
+  readonly writtenPosition: number = 0;
+  readonly confirmedPosition: number = 0;
   /** When the neighbor last confirmed something. */
-  confirmedAt = longAgo;
+  readonly confirmedAt: number = longAgo;
   /** Number of entries so far in the copy that the neighbor sends. */
-  receivedCount = 0;
+  #receivedCount = 0;
   readonly #sources: StreamSources;
   readonly #slotBit: number;
   readonly #waiting = new Queue<StoredEntry>();
@@ -86,13 +88,13 @@ export class ReplicationStream {
     this.isLegacy = !isCapable(neighbor, copiesCapability);
     this.#sources = sources;
     this.#slotBit = 1 << neighbor.slot;
-    for (const held of sources.unconfirmed) this.add(held, true);
+    for (const stored of sources.unconfirmed) this.add(stored, true);
     this.#backlogPosition = this.writtenPosition;
   }
 
   /** Whether a copy is under way, or the backlog exceeds the window. */
   get isBusy(): boolean {
-    return this.#copy !== undefined || this.#waiting.size * entryMinBytes > windowMaxBytes || !this.#hasRoom;
+    return this.#copy !== undefined || this.#waiting.size * entryMinBytes > windowMaxBytes || !this.#hasCapacity;
   }
 
   /** Whether the neighbor is in the middle of reading many entries. */
@@ -109,20 +111,20 @@ export class ReplicationStream {
     return this.#copy !== undefined && this.#position < this.#backlogPosition;
   }
 
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     return !this.#isEnded && this.#sentBytes - this.#confirmedBytes < this.#windowBytes;
   }
 
   /** Adds a change. A key that changes again while it waits is sent once. `isWrite`: it must be confirmed. */
-  add(held: StoredEntry, isWrite = false): void {
-    if ((held.queuedSlots & this.#slotBit) === 0) this.#waiting.push(held);
-    held.queuedSlots |= this.#slotBit;
-    if (isWrite) this.writtenPosition = this.#position + this.#waiting.size;
+  add(stored: StoredEntry, isWrite = false): void {
+    if ((stored.queuedSlots & this.#slotBit) === 0) this.#waiting.push(stored);
+    stored.queuedSlots |= this.#slotBit;
+    if (isWrite) this.#writable.writtenPosition = this.#position + this.#waiting.size;
   }
 
   /** The neighbor needs this entry no longer. */
-  skip(held: StoredEntry): void {
-    held.queuedSlots &= ~this.#slotBit;
+  skip(stored: StoredEntry): void {
+    stored.queuedSlots &= ~this.#slotBit;
   }
 
   /** Sends these entries as a copy, in place of one that is under way. */
@@ -137,7 +139,7 @@ export class ReplicationStream {
     if (this.#job !== undefined || (this.#waiting.size === 0 && this.#copy === undefined)) return;
     const job = this.#sendAll();
     this.#job = job;
-    this.#sources.slices.start(now, job, () => job);
+    this.#sources.scheduler.start(now, job, () => job);
   }
 
   /** Sends waiting changes at once, because this peer leaves. It stops at this cost. */
@@ -152,34 +154,46 @@ export class ReplicationStream {
   }
 
   /** The ack of a probe has come. @returns this peer's writes that it confirms, each with the entry that was sent */
-  acked(now: number, nonce: number): Mark["writes"] {
+  onAck(now: number, nonce: number): Mark["writes"] {
     if (this.#marks[0]?.nonce !== nonce) return [];
     const { position, bytes, writes } = this.#marks.shift()!;
-    const wasFull = !this.#hasRoom;
-    this.confirmedPosition = position;
+    const wasFull = !this.#hasCapacity;
+    this.#writable.confirmedPosition = position;
     this.#confirmedBytes = bytes;
-    this.confirmedAt = now;
+    this.#writable.confirmedAt = now;
     if (wasFull) this.send(now);
     return writes;
+  }
+
+  /** Counts the entries of a page of the neighbor's copy. */
+  onCopyPage(count: number): void {
+    this.#receivedCount += count;
+  }
+
+  /** Returns the size of the copy that the neighbor has completed, and starts counting the next. */
+  takeReceivedCount(): number {
+    const count = this.#receivedCount;
+    this.#receivedCount = 0;
+    return count;
   }
 
   /** The link is gone. Another neighbor may get its slot. */
   end(): void {
     this.#isEnded = true;
-    for (const held of this.#waiting.takeAll()) this.skip(held);
+    for (const stored of this.#waiting.takeAll()) this.skip(stored);
   }
 
   /** Changes and the copy take turns, so that neither waits for all of the other. */
   *#sendAll(): Job {
-    while (this.#hasRoom && (this.#waiting.size > 0 || this.#copy !== undefined)) {
+    while (this.#hasCapacity && (this.#waiting.size > 0 || this.#copy !== undefined)) {
       const { entries } = yield* this.#page(this.#changes());
-      if (entries.length > 0) this.#say({ type: "entries", isAll: false, entries });
+      if (entries.length > 0) this.#sendFrame({ type: "entries", isAll: false, entries });
       const copy = this.#copy;
       if (copy !== undefined) {
         const page = yield* this.#page(copy);
         const isAll = page.isLast && copy === this.#copy;
         if (isAll) this.#copy = undefined;
-        this.#say({ type: this.isLegacy ? "entries" : "copy", isAll, entries: page.entries });
+        this.#sendFrame({ type: this.isLegacy ? "entries" : "copy", isAll, entries: page.entries });
       }
       this.#probeIfDue();
     }
@@ -188,11 +202,11 @@ export class ReplicationStream {
 
   *#changes(): CopySource {
     while (this.#waiting.size > 0 && !this.#copyTakesBacklog) {
-      const held = this.#waiting.shift()!;
-      const isWanted = (held.queuedSlots & this.#slotBit) !== 0;
+      const stored = this.#waiting.shift()!;
+      const isWanted = (stored.queuedSlots & this.#slotBit) !== 0;
       this.#position++;
-      this.skip(held);
-      yield isWanted ? held : undefined;
+      this.skip(stored);
+      yield isWanted ? stored : undefined;
     }
   }
 
@@ -201,11 +215,11 @@ export class ReplicationStream {
     for (let bytes = 0; bytes < pageMaxBytes; ) {
       const { done, value } = source.next();
       if (done) return { entries, isLast: true };
-      const held = value instanceof StoredEntry && !value.isRemoved ? value : undefined;
-      const cost = held === undefined ? 0 : this.#sources.prove(held, this.isLegacy);
+      const stored = value instanceof StoredEntry && !value.isRemoved ? value : undefined;
+      const cost = stored === undefined ? 0 : this.#sources.prove(stored, this.isLegacy);
       const entry = value instanceof StoredEntry ? (value.isRemoved ? undefined : value.entry) : value;
-      if (held !== undefined && this.#sources.unconfirmed.has(held)) this.#writes.push([held, held.entry]);
-      if (held !== undefined && this.#copyTakesBacklog) this.skip(held);
+      if (stored !== undefined && this.#sources.unconfirmed.has(stored)) this.#writes.push([stored, stored.entry]);
+      if (stored !== undefined && this.#copyTakesBacklog) this.skip(stored);
       if (entry === undefined || (this.isLegacy && entry.map === rosterMap)) {
         yield cost + costs.look;
         continue;
@@ -228,10 +242,10 @@ export class ReplicationStream {
     this.#lastMark = { nonce: nonce + 1, position: this.#position, bytes: this.#sentBytes, writes: [] };
     this.#marks.push({ ...this.#lastMark, writes: this.#writes });
     this.#writes = [];
-    this.#say({ type: "probe", nonce: nonce + 1 });
+    this.#sendFrame({ type: "probe", nonce: nonce + 1 });
   }
 
-  #say(message: Message): void {
+  #sendFrame(message: Message): void {
     if (!this.#isEnded) this.#sources.send(this.neighbor.link, message);
   }
 }

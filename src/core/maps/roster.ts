@@ -16,7 +16,7 @@ const marksMax = valueMaxBytes / markBytes;
 const prefixDigitsMax = 3;
 
 /** Whether one of its owner's rosters, given by prefix, makes an entry obsolete. */
-export function isStruckOff(entry: Entry, rosters: ReadonlyMap<string, Entry>): boolean {
+export function isDeletedByRoster(entry: Entry, rosters: ReadonlyMap<string, Entry>): boolean {
   if (rosters.size === 0) return false;
   const isRoster = entry.map === rosterMap;
   const path = isRoster ? entry.key : prefixOf(wordOfText(nameOf(entry), 1), prefixDigitsMax);

@@ -25,7 +25,7 @@ export class EntryStore {
 
   /** Number of entries, deleted keys included. */
   get size(): number {
-    return this.index.versions.count;
+    return this.index.digests.count;
   }
 
   get(name: EntryName): StoredEntry | undefined {
@@ -53,9 +53,9 @@ export class EntryStore {
   }
 
   /** The limit, multiplied by `factor`, that this value would exceed. A change that frees space is always allowed. */
-  exceeded(value: Entry["value"], held: StoredEntry | undefined, factor = 1): StoreLimit | undefined {
+  exceeded(value: Entry["value"], stored: StoredEntry | undefined, factor = 1): StoreLimit | undefined {
     if (value === undefined) return undefined;
-    const before = held?.entry.value;
+    const before = stored?.entry.value;
     if (before === undefined && this.#keys >= factor * keysMax) return "keys";
     const moreBytes = value.length - (before?.length ?? 0);
     return moreBytes > 0 && this.#valueBytes + moreBytes > factor * valuesMaxBytes ? "bytes" : undefined;
@@ -64,36 +64,36 @@ export class EntryStore {
   /** Stores an entry. `known`: what {@link get} returns for it. */
   put(entry: Entry, known: StoredEntry | undefined): StoredEntry {
     if (known !== undefined) this.#tally(known, -1);
-    const held = known ?? this.#add(entry);
-    held.entry = entry;
-    this.#tally(held, 1);
-    return held;
+    const stored = known ?? this.#add(entry);
+    stored.entry = entry;
+    this.#tally(stored, 1);
+    return stored;
   }
 
-  remove(held: StoredEntry): void {
-    const maps = this.#maps[held.entry.kind];
-    const map = maps.get(held.entry.map)!;
-    map.delete(placeOf(held.entry));
-    if (map.size === 0) maps.delete(held.entry.map);
-    this.#tally(held, -1);
-    this.index.remove(held);
-    held.isRemoved = true;
+  remove(stored: StoredEntry): void {
+    const maps = this.#maps[stored.entry.kind];
+    const map = maps.get(stored.entry.map)!;
+    map.delete(placeOf(stored.entry));
+    if (map.size === 0) maps.delete(stored.entry.map);
+    this.#tally(stored, -1);
+    this.index.remove(stored);
+    stored.isRemoved = true;
   }
 
   #add(entry: Entry): StoredEntry {
-    const held = new StoredEntry(entry, wordOfText(nameOf(entry), 1));
+    const stored = new StoredEntry(entry, wordOfText(nameOf(entry), 1));
     const maps = this.#maps[entry.kind];
     if (!maps.has(entry.map)) maps.set(entry.map, new Map());
-    maps.get(entry.map)!.set(placeOf(entry), held);
-    this.index.add(held);
-    return held;
+    maps.get(entry.map)!.set(placeOf(entry), stored);
+    this.index.add(stored);
+    return stored;
   }
 
-  #tally(held: StoredEntry, sign: 1 | -1): void {
-    this.index.tally(held, sign);
-    if (held.entry.value === undefined) return;
+  #tally(stored: StoredEntry, sign: 1 | -1): void {
+    this.index.tally(stored, sign);
+    if (stored.entry.value === undefined) return;
     this.#keys += sign;
-    this.#valueBytes += sign * held.entry.value.length;
+    this.#valueBytes += sign * stored.entry.value.length;
   }
 }
 

@@ -20,27 +20,35 @@ const hourMs = 3_600_000;
  * Specification: docs/internals/protocol/maps.md, "Deletion".
  */
 export class Tombstones {
-  readonly all = new Set<StoredEntry>();
+  readonly #all = new Set<StoredEntry>();
   /** The times of the tombstones with the ranks {@link keptMin} and {@link keptMax}, from the newest. */
   #newestFrom = 0;
-  #roomFrom = 0;
+  #capacityFrom = 0;
   #collectedUpTo = 0;
+
+  add(stored: StoredEntry): void {
+    this.#all.add(stored);
+  }
+
+  delete(stored: StoredEntry): void {
+    this.#all.delete(stored);
+  }
 
   /** Whether a tombstone of this time is no longer kept. `clockMs`: the time of the machine's clock. */
   isOver(clockMs: number, time: number): boolean {
-    return time < this.#roomFrom || time < Math.min(this.#newestFrom, weekAgo(clockMs));
+    return time < this.#capacityFrom || time < Math.min(this.#newestFrom, weekAgo(clockMs));
   }
 
   /** Removes the expired tombstones. */
-  *collect(clockMs: number, remove: (held: StoredEntry) => void): Job {
+  *collect(clockMs: number, remove: (stored: StoredEntry) => void): Job {
     // Lift a cutoff when the count falls below its limit. Otherwise neighbors would offer older tombstones forever.
-    if (this.all.size < keptMax) this.#roomFrom = 0;
-    if (this.all.size < keptMin) this.#newestFrom = 0;
-    if (this.all.size <= (this.#collectedUpTo === weekAgo(clockMs) ? keptMax : keptMin)) return;
+    if (this.#all.size < keptMax) this.#capacityFrom = 0;
+    if (this.#all.size < keptMin) this.#newestFrom = 0;
+    if (this.#all.size <= (this.#collectedUpTo === weekAgo(clockMs) ? keptMax : keptMin)) return;
     this.#collectedUpTo = weekAgo(clockMs);
-    const times = new Float64Array(this.all.size);
+    const times = new Float64Array(this.#all.size);
     let count = 0;
-    for (const { entry } of this.all) {
+    for (const { entry } of this.#all) {
       if (count === times.length) break;
       times[count++] = entry.time;
       yield costs.look;
@@ -48,9 +56,9 @@ export class Tombstones {
     times.sort();
     this.#newestFrom = times.at(-keptMin)!;
     // Tombstones from a clock that is far ahead must not keep out today's.
-    this.#roomFrom = Math.min(times.at(-keptMax) ?? 0, clockMs);
-    for (const held of this.all) {
-      if (this.isOver(clockMs, held.entry.time)) remove(held);
+    this.#capacityFrom = Math.min(times.at(-keptMax) ?? 0, clockMs);
+    for (const stored of this.#all) {
+      if (this.isOver(clockMs, stored.entry.time)) remove(stored);
       yield costs.entry;
     }
   }

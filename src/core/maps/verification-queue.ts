@@ -6,6 +6,7 @@
 import { Queue } from "../collections/queue.js";
 import type { Neighbor } from "../model/identity.js";
 import type { Entry } from "../model/message.js";
+import type { Writable } from "../writable.js";
 import { bytesOf } from "./entry.js";
 
 /** An entry from a neighbor. */
@@ -35,9 +36,10 @@ const allMaxBytes = 2 ** 32;
  * Specification: docs/internals/protocol/maps.md, "Initial sync".
  */
 export class VerificationQueue {
-  size = 0;
+  readonly #writable: Writable<VerificationQueue> = this;
+  readonly size: number = 0;
   /** Number of queued entries that are {@link Arrival.isEarly}. */
-  early = 0;
+  readonly early: number = 0;
   readonly #queues = new Map<string, MapQueue>();
   readonly #wanted = new Set<MapQueue>();
   #turns = this.#queues.values();
@@ -53,7 +55,7 @@ export class VerificationQueue {
   }
 
   /** Whether early entries of a map wait. If so, that map goes first from now on. */
-  hurry(kind: Entry["kind"], map: string): boolean {
+  prioritize(kind: Entry["kind"], map: string): boolean {
     const queue = this.#queues.get(`${kind} ${map}`);
     if (queue === undefined || queue.early === 0) return false;
     this.#wanted.add(queue);
@@ -83,10 +85,10 @@ export class VerificationQueue {
   }
 
   #tally(queue: MapQueue, { entry, isEarly }: Arrival, sign: 1 | -1): void {
-    this.size += sign;
+    this.#writable.size += sign;
     this.#bytes += sign * bytesOf(entry);
     if (!isEarly) return;
     queue.early += sign;
-    this.early += sign;
+    this.#writable.early += sign;
   }
 }

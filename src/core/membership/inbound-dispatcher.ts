@@ -78,7 +78,7 @@ export class InboundDispatcher {
     const { purpose, contact: expected } = handshake;
     const failure = handshakes.hello(now, handshake, hello);
     if (purpose !== "accepted" && views.addresses.includes(handshake.address)) {
-      reconnect.sighted(handshake.address, hello.self.id);
+      reconnect.onStartAddressAnswered(handshake.address, hello.self.id);
     }
     // Another peer uses that address now.
     if (expected !== undefined && expected.id !== hello.self.id) views.forget(expected.id);
@@ -107,7 +107,7 @@ export class InboundDispatcher {
   #hangUp(now: number, handshake: Handshake): void {
     const { handshakes, reconnect, views } = this.#context;
     handshakes.close(handshake);
-    reconnect.found({ address: handshake.address });
+    reconnect.forget({ address: handshake.address });
     // A configured host name may resolve to this address, where any peer is welcome. So retry those names.
     reconnect.expect(now, views.addresses);
     this.#search.resume(now);
@@ -118,12 +118,12 @@ export class InboundDispatcher {
     const { handshakes, views, io, sources } = this.#context;
     if (message.type === "neighbor-request") this.#negotiation.onRequest(now, handshake, message.priority);
     else if (message.type === "shuffle") {
-      handshakes.say(now, handshake, "parting", { type: "shuffle-reply", contacts: views.tell() });
+      handshakes.say(now, handshake, "parting", { type: "shuffle-reply", contacts: views.pickForShuffle() });
       this.#search.meet(now, [...message.contacts, handshake.contact!]);
     } else if (message.type === "direct" || message.type === "receipt") {
       handshakes.remove(handshake);
       const contact = { ...handshake.contact!, epoch: handshake.epoch };
-      io.emit(now, { type: "corresponds", link: handshake.link, contact, message });
+      io.emit(now, { type: "direct-link-opened", link: handshake.link, contact, message });
     } else {
       const answer = sources.answerTo(now, message);
       if (answer === undefined) return false;

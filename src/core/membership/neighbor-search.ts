@@ -105,8 +105,8 @@ export class NeighborSearch {
   }
 
   /**
-   * Takes the directory's answer to `lonely`. Those contacts are not new, so they extend this round and never start a new
-   * one: that would end in `lonely` again, without a pause.
+   * Takes the directory's answer to `contacts-needed`. Those contacts are not new, so they extend this round and never start a new
+   * one: that would end in `contacts-needed` again, without a pause.
    */
   fallBackOn(now: number, contacts: readonly Contact[]): void {
     const { views } = this.#context;
@@ -162,7 +162,7 @@ export class NeighborSearch {
     if (needsContacts && this.#failedDials.take(now, 0)) this.#shuffler.shuffle(now, views.anyContact());
     if (count > 0 && views.passive.length > 0) return;
     this.#owner.onExhausted(now);
-    io.emit(now, { type: "lonely" });
+    io.emit(now, { type: "contacts-needed" });
   }
 
   /** Under overload half of the neighbors suffice. The free slots admit newcomers without a refusal or an eviction. */

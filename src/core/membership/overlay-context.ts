@@ -32,7 +32,7 @@ export type OverlayEvent =
   /** Nobody was found at an address that was given without an id. */
   | { readonly type: "address-failed"; readonly address: Address; readonly reason: DownReason }
   /** This peer has no contacts left to ask, and needs new ones from the seeds or the directory. Repeated, with pauses. */
-  | { readonly type: "lonely" }
+  | { readonly type: "contacts-needed" }
   /** There is no other peer, and all seeds have answered or failed. */
   | { readonly type: "alone" }
   /** This peer is part of the network, or (`alone`) its first member. Emitted once. */
@@ -43,7 +43,7 @@ export type OverlayEvent =
   | { readonly type: "mismatched"; readonly address: Address; readonly theirs: string }
   /** A peer that is not a neighbor sent a direct message. From now on its link is for these. */
   | {
-      readonly type: "corresponds";
+      readonly type: "direct-link-opened";
       readonly link: LinkId;
       readonly contact: Contact & { readonly epoch: number };
       readonly message: Direct | Receipt;

@@ -119,7 +119,7 @@ export class Overlay {
   }
 
   /** A name resolved to these addresses. Ignored if the name is a seed's. */
-  resolved(now: number, name: Address, addresses: readonly Address[]): void {
+  onResolved(now: number, name: Address, addresses: readonly Address[]): void {
     if (this.#isRunning && this.#views.addresses.includes(name)) this.#expect(now, addresses);
   }
 
@@ -180,17 +180,18 @@ export class Overlay {
   }
 
   /** Makes a contact a neighbor, even if both sides are full: it leads to another part of the network. */
-  call(now: number, { id, address }: Contact): void {
+  forceNeighbor(now: number, { id, address }: Contact): void {
     if (this.#isRunning) dialUnlessLinked(now, this.#context, "call", { id, address });
   }
 
   /** The directory has changed. It knows more contacts than shuffles bring, and knows sooner which have ended. */
-  memberChanged(now: number, change: string, { id, address }: Contact): void {
+  onMemberChanged(now: number, change: string, { id, address }: Contact): void {
     this.#shuffler.markActive(now);
-    if (!this.#sources.knowsAll || !this.#isRunning) return;
+    if (!this.#sources.hasFullDirectory || !this.#isRunning) return;
     if (change === "join") this.#views.sample({ id, address }, ++this.#joins);
     else if (change === "leave") this.#views.forget(id);
-    if (change === "leave" || change === "dead") this.#reconnect.ended(now, { id, address }, this.#views.addresses);
+    if (change === "leave" || change === "dead")
+      this.#reconnect.onPeerEnded(now, { id, address }, this.#views.addresses);
   }
 
   linkUp(now: number, link: LinkId, remote: Address): void {
@@ -206,8 +207,8 @@ export class Overlay {
       // The fault is local, such as a changed IP, so the neighbor needs no health check. Reconnect at once: it must
       // learn the new address before it accuses this peer.
       this.#removeNeighbor(now, neighbor, "parted");
-      this.#reconnect.lost(now, neighbor);
-      this.call(now, neighbor.contact);
+      this.#reconnect.onNeighborLost(now, neighbor);
+      this.forceNeighbor(now, neighbor.contact);
     }
   }
 
@@ -260,7 +261,7 @@ export class Overlay {
   #fromNeighbor(now: number, neighbor: Neighbor, message: Message): boolean {
     switch (message.type) {
       case "shuffle":
-        this.#io.send(neighbor.link, { type: "shuffle-reply", contacts: this.#views.tell() });
+        this.#io.send(neighbor.link, { type: "shuffle-reply", contacts: this.#views.pickForShuffle() });
         this.#search.meet(now, message.contacts);
         return true;
       case "shuffle-reply":
@@ -284,7 +285,7 @@ export class Overlay {
   #request(now: number, handshake: Handshake, contact: Contact): void {
     const { purpose } = handshake;
     // `answered` checks whether the peer was unknown, so it must run before `remember`.
-    const isUrgent = purpose === "call" || (purpose === "recall" && this.#reconnect.answered(handshake));
+    const isUrgent = purpose === "call" || (purpose === "recall" && this.#reconnect.onAnswered(handshake));
     this.#views.remember(contact);
     const isAsked = this.#handshakes.searches(contact.id).some(({ state }) => state === "asked");
     const isWanted = !this.#views.isFull || isUrgent || purpose === "near";
@@ -333,7 +334,7 @@ export class Overlay {
     }
     const mayRefer = this.#views.isFull && (handshake.capabilities & topicsCapability) !== 0;
     if (mayRefer && !this.#evictions.take(now, 1)) {
-      this.#io.send(handshake.link, { type: "shuffle-reply", contacts: this.#views.tell() });
+      this.#io.send(handshake.link, { type: "shuffle-reply", contacts: this.#views.pickForShuffle() });
       this.#handshakes.say(now, handshake, "parting", { type: "neighbor-reply", accepted: false });
       return;
     }
@@ -368,7 +369,7 @@ export class Overlay {
     this.#evictor = undefined;
     this.#io.emit(now, { type: "neighbor-up", neighbor });
     this.#joined(now);
-    this.#reconnect.found(contact);
+    this.#reconnect.forget(contact);
     this.#search.onNeighborUp(now);
   }
 
@@ -413,7 +414,7 @@ export class Overlay {
   #lose(now: number, neighbor: Neighbor, how: "closed" | "lost", reason?: DropReason): void {
     this.#removeNeighbor(now, neighbor, how, reason);
     this.#shuffler.markActive(now);
-    this.#reconnect.lost(now, neighbor);
+    this.#reconnect.onNeighborLost(now, neighbor);
     if (this.neighbors.length === Math.floor(this.#views.neighborsMax / 2)) {
       this.#shuffler.shuffleWithAll(now);
     }
@@ -425,7 +426,7 @@ export class Overlay {
     const { purpose, contact, state, address } = handshake;
     if (state === "parting" || purpose === "accepted" || purpose === "identify") return;
     if (reason === "mismatched" || reason === "self" || reason === "seed") {
-      this.#reconnect.found({ address });
+      this.#reconnect.forget({ address });
       this.#views.forgetAddress(address);
       // Only if nothing but the address was known: a seed may also have taken the port of a peer that is gone.
       if (reason === "seed" && contact === undefined) {
@@ -448,7 +449,7 @@ export class Overlay {
     // The other contacts may all be behind NAT, and each dial would time out. Without a neighbor, this peer cannot hear
     // and refute accusations meanwhile. So return to the peer that evicted it.
     if (reason === "timeout" && this.#evictor !== undefined && this.passive.some(({ id }) => id === this.#evictor!.id))
-      this.call(now, this.#evictor);
+      this.forceNeighbor(now, this.#evictor);
     this.#search.resume(now);
   }
 }

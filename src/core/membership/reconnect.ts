@@ -17,7 +17,7 @@ import { jittered } from "../random.js";
 import type { Timer } from "../timing/timers.js";
 
 /** The most addresses remembered. */
-const placesMax = 32;
+const targetsMax = 32;
 /** The pause between two dials of an address is this share of the time since the loss. */
 const pauseShare = 1 / 5;
 /** The shortest pause between two dials of an address. */
@@ -39,16 +39,16 @@ export interface ReconnectSources {
   /** All peers that are alive, as far as this one knows. */
   known(): Iterable<Contact>;
   /** Whether `known` is the whole network. If not, an unknown peer may still belong to this part of the network. */
-  readonly knowsAll: boolean;
+  readonly hasFullDirectory: boolean;
 }
 
 /** A peer should be at this address. */
-interface Place {
+interface Target {
   /** The neighbor that was lost; undefined if no peer has been seen there yet. */
   readonly lost: Neighbor | undefined;
   readonly since: number;
-  callAt: number;
-  calls: number;
+  dialAt: number;
+  dials: number;
   /** Whether it is a start address whose peer has ended. */
   isVacated?: boolean;
 }
@@ -61,17 +61,17 @@ interface Place {
  */
 export class Reconnect {
   readonly #handshakes: Handshakes;
-  readonly #ask: ReconnectSources;
+  readonly #sources: ReconnectSources;
   readonly #io: ComponentContext<never>;
   readonly #timer: Timer;
   /** Oldest first. */
-  readonly #places = new Map<Address, Place>();
+  readonly #targets = new Map<Address, Target>();
   /** The peer that last answered at each start address. Records can't tell, because the address may be a host name. */
   readonly #sightings = new Map<Address, PeerId>();
 
-  constructor(handshakes: Handshakes, ask: ReconnectSources, io: ComponentContext<never>) {
+  constructor(handshakes: Handshakes, sources: ReconnectSources, io: ComponentContext<never>) {
     this.#handshakes = handshakes;
-    this.#ask = ask;
+    this.#sources = sources;
     this.#io = io;
     this.#timer = io.timers.add("redial-lost-peers", (now) => this.timeout(now));
   }
@@ -79,55 +79,55 @@ export class Reconnect {
   /** Remembers addresses where peers should be. */
   expect(now: number, addresses: readonly Address[]): void {
     for (const address of addresses) {
-      if (this.#places.size < placesMax && !this.#places.has(address)) this.#add(now, address, settledMs);
+      if (this.#targets.size < targetsMax && !this.#targets.has(address)) this.#add(now, address, settledMs);
     }
   }
 
   /** A peer has answered at a start address. */
-  sighted(address: Address, id: PeerId): void {
+  onStartAddressAnswered(address: Address, id: PeerId): void {
     this.#sightings.set(address, id);
   }
 
   /** A peer has left or died. If it was at a start address, that address is redialed to find its replacement. */
-  ended(now: number, { id, address }: Contact, startAddresses: readonly Address[]): void {
+  onPeerEnded(now: number, { id, address }: Contact, startAddresses: readonly Address[]): void {
     for (const start of startAddresses) {
       if (start !== address && this.#sightings.get(start) !== id) continue;
-      if (!this.#places.has(start) && this.#places.size >= placesMax) continue;
+      if (!this.#targets.has(start) && this.#targets.size >= targetsMax) continue;
       // All peers hear of this at once, so spread their dials over the whole interval.
-      const callAt = now + this.#io.random.below(this.#startPauseMs);
-      const lost = this.#places.get(start)?.lost;
-      this.#places.set(start, { lost, since: now, callAt, calls: 0, isVacated: true });
+      const dialAt = now + this.#io.random.below(this.#startPauseMs);
+      const lost = this.#targets.get(start)?.lost;
+      this.#targets.set(start, { lost, since: now, dialAt, dials: 0, isVacated: true });
       this.#setTimer();
     }
   }
 
   /** Remembers a neighbor whose link broke. */
-  lost(now: number, neighbor: Neighbor): void {
-    this.found(neighbor.contact);
-    const [oldest] = this.#places.keys();
-    if (this.#places.size >= placesMax) this.#places.delete(oldest!);
+  onNeighborLost(now: number, neighbor: Neighbor): void {
+    this.forget(neighbor.contact);
+    const [oldest] = this.#targets.keys();
+    if (this.#targets.size >= targetsMax) this.#targets.delete(oldest!);
     this.#add(now, neighbor.contact.address, pauseMinMs, neighbor);
   }
 
   /** Forgets a peer that is a neighbor now, or an address without a peer of this network. */
-  found({ id, address }: Partial<Contact>): void {
-    for (const [place, { lost }] of this.#places) {
-      if (place === address || (lost !== undefined && lost.contact.id === id)) this.#places.delete(place);
+  forget({ id, address }: Partial<Contact>): void {
+    for (const [target, { lost }] of this.#targets) {
+      if (target === address || (lost !== undefined && lost.contact.id === id)) this.#targets.delete(target);
     }
   }
 
   /** A dialed peer has answered. @returns whether it is in another part of the network; if not, forgets its address */
-  answered({ address, epoch, contact }: Handshake): boolean {
-    const place = this.#places.get(address);
-    if (place === undefined) return false;
-    const { lost, calls, isVacated } = place;
+  onAnswered({ address, epoch, contact }: Handshake): boolean {
+    const target = this.#targets.get(address);
+    if (target === undefined) return false;
+    const { lost, dials, isVacated } = target;
     const isCutOff =
       lost === undefined || (isVacated && (lost.contact.id !== contact!.id || lost.epoch !== epoch))
         ? // Without full directories nearly all peers are unknown. Thousands of them must not link to the same three.
-          (calls > 1 || this.#ask.knowsAll) && !this.isKnown(({ id }) => id === contact!.id)
+          (dials > 1 || this.#sources.hasFullDirectory) && !this.isKnown(({ id }) => id === contact!.id)
         : // A restarted process has joined by itself.
           lost.contact.id === contact!.id && lost.epoch === epoch;
-    if (!isCutOff) this.#places.delete(address);
+    if (!isCutOff) this.#targets.delete(address);
     return isCutOff;
   }
 
@@ -139,40 +139,40 @@ export class Reconnect {
   timeout(now: number): void {
     // A joining peer may be idle while its contacts are overloaded, so a slow search counts as overload too.
     const isJoinSlow = !this.#io.admission.permits("redundant") || this.#handshakes.isSearchSlow(now);
-    for (const [address, place] of this.#places) {
-      if (place.callAt > now) continue;
-      const { lost, since, isVacated } = place;
+    for (const [address, target] of this.#targets) {
+      if (target.dialAt > now) continue;
+      const { lost, since, isVacated } = target;
       const pauseMs = Math.min(pauseMaxMs, Math.max(pauseMinMs, Math.ceil((now - since) * pauseShare)));
-      place.callAt = now + jittered(this.#io.random, isVacated ? this.#startPauseMs : pauseMs);
+      target.dialAt = now + jittered(this.#io.random, isVacated ? this.#startPauseMs : pauseMs);
       const isSuccessor = (one: Contact): boolean => one.address === address && one.id !== lost?.contact.id;
       if (now - since > forgetMs || ((lost === undefined || isVacated) && this.isKnown(isSuccessor))) {
-        this.#places.delete(address);
+        this.#targets.delete(address);
       } else if (lost === undefined && !isVacated && isJoinSlow) {
         // The record of the peer there is most likely on its way.
-        place.callAt = now + jittered(this.#io.random, settledMs);
+        target.dialAt = now + jittered(this.#io.random, settledMs);
       } else if (this.#handshakes.all.every((one) => one.address !== address)) {
-        if (this.#handshakes.dial(now, "recall", lost?.contact ?? address)) place.calls++;
+        if (this.#handshakes.dial(now, "recall", lost?.contact ?? address)) target.dials++;
       }
     }
     this.#setTimer();
   }
 
   #add(now: number, address: Address, pauseMs: number, lost?: Neighbor): void {
-    this.#places.set(address, { lost, since: now, callAt: now + jittered(this.#io.random, pauseMs), calls: 0 });
+    this.#targets.set(address, { lost, since: now, dialAt: now + jittered(this.#io.random, pauseMs), dials: 0 });
     this.#setTimer();
   }
 
   get #startPauseMs(): number {
-    return Math.min(pauseMaxMs, Math.max(pauseMinMs, startPausePerPeerMs * [...this.#ask.known()].length));
+    return Math.min(pauseMaxMs, Math.max(pauseMinMs, startPausePerPeerMs * [...this.#sources.known()].length));
   }
 
   /** Whether a living peer fits this test. */
   isKnown(isIt: (one: Contact) => boolean): boolean {
-    for (const one of this.#ask.known()) if (isIt(one)) return true;
+    for (const one of this.#sources.known()) if (isIt(one)) return true;
     return false;
   }
 
   #setTimer(): void {
-    this.#timer.set(Math.min(...[...this.#places.values()].map(({ callAt }) => callAt)));
+    this.#timer.set(Math.min(...[...this.#targets.values()].map(({ dialAt }) => dialAt)));
   }
 }

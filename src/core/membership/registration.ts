@@ -16,6 +16,7 @@ import { type Hello, type Message, type Registered, seedCapability } from "../mo
 import { jittered, sample } from "../random.js";
 import { backoffMs } from "../timing/backoff.js";
 import { never } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
 
 /** Seeds kept of a longer list, chosen at random. */
 const seedsMax = 64;
@@ -70,7 +71,7 @@ interface Seed {
 }
 
 /** A link to a seed. */
-interface Question extends Exchange {
+interface SeedRequest extends Exchange {
   readonly seed: Seed;
   /** Whether the link only tells the seed that this peer leaves. */
   readonly isGoodbye: boolean;
@@ -84,14 +85,15 @@ interface Question extends Exchange {
  *
  * Specification: docs/internals/protocol/membership.md, "Seed registration".
  */
-export class Registration extends PendingExchanges<Question, RegistrationEvent> {
+export class Registration extends PendingExchanges<SeedRequest, RegistrationEvent> {
+  readonly #writable: Writable<Registration> = this;
   /** The last failure of a seed, to be added to an error message. Empty after a seed has answered. */
-  failure = "";
+  readonly failure: string = "";
   /** In random order. Empty after this peer has left. */
   #seeds: Seed[] = [];
   /** When {@link askAll} may ask the seeds again, and how often it has asked them. */
-  #helpAt = 0;
-  #helps = 0;
+  #askAllAt = 0;
+  #askAllCount = 0;
 
   constructor(self: HelloSelf, io: ComponentContext<RegistrationEvent>) {
     super("register-with-seeds", timeoutMs, self, io);
@@ -137,10 +139,10 @@ export class Registration extends PendingExchanges<Question, RegistrationEvent> 
    * have answered or failed, nor during a growing pause after each call.
    */
   askAll(now: number): void {
-    if (now < this.#helpAt || !this.isSettled) return;
+    if (now < this.#askAllAt || !this.isSettled) return;
     // The last call was long ago, and had another cause: begin with short pauses again.
-    if (now >= this.#helpAt + 2 * retryMaxMs) this.#helps = 0;
-    this.#helpAt = now + jittered(this.io.random, backoffMs(this.#helps++, retryMinMs, retryMaxMs));
+    if (now >= this.#askAllAt + 2 * retryMaxMs) this.#askAllCount = 0;
+    this.#askAllAt = now + jittered(this.io.random, backoffMs(this.#askAllCount++, retryMinMs, retryMaxMs));
     for (const seed of this.#seeds) {
       if (seed.state !== "classic" && this.all.every((one) => one.seed !== seed)) seed.askAt = now;
     }
@@ -159,15 +161,15 @@ export class Registration extends PendingExchanges<Question, RegistrationEvent> 
   /**
    * Resets the backoff of {@link askAll}, because a peer that has just lost its last neighbor needs contacts quickly.
    */
-  lastNeighborLost(now: number): void {
-    this.#helps = 0;
-    this.#helpAt = Math.min(this.#helpAt, now + retryMinMs);
+  onLastNeighborLost(now: number): void {
+    this.#askAllCount = 0;
+    this.#askAllAt = Math.min(this.#askAllAt, now + retryMinMs);
   }
 
   /** This peer's hello has changed. The seeds that know it are told at once. */
   renew(now: number): void {
     const greeted = this.all.filter(({ state, isGoodbye }) => state !== "dialing" && !isGoodbye);
-    for (const question of greeted) this.close(question);
+    for (const request of greeted) this.close(request);
     for (const seed of this.#seeds) {
       const isKnown = seed.leaseEndsAt > now || greeted.some((one) => one.seed === seed);
       if (isKnown && this.all.every((one) => one.seed !== seed)) seed.askAt = now;
@@ -187,23 +189,23 @@ export class Registration extends PendingExchanges<Question, RegistrationEvent> 
 
   override linkUp(now: number, link: LinkId): void {
     super.linkUp(now, link);
-    const question = this.on(link);
-    if (question?.isGoodbye) {
+    const request = this.on(link);
+    if (request?.isGoodbye) {
       this.io.send(link, { type: "unregister" });
-      this.close(question);
-    } else if (question !== undefined) {
-      this.wait(now, question, helloTimeoutMs);
+      this.close(request);
+    } else if (request !== undefined) {
+      this.wait(now, request, helloTimeoutMs);
       this.setTimer();
     }
   }
 
   receive(now: number, link: LinkId, message: Message): void {
-    const question = this.on(link);
-    if (question === undefined) return;
-    const { state } = question;
-    if (state === "greeting" && message.type === "hello") this.#greeted(now, question, message);
-    else if (state === "asked" && message.type === "registered") this.#registered(now, question, message);
-    else this.#refuse(now, question, `sent an unexpected message (${message.type})`);
+    const request = this.on(link);
+    if (request === undefined) return;
+    const { state } = request;
+    if (state === "greeting" && message.type === "hello") this.#onHello(now, request, message);
+    else if (state === "asked" && message.type === "registered") this.#onRegistered(now, request, message);
+    else this.#refuse(now, request, `sent an unexpected message (${message.type})`);
   }
 
   /** Times out overdue requests, and asks the seeds that are due. */
@@ -239,28 +241,28 @@ export class Registration extends PendingExchanges<Question, RegistrationEvent> 
     this.begin(now, this.io.dial(seed.address), { seed, isGoodbye });
   }
 
-  #greeted(now: number, question: Question, hello: Hello): void {
-    const { seed } = question;
+  #onHello(now: number, request: SeedRequest, hello: Hello): void {
+    const { seed } = request;
     const { network } = this.self;
     seed.isNative = true;
     if (hello.network !== network) {
       this.io.emit(now, { type: "mismatched", address: seed.address, theirs: hello.network });
       const [theirs, ours] = [JSON.stringify(hello.network), JSON.stringify(network)];
-      this.#refuse(now, question, `belongs to the network ${theirs}, and this peer to ${ours}`);
+      this.#refuse(now, request, `belongs to the network ${theirs}, and this peer to ${ours}`);
     } else if (hello.version < 1) {
-      this.#refuse(now, question, `speaks version ${hello.version} of the protocol`);
+      this.#refuse(now, request, `speaks version ${hello.version} of the protocol`);
     } else if ((hello.capabilities & seedCapability) === 0) {
       this.io.emit(now, { type: "peer-found", contact: hello.self });
-      this.#refuse(now, question, "is a peer and not a seed");
-    } else this.say(now, question, "asked", { type: "register" });
+      this.#refuse(now, request, "is a peer and not a seed");
+    } else this.say(now, request, "asked", { type: "register" });
   }
 
-  #registered(now: number, question: Question, message: Registered): void {
-    const { seed } = question;
-    this.close(question);
+  #onRegistered(now: number, request: SeedRequest, message: Registered): void {
+    const { seed } = request;
+    this.close(request);
     const leaseMs = Math.min(Math.max(message.leaseMs, leaseMinMs), leaseMaxMs);
     seed.state = "registered";
-    this.failure = "";
+    this.#writable.failure = "";
     seed.leaseEndsAt = now + leaseMs;
     // A seed that was only asked for contacts is not asked again: a majority is enough.
     if (seed.isChosen) seed.askAt = now + this.#renewalPause(leaseMs);
@@ -274,13 +276,13 @@ export class Registration extends PendingExchanges<Question, RegistrationEvent> 
   }
 
   /** The seed has answered, but cannot register this peer. */
-  #refuse(now: number, question: Question, failure: string): void {
-    this.close(question);
-    this.#failed(now, question.seed, failure);
+  #refuse(now: number, request: SeedRequest, failure: string): void {
+    this.close(request);
+    this.#failed(now, request.seed, failure);
   }
 
   /** No answer came. A classic seed accepts the connection, and then closes it or stays silent. */
-  protected failed(now: number, { state, seed, isGoodbye }: Question, reason: DownReason): void {
+  protected failed(now: number, { state, seed, isGoodbye }: SeedRequest, reason: DownReason): void {
     const saysNothing = reason === "local" || reason === "unreachable" || reason === "untrusted";
     if (isGoodbye) return;
     if (state !== "greeting" || seed.isNative || saysNothing) this.#failed(now, seed, failures[reason]);
@@ -293,7 +295,7 @@ export class Registration extends PendingExchanges<Question, RegistrationEvent> 
 
   #failed(now: number, seed: Seed, failure: string): void {
     const retryInMs = this.#pauseAfter(seed, "failed", retryMinMs, retryMaxMs);
-    this.failure = `; ${seed.address} ${failure}`;
+    this.#writable.failure = `; ${seed.address} ${failure}`;
     if (seed.isChosen) seed.askAt = now + retryInMs;
     // Choose more seeds if fewer than a majority answer, or may still answer.
     const hopeful = this.#seeds.filter((one) => one.state !== "failed" && (one.isChosen || one.state !== "unasked"));

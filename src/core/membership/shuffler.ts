@@ -27,7 +27,7 @@ const exchangeAfterMs = 5_000;
 export class Shuffler {
   readonly #context: OverlayContext;
   readonly #timer: Timer;
-  readonly #stillness = new IdleDetector();
+  readonly #idleDetector = new IdleDetector();
   /** Contacts to shuffle with next. */
   #toShuffle: Contact[] = [];
   /** The first shuffle after this time replaces a neighbor, see {@link exchangeAfterMs}. */
@@ -57,7 +57,7 @@ export class Shuffler {
   /** A peer has joined, left or failed somewhere. If nothing had changed for long, the next shuffle comes sooner. */
   markActive(now: number): void {
     // At a random time, so that peers that start together do not shuffle together.
-    if (this.#stillness.markActive(now)) this.#timer.setBy(now + this.#context.io.random.below(shuffleMs));
+    if (this.#idleDetector.markActive(now)) this.#timer.setBy(now + this.#context.io.random.below(shuffleMs));
   }
 
   /**
@@ -74,14 +74,14 @@ export class Shuffler {
   }
 
   createShuffle(): Message {
-    return { type: "shuffle", contacts: this.#context.views.tell() };
+    return { type: "shuffle", contacts: this.#context.views.pickForShuffle() };
   }
 
   #shuffleNext(now: number): void {
     const { io, handshakes, views } = this.#context;
     const { random } = io;
     const next = this.#toShuffle.pop();
-    const pauseMs = nearly(random, shuffleMs * this.#stillness.factor(now));
+    const pauseMs = nearly(random, shuffleMs * this.#idleDetector.factor(now));
     this.#timer.setWithSlack(now, now + (next === undefined ? pauseMs : jittered(random, hurryMs)));
     const contact = next ?? (handshakes.isSearchSlow(now) ? undefined : views.anyContact());
     const isExchange = views.isFull && now >= this.#exchangeAt && io.admission.permits("optional");

@@ -35,23 +35,26 @@ const addressesMax = 64;
  * Specification: docs/internals/protocol/membership.md, "Neighbors".
  */
 export class Views {
+  readonly #neighbors: Neighbor[] = [];
   /** The active view, ordered by slot. Copy it before any call that may change it. */
-  readonly neighbors: Neighbor[] = [];
+  readonly neighbors: readonly Neighbor[] = this.#neighbors;
+  readonly #passive: Contact[] = [];
   /** The passive view, in no order. */
-  readonly passive: Contact[] = [];
+  readonly passive: readonly Contact[] = this.#passive;
   readonly neighborsMax: number;
   readonly #self: Contact;
   readonly #config: OverlayConfig;
   readonly #random: Random;
   readonly #isUndialable: (id: PeerId) => boolean;
+  readonly #addresses: Address[] = [];
   /** Addresses where peers should be whose ids are unknown. */
-  readonly addresses: Address[] = [];
+  readonly addresses: readonly Address[] = this.#addresses;
   /** Contacts and addresses asked in the current search for neighbors. */
   readonly #tried = new Set<PeerId | Address>();
   /** What {@link rememberUntried} has taken in the current search. */
   readonly #offered = new Set<PeerId | Address>();
   /** Contacts sent in the last shuffle. */
-  #told: readonly Contact[] = [];
+  #lastShuffled: readonly Contact[] = [];
   /** The contacts that were last evicted from the passive view. */
   readonly #ousted: Contact[] = [];
 
@@ -65,30 +68,30 @@ export class Views {
   }
 
   get isFull(): boolean {
-    return this.neighbors.length >= this.neighborsMax;
+    return this.#neighbors.length >= this.neighborsMax;
   }
 
   /** Whether this peer has fewer than half of the neighbors that it may have. */
   get isShort(): boolean {
-    return this.neighbors.length * 2 < this.neighborsMax;
+    return this.#neighbors.length * 2 < this.neighborsMax;
   }
 
   neighbor(id: PeerId): Neighbor | undefined {
-    return this.neighbors.find(({ contact }) => contact.id === id);
+    return this.#neighbors.find(({ contact }) => contact.id === id);
   }
 
   /** Adds a neighbor, in the lowest free slot. */
   addNeighbor(linked: Omit<Neighbor, "slot">): Neighbor {
     let slot = 0;
-    while (this.neighbors[slot]?.slot === slot) slot++;
+    while (this.#neighbors[slot]?.slot === slot) slot++;
     const neighbor = { ...linked, slot, isCongested: false };
-    this.neighbors.splice(slot, 0, neighbor);
+    this.#neighbors.splice(slot, 0, neighbor);
     this.forget(linked.contact.id);
     return neighbor;
   }
 
   removeNeighbor(neighbor: Neighbor): void {
-    this.neighbors.splice(this.neighbors.indexOf(neighbor), 1);
+    this.#neighbors.splice(this.#neighbors.indexOf(neighbor), 1);
   }
 
   /**
@@ -96,17 +99,17 @@ export class Views {
    * there are two or more; else those that share an IP with two or more others; else all.
    */
   expendable(ip: string): readonly Neighbor[] {
-    const on = (one: string) => this.neighbors.filter((neighbor) => neighbor.ip === one);
+    const on = (one: string) => this.#neighbors.filter((neighbor) => neighbor.ip === one);
     const own = on(ip);
     if (own.length >= fairShare) return own;
-    const crowd = this.neighbors.filter((neighbor) => on(neighbor.ip).length > fairShare);
-    return crowd.length > 0 ? crowd : this.neighbors;
+    const crowd = this.#neighbors.filter((neighbor) => on(neighbor.ip).length > fairShare);
+    return crowd.length > 0 ? crowd : this.#neighbors;
   }
 
   /** The neighbor to evict for a much nearer contact; undefined if there is none, or slots are free. */
   replacedBy(now: number, ip: string, rttMs: number): Neighbor | undefined {
     if (!this.isFull) return undefined;
-    const farthestFirst = [...this.neighbors].sort((a, b) => b.rttMs - a.rttMs);
+    const farthestFirst = [...this.#neighbors].sort((a, b) => b.rttMs - a.rttMs);
     const expendable = this.expendable(ip);
     return farthestFirst
       .slice(farKept)
@@ -116,7 +119,9 @@ export class Views {
 
   /** Whether a much nearer contact could replace a neighbor. */
   hasFarNeighbors(now: number): boolean {
-    return this.neighbors.filter(({ rttMs, since }) => rttMs > nearerMs && now - since >= measuringMs).length > farKept;
+    return (
+      this.#neighbors.filter(({ rttMs, since }) => rttMs > nearerMs && now - since >= measuringMs).length > farKept
+    );
   }
 
   /**
@@ -125,7 +130,7 @@ export class Views {
    * contact sent in the last shuffle, or else a random one.
    */
   remember(contact: Contact): void {
-    const { passive } = this;
+    const passive = this.#passive;
     const { id, address } = contact;
     const max = this.#config.passiveViewMax;
     const isAt = (one: Contact) => one.address === address && !this.#isUndialable(id) && !this.#isUndialable(one.id);
@@ -133,7 +138,7 @@ export class Views {
     let index = passive.findIndex((one) => one.id === id || isAt(one));
     if (index < 0 && passive.length < max) index = passive.length;
     if (index < 0) {
-      index = passive.findIndex((one) => this.#told.some((other) => other.id === one.id));
+      index = passive.findIndex((one) => this.#lastShuffled.some((other) => other.id === one.id));
       if (index < 0) index = this.#random.below(max);
       this.#ousted.push(passive[index]!);
       if (this.#ousted.length > oustedMax) this.#ousted.shift();
@@ -151,7 +156,7 @@ export class Views {
     const before = this.#offered.size;
     for (const contact of contacts) {
       const place = this.#isUndialable(contact.id) ? contact.id : contact.address;
-      const isLinked = this.neighbors.some(({ contact: { id, address } }) => id === contact.id || address === place);
+      const isLinked = this.#neighbors.some(({ contact: { id, address } }) => id === contact.id || address === place);
       if (isLinked || this.#offered.has(place) || this.#tried.has(contact.id)) continue;
       this.#offered.add(place);
       this.remember(contact);
@@ -162,41 +167,41 @@ export class Views {
   /** Offers the n-th of a stream of contacts. Each has the same chance to be in the passive view (reservoir sampling). */
   sample(contact: Contact, n: number): void {
     const max = this.#config.passiveViewMax;
-    if (this.passive.length < max || this.#random.below(n) < max) this.remember(contact);
+    if (this.#passive.length < max || this.#random.below(n) < max) this.remember(contact);
   }
 
   /**
    * Contacts to send in a shuffle. Neighbors are sent only if contacts are few. Otherwise peers would link to their
    * neighbors' neighbors, and the network would split into cliques.
    */
-  tell(): readonly Contact[] {
-    const contacts = sample(this.#random, this.passive, contactsNamed);
-    const neighbors = sample(this.#random, this.neighbors, contactsNamed - contacts.length);
-    this.#told = [...contacts, ...neighbors.map(({ contact }) => contact)];
-    return this.#told;
+  pickForShuffle(): readonly Contact[] {
+    const contacts = sample(this.#random, this.#passive, contactsNamed);
+    const neighbors = sample(this.#random, this.#neighbors, contactsNamed - contacts.length);
+    this.#lastShuffled = [...contacts, ...neighbors.map(({ contact }) => contact)];
+    return this.#lastShuffled;
   }
 
   /** Removes a contact from the passive view. */
   forget(id: PeerId): void {
-    const index = this.passive.findIndex((one) => one.id === id);
-    if (index >= 0) this.passive.splice(index, 1);
+    const index = this.#passive.findIndex((one) => one.id === id);
+    if (index >= 0) this.#passive.splice(index, 1);
   }
 
   /** Remembers the address of a peer. If there are too many, it replaces the newest one. */
   rememberAddress(address: Address): void {
-    if (address === this.#self.address || this.addresses.includes(address)) return;
-    if (this.addresses.length >= addressesMax) this.addresses.pop();
-    this.addresses.push(address);
+    if (address === this.#self.address || this.#addresses.includes(address)) return;
+    if (this.#addresses.length >= addressesMax) this.#addresses.pop();
+    this.#addresses.push(address);
   }
 
   forgetAddress(address: Address): void {
-    const index = this.addresses.indexOf(address);
-    if (index >= 0) this.addresses.splice(index, 1);
+    const index = this.#addresses.indexOf(address);
+    if (index >= 0) this.#addresses.splice(index, 1);
   }
 
   /** A random contact of the passive view; undefined if it is empty. */
   anyContact(): Contact | undefined {
-    return sample(this.#random, this.passive, 1)[0];
+    return sample(this.#random, this.#passive, 1)[0];
   }
 
   /**
@@ -204,7 +209,7 @@ export class Views {
    * the peer that sent them.
    */
   withOusted(): Contact[] {
-    return [...new Set([...this.passive, ...this.#ousted])];
+    return [...new Set([...this.#passive, ...this.#ousted])];
   }
 
   /** Starts a new search for neighbors, in which no contact has been tried. */
@@ -220,9 +225,9 @@ export class Views {
    */
   tryNext(preferred?: Contact): Contact | Address | undefined {
     const isUntried = (one: Contact | Address) => !this.#tried.has(keyOf(one));
-    const isUnlinked = (one: Address) => this.neighbors.every(({ contact }) => contact.address !== one);
-    const addresses = this.isShort || this.passive.length === 0 ? this.addresses.filter(isUnlinked) : [];
-    const untried = this.passive.filter(isUntried);
+    const isUnlinked = (one: Address) => this.#neighbors.every(({ contact }) => contact.address !== one);
+    const addresses = this.isShort || this.#passive.length === 0 ? this.#addresses.filter(isUnlinked) : [];
+    const untried = this.#passive.filter(isUntried);
     const choices: readonly (Contact | Address)[] = untried.length > 0 ? untried : addresses.filter(isUntried);
     const next = untried.find((one) => one === preferred) ?? sample(this.#random, choices, 1)[0];
     if (next !== undefined) this.#tried.add(keyOf(next));

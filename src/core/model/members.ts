@@ -5,7 +5,7 @@ import type { Accusation, PeerRecord, PeerStatus } from "./record.js";
 /** What other components read from the directory. */
 export interface Members {
   /** Peers that can accuse another peer. 1 if directories hold neighbors only: then each peer judges alone. */
-  readonly observers: number;
+  readonly possibleAccusers: number;
   /** Number of peers that are alive or suspect. */
   readonly present: number;
   /** The digest of the directory, as a frame. */

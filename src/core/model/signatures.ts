@@ -24,11 +24,11 @@ export interface Signatures {
   /** Adds the signature to one of this peer's own statements. */
   sign<Own extends Statement>(statement: Own): Own;
   /** Takes a tenth of a millisecond, so cheaper checks should come first. */
-  judge(statement: Statement): Verdict;
+  verify(statement: Statement): Verdict;
 }
 
 /** For networks without a secret: nothing is signed, and everything is accepted. */
 export const noSignatures: Signatures = {
   sign: (statement) => statement,
-  judge: () => "believed",
+  verify: () => "believed",
 };

@@ -64,7 +64,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
   #retests = 0;
   #failures = 0;
   #isOn: boolean;
-  #hasTold = false;
+  #hasWarned = false;
   #wasDialed = false;
 
   constructor(self: HelloSelf, isOn: boolean, sources: DialabilitySources, io: ComponentContext<DialabilityEvent>) {
@@ -90,7 +90,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
   }
 
   /** An accusation may mean that this peer is unreachable, so it starts a test, unless local load explains it. */
-  accusedBy(now: number, accuser: Contact): void {
+  onAccused(now: number, accuser: Contact): void {
     const isExplained = this.#wasDialed && !this.io.admission.permits("optional");
     // An accuser behind NAT cannot test. If no test has passed yet, fall back on the neighbors.
     const others = this.#wasDialed ? [] : this.#capableNeighbors();
@@ -100,7 +100,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
   }
 
   /** This peer has a new address. */
-  moved(now: number): void {
+  onAddressChanged(now: number): void {
     this.#sites.clear();
     this.#wasDialed = false;
     this.closeAll();
@@ -120,12 +120,12 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
     this.say(now, test, "asked");
   }
 
-  reported(now: number, standing: PooledConnection, { address, outcome }: DialReport): void {
+  onReport(now: number, standing: PooledConnection, { address, outcome }: DialReport): void {
     const test = this.all.find(({ tester, state }) => state === "asked" && tester.id === standing.hello.self.id);
     if (test === undefined || address !== this.self.contact.address) return;
     this.close(test);
     this.#wasDialed ||= outcome === "answered";
-    if (outcome !== "answered") this.#missed(now, test.tester, outcome);
+    if (outcome !== "answered") this.#onTestFailed(now, test.tester, outcome);
     else if (test.tester.id === this.#witness?.id) {
       this.#witness = undefined;
       this.setDue(never);
@@ -187,7 +187,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
     this.begin(now, this.io.dial(tester.address, tester.id), { tester });
   }
 
-  #missed(now: number, tester: Contact, outcome: Exclude<DialOutcome, "answered">): void {
+  #onTestFailed(now: number, tester: Contact, outcome: Exclude<DialOutcome, "answered">): void {
     if (this.#witness === undefined) {
       this.#witness = tester;
       this.setDue(now);
@@ -197,8 +197,8 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
     if (outcome === "silent" && this.io.load.stalledMs(now - timeoutMs) > 0) return;
     // This tester may share this peer's NAT, so its failure proves nothing. A relay retests.
     if (isUndialable(this.#sources.members.get(tester.id)) && this.#sources.anyRelay() !== undefined) return;
-    if (++this.#failures < 2 || this.#hasTold) return;
-    this.#hasTold = true;
+    if (++this.#failures < 2 || this.#hasWarned) return;
+    this.#hasWarned = true;
     const { address } = this.self.contact;
     const message =
       `${tester.address} cannot dial this peer at ${address}: ${causes[outcome]}. This peer stays a full member, on ` +

@@ -53,7 +53,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
   readonly #relays = new Map<PeerId, Contact>();
   readonly #shunnedUntil = new Map<PeerId, number>();
   /** The relays in the record. Undefined while this peer needs none. */
-  #told: string | undefined;
+  #announced: string | undefined;
 
   constructor(self: HelloSelf, sources: RelaysSources, io: ComponentContext<RelaysEvent>) {
     super("greet-relays", timeoutMs, self, io);
@@ -71,28 +71,28 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
   /** Starts using relays. The witness and the neighbors are connected already, so they can be announced at once. */
   start(now: number, witness: Contact): void {
     for (const contact of [witness, ...this.#capableNeighbors()]) {
-      if (this.#relays.size < relaysMax && this.#suits(contact)) this.#relays.set(contact.id, contact);
+      if (this.#relays.size < relaysMax && this.#isEligible(contact)) this.#relays.set(contact.id, contact);
     }
-    this.#tell(now);
+    this.#announce(now);
     this.setDue(now);
   }
 
   /** This peer can be dialed, or leaves. */
   stop(): void {
     this.#relays.clear();
-    this.#told = undefined;
+    this.#announced = undefined;
     this.closeAll();
     this.setDue(never);
   }
 
   /** Rechecks the relays now if this peer is one of them. Its connection has ended, or its record has changed. */
-  doubt(now: number, id: PeerId): void {
+  recheck(now: number, id: PeerId): void {
     if (this.#relays.has(id)) this.setDue(Math.min(this.dueAt, now));
   }
 
   /** A new neighbor is evidently reachable, so it becomes a candidate again even if it has failed before. */
   neighborUp(now: number, { contact }: Neighbor): void {
-    if (this.#told === undefined || this.#relays.size >= relaysMax) return;
+    if (this.#announced === undefined || this.#relays.size >= relaysMax) return;
     this.#shunnedUntil.delete(contact.id);
     this.setDue(now);
   }
@@ -106,7 +106,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     // Add the relay before closing the link. Otherwise the pool would close the connection as unwanted.
     if (isRelay && (this.#relays.has(id) || this.#relays.size < relaysMax)) this.#relays.set(id, greeting.relay);
     this.close(greeting);
-    if (isRelay) this.#tell(now);
+    if (isRelay) this.#announce(now);
     else this.failed(now, greeting, "garbage");
   }
 
@@ -115,12 +115,12 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     if (this.dueAt > now) return;
     this.setDue(now + this.#sources.probeIntervalMs);
     for (const relay of [...this.#relays.values()]) {
-      if (this.#suits(relay)) this.#greet(now, relay);
+      if (this.#isEligible(relay)) this.#greet(now, relay);
       else this.#relays.delete(relay.id);
     }
     const missing = relaysMax - new Set([...this.#relays.keys(), ...this.all.map(({ relay }) => relay.id)]).size;
     if (missing > 0) for (const candidate of this.#candidates(now).slice(0, missing)) this.#greet(now, candidate);
-    this.#tell(now);
+    this.#announce(now);
   }
 
   protected failed(now: number, { relay }: Greeting, reason: DownReason): void {
@@ -135,7 +135,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
   }
 
   /** Whether a peer can be a relay. Observers can't, because they may leave at any moment. */
-  #suits({ id, address }: Contact): boolean {
+  #isEligible({ id, address }: Contact): boolean {
     const record = this.#sources.members.get(id);
     if (record === undefined) return true;
     return record.address === address && !record.hasLeft && !isUndialable(record) && !this.#sources.isObserver(record);
@@ -157,7 +157,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     }
     const all = [...this.#capableNeighbors(), ...this.#othersFirst(sample(this.io.random, others, others.length))];
     const isNew = (one: Contact) => !this.#relays.has(one.id) && (this.#shunnedUntil.get(one.id) ?? 0) <= now;
-    return [...new Map(all.filter((one) => isNew(one) && this.#suits(one)).map((one) => [one.id, one])).values()];
+    return [...new Map(all.filter((one) => isNew(one) && this.#isEligible(one)).map((one) => [one.id, one])).values()];
   }
 
   /** Sorts peers at this peer's site last: they are probably behind the same NAT, and may not know it yet. */
@@ -167,10 +167,10 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
   }
 
   /** Without any relay, the last ones stay in the record: most likely this peer is cut off, and they will be back. */
-  #tell(now: number): void {
+  #announce(now: number): void {
     const relays = [...this.#relays.values()].map(({ address }) => address);
-    if (this.#told !== undefined && (relays.length === 0 || relays.join() === this.#told)) return;
-    this.#told = relays.join();
+    if (this.#announced !== undefined && (relays.length === 0 || relays.join() === this.#announced)) return;
+    this.#announced = relays.join();
     this.io.emit(now, { type: "relays-changed", relays });
   }
 }

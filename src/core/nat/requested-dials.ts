@@ -53,7 +53,7 @@ export class RequestedDials extends PendingExchanges<RequestedDial> {
   readonly #sources: RequestedDialsSources;
   /** Rate limits for requested dials, because a malicious member could advertise a victim's address. */
   readonly #tests = new TokenBucket(10, 100);
-  readonly #calls = new TokenBucket(100, 1_000);
+  readonly #reverseDials = new TokenBucket(100, 1_000);
   #hasLeft = false;
 
   constructor(self: HelloSelf, sources: RequestedDialsSources, io: ComponentContext<never>) {
@@ -62,7 +62,7 @@ export class RequestedDials extends PendingExchanges<RequestedDial> {
   }
 
   /** A peer wants to know whether it can be dialed. */
-  test(now: number, standing: PooledConnection, { address }: DialRequest): void {
+  onTestRequest(now: number, standing: PooledConnection, { address }: DialRequest): void {
     if (!this.#isAddressOf(standing, address)) return;
     if (!mayName(standing, address)) {
       // Report a failure without dialing. The peer may advertise a local address by mistake, and then needs relays.
@@ -71,18 +71,18 @@ export class RequestedDials extends PendingExchanges<RequestedDial> {
     }
     const asker = standing.hello.self.id;
     const isUnderWay = this.all.some((one) => one.asker === asker && one.reportTo !== undefined);
-    if (isUnderWay || !this.#hasRoom || !this.#tests.take(now, 1)) return;
+    if (isUnderWay || !this.#hasCapacity || !this.#tests.take(now, 1)) return;
     const timeoutMs = Math.min(testMaxMs, this.#sources.checkTimeoutMs);
     this.begin(now, this.io.dial(address), { asker, address, since: now, reportTo: standing, timeoutMs });
   }
 
   /** Handles a reverse dial request: connects back if it is for this peer, and otherwise forwards it as a relay. */
-  called(now: number, standing: PooledConnection, call: Call): void {
+  onReverseDialRequest(now: number, standing: PooledConnection, call: Call): void {
     const { links, meetings } = this.#sources;
     const { to, from, meeting } = call;
     const isFromCaller = from.id === standing.hello.self.id;
     if (isFromCaller && !this.#isAddressOf(standing, from.address)) return;
-    if (to === this.self.contact.id) this.#callBack(now, standing, call);
+    if (to === this.self.contact.id) this.#connectBack(now, standing, call);
     else if (!isFromCaller) return;
     else if (!links.sendTo(to, call)) links.sendOnConnection(standing, { type: "call-failed", to });
     else if (meeting !== undefined) meetings?.host(meeting);
@@ -111,7 +111,7 @@ export class RequestedDials extends PendingExchanges<RequestedDial> {
     if (reason !== "local") this.#report(dial, outcomes[reason]);
   }
 
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     return !this.#hasLeft && this.all.length < dialsMax;
   }
 
@@ -123,7 +123,7 @@ export class RequestedDials extends PendingExchanges<RequestedDial> {
     return address === self.address || address === this.#sources.members.get(self.id)?.address;
   }
 
-  #callBack(now: number, relay: PooledConnection, { from, meeting }: Call): void {
+  #connectBack(now: number, relay: PooledConnection, { from, meeting }: Call): void {
     const address = meeting === undefined ? from.address : relay.hello.self.address;
     if (!mayName(relay, address)) return;
     const isMeeting = meeting !== undefined;
@@ -132,7 +132,7 @@ export class RequestedDials extends PendingExchanges<RequestedDial> {
       one.isMeeting === isMeeting &&
       one.state !== "parting" &&
       (now - one.since < sameCallMs || one.address === address);
-    if (this.all.some(isSame) || !this.#hasRoom || !this.#calls.take(now, 1)) return;
+    if (this.all.some(isSame) || !this.#hasCapacity || !this.#reverseDials.take(now, 1)) return;
     const link = meeting === undefined ? this.io.dial(address) : this.#sources.links.meet(address, meeting);
     if (link === undefined) return;
     this.begin(now, link, { asker: from.id, address, since: now, isMeeting, reportTo: undefined });

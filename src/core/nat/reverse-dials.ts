@@ -74,7 +74,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
   /** Rate limits for failed dials, by address. Invented peers may all name the address of a victim. */
   readonly #failures = new Map<Address, TokenBucket>();
   /** The addresses of peers that are suspect or gone. Records may still name them as relays. */
-  readonly #ailing = new Map<Address, true>();
+  readonly #unhealthy = new Map<Address, true>();
 
   constructor(self: HelloSelf, sources: ReverseDialsSources, io: ComponentContext<never>) {
     super("call-through-relays", askTimeoutMs, self, io);
@@ -84,7 +84,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
   /**
    * Requests a connection to a peer. The work starts from the timer, to avoid reentering the component that is dialing.
    */
-  want(now: number, id: PeerId): void {
+  request(now: number, id: PeerId): void {
     if (this.#searches.has(id)) return;
     const fresh = { untried: [], asks: 0, failedRounds: 0, isSentByMe: false, hasLinklessRelay: false };
     this.#searches.set(id, { id, nextAt: now, ownAddress: "untried", ...fresh });
@@ -92,17 +92,17 @@ export class ReverseDials extends PendingExchanges<Ask> {
   }
 
   /** A peer has connected back, or has a new record: earlier answers of its relays no longer count. */
-  outdate(now: number, id: PeerId): void {
+  restart(now: number, id: PeerId): void {
     const search = this.#searches.get(id);
     if (search === undefined) return;
     this.#end(search);
-    if (this.#sources.links.isCalled(id)) this.want(now, id);
+    if (this.#sources.links.isCalled(id)) this.request(now, id);
   }
 
   /** The status of the peer at this address has changed. Relays that are not alive are asked last. */
-  statusChanged(address: Address, isAlive: boolean): void {
-    if (isAlive) this.#ailing.delete(address);
-    else lruSet(this.#ailing, address, true, addressesMax);
+  onStatusChanged(address: Address, isAlive: boolean): void {
+    if (isAlive) this.#unhealthy.delete(address);
+    else lruSet(this.#unhealthy, address, true, addressesMax);
   }
 
   /** The hello of a relay, or of whoever is at the peer's own address. */
@@ -127,7 +127,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
   }
 
   /** A relay has no link to the peer. */
-  refused(now: number, standing: PooledConnection, { to }: CallFailed): void {
+  onRelayRefused(now: number, standing: PooledConnection, { to }: CallFailed): void {
     const { links } = this.#sources;
     const ask = this.all.find(
       (one) => one.search.id === to && one.isRelay && links.standingOf(one.links[0]!) === standing,
@@ -135,7 +135,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
     if (ask === undefined) return;
     ask.search.hasLinklessRelay = true;
     this.close(ask);
-    this.#goOn(now, ask.search);
+    this.#onRelayFailed(now, ask.search);
   }
 
   override timeout(now: number): void {
@@ -160,7 +160,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
       failures.take(now, 1);
       lruSet(this.#failures, address, failures, addressesMax);
     }
-    if (isRelay) this.#goOn(now, search);
+    if (isRelay) this.#onRelayFailed(now, search);
     else if (search.ownAddress === "last") this.#fail(now, search, "unreachable");
     else {
       search.ownAddress = "failed";
@@ -190,7 +190,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
     const { links, members } = this.#sources;
     const { id } = search;
     if (search.untried.length === 0) {
-      const rank = (relay: Address) => Number(this.#ailing.has(relay));
+      const rank = (relay: Address) => Number(this.#unhealthy.has(relay));
       search.untried = relaysOf(members.get(id))
         .sort((a, b) => rank(a) - rank(b))
         .reverse();
@@ -206,7 +206,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
       return;
     }
     const isNear = siteOf(members.get(id)?.address ?? this.self.contact.address) === siteOf(this.self.contact.address);
-    const goesFirst = isNear || links.isUndialable || search.untried.every((relay) => this.#ailing.has(relay));
+    const goesFirst = isNear || links.isUndialable || search.untried.every((relay) => this.#unhealthy.has(relay));
     if (search.asks > 0) this.#tryOwnAddress(now, search);
     else if (goesFirst && search.ownAddress === "untried" && this.#tryOwnAddress(now, search)) {
       search.nextAt = now + this.io.load.scale(headStartMs);
@@ -218,13 +218,13 @@ export class ReverseDials extends PendingExchanges<Ask> {
     if (relay === this.self.contact.address) {
       search.isSentByMe = links.sendTo(id, this.#callTo(id, undefined));
       search.hasLinklessRelay ||= !search.isSentByMe;
-      if (!search.isSentByMe) this.#goOn(now, search);
+      if (!search.isSentByMe) this.#onRelayFailed(now, search);
       return;
     }
     const earlier = this.all.find((one) => one.search === search && one.isRelay && one.address === relay);
     if (earlier?.state === "asked") this.close(earlier);
     else if (earlier !== undefined) return;
-    if (!this.#dial(now, search, relay, true)) this.#goOn(now, search);
+    if (!this.#dial(now, search, relay, true)) this.#onRelayFailed(now, search);
     // Try the next relay soon. This one may be frozen or have moved, and a health check would time out waiting for it.
     else if (search.untried.length > 0) search.nextAt = now + this.io.delays.timeoutMs(undefined, now, headStartMs, 2);
   }
@@ -234,7 +234,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
    * connections.
    */
   #mustWait(now: number, search: Search): boolean {
-    const isOpen = (ask: Ask): boolean => ask.search === search && ask.isRelay && !this.#ailing.has(ask.address);
+    const isOpen = (ask: Ask): boolean => ask.search === search && ask.isRelay && !this.#unhealthy.has(ask.address);
     return this.all.some(isOpen) && !this.io.admission.takeHedge(now);
   }
 
@@ -246,7 +246,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
   }
 
   /** A relay has failed. Tries the next one, starts another round, or gives up. */
-  #goOn(now: number, search: Search): void {
+  #onRelayFailed(now: number, search: Search): void {
     const { checkTimeoutMs } = this.#sources;
     const isDialing = this.#tryOwnAddress(now, search);
     if (search.untried.length > 0) search.nextAt = now;

@@ -208,7 +208,7 @@ export class Sessions {
     if (frame.to !== contact.id) this.#forward(now, from, frame);
     else if (frame.toEpoch !== epoch) return;
     else if (frame.type === "receipt") this.table.find(frame.by, frame.byEpoch)?.acked(now, route, frame.seq);
-    else if (frame.batch.origin === from || this.context.self.signatures.judge(frame) === "believed") {
+    else if (frame.batch.origin === from || this.context.self.signatures.verify(frame) === "believed") {
       const { origin: id, epoch: itsEpoch, address } = frame.batch;
       if (id === contact.id) return;
       const session = this.table.open({ id, epoch: itsEpoch, address });

@@ -42,17 +42,21 @@ export class InFlight {
  */
 export class FlowStartLimiter {
   /** The number of connected peers. */
-  receiverCount = 0;
+  #receiverCount = 0;
   #bytes = 0;
   readonly #untracked: InFlight[] = [];
   #untrackedSince = 0;
   /** Whether a flow was held back since the last ack. Only an ack then shows that untracked frames have left. */
   #awaitsAck = false;
 
+  setReceiverCount(count: number): void {
+    this.#receiverCount = count;
+  }
+
   /** How many unacknowledged bytes a flow may have. At least a slice, and infinite once it has started. */
   limitBytes(now: number, flow: InFlight): number {
     this.#expire(now);
-    if (this.receiverCount <= unlimitedMax) return Number.POSITIVE_INFINITY;
+    if (this.#receiverCount <= unlimitedMax) return Number.POSITIVE_INFINITY;
     const bytes = admitted(now, flow);
     const hasStarted = bytes >= firstWindowBytes || this.#bytes - onWire(flow) <= firstWindowBytes;
     this.#awaitsAck ||= !hasStarted;

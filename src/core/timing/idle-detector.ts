@@ -2,7 +2,7 @@
 import { longAgo } from "./timers.js";
 
 /** A peer counts as idle if nothing has changed for this long. */
-const stillAfterMs = 30_000;
+const idleAfterMs = 30_000;
 /** Pauses are this many times longer while a peer is idle. */
 export const idleFactor = 4;
 
@@ -12,13 +12,13 @@ export class IdleDetector {
 
   /** Something has changed here, or is different elsewhere. @returns whether the peer was idle before */
   markActive(now: number): boolean {
-    const wasStill = this.factor(now) > 1;
+    const wasIdle = this.factor(now) > 1;
     this.#activeAt = now;
-    return wasStill;
+    return wasIdle;
   }
 
   /** The factor for the intervals of periodic maintenance. */
   factor(now: number): number {
-    return now - this.#activeAt >= stillAfterMs ? idleFactor : 1;
+    return now - this.#activeAt >= idleAfterMs ? idleFactor : 1;
   }
 }

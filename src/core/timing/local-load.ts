@@ -5,6 +5,7 @@
  * Dadgar, Phillips, Currey, DSN-W 2018). The peers of a slow process often share its machine, and the work that
  * timeouts cause would keep them all slow.
  */
+import type { Writable } from "../writable.js";
 
 /** A timer that is this late shows a stall. Garbage collection and ordinary handlers stay below it. */
 const stallMinMs = 150;
@@ -45,8 +46,9 @@ interface Stall {
  * Specification: docs/internals/protocol/timing.md, "Local load".
  */
 export class LocalLoad {
+  readonly #writable: Writable<LocalLoad> = this;
   /** The mean lateness of the last few timers. */
-  lagMs = 0;
+  readonly lagMs: number = 0;
   #score = 0;
   #now = Number.NEGATIVE_INFINITY;
   #firedAt = Number.NEGATIVE_INFINITY;
@@ -81,7 +83,7 @@ export class LocalLoad {
     this.#firedAt = now;
     this.advance(now);
     // Cap each sample, so that a single long stall does not count as overload.
-    this.lagMs = Math.floor((3 * this.lagMs + Math.min(stallMinMs, lateMs)) / 4);
+    this.#writable.lagMs = Math.floor((3 * this.lagMs + Math.min(stallMinMs, lateMs)) / 4);
     if (this.lagMs >= overloadedScore * pointMs) this.penalize(now);
     else this.#score = Math.max(this.#score, this.lagMs / pointMs);
   }

@@ -79,8 +79,7 @@ export class PeerDelays {
 
   /** A probe is under way. Its age shows a growing queue before its reply does. */
   probed(now: number, id: PeerId): void {
-    const known = this.#peers.get(id);
-    if (known !== undefined) known.probedAt ??= now;
+    this.#peers.get(id)?.onProbeSent(now);
   }
 
   /** Payload arrives from a peer. The reply to a probe may be minutes behind it, so the probe's age is the sample. */

@@ -1,4 +1,5 @@
 /** The round-trip estimator of RFC 6298, section 2. */
+import type { Writable } from "../writable.js";
 
 const alpha = 1 / 8;
 const beta = 1 / 4;
@@ -13,14 +14,15 @@ const baseGain = 1 / 32;
 
 /** The round trips to one peer. */
 export class RoundTrip {
-  srttMs: number;
-  rttvarMs: number;
+  readonly #writable: Writable<RoundTrip> = this;
+  readonly srttMs: number;
+  readonly rttvarMs: number;
   /** The round trip without queueing. */
-  baseMs: number;
-  lastMs: number;
-  measuredAt: number;
+  readonly baseMs: number;
+  readonly lastMs: number;
+  readonly measuredAt: number;
   /** When the oldest unanswered probe was sent. */
-  probedAt: number | undefined = undefined;
+  readonly probedAt: number | undefined = undefined;
 
   constructor(now: number, firstMs: number) {
     this.srttMs = this.baseMs = this.lastMs = firstMs;
@@ -28,15 +30,19 @@ export class RoundTrip {
     this.measuredAt = now;
   }
 
+  onProbeSent(now: number): void {
+    this.#writable.probedAt ??= now;
+  }
+
   measured(now: number, rttMs: number): void {
     const periods = rttMs < this.srttMs ? Math.floor((now - this.measuredAt) / Math.max(samplePeriodMs, rttMs)) : 1;
     for (let left = Math.min(repeatsMax, Math.max(1, periods)); left > 0; left--) {
-      this.rttvarMs += beta * (Math.abs(this.srttMs - rttMs) - this.rttvarMs);
-      this.srttMs += alpha * (rttMs - this.srttMs);
+      this.#writable.rttvarMs += beta * (Math.abs(this.srttMs - rttMs) - this.rttvarMs);
+      this.#writable.srttMs += alpha * (rttMs - this.srttMs);
     }
-    this.baseMs = Math.min(rttMs, this.baseMs + baseGain * (rttMs - this.baseMs));
-    this.lastMs = rttMs;
-    this.probedAt = undefined;
-    this.measuredAt = now;
+    this.#writable.baseMs = Math.min(rttMs, this.baseMs + baseGain * (rttMs - this.baseMs));
+    this.#writable.lastMs = rttMs;
+    this.#writable.probedAt = undefined;
+    this.#writable.measuredAt = now;
   }
 }

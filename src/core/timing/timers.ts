@@ -1,4 +1,5 @@
 /** The timers of one peer. Each component adds its own with their handlers: search for a name to find the component. */
+import type { Writable } from "../writable.js";
 import { LocalLoad } from "./local-load.js";
 
 /**
@@ -13,10 +14,11 @@ const timerNames = [
 
   // membership/
   "expire-handshakes",
-  "shuffle-contacts", // IDLE: every 10 s; 40 s while still
+  "shuffle-contacts", // IDLE: every 10 s; 40 s while quiet
   "redial-lost-peers", // for a day after a loss, with pauses that grow to 8 min
   "search-neighbors", // IDLE while there is room for a neighbor: pauses grow to 60 s, or 2 s without any neighbor
 
+  // nat/
   "test-own-address",
   "greet-relays", // IDLE if this peer can't be dialed: every second (`probeIntervalMs`)
 
@@ -27,14 +29,14 @@ const timerNames = [
   // membership/registration.ts
   "register-with-seeds", // IDLE if there are seeds: every 17 s or so, after two thirds of a lease
 
-  // directory/, failure/, sync/
+  // directory/, failure/, anti-entropy/
   "check-join",
   "refute-claims",
-  "send-pulse", // IDLE: every 10 s; 40 s while still. Only the peer with the lowest id sends it
+  "send-pulse", // IDLE: every 10 s; 40 s while quiet. Only the peer with the lowest id sends it
   "expire-checks",
-  "check-next-peer", // IDLE: every 2 s (`sweepIntervalMs`); 8 s while still
+  "check-next-peer", // IDLE: every 2 s (`sweepIntervalMs`); 8 s while quiet
   "judge-suspects",
-  "compare-with-neighbor", // IDLE: every 2 s (`reconcileIntervalMs`); 8 s while still
+  "compare-with-neighbor", // IDLE: every 2 s (`reconcileIntervalMs`); 8 s while quiet
   "bury-unmentioned-peers",
   "forget-ended-peers", // every 10 s while the directory has dead peers, or those that left
   "call-stranger",
@@ -50,7 +52,7 @@ const timerNames = [
   "close-direct-links",
   "retransmit",
 
-  // state/
+  // maps/
   "send-entries",
   "tidy-entries", // IDLE if the maps have entries: every 60 s
   "work-on-entries",
@@ -72,7 +74,7 @@ const timerNames = [
 
   // links/connection-pool.ts
   "tend-links", // IDLE: 1 s after a shuffle or a check has opened a channel
-  "close-idle-links", // IDLE while a standing link has no channel: every 10 s
+  "close-idle-links", // IDLE while a pooled connection has no channel: every 10 s
 
   // fanout/, session/dialer.ts
   "tell-interest",
@@ -119,10 +121,11 @@ class Schedule {
 
 /** One timer. Times are milliseconds of the core's own clock. */
 class Timer {
+  readonly #writable: Writable<Timer> = this;
   /** When it is due; `Infinity` if it is off. Only this class changes it. */
-  at = never;
+  readonly at: number = never;
   /** The last time that it was set to. Its handler can tell from this how late it runs. */
-  dueAt = never;
+  readonly dueAt: number = never;
   readonly #schedule: Schedule;
   readonly #place: number;
 
@@ -146,8 +149,8 @@ class Timer {
       schedule.next = at;
       schedule.isStale = false;
     } else if (this.at === schedule.next) schedule.isStale = true;
-    this.at = schedule.times[this.#place] = schedule.earliest[this.#place] = at;
-    if (at !== never) this.dueAt = at;
+    this.#writable.at = schedule.times[this.#place] = schedule.earliest[this.#place] = at;
+    if (at !== never) this.#writable.dueAt = at;
   }
 
   /** Sets it for periodic work, which may run a little early to share a wakeup: an idle process pays for each. */
@@ -173,6 +176,7 @@ export type { Timer };
  * repeatable.
  */
 export class Timers {
+  readonly #writable: Writable<Timers> = this;
   /** Learns how late the timers fire. */
   readonly load = new LocalLoad();
   readonly #schedule = new Schedule();
@@ -180,7 +184,7 @@ export class Timers {
   readonly #handlers: (TimerHandler | undefined)[] = timerNames.map(() => undefined);
 
   /** When timers last ran. An approximate time for code that gets no `now`. */
-  ranAt = 0;
+  readonly ranAt: number = 0;
 
   /** When the earliest timer is due; `Infinity` if all are off. Cached, because it is read after every input. */
   get next(): number {
@@ -217,14 +221,14 @@ export class Timers {
    * @param afterEach - runs after each handler
    */
   run(now: number, afterEach?: TimerHandler): void {
-    this.ranAt = now;
+    this.#writable.ranAt = now;
     if (this.next <= now) this.load.timerFired(now, now - this.next);
     else this.load.advance(now);
     const { earliest } = this.#schedule;
     for (let place = 0; place < earliest.length; place++) {
       if (earliest[place]! > now) continue;
       const handler = this.#handlers[place];
-      if (handler === undefined) throw new Error(`no part handles the timer ${timerNames[place]}`);
+      if (handler === undefined) throw new Error(`no component handles the timer ${timerNames[place]}`);
       this.#timers[place]!.clear();
       handler(now);
       afterEach?.(now);

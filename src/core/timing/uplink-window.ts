@@ -9,6 +9,7 @@
  * busy process is no delay of the link at all: see `ack-delay.ts`.
  */
 
+import type { Writable } from "../writable.js";
 import { FlowStartLimiter, firstWindowBytes, InFlight, sliceMinBytes } from "./flow-start-limiter.js";
 import type { LocalLoad } from "./local-load.js";
 import { longAgo } from "./timers.js";
@@ -42,19 +43,20 @@ const burstBytes = 131_072;
  * Specification: docs/internals/protocol/connections.md, "The uplink window".
  */
 export class UplinkWindow {
-  bytes = firstWindowBytes;
-  usedBytes = 0;
+  readonly #writable: Writable<UplinkWindow> = this;
+  readonly bytes: number = firstWindowBytes;
+  readonly usedBytes: number = 0;
   /** The number of flows with unacknowledged bytes. */
-  activeCount = 0;
+  readonly activeCount: number = 0;
   /** The last flow whose ack has shown no queue, and the time of that ack. */
-  promptFlow: Flow | undefined;
-  promptAt = longAgo;
+  readonly promptFlow: Flow | undefined;
+  readonly promptAt: number = longAgo;
   /** Whether bursts are forbidden, because acks have shown a long or lasting queue. */
-  isSlow = false;
+  readonly isSlow: boolean = false;
   /** When the current series of window reductions began. `queuedAt` is the time of the last one. */
-  queuedSince = 0;
-  queuedAt = longAgo;
-  readonly fanOut = new FlowStartLimiter();
+  readonly queuedSince: number = 0;
+  readonly queuedAt: number = longAgo;
+  readonly starts = new FlowStartLimiter();
   readonly load: Pick<LocalLoad, "lagMs">;
 
   constructor(load: Pick<LocalLoad, "lagMs">) {
@@ -64,6 +66,35 @@ export class UplinkWindow {
   /** Opens a flow to one receiver. It needs no closing once its bytes are released. */
   open(maxBytes: number): Flow {
     return new Flow(this, maxBytes);
+  }
+
+  /** Counts bytes in flight, and flows that have any. Negative numbers release them. */
+  addUsage(bytes: number, flows: number): void {
+    this.#writable.usedBytes += bytes;
+    this.#writable.activeCount += flows;
+  }
+
+  /** An ack has shown no queue. */
+  onPromptAck(now: number, flow: Flow): void {
+    this.#writable.promptFlow = flow;
+    this.#writable.promptAt = now;
+  }
+
+  /** An ack has shown a queue. A long or lasting one marks the uplink as slow. */
+  onQueue(now: number, isLong: boolean): void {
+    if (now - this.queuedAt > lastingMs) this.#writable.queuedSince = now;
+    this.#writable.isSlow ||= isLong || now - this.queuedSince > 2 * lastingMs;
+    this.#writable.queuedAt = now;
+  }
+
+  /** Enlarges the window. The uplink is fast again once every flow can burst and the last queue is long past. */
+  grow(now: number, bytes: number): void {
+    this.#writable.bytes += bytes;
+    this.#writable.isSlow &&= this.bytes < burstBytes * this.activeCount || now - this.queuedAt < standingMs;
+  }
+
+  resize(bytes: number): void {
+    this.#writable.bytes = bytes;
   }
 }
 
@@ -101,7 +132,7 @@ export class Flow {
 
   /** The size of the slice that may be written now. If it is 0, ask again after this flow's next ack. */
   nextSliceBytes(now: number): number {
-    const limitBytes = Math.min(this.#limitBytes, this.#uplink.fanOut.limitBytes(now, this.#inFlight));
+    const limitBytes = Math.min(this.#limitBytes, this.#uplink.starts.limitBytes(now, this.#inFlight));
     return this.usedBytes < limitBytes ? sliceOf(limitBytes) : 0;
   }
 
@@ -110,7 +141,7 @@ export class Flow {
     const isBurst = this.#mayBurst && bytes <= burstBytes;
     const hasRoom = (isBurst && this.usedBytes < burstBytes) || this.usedBytes < this.#limitBytes;
     if (!hasRoom || (!isBurst && bytes > this.#sliceBytes)) return false;
-    return this.#uplink.fanOut.admitUntracked(now, this.#inFlight, bytes);
+    return this.#uplink.starts.admitUntracked(now, this.#inFlight, bytes);
   }
 
   /** Whole frames need an ack when they add up to this size. */
@@ -127,9 +158,8 @@ export class Flow {
   take(bytes: number): void {
     const before = this.usedBytes;
     if (before === 0) this.#isUnqueued = this.#uplink.usedBytes === 0 && bytes <= this.#sliceBytes;
-    this.#uplink.fanOut.track(this.#inFlight, bytes);
-    this.#uplink.usedBytes += bytes;
-    this.#uplink.activeCount += Math.sign(this.usedBytes) - Math.sign(before);
+    this.#uplink.starts.track(this.#inFlight, bytes);
+    this.#uplink.addUsage(bytes, Math.sign(this.usedBytes) - Math.sign(before));
   }
 
   /** Bytes are acknowledged or given up. */
@@ -151,7 +181,7 @@ export class Flow {
       this.#baseMeasuredAt = now;
     }
     this.#isUnqueued = false;
-    uplink.fanOut.acked(now, this.#inFlight, bytes, delayMs, ackDelayMs);
+    uplink.starts.acked(now, this.#inFlight, bytes, delayMs, ackDelayMs);
     if (now - this.#ackedAt > bunchMs) [this.#ackedBeforeAt, this.#ackedAt] = [this.#ackedAt, now];
     // Subtract waits that the link has not caused. A slice and its ack need four event loop turns, whose lag adds up on
     // a busy machine even without a stall.
@@ -161,8 +191,7 @@ export class Flow {
     const isStalled = ackDelayMs > targetDelayMs && delayMs > targetDelayMs;
     this.#isWaitingForProcess = isStalled && (gain >= 0 || this.usedBytes >= receiveBufferMinBytes);
     if (gain >= 0) {
-      uplink.promptFlow = this;
-      uplink.promptAt = now;
+      uplink.onPromptAck(now, this);
       this.#grow(now, bytes * gain);
     }
     // A stalled process reads one receive buffer in each turn. The rest queues in this connection, and delays no other.
@@ -171,7 +200,7 @@ export class Flow {
     else if (this.#ackedBeforeAt > sentAt + bunchMs) this.#shrink(now, -bytes * gain, sentAt, queuedMs);
     else if (!this.#mayHaveQueued(now, delayMs, queuedMs)) this.#grow(now, bytes);
     else if (uplink.isSlow && uplink.promptAt < sentAt)
-      uplink.bytes = Math.max(windowMinBytes, uplink.bytes + bytes * gain);
+      uplink.resize(Math.max(windowMinBytes, uplink.bytes + bytes * gain));
   }
 
   /**
@@ -207,9 +236,8 @@ export class Flow {
   #grow(now: number, bytes: number): void {
     const uplink = this.#uplink;
     // A window that is not used proves nothing (RFC 7661).
-    if (2 * this.usedBytes >= this.#shareBytes) uplink.bytes += bytes;
+    uplink.grow(now, 2 * this.usedBytes >= this.#shareBytes ? bytes : 0);
     if (2 * this.usedBytes >= this.#capBytes) this.#capBytes = Math.min(this.#maxBytes, this.#capBytes + bytes);
-    uplink.isSlow &&= uplink.bytes < burstBytes * uplink.activeCount || now - uplink.queuedAt < standingMs;
     this.#isPathSlow &&= this.#capBytes < burstBytes;
   }
 
@@ -224,10 +252,9 @@ export class Flow {
     this.#isPathSlow ||= isLong;
     if (uplink.promptFlow !== this && uplink.promptAt > sentAt + queuedMs / 2) return;
     // Count other flows only up to this one's bytes. Their excess waits in their own buffers, not on the link.
-    uplink.bytes = shrunk(uplink.bytes, Math.min(uplink.usedBytes, this.usedBytes * uplink.activeCount));
-    if (now - uplink.queuedAt > lastingMs) uplink.queuedSince = now;
-    uplink.isSlow ||= isLong || now - uplink.queuedSince > 2 * lastingMs;
-    uplink.queuedAt = this.#queuedAt = now;
+    uplink.resize(shrunk(uplink.bytes, Math.min(uplink.usedBytes, this.usedBytes * uplink.activeCount)));
+    uplink.onQueue(now, isLong);
+    this.#queuedAt = now;
   }
 }
 

@@ -1,4 +1,5 @@
 /** Long work is done in slices, because the event loop belongs to the application. */
+import type { Writable } from "../writable.js";
 
 /** Work in steps. Each step yields its cost: roughly its microseconds on a slow machine. */
 export type Job = Iterator<number, void, void>;
@@ -13,8 +14,9 @@ const turnCost = 1_500;
 
 /** Runs long jobs round-robin, in slices of bounded cost. A next slice is scheduled exactly while jobs remain. */
 export class WorkScheduler {
+  readonly #writable: Writable<WorkScheduler> = this;
   /** The time of the current slice, for its jobs. */
-  now = 0;
+  readonly now: number = 0;
   readonly #jobs = new Map<unknown, Job>();
   readonly #schedule: (now: number) => void;
   #isScheduled = false;
@@ -33,7 +35,7 @@ export class WorkScheduler {
 
   /** Does one slice of the work. */
   work(now: number): void {
-    this.now = now;
+    this.#writable.now = now;
     let spent = 0;
     for (const [key, job] of this.#jobs) {
       let isDone = false;

@@ -40,7 +40,7 @@ export type TopicsEvent =
 /** What the table needs of the other parts. */
 export interface TopicsSources
   extends Pick<PollSources, "flushTo" | "links" | "fetchMessages" | "offerMessages" | "isVerdictDelayed"> {
-  readonly directory: Pick<Directory, "table" | "news">;
+  readonly directory: Pick<Directory, "table" | "gossip">;
   isDirectoryKnown(): boolean;
 }
 
@@ -103,8 +103,8 @@ export class Topics implements ReplicatedSet {
     });
     io.timers.add("send-topics", (now) => {
       // A page counts only behind the record of its process.
-      sources.directory.news.flush(now);
-      this.#feed.flush(now, sources.directory.news.holdMs);
+      sources.directory.gossip.flush(now);
+      this.#feed.flush(now, sources.directory.gossip.holdMs);
     });
     this.#polls = new Polls(
       {
@@ -218,7 +218,7 @@ export class Topics implements ReplicatedSet {
   /** `isJoining`: this peer asks for all logs. They come behind the records, and before the ack of its first probe. */
   neighborUp(neighbor: Neighbor, isJoining: boolean): void {
     this.#feed.neighborUp(neighbor);
-    if (!isJoining || this.versionsFor(neighbor) === undefined) return;
+    if (!isJoining || this.digestsFor(neighbor) === undefined) return;
     this.#io.send(neighbor.link, { type: "summary", set: "topics", lower: 0, upper: 0, count: 0 });
   }
 
@@ -266,10 +266,10 @@ export class Topics implements ReplicatedSet {
 
   /** @returns false if the news contains a forged page */
   receive(now: number, neighbor: Neighbor, { pages, heads, wants, polls, acks }: TopicNews): boolean {
-    if (this.versionsFor(neighbor) === undefined) return true;
+    if (this.digestsFor(neighbor) === undefined) return true;
     for (const page of pages) {
       const isNext = page.id !== this.#self.contact.id && this.#table.isNext(page);
-      const verdict = isNext ? this.#self.signatures.judge(page) : undefined;
+      const verdict = isNext ? this.#self.signatures.verify(page) : undefined;
       if (verdict === "forged") return false;
       if (verdict === "believed") this.#append(now, page, neighbor);
       else if (!isNext) this.#heard(now, neighbor, page);
@@ -284,7 +284,7 @@ export class Topics implements ReplicatedSet {
   // Comparisons
 
   /** See {@link ReplicatedSet}. */
-  versionsFor(neighbor: Neighbor): DigestSource | undefined {
+  digestsFor(neighbor: Neighbor): DigestSource | undefined {
     const isShared = this.#config.directory === "full" && isCapable(neighbor, topicsCapability);
     return isShared ? this.#table.versions : undefined;
   }

@@ -38,7 +38,7 @@ export class BatchVerifier {
     const { history, classic, own, self, directory, config } = this.#components;
     const { batch } = message;
     if (!history.has(batch) && !classic.isText(batch)) {
-      const verdict = self.signatures.judge(batch);
+      const verdict = self.signatures.verify(batch);
       if (verdict === "forged") this.#router.drop(now, neighbor, "misbehaved");
       if (verdict !== "believed" || own.isImpersonated(now, batch)) return;
       if (config.directory.directory === "full" && directory.table.get(batch.origin) === undefined) {

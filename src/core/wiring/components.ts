@@ -121,7 +121,7 @@ export class Components {
   /** See {@link ComponentContext.neighbors}. Only `NeighborRoutes` changes it. */
   readonly neighbors: Neighbor[] = [];
   readonly plumtree: Plumtree;
-  readonly comparison: AntiEntropy;
+  readonly antiEntropy: AntiEntropy;
   readonly inventory: Inventory;
   readonly catchUp: CatchUp;
   readonly finalSync: FinalSync;
@@ -130,12 +130,12 @@ export class Components {
   readonly gaps: Gaps;
   readonly directory: Directory;
   /** Undefined if the directory holds only neighbors. */
-  readonly firstCopy: DirectoryBootstrap | undefined;
+  readonly directoryBootstrap: DirectoryBootstrap | undefined;
   readonly topics: Topics;
   readonly sessions: Sessions;
-  readonly state: ReplicatedMaps;
+  readonly maps: ReplicatedMaps;
   readonly suspicion: Suspicion;
-  readonly checker: HealthChecker;
+  readonly healthChecker: HealthChecker;
   readonly flapDamping: FlapDamping;
   readonly own: OwnEpoch;
   readonly effects: PeerEffects;
@@ -148,19 +148,19 @@ export class Components {
   readonly self: ComponentSelf & { readonly contact: { address: Address } };
   readonly config: PeerConfig;
   readonly counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0, repairs: 0 };
-  readonly states = new PeerStates(this);
-  readonly stillness = new IdleDetector();
+  readonly peerStates = new PeerStates(this);
+  readonly idleDetector = new IdleDetector();
   readonly joinStatus: JoinStatus;
 
   constructor(given: PeerSelf, config: PeerConfig, makeClassic: MakeClassicSide, random: Random, effects: PeerEffects) {
-    const { timers, neighbors, stillness } = this;
+    const { timers, neighbors, idleDetector } = this;
     const signatures = given.signatures ?? noSignatures;
     const self = { ...given, contact: { ...given.contact }, signatures };
     this.self = self;
     this.config = config;
     this.effects = effects;
     // A topic log is accepted only with its owner's record, so forwarding logs requires the full directory.
-    const capabilities = peerCapabilities & ~(this.holdsAll ? 0 : topicsCapability);
+    const capabilities = peerCapabilities & ~(this.hasFullDirectory ? 0 : topicsCapability);
     const links = new ConnectionPool({ ...self, capabilities }, effects, this.timing);
     this.links = links;
     this.history = new History(
@@ -190,7 +190,7 @@ export class Components {
       isConnecting: (link) => links.isConnecting(link),
       emit,
     };
-    const isLarge = () => this.holdsAll && this.directory.table.present > smallNetworkMax;
+    const isLarge = () => this.hasFullDirectory && this.directory.table.present > smallNetworkMax;
     this.keepalive = new Keepalive(config.links, io, isLarge);
     const { history, sequencer, keepalive, own } = this;
     const isComing: IsComing = (id, knownSince) => this.fanout.receiver.isComing(links.now, id, knownSince);
@@ -208,15 +208,15 @@ export class Components {
     this.catchUp = new CatchUp(config.reconcile, { ...past, inventory: this.inventory, collectHeld }, io);
     this.watermarks = new Watermarks(self, config, past, io);
     const { contact, epoch } = self;
-    this.directory = new Directory(self, config, stillness, io);
-    if (this.holdsAll) this.firstCopy = new DirectoryBootstrap(() => this.overlay.searchingSince, io);
+    this.directory = new Directory(self, config, idleDetector, io);
+    if (this.hasFullDirectory) this.directoryBootstrap = new DirectoryBootstrap(() => this.overlay.searchingSince, io);
     const members = this.directory.table;
-    this.state = new ReplicatedMaps(
+    this.maps = new ReplicatedMaps(
       self,
       {
         members,
         signatures,
-        peer: (id) => this.states.of(id),
+        peer: (id) => this.peerStates.of(id),
         clockMs: effects.clockMs ?? ((now) => now),
         workLater: effects.workLater,
         isSearching,
@@ -227,7 +227,7 @@ export class Components {
     );
     const isDirectoryKnown = () => this.isDirectoryKnown;
     // Each component below declares in its `Sources` type which of these it reads.
-    const shared = { links, members, keepalive, stillness, isDirectoryKnown };
+    const shared = { links, members, keepalive, idleDetector, isDirectoryKnown };
     const draining = {
       flushTo: (now: number, id: PeerId) => this.sessions.flushTo(now, id),
       fetchMessages: fetch.expedite.bind(fetch),
@@ -247,11 +247,11 @@ export class Components {
       },
       io,
     );
-    const sets = { directory: this.directory, messages: this.inventory, entries: this.state, topics: this.topics };
-    this.comparison = new AntiEntropy(config.reconcile.reconcileIntervalMs, sets, io);
+    const sets = { directory: this.directory, messages: this.inventory, entries: this.maps, topics: this.topics };
+    this.antiEntropy = new AntiEntropy(config.reconcile.reconcileIntervalMs, sets, io);
     const detection = { ...shared, untested: new UntestedPeers() };
     this.suspicion = new Suspicion(self, config.directory, detection, io);
-    this.checker = new HealthChecker(config.directory, self, { ...detection, suspicion: this.suspicion }, io);
+    this.healthChecker = new HealthChecker(config.directory, self, { ...detection, suspicion: this.suspicion }, io);
     const dialing = { ...shared, checkTimeoutMs: config.directory.checkTimeoutMs, meetings: effects.meetings };
     this.reverseDials = new ReverseDials(self, { ...dialing, isUntested: () => this.dialability.isUntested }, io);
     this.requestedDials = new RequestedDials(self, dialing, io);
@@ -276,13 +276,13 @@ export class Components {
       self,
       config.overlay,
       {
-        answerTo: (now, message) => this.states.answer(now, message),
+        answerTo: (now, message) => this.peerStates.answer(now, message),
         isWaitingForSeeds: () => !this.registration.isSettled,
         listsOthers,
         usesOf: (now, neighbor) => this.plumtree.trees.usesOf(now, neighbor),
         known: () => this.#known(),
         isUndialable: (id) => isUndialable(members.get(id)),
-        knowsAll: this.holdsAll,
+        hasFullDirectory: this.hasFullDirectory,
         isLarge,
       },
       io,
@@ -299,18 +299,18 @@ export class Components {
 
   /** Whether this peer has got the directory of the network, or has found no other peer. */
   get isDirectoryKnown(): boolean {
-    return this.firstCopy?.isDone ?? true;
+    return this.directoryBootstrap?.isDone ?? true;
   }
 
   /** All present peers, this one included. If directories hold neighbors only, the passive view adds more. */
   *#known(): Generator<Contact> {
     const { table } = this.directory;
     for (const record of table.records()) if (table.isPresent(record.id)) yield record;
-    if (!this.holdsAll) yield* this.overlay.passive;
+    if (!this.hasFullDirectory) yield* this.overlay.passive;
   }
 
   /** Whether the directory holds all peers, and not only the neighbors. */
-  get holdsAll(): boolean {
+  get hasFullDirectory(): boolean {
     return this.config.directory.directory === "full";
   }
 }

@@ -6,7 +6,7 @@ type Targets = Pick<
   Components,
   | "catchUp"
   | "classic"
-  | "comparison"
+  | "antiEntropy"
   | "counters"
   | "effects"
   | "gaps"
@@ -16,7 +16,7 @@ type Targets = Pick<
   | "own"
   | "plumtree"
   | "sequencer"
-  | "state"
+  | "maps"
 >;
 
 /** Routes batches, direct messages and map state on their way to the application. */
@@ -69,9 +69,9 @@ export class DeliveryRoutes {
   }
 
   onMapsSynced(event: EventOf<"state-known">): void {
-    const { state, neighbors, comparison, effects } = this.#components;
+    const { maps, neighbors, antiEntropy, effects } = this.#components;
     // Entries restored from files may be unknown to the neighbors.
-    if (state.size > 0) for (const neighbor of neighbors) comparison.compare(neighbor, ["entries"]);
+    if (maps.size > 0) for (const neighbor of neighbors) antiEntropy.compare(neighbor, ["entries"]);
     effects.notify(event);
   }
 }

@@ -5,8 +5,8 @@ import type { NeighborRoutes } from "./neighbor-routes.js";
 
 type Targets = Pick<
   Components,
-  | "checker"
-  | "comparison"
+  | "healthChecker"
+  | "antiEntropy"
   | "directory"
   | "effects"
   | "fanout"
@@ -17,9 +17,9 @@ type Targets = Pick<
   | "plumtree"
   | "self"
   | "sessions"
-  | "state"
-  | "states"
-  | "stillness"
+  | "maps"
+  | "peerStates"
+  | "idleDetector"
   | "suspicion"
   | "timing"
   | "topics"
@@ -39,43 +39,45 @@ export class DirectoryRoutes {
   }
 
   onRecordRenewed(now: number, event: EventOf<"renewed">): void {
+    const { record, hasRestarted } = event;
     const { watermarks, suspicion, timing, directory, joinStatus, fanout, flapDamping } = this.#components;
-    const { state, sessions, topics } = this.#components;
-    watermarks.absence.heardOf(event.record.id, event.record.epoch);
-    suspicion.renewed(now, event.record, event.hasRestarted);
-    if (event.hasRestarted) {
-      timing.delays.joined(now, event.record.id, directory.table.present, now - joinStatus.startedAt);
-      timing.delays.started(now, event.record.epoch);
+    const { maps, sessions, topics } = this.#components;
+    watermarks.absence.heardOf(record.id, record.epoch);
+    suspicion.onRecordRenewed(now, record, hasRestarted);
+    if (hasRestarted) {
+      timing.delays.joined(now, record.id, directory.table.present, now - joinStatus.startedAt);
+      timing.delays.started(now, record.epoch);
       fanout.moved(now);
-      flapDamping.restarted(event.record.id);
-      if (this.#components.isDirectoryKnown) fanout.subscriptionTimes.appeared(now, event.record.id);
+      flapDamping.onRestarted(record.id);
+      if (this.#components.isDirectoryKnown) fanout.subscriptionTimes.appeared(now, record.id);
     }
-    state.moved(now, event.record.id);
+    maps.onMemberChanged(now, record.id);
     this.#nat.onRecordRenewed(now, event);
-    sessions.resume(now, event.record);
+    sessions.resume(now, record);
     // A peer that reappears after the directory was invalidated causes no `changed` event, so tell the topics here.
-    if (event.before === undefined) topics.memberChanged(now, event.record.id);
+    if (event.before === undefined) topics.memberChanged(now, record.id);
     topics.checkNeighbors(now);
   }
 
   onMemberChanged(now: number, event: EventOf<"changed">): void {
-    const { overlay, fanout, state, topics, sessions, self, effects, states, joinStatus } = this.#components;
+    const { record, change } = event;
+    const { overlay, fanout, maps, topics, sessions, self, effects, peerStates, joinStatus } = this.#components;
     this.markActive(now);
-    overlay.memberChanged(now, event.change, event.record);
+    overlay.onMemberChanged(now, change, record);
     fanout.moved(now);
-    if (event.change === "join") plantFirstTree(now, this.#components);
-    state.moved(now, event.record.id);
-    topics.memberChanged(now, event.record.id);
+    if (change === "join") plantFirstTree(now, this.#components);
+    maps.onMemberChanged(now, record.id);
+    topics.memberChanged(now, record.id);
     this.#nat.onMemberChanged(event);
-    if (event.change === "dead") sessions.ended(now, event.record, "dead");
-    else if (event.change === "leave") sessions.ended(now, event.record, "left");
-    if (event.record.id !== self.contact.id) {
-      effects.notify({ type: event.change, peer: states.stateOf(event.record) });
-      joinStatus.onMemberSeen(event.record);
+    if (change === "dead") sessions.ended(now, record, "dead");
+    else if (change === "leave") sessions.ended(now, record, "left");
+    if (record.id !== self.contact.id) {
+      effects.notify({ type: change, peer: peerStates.stateOf(record) });
+      joinStatus.onMemberSeen(record);
     }
-    if (event.change === "alive") fanout.subscriptionTimes.appeared(now, event.record.id);
-    else if (event.change === "dead" || event.change === "leave") {
-      fanout.subscriptionTimes.ended(event.record.id);
+    if (change === "alive") fanout.subscriptionTimes.appeared(now, record.id);
+    else if (change === "dead" || change === "leave") {
+      fanout.subscriptionTimes.ended(record.id);
       this.#neighbors.checkLastMember(now);
     }
   }
@@ -88,16 +90,16 @@ export class DirectoryRoutes {
   }
 
   onDigestCompared(now: number, event: EventOf<"compared">): void {
-    const { directory, comparison, checker } = this.#components;
+    const { directory, antiEntropy, healthChecker } = this.#components;
     const { record, theirs } = event;
-    directory.compared(now, record, theirs, comparison.isOfNeighbor(theirs, directory.table.changedAt));
-    if (directory.partitions.isLikely) checker.hurry(now, 1);
+    directory.onDigestCompared(now, record, theirs, antiEntropy.isOfNeighbor(theirs, directory.table.changedAt));
+    if (directory.partitions.isLikely) healthChecker.speedUpSweep(now, 1);
   }
 
   /** The directory has changed or differs from another peer's, so maintenance returns from its idle rate. */
   markActive(now: number): void {
-    const { comparison, stillness, checker } = this.#components;
-    comparison.markActive(now);
-    if (stillness.markActive(now)) checker.stirred(now);
+    const { antiEntropy, idleDetector, healthChecker } = this.#components;
+    antiEntropy.markActive(now);
+    if (idleDetector.markActive(now)) healthChecker.rescheduleSweep(now);
   }
 }

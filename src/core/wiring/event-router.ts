@@ -149,11 +149,11 @@ export class EventRouter {
       case "acked":
         this.#neighbors.onAck(now, event);
         break;
-      case "doubted":
+      case "probe-missed":
         this.#failure.onProbeMissed(now, event);
         break;
       case "confirmed-silent":
-        components.checker.confirm(now, event.neighbor.contact.id);
+        components.healthChecker.confirmSilence(now, event.neighbor.contact.id);
         break;
       case "silent":
       case "slow":
@@ -162,7 +162,7 @@ export class EventRouter {
         this.#neighbors.drop(now, event.neighbor, event.type);
         break;
       case "was-away":
-        components.directory.wasAway(now, event.forMs);
+        components.directory.onStall(now, event.forMs);
         break;
       case "neighbor-up":
         this.#neighbors.onUp(now, event.neighbor);
@@ -203,7 +203,7 @@ export class EventRouter {
       case "mismatched":
         this.#join.onNetworkMismatch(event);
         break;
-      case "lonely":
+      case "contacts-needed":
         this.#join.onContactsNeeded(now);
         break;
       case "alone":
@@ -215,13 +215,13 @@ export class EventRouter {
       case "join-ended":
         this.#join.onJoinEnded(now, event);
         break;
-      case "separated":
-        components.overlay.call(now, event.contact);
+      case "partition-found":
+        components.overlay.forceNeighbor(now, event.contact);
         break;
 
       // NAT traversal
       case "accused-by":
-        components.dialability.accusedBy(now, event.accuser);
+        components.dialability.onAccused(now, event.accuser);
         break;
       case "dial-test-failed":
         components.relays.start(now, event.witness);
@@ -235,18 +235,18 @@ export class EventRouter {
 
       // Failure detection
       case "dial-failed":
-        components.checker.dialFailed(now, event.contact, event.reason);
+        components.healthChecker.onDialFailed(now, event.contact, event.reason);
         break;
       case "heard-accusation":
-        components.suspicion.weigh(now, event.accusation, event.from);
+        components.suspicion.onAccusation(now, event.accusation, event.from);
         break;
       case "accused":
         this.#failure.onAccused(now, event);
         break;
-      case "unclear":
-        components.checker.probe(now, event.record.id, { indirect: true });
+      case "check-needed":
+        components.healthChecker.probe(now, event.record.id, { indirect: true });
         break;
-      case "unheard":
+      case "peers-silent":
         this.#failure.onPeersSilent(now);
         break;
       case "cleared":
@@ -258,7 +258,7 @@ export class EventRouter {
       case "returned":
         this.#failure.onReturned(now, event);
         break;
-      case "believed":
+      case "readmitted":
         this.#failure.onReadmitted(now, event);
         break;
 
@@ -269,7 +269,7 @@ export class EventRouter {
       case "changed":
         this.#directory.onMemberChanged(now, event);
         break;
-      case "distrusted":
+      case "invalidated":
         this.#directory.onInvalidated(now);
         break;
       case "differs":
@@ -299,7 +299,7 @@ export class EventRouter {
       case "fanout-relayed":
         components.fanout.receiver.receiveRelayed(now, event.subject, event.message);
         break;
-      case "corresponds":
+      case "direct-link-opened":
         components.sessions.accept(now, event.link, event.contact, event.message);
         break;
       default:

@@ -3,9 +3,9 @@ import type { Components, EventOf } from "./components.js";
 
 type Targets = Pick<
   Components,
-  | "checker"
+  | "healthChecker"
   | "classic"
-  | "comparison"
+  | "antiEntropy"
   | "config"
   | "directory"
   | "flapDamping"
@@ -25,38 +25,38 @@ export class FailureRoutes {
     this.#components = components;
   }
 
-  onProbeMissed(now: number, event: EventOf<"doubted">): void {
-    const { flapDamping, keepalive, suspicion, checker } = this.#components;
-    flapDamping.silent(now, event.neighbor);
-    if (keepalive.mayBeIsolated) suspicion.neighborFailed(now);
-    checker.check(now, event.neighbor.contact.id);
+  onProbeMissed(now: number, event: EventOf<"probe-missed">): void {
+    const { flapDamping, keepalive, suspicion, healthChecker } = this.#components;
+    flapDamping.onProbeMissed(now, event.neighbor);
+    if (keepalive.mayBeIsolated) suspicion.scheduleSeedProbe(now);
+    healthChecker.check(now, event.neighbor.contact.id);
   }
 
   onAccused(now: number, event: EventOf<"accused">): void {
     const { directory, neighbors, publisher, keepalive, config } = this.#components;
-    directory.accused(now, event);
+    directory.onAccused(now, event);
     if (neighbors.length === 0) publisher.onCapacity(now);
-    if (event.from !== undefined) keepalive.accused(now, event.record.id, config.directory.checkTimeoutMs);
+    if (event.from !== undefined) keepalive.onAccused(now, event.record.id, config.directory.checkTimeoutMs);
   }
 
   onPeersSilent(now: number): void {
     const { keepalive, suspicion, registration } = this.#components;
     // Silence alone is not enough: with a long `probeIntervalMs`, healthy neighbors are silent too.
     if (!keepalive.mayBeIsolated) return;
-    suspicion.connectivity.seedsAsked(now);
+    suspicion.connectivity.onSeedProbeSent(now);
     registration.probe(now);
   }
 
   /** The table is updated first, because flap damping reads the accusations from it. */
   onDied(now: number, { record, accusations }: EventOf<"died">): void {
-    const { directory, flapDamping, self, classic, checker, neighbors, keepalive, suspicion } = this.#components;
+    const { directory, flapDamping, self, classic, healthChecker, neighbors, keepalive, suspicion } = this.#components;
     const { id } = record;
-    directory.table.bury(now, record, accusations);
-    flapDamping.died(now, id, diedUnresponsive(directory.table, record));
+    directory.table.markDead(now, record, accusations);
+    flapDamping.onDied(now, id, diedUnresponsive(directory.table, record));
     // Only peers that noticed the death themselves report it to the seeds.
     if (accusations.some(({ accuser }) => accuser === self.contact.id)) {
       classic.reportDeath(now, record.address);
-      checker.hurry(now);
+      healthChecker.speedUpSweep(now);
     }
     const neighbor = neighbors.find(({ contact }) => contact.id === id);
     if (neighbor !== undefined && keepalive.isUnresponsive(now, neighbor))
@@ -65,13 +65,13 @@ export class FailureRoutes {
 
   onReturned(now: number, event: EventOf<"returned">): void {
     const { flapDamping, directory } = this.#components;
-    flapDamping.returned(now, event.neighbor, event.record, diedUnresponsive(directory.table, event.record));
+    flapDamping.onReturned(now, event.neighbor, event.record, diedUnresponsive(directory.table, event.record));
   }
 
-  onReadmitted(now: number, event: EventOf<"believed">): void {
-    const { directory, comparison } = this.#components;
+  onReadmitted(now: number, event: EventOf<"readmitted">): void {
+    const { directory, antiEntropy } = this.#components;
     directory.accept(now, event.record, event.neighbor);
     // While it counted as dead, it could not revive other peers. Fetch those records again.
-    comparison.compare(event.neighbor);
+    antiEntropy.compare(event.neighbor);
   }
 }

@@ -27,9 +27,9 @@ export class FrameDispatcher {
     this.#components = components;
     this.#router = router;
     this.#verifier = new BatchVerifier(components, router);
-    const { checker, registration, sessions, reverseDials, requestedDials, relays, dialability } = components;
+    const { healthChecker, registration, sessions, reverseDials, requestedDials, relays, dialability } = components;
     this.#users = [
-      checker,
+      healthChecker,
       registration,
       sessions.dialer,
       sessions.context.directLinks,
@@ -54,24 +54,24 @@ export class FrameDispatcher {
       congested: (now, link, isCongested) => this.#onCongestion(now, link, isCongested),
       standingChanged: (now, connection) => {
         const { id } = connection.hello.self;
-        if (links.isOpen(connection)) reverseDials.outdate(now, id);
-        else if (links.to(id, connection.hello.epoch) === undefined) relays.doubt(now, id);
+        if (links.isOpen(connection)) reverseDials.restart(now, id);
+        else if (links.to(id, connection.hello.epoch) === undefined) relays.recheck(now, id);
         fanout.linkChanged(now, connection);
       },
       heard: (now, link) => {
         const neighbor = overlay.neighborOn(link);
-        if (neighbor !== undefined) keepalive.heard(now, neighbor);
+        if (neighbor !== undefined) keepalive.onFrame(now, neighbor);
       },
       progressed: (now, link, direction) => {
         const neighbor = overlay.neighborOn(link);
         if (neighbor === undefined) return;
-        keepalive.progressed(now, neighbor);
-        if (direction === "out") keepalive.uploaded(now, neighbor);
+        keepalive.onProgress(now, neighbor);
+        if (direction === "out") keepalive.onUploadAcked(now, neighbor);
         this.#components.repairSender.progressed(now, neighbor);
       },
       receiveStanding: (now, connection, message) => this.#fromConnection(now, connection, message),
       needsCall: (id) => needsReverseDial(directory.table, id),
-      call: (now, id) => reverseDials.want(now, id),
+      call: (now, id) => reverseDials.request(now, id),
       isWanted: (hello) => fanout.wants(links.now, hello) || relays.has(hello.self.id) || this.#isRelayOf(hello),
       mayPauseBehindNat: (hello) => mayPauseBehindNat(directory.table, hello),
     };
@@ -82,7 +82,7 @@ export class FrameDispatcher {
     // Most messages of an idle neighbor are of these types.
     if (message.type === "probe" || message.type === "ack") {
       if (message.type === "ack" && message.nonce >= streamNonceMin)
-        this.#components.state.acked(now, neighbor, message.nonce);
+        this.#components.maps.onAck(now, neighbor, message.nonce);
       else this.#components.keepalive.receive(now, neighbor, message);
       return;
     }
@@ -121,7 +121,7 @@ export class FrameDispatcher {
       case "sums":
       case "versions":
       case "ask":
-        if (!components.comparison.receive(now, neighbor, message)) this.#router.drop(now, neighbor, "misbehaved");
+        if (!components.antiEntropy.receive(now, neighbor, message)) this.#router.drop(now, neighbor, "misbehaved");
         break;
       case "news":
         if (!components.directory.receive(now, neighbor, message)) this.#router.drop(now, neighbor, "misbehaved");
@@ -134,14 +134,14 @@ export class FrameDispatcher {
       case "copy":
       case "copy-offer":
       case "copy-request":
-        components.state.receive(now, neighbor, message);
+        components.maps.receive(now, neighbor, message);
         break;
       case "direct":
       case "receipt":
         components.sessions.receive(now, link, neighbor.contact.id, message);
         break;
       case "probe-request":
-        components.checker.probe(now, message.subject, { indirect: false });
+        components.healthChecker.probe(now, message.subject, { indirect: false });
         break;
       default:
         if (!components.overlay.receive(now, link, message)) this.#router.drop(now, neighbor, "misbehaved");
@@ -159,10 +159,10 @@ export class FrameDispatcher {
     else if (type === "timed-receipt") sessions.receiveTimed(now, connection, message);
     else if (type === "interest" || type === "dropped" || type === "spread")
       fanout.receiver.receive(now, connection, message);
-    else if (type === "dial-request") requestedDials.test(now, connection, message);
-    else if (type === "dial-report") dialability.reported(now, connection, message);
-    else if (type === "call") requestedDials.called(now, connection, message);
-    else if (type === "call-failed") reverseDials.refused(now, connection, message);
+    else if (type === "dial-request") requestedDials.onTestRequest(now, connection, message);
+    else if (type === "dial-report") dialability.onReport(now, connection, message);
+    else if (type === "call") requestedDials.onReverseDialRequest(now, connection, message);
+    else if (type === "call-failed") reverseDials.onRelayRefused(now, connection, message);
     else return false;
     return true;
   }
@@ -170,12 +170,12 @@ export class FrameDispatcher {
   #onCongestion(now: number, link: LinkId, isCongested: boolean): void {
     const neighbor = this.#components.overlay.neighborOn(link);
     if (neighbor === undefined) return;
-    const { keepalive, repairSender, comparison, topics, effects, publisher } = this.#components;
+    const { keepalive, repairSender, antiEntropy, topics, effects, publisher } = this.#components;
     neighbor.isCongested = isCongested;
-    keepalive.congested(now, neighbor, isCongested);
+    keepalive.onCongestion(now, neighbor, isCongested);
     if (!isCongested) {
       repairSender.timeout(now);
-      comparison.compare(neighbor);
+      antiEntropy.compare(neighbor);
       topics.onCapacity(now);
     }
     effects.notify({ type: "slow", neighbor: keepalive.stateOf(neighbor), isSlow: isCongested });
@@ -188,7 +188,7 @@ export class FrameDispatcher {
   }
 
   #isRelayOf(hello: Hello): boolean {
-    const { directory, self, holdsAll } = this.#components;
-    return usesRelay(holdsAll ? directory.table : undefined, hello, self.contact.address);
+    const { directory, self, hasFullDirectory } = this.#components;
+    return usesRelay(hasFullDirectory ? directory.table : undefined, hello, self.contact.address);
   }
 }

@@ -6,19 +6,19 @@ const contactsInNeed = 8;
 type Targets = Pick<
   Components,
   | "catchUp"
-  | "checker"
+  | "healthChecker"
   | "classic"
   | "directory"
   | "effects"
-  | "firstCopy"
-  | "holdsAll"
+  | "directoryBootstrap"
+  | "hasFullDirectory"
   | "joinStatus"
   | "outbox"
   | "overlay"
   | "publisher"
   | "registration"
   | "self"
-  | "state"
+  | "maps"
   | "suspicion"
   | "topics"
 >;
@@ -32,17 +32,17 @@ export class JoinRoutes {
   }
 
   onRegistered(now: number, event: EventOf<"registered">): void {
-    const { effects, joinStatus, suspicion, checker, overlay, directory } = this.#components;
-    const { seed, contacts, classic } = event;
+    const { effects, joinStatus, suspicion, healthChecker, overlay, directory, classic } = this.#components;
+    const { seed, contacts } = event;
     effects.notify({ type: "registered", seed, contacts: contacts.length });
     joinStatus.onRegistered(contacts);
-    suspicion.connectivity.seedAnswered(now);
-    checker.seedAnswered(now);
+    suspicion.connectivity.onSeedAnswered(now);
+    healthChecker.onSeedAnswered(now);
     overlay.meet(now, contacts);
-    directory.met(now, contacts);
+    directory.onSeedContacts(now, contacts);
     // A slow seed may have been mistaken for a classic one before it answered.
-    this.#components.classic.becameNative(now, seed);
-    this.#components.classic.know(now, classic);
+    classic.becameNative(now, seed);
+    classic.know(now, event.classic);
     overlay.checkAlone(now);
   }
 
@@ -74,24 +74,24 @@ export class JoinRoutes {
   onContactsNeeded(now: number): void {
     const { registration, overlay, directory, catchUp } = this.#components;
     registration.askAll(now);
-    overlay.fallBackOn(now, directory.some(contactsInNeed));
+    overlay.fallBackOn(now, directory.fallbackContacts(contactsInNeed));
     // Catch-up may be waiting for publishers that have since died or left.
     if (overlay.isAlone) catchUp.alone(now);
   }
 
   onAlone(now: number, event: EventOf<"alone">): void {
-    const { effects, joinStatus, publisher, state, catchUp, firstCopy } = this.#components;
+    const { effects, joinStatus, publisher, maps, catchUp, directoryBootstrap } = this.#components;
     effects.notify({ ...event, message: `there is no other peer${joinStatus.whyAlone}` });
     publisher.alone(now);
-    state.alone(now);
+    maps.onAlone(now);
     catchUp.alone(now);
-    firstCopy?.alone(now);
+    directoryBootstrap?.alone(now);
   }
 
   /** With a full directory, the join ends only when `DirectoryBootstrap` has received it. */
   onOverlayJoined(event: EventOf<"joined">): void {
-    const { holdsAll, outbox } = this.#components;
-    if (!holdsAll) outbox.push({ type: "join-ended", isAlone: event.alone });
+    const { hasFullDirectory, outbox } = this.#components;
+    if (!hasFullDirectory) outbox.push({ type: "join-ended", isAlone: event.alone });
   }
 
   onJoinEnded(now: number, event: EventOf<"join-ended">): void {

@@ -4,7 +4,7 @@ import type { Components, EventOf } from "./components.js";
 
 type Targets = Pick<
   Components,
-  "checker" | "directory" | "links" | "overlay" | "registration" | "relays" | "reverseDials"
+  "healthChecker" | "directory" | "links" | "overlay" | "registration" | "relays" | "reverseDials"
 >;
 
 /** Routes the events that change how this peer or another one is reached through NAT. */
@@ -32,26 +32,26 @@ export class NatRoutes {
    */
   connectToRelayIfAlone(now: number): void {
     const { overlay, relays } = this.#components;
-    if (overlay.neighbors.length === 0 && relays.first !== undefined) overlay.call(now, relays.first);
+    if (overlay.neighbors.length === 0 && relays.first !== undefined) overlay.forceNeighbor(now, relays.first);
   }
 
   /** A failing peer may be the relay of others. If it is frozen, nothing else would end the connections through it. */
   onMemberChanged({ change, record: { id, address } }: EventOf<"changed">): void {
     const { reverseDials, links, directory } = this.#components;
-    reverseDials.statusChanged(address, directory.table.statusOf(id) === "alive");
+    reverseDials.onStatusChanged(address, directory.table.statusOf(id) === "alive");
     if (change === "suspect" || change === "dead") links.relayFailed(address, change === "dead");
   }
 
   /** A new record may have another address or other relays, which makes pending dials obsolete. */
   onRecordRenewed(now: number, { record, before, hasRestarted }: EventOf<"renewed">): void {
-    const { links, checker, reverseDials, relays } = this.#components;
+    const { links, healthChecker, reverseDials, relays } = this.#components;
     const { id, epoch, address } = record;
     const hasMoved = !hasRestarted && before!.address !== address;
     if (hasMoved) links.cutFrom(id, epoch, before!.address);
-    if (hasMoved || hasRestarted) checker.appeared(now, record);
+    if (hasMoved || hasRestarted) healthChecker.onPeerAppeared(now, record);
     if (before?.tags[relaysTag] === record.tags[relaysTag] && !hasMoved) return;
-    relays.doubt(now, id);
-    reverseDials.outdate(now, id);
+    relays.recheck(now, id);
+    reverseDials.restart(now, id);
     if (relaysOf(record).length > 0) links.callInstead(id);
   }
 

@@ -6,14 +6,14 @@ import type { NatRoutes } from "./nat-routes.js";
 type Targets = Pick<
   Components,
   | "catchUp"
-  | "checker"
+  | "healthChecker"
   | "classic"
-  | "comparison"
+  | "antiEntropy"
   | "dialability"
   | "directory"
   | "effects"
   | "fanout"
-  | "firstCopy"
+  | "directoryBootstrap"
   | "flapDamping"
   | "gaps"
   | "isDirectoryKnown"
@@ -28,7 +28,7 @@ type Targets = Pick<
   | "relays"
   | "repairSender"
   | "self"
-  | "state"
+  | "maps"
   | "suspicion"
   | "topics"
   | "watermarks"
@@ -49,12 +49,12 @@ export class NeighborRoutes {
    * the first probe, because the ack of that probe marks the end of the reply.
    */
   onUp(now: number, neighbor: Neighbor): void {
-    const { neighbors, joinStatus, firstCopy, topics, keepalive, plumtree, fanout } = this.#components;
-    const { repairSender, watermarks, effects, publisher, directory, state, gaps } = this.#components;
-    const { self, comparison, catchUp, classic, dialability, relays } = this.#components;
+    const { neighbors, joinStatus, directoryBootstrap, topics, keepalive, plumtree, fanout } = this.#components;
+    const { repairSender, watermarks, effects, publisher, directory, maps, gaps } = this.#components;
+    const { self, antiEntropy, catchUp, classic, dialability, relays } = this.#components;
     neighbors.splice(neighbor.slot, 0, neighbor);
     joinStatus.onNeighborUp();
-    firstCopy?.neighborUp(now, neighbor);
+    directoryBootstrap?.neighborUp(now, neighbor);
     topics.neighborUp(neighbor, !this.#components.isDirectoryKnown);
     keepalive.neighborUp(now, neighbor);
     plumtree.neighborUp(neighbor);
@@ -65,9 +65,9 @@ export class NeighborRoutes {
     publisher.neighborUp(now);
     directory.neighborUp(now, neighbor);
     topics.checkNeighbors(now);
-    state.neighborUp(now, neighbor);
-    const goesFirst = gaps.isNew || !state.isKnown || self.contact.id < neighbor.contact.id;
-    comparison.neighborUp(now, neighbor, goesFirst);
+    maps.neighborUp(now, neighbor);
+    const goesFirst = gaps.isNew || !maps.isKnown || self.contact.id < neighbor.contact.id;
+    antiEntropy.neighborUp(now, neighbor, goesFirst);
     catchUp.neighborUp(now, neighbor);
     classic.becameNative(now, neighbor.contact.address);
     dialability.neighborUp(now, neighbor);
@@ -76,43 +76,43 @@ export class NeighborRoutes {
 
   /** Keepalive and the directory may forget the neighbor when they are told, so each is read before that. */
   onDown(now: number, { neighbor, how, reason }: EventOf<"neighbor-down">): void {
-    const { neighbors, keepalive, firstCopy, plumtree, fanout, repairSender, watermarks } = this.#components;
-    const { comparison, catchUp, topics, state, effects, publisher, directory } = this.#components;
-    const { suspicion, checker, registration } = this.#components;
+    const { neighbors, keepalive, directoryBootstrap, plumtree, fanout, repairSender, watermarks } = this.#components;
+    const { antiEntropy, catchUp, topics, maps, effects, publisher, directory } = this.#components;
+    const { suspicion, healthChecker, registration } = this.#components;
     neighbors.splice(neighbors.indexOf(neighbor), 1);
     const lastState = keepalive.stateOf(neighbor);
     const isSilent = reason === "silent" || keepalive.hasLostTouch(now, neighbor);
-    const hasSpoken = how === "closed" || keepalive.isUnresponsive(now, neighbor);
-    firstCopy?.neighborDown(neighbor);
+    const wasActive = how === "closed" || keepalive.isUnresponsive(now, neighbor);
+    directoryBootstrap?.neighborDown(neighbor);
     keepalive.neighborDown(now, neighbor);
     plumtree.neighborDown(now, neighbor);
     fanout.moved(now);
     repairSender.neighborDown(neighbor);
     watermarks.neighborDown(now, neighbor, isSilent);
-    comparison.neighborDown(neighbor);
+    antiEntropy.neighborDown(neighbor);
     catchUp.neighborDown(neighbor);
     topics.neighborDown(now, neighbor);
     topics.checkNeighbors(now);
-    state.neighborDown(now, neighbor);
+    maps.neighborDown(now, neighbor);
     effects.notify({ type: "unlink", neighbor: lastState, reason });
     publisher.neighborDown(now, neighbor);
     const record = directory.table.get(neighbor.contact.id);
     directory.neighborDown(now, neighbor, how === "parted");
     if (reason === "unresponsive" && record !== undefined) suspicion.accuse(now, record, "unresponsive");
-    else if (how !== "parted") checker.check(now, neighbor.contact.id, hasSpoken);
-    if (how !== "parted" && keepalive.mayBeIsolated) suspicion.neighborFailed(now);
-    if (neighbors.length === 0) registration.lastNeighborLost(now);
+    else if (how !== "parted") healthChecker.check(now, neighbor.contact.id, wasActive);
+    if (how !== "parted" && keepalive.mayBeIsolated) suspicion.scheduleSeedProbe(now);
+    if (neighbors.length === 0) registration.onLastNeighborLost(now);
     this.#nat.connectToRelayIfAlone(now);
     if (record?.epoch === neighbor.epoch) this.checkLastMember(now);
   }
 
   /** A neighbor has answered a probe, and so has received everything that was sent before it. */
   onAck(now: number, { neighbor, isInTime, askedAt }: EventOf<"acked">): void {
-    const { firstCopy, watermarks, repairSender, flapDamping } = this.#components;
-    firstCopy?.acked(now, neighbor);
+    const { directoryBootstrap, watermarks, repairSender, flapDamping } = this.#components;
+    directoryBootstrap?.onAck(now, neighbor);
     watermarks.confirmed(now, neighbor, askedAt);
     repairSender.confirmed(now, neighbor, askedAt);
-    flapDamping.acked(now, neighbor, isInTime);
+    flapDamping.onAck(now, neighbor, isInTime);
   }
 
   /** Drops a neighbor. Its connection is looked up first, because the overlay closes the link. */
@@ -129,10 +129,10 @@ export class NeighborRoutes {
    * to deleted machines only time out.
    */
   checkLastMember(now: number): void {
-    const { topics, directory, overlay, publisher, state } = this.#components;
+    const { topics, directory, overlay, publisher, maps } = this.#components;
     if (!directory.isLastMember || overlay.neighbors.length > 0 || !topics.knowsPeers) return;
     publisher.lastPeerEnded(now);
-    state.flushes.lastPeerEnded();
+    maps.flushes.onLastPeerEnded();
     overlay.becomeAlone(now);
   }
 }

@@ -77,7 +77,7 @@ export function signaturesOf(identity: Identity, trustsUnsigned: boolean): Signa
   return {
     isSigning: true,
     sign: (statement) => withProof(statement, (bytes, room) => proofOf(identity, bytes, room)),
-    judge(statement): Verdict {
+    verify(statement): Verdict {
       const { signer, bytes, proof } = signedPartOf(statement);
       if (proof === undefined) return trustsUnsigned ? "believed" : "ignored";
       if (isProven(signer, bytes, proof)) return "believed";

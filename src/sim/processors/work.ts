@@ -26,9 +26,9 @@ export function chargedSignatures(signatures: Signatures, work: Work | undefined
       work.chargeSignature("signMs");
       return signatures.sign(statement);
     },
-    judge(statement) {
+    verify(statement) {
       work.chargeSignature("verifyMs");
-      return signatures.judge(statement);
+      return signatures.verify(statement);
     },
   };
 }

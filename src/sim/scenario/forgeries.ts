@@ -18,7 +18,7 @@ export const forgeryMark = "forged";
 /** Believes every statement without the mark. */
 export const simulatedSignatures: Signatures = {
   ...trustingSignatures,
-  judge(statement) {
+  verify(statement) {
     if ("entries" in statement) return statement.entries[0]?.topic === forgeryMark ? "forged" : "believed";
     const isForged =
       "topics" in statement

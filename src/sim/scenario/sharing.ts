@@ -72,7 +72,7 @@ export class Sharing {
   /** Compares the `presence` entries that a peer knows with those that the other peers have set. */
   #falsePresence(at: number, life: Life, honest: readonly Life[]): Violation | undefined {
     const seen = new Map<string, Set<string>>();
-    for (const entry of life.core.state.all()) {
+    for (const entry of life.core.maps.all()) {
       if (entry.kind !== "presence" || entry.value === undefined) continue;
       if (!isPresent(entry, life.core.peer(entry.origin))) continue;
       entryOf(seen, entry.origin, () => new Set<string>()).add(entry.key);
@@ -116,7 +116,7 @@ function difference(at: number, one: Life, other: Life): Violation | undefined {
 
 function latestAt({ core }: Life): Map<string, string> {
   const values = new Map<string, string>();
-  for (const { kind, key, value } of core.state.all()) {
+  for (const { kind, key, value } of core.maps.all()) {
     if (kind === "latest" && value !== undefined) values.set(key, new TextDecoder().decode(value));
   }
   return values;

@@ -18,17 +18,17 @@ function joining(neighbors: readonly Neighbor[], dialedAt = Number.POSITIVE_INFI
 
 test("the answer of an old first neighbor ends a join, once", () => {
   const { copy, events } = joining([old, young], start);
-  copy.acked(start + 1, young);
+  copy.onAck(start + 1, young);
   expect(events).toEqual([]);
-  copy.acked(start + 2, old);
-  copy.acked(start + 3, old);
+  copy.onAck(start + 2, old);
+  copy.onAck(start + 3, old);
   copy.alone(start + 4);
   expect(events).toEqual([{ type: "join-ended", isAlone: false }]);
 });
 
 test("after a young first neighbor, a join waits for each silent one until its link ends", () => {
   const { copy, run } = joining([young, other]);
-  copy.acked(start + 1, young);
+  copy.onAck(start + 1, young);
   run(start + 60_000, start + 1);
   expect(copy.isDone).toBe(false);
   copy.neighborDown(other);
@@ -38,7 +38,7 @@ test("after a young first neighbor, a join waits for each silent one until its l
 
 test("a join waits for the dials from before its first answer, and not for later ones", () => {
   const { copy, search, run } = joining([young], start);
-  copy.acked(start + 1, young);
+  copy.onAck(start + 1, young);
   run(start + 60_000, start + 1);
   expect(copy.isDone).toBe(false);
   search.dialedAt = start + 2;
@@ -48,7 +48,7 @@ test("a join waits for the dials from before its first answer, and not for later
 
 test("the loss of all neighbors does not end a join", () => {
   const { copy, run } = joining([young, other]);
-  copy.acked(start + 1, young);
+  copy.onAck(start + 1, young);
   for (const neighbor of [young, other]) copy.neighborDown(neighbor);
   run(start + 60_000, start + 1);
   expect(copy.isDone).toBe(false);

@@ -9,10 +9,10 @@ const record = { id: "a", address: "10.0.0.1:5000", tags: {}, secrets: [] } as u
 const accusation = (evidence: string) => ({ subject: "a", accuser: "b", evidence }) as unknown as Accusation;
 
 test.each<[string, number, (news: DirectoryGossip) => void]>([
-  ["a record", 0, (news) => news.tellRecord(0, record)],
-  ["an accusation of silence", 0, (news) => news.tellAccusation(0, accusation("silent"))],
-  ["a refused connection", 3, (news) => news.tellAccusation(0, accusation("refused"))],
-  ["a refutation", 3, (news) => news.tellRecord(0, record, undefined, "refutation")],
+  ["a record", 0, (news) => news.spreadRecord(0, record)],
+  ["an accusation of silence", 0, (news) => news.spreadAccusation(0, accusation("silent"))],
+  ["a refused connection", 3, (news) => news.spreadAccusation(0, accusation("refused"))],
+  ["a refutation", 3, (news) => news.spreadRecord(0, record, undefined, "refutation")],
 ])("after a burst of news, %s is sent at once %i more times", (_name, count, tell) => {
   const { io, neighbors, sent, run } = partIo<never>();
   neighbors.push({ link: 1 } as Neighbor);
@@ -24,16 +24,16 @@ test.each<[string, number, (news: DirectoryGossip) => void]>([
     }
     return sent.splice(0).length;
   };
-  expect(repeat(() => news.tellRecord(0, record))).toBe(3);
+  expect(repeat(() => news.spreadRecord(0, record))).toBe(3);
   expect(repeat(() => tell(news))).toBe(count);
   run(1_000);
   expect(sent).toHaveLength(1);
 });
 
 test.each<[string, number, (news: DirectoryGossip) => void]>([
-  ["a join", 10_240, (news) => news.tellRecord(10_000, record, undefined, "join")],
-  ["another record", 10_000, (news) => news.tellRecord(10_000, record)],
-  ["an accusation", 10_000, (news) => news.tellAccusation(10_000, accusation("silent"))],
+  ["a join", 10_240, (news) => news.spreadRecord(10_000, record, undefined, "join")],
+  ["another record", 10_000, (news) => news.spreadRecord(10_000, record)],
+  ["an accusation", 10_000, (news) => news.spreadAccusation(10_000, accusation("silent"))],
 ])("after 10 s of overload, %s is sent at %i ms", (_name, at, tell) => {
   const { io, neighbors } = partIo<never>();
   neighbors.push({ link: 1 } as Neighbor);
@@ -50,7 +50,7 @@ test("two refused connections are sent at once, and further ones share a frame",
   const all = [];
   for (const accuser of "bcdefghi") {
     all.push({ ...accusation("refused"), accuser });
-    news.tellAccusation(0, all.at(-1), undefined, all);
+    news.spreadAccusation(0, all.at(-1), undefined, all);
     run(0);
   }
   expect(sent.splice(0)).toHaveLength(2);

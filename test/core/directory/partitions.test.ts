@@ -12,10 +12,10 @@ import { regression } from "../../support/regressions.js";
 import { partIo } from "../part-io.js";
 
 /** What one peer knows of partitions, and when it has told what. */
-function scene(table: Partial<DirectoryTable> = {}, ownId = idOf(4), stillness = new IdleDetector()) {
+function scene(table: Partial<DirectoryTable> = {}, ownId = idOf(4), idleDetector = new IdleDetector()) {
   const told: [type: PartitionEvent["type"], at: number][] = [];
   const part = partIo<PartitionEvent>((now, { type }) => void told.push([type, now]));
-  const partitions = new Partitions(ownId, table as DirectoryTable, stillness, part.io);
+  const partitions = new Partitions(ownId, table as DirectoryTable, idleDetector, part.io);
   return { partitions, told, ...part };
 }
 
@@ -25,9 +25,9 @@ describe("a pulse", () => {
       records: () => [5, 3, 4].map((number) => ({ id: idOf(number) })),
       isPresent: (one: PeerId) => one !== idOf(3),
     } as unknown as DirectoryTable;
-    const stillness = new IdleDetector();
-    stillness.markActive(0);
-    const [third, fourth, fifth] = [3, 4, 5].map((number) => scene(table, idOf(number), stillness));
+    const idleDetector = new IdleDetector();
+    idleDetector.markActive(0);
+    const [third, fourth, fifth] = [3, 4, 5].map((number) => scene(table, idOf(number), idleDetector));
     fourth!.partitions.start(1_000);
     expect(fourth!.io.timers.get("send-pulse").at).toBe(11_000);
     expect(fourth!.partitions.isPulseDue(11_000)).toBe(true);
@@ -58,12 +58,12 @@ describe("parts that know of each other and have no link between them", () => {
   test("a partition is detected after three digest mismatches in a row without a local change", () => {
     const { partitions, told } = scene({ changedAt: 0 });
     const compare = (isSame: boolean, ...times: number[]) => {
-      for (const now of times) partitions.compared(now, {} as Contact, isSame);
+      for (const now of times) partitions.onDigestCompared(now, {} as Contact, isSame);
     };
     compare(false, 1_000, 2_000, 2_900);
     expect(told).toEqual([]);
     compare(false, 4_000, 6_000, 8_000);
-    expect(told).toEqual([["separated", 8_000]]);
+    expect(told).toEqual([["partition-found", 8_000]]);
     compare(false, 10_000, 12_000);
     compare(true, 13_000);
     compare(false, 14_000, 16_000);
@@ -85,10 +85,10 @@ describe("a peer that only a seed knows", () => {
     const present = new Set<PeerId>();
     const { partitions, told, run } = scene({ isPresent: (one: PeerId) => present.has(one), present: 2 });
     const contacts = [7, 8].map((number) => ({ id: idOf(number) }) as Contact);
-    partitions.named(0, contacts);
+    partitions.onSeedContacts(0, contacts);
     present.add(idOf(7));
     run(60_000);
-    expect(told.map(([type]) => type)).toEqual(["separated"]);
+    expect(told.map(([type]) => type)).toEqual(["partition-found"]);
     expect(told[0]![1]).toBeGreaterThanOrEqual(5_000);
   });
 });

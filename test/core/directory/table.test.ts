@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { DigestIndex } from "../../../src/core/anti-entropy/digest-index.js";
 import { peerDefaults } from "../../../src/core/config.js";
-import { DirectoryTable, endedMinAgeMs, versionOf } from "../../../src/core/directory/table.js";
+import { DirectoryTable, digestOf, endedMinAgeMs } from "../../../src/core/directory/table.js";
 import { parseAddress } from "../../../src/core/model/address.js";
 import { parsePeerId } from "../../../src/core/model/identity.js";
 import type { PeerRecord } from "../../../src/core/model/record.js";
@@ -26,10 +26,10 @@ function scene(config: Partial<typeof peerDefaults.directory> = {}) {
 function expectSums(table: DirectoryTable): void {
   const anew = new DigestIndex();
   for (const one of table.records()) {
-    if (table.isTold(one.id)) anew.tally(one.id, versionOf(one, table.statusOf(one.id) === "dead"), 1);
+    if (table.isReplicated(one.id)) anew.tally(one.id, digestOf(one, table.statusOf(one.id) === "dead"), 1);
   }
   const { lower, upper, count } = anew;
-  expect(table.versions).toMatchObject({ lower, upper, count });
+  expect(table.digests).toMatchObject({ lower, upper, count });
 }
 
 describe("a directory's table", () => {
@@ -42,7 +42,7 @@ describe("a directory's table", () => {
     table.accuse(1, one, []);
     expect(table.statusOf(one.id)).toBe("suspect");
     table.put(2, newer);
-    table.bury(3, newer, []);
+    table.markDead(3, newer, []);
     expect([table.statusOf(one.id), table.present, table.sinceOf(newer)]).toEqual(["dead", 0, 3]);
     expectSums(table);
     table.put(4, record(1, { incarnation: 102, tags: { role: "x" } }));
@@ -70,11 +70,15 @@ describe("a directory's table", () => {
     const { table } = scene();
     const one = record(1);
     table.put(0, one);
-    table.bury(0, one, []);
+    table.markDead(0, one, []);
     table.forget(endedMinAgeMs - 10_000);
-    expect([table.isTold(one.id), table.endedAgo(1_000, one.id)]).toEqual([true, 1_000]);
+    expect([table.isReplicated(one.id), table.endedAgo(1_000, one.id)]).toEqual([true, 1_000]);
     table.forget(endedMinAgeMs);
-    expect([table.isTold(one.id), table.endedAgo(1_000, one.id), table.versions.count]).toEqual([false, undefined, 0]);
+    expect([table.isReplicated(one.id), table.endedAgo(1_000, one.id), table.digests.count]).toEqual([
+      false,
+      undefined,
+      0,
+    ]);
     expect(table.put(endedMinAgeMs + 59_999, one)).toBe(false);
     table.forget(endedMinAgeMs + 60_000);
     expect(table.get(one.id)).toBeUndefined();
@@ -84,7 +88,7 @@ describe("a directory's table", () => {
   test("a tombstone that arrives late expires at the same time as elsewhere", () => {
     const { table, told } = scene();
     table.putDead(1_000_000, record(1), [], endedMinAgeMs + 55_000);
-    expect([table.statusOf(record(1).id), table.isTold(record(1).id)]).toEqual(["dead", false]);
+    expect([table.statusOf(record(1).id), table.isReplicated(record(1).id)]).toEqual(["dead", false]);
     table.forget(1_010_000);
     expect(table.get(record(1).id)).toBeUndefined();
     expect(told).toEqual([]);
@@ -94,10 +98,10 @@ describe("a directory's table", () => {
     const { table, told, timers } = scene();
     for (const number of [1, 2, 3]) table.put(0, record(number));
     told.length = 0;
-    table.distrust(1_000, record(1).id);
+    table.invalidate(1_000, record(1).id);
     expect([table.statusOf(record(1).id), table.statusOf(record(2).id)]).toEqual(["alive", undefined]);
     table.put(1_100, record(2));
-    table.endDoubt(timers.get("bury-unmentioned-peers").at);
+    table.expireUnconfirmed(timers.get("bury-unmentioned-peers").at);
     expect(told).toEqual(["dead 3"]);
     expectSums(table);
   });
@@ -113,7 +117,7 @@ describe("a directory's table", () => {
   });
 
   test("a record's digest differs between alive and dead", () => {
-    expect(versionOf(record(1), true)).not.toEqual(versionOf(record(1), false));
-    expect(versionOf(record(1), false)).not.toEqual(versionOf(record(1, { incarnation: 101 }), false));
+    expect(digestOf(record(1), true)).not.toEqual(digestOf(record(1), false));
+    expect(digestOf(record(1), false)).not.toEqual(digestOf(record(1, { incarnation: 101 }), false));
   });
 });

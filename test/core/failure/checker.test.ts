@@ -48,14 +48,14 @@ function scene() {
   const sources = {
     members: table,
     suspicion: {
-      credibility: new AccusationDamping(),
+      damping: new AccusationDamping(),
       accuse: (_now: number, _record: PeerRecord, evidence: Evidence) => void accused.push(evidence),
       found: (_now: number, one: PeerRecord) => void found.push(one),
       isSaidGone: () => false,
       hasEnoughAccusers: () => false,
     },
     keepalive: { isUnresponsive: () => false },
-    stillness: new IdleDetector(),
+    idleDetector: new IdleDetector(),
     untested: new UntestedPeers(),
     isDirectoryKnown: () => true,
     links: {
@@ -75,7 +75,7 @@ function scene() {
   const run = (until: number) => part.run(until, 1_000);
   return {
     checker,
-    credibility: sources.suspicion.credibility,
+    damping: sources.suspicion.damping,
     table,
     links,
     accused,
@@ -140,7 +140,7 @@ describe("a check", () => {
     checker.check(1_000, record.id);
     run(1_000 + peerDefaults.directory.checkTimeoutMs);
     expect(sweep.at).toBe(100_000);
-    checker.hurry(3_000);
+    checker.speedUpSweep(3_000);
     expect(sweep.at).toBeLessThan(3_000 + peerDefaults.directory.sweepIntervalMs / 4);
   });
 
@@ -186,7 +186,7 @@ describe("a check", () => {
     const { checker, table } = scene();
     const all = others.map((id, index) => ({ ...record, id, address: joinAddress("10.0.1.1", 5000 + index)! }));
     for (const one of all) table.put(1_000, one);
-    for (const one of all) checker.dialFailed(1_000, one, "timeout");
+    for (const one of all) checker.onDialFailed(1_000, one, "timeout");
     expect(checker.checkCount).toBe(1);
   });
 
@@ -198,7 +198,7 @@ describe("a check", () => {
         io.timers.get("check-next-peer").set(at);
         run(at);
       };
-      checker.appeared(1_000, record);
+      checker.onPeerAppeared(1_000, record);
       sweep(1_000);
       checker.linkUp(1_010, link);
       if (what === "the sweep returns to it") sweep(1_500);
@@ -215,8 +215,8 @@ describe("a check", () => {
       const { checker, io, dialed, accused, run } = scene();
       if (load === "overloaded") io.timers.load.penalize(1_000);
       io.delays.joined(1_000, record.id, 20, 60_000);
-      checker.appeared(1_000, record);
-      checker.dialFailed(1_500, record, "refused");
+      checker.onPeerAppeared(1_000, record);
+      checker.onDialFailed(1_500, record, "refused");
       run(4_599);
       expect([dialed, accused]).toEqual([[], []]);
       run(4_600);
@@ -227,8 +227,8 @@ describe("a check", () => {
 
   test("a newcomer that has refused a dial is not checked if it has since named its relays", () => {
     const { checker, table, dialed, run } = scene();
-    checker.appeared(1_000, record);
-    checker.dialFailed(1_500, record, "refused");
+    checker.onPeerAppeared(1_000, record);
+    checker.onDialFailed(1_500, record, "refused");
     table.put(2_000, { ...record, incarnation: 2, tags: { [relaysTag]: addressOf(9) } });
     run(60_000);
     expect(dialed).toEqual([]);
@@ -238,8 +238,8 @@ describe("a check", () => {
     const { checker, io, table, accused } = scene();
     table.put(1_000, { ...record, id: others[0], address: addressOf(8), tags: { [relaysTag]: addressOf(9) } });
     io.delays.joined(1_000, record.id, 20, 60_000);
-    checker.appeared(1_000, record);
-    checker.dialFailed(5_000, record, "refused");
+    checker.onPeerAppeared(1_000, record);
+    checker.onDialFailed(5_000, record, "refused");
     expect(accused).toEqual([]);
     checker.check(5_000, record.id);
     checker.linkDown(5_001, link, "refused");
@@ -337,8 +337,8 @@ describe("a peer whose connections end without a word", () => {
 });
 
 test("a peer whose accusation was just refuted accuses nobody else of silence for a while", () => {
-  const { checker, credibility, accused, run } = scene();
-  credibility.wasWrong(1_000);
+  const { checker, damping, accused, run } = scene();
+  damping.onOwnAccusationRefuted(1_000);
   checker.check(1_000, record.id);
   run(10_000);
   expect(accused).toEqual([]);

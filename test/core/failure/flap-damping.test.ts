@@ -35,7 +35,7 @@ function scene() {
     probed,
     /** @returns the word that is believed from now on */
     acked(now: number, isInTime: boolean, one = neighbor): PeerRecord | undefined {
-      damping.acked(now, one, isInTime);
+      damping.onAck(now, one, isInTime);
       return believed.pop();
     },
     /** Answers each half second, without delay. @returns when the peer is believed */
@@ -51,8 +51,8 @@ function scene() {
 function answersNeeded(deaths: number, share: number, randomSeed = 1): number {
   const random = seededRandom(randomSeed);
   const { damping, acked } = scene();
-  for (let i = 0; i < deaths; i++) damping.died(i, id, false);
-  damping.returned(100, neighbor, record, false);
+  for (let i = 0; i < deaths; i++) damping.onDied(i, id, false);
+  damping.onReturned(100, neighbor, record, false);
   for (let answers = 1; answers <= 2_000; answers++) {
     if (acked(100 + answers, random.below(1_000) < share * 1_000) !== undefined) return answers;
   }
@@ -80,8 +80,8 @@ describe("a peer that was taken for dead", () => {
       [3, 2],
     ] as const) {
       const flapping = scene();
-      for (let i = 0; i < deaths; i++) flapping.damping.died(0, id, true);
-      flapping.damping.returned(0, neighbor, record, false);
+      for (let i = 0; i < deaths; i++) flapping.damping.onDied(0, id, true);
+      flapping.damping.onReturned(0, neighbor, record, false);
       expect(flapping.answerUntilBelieved()).toBe(factor * flapDampingMs);
     }
   });
@@ -94,8 +94,8 @@ describe("a peer that was taken for dead", () => {
     ["was unresponsive once, and never died before", [true], false],
   ] as const)("a peer that %s gets the matching probation", (_what, deaths, isLong) => {
     const flapping = scene();
-    for (const wasUnresponsive of deaths) flapping.damping.died(0, id, wasUnresponsive);
-    flapping.damping.returned(0, neighbor, record, false);
+    for (const wasUnresponsive of deaths) flapping.damping.onDied(0, id, wasUnresponsive);
+    flapping.damping.onReturned(0, neighbor, record, false);
     expect(flapping.answerUntilBelieved() >= flapDampingMs).toBe(isLong);
   });
 
@@ -103,8 +103,8 @@ describe("a peer that was taken for dead", () => {
     for (let randomSeed = 1; randomSeed <= 30; randomSeed++) {
       const random = seededRandom(randomSeed);
       const { damping, acked } = scene();
-      for (let i = 0; i < 4; i++) damping.died(0, id, true);
-      damping.returned(0, neighbor, record, false);
+      for (let i = 0; i < 4; i++) damping.onDied(0, id, true);
+      damping.onReturned(0, neighbor, record, false);
       let now = 0;
       while (acked(now, random.below(20) > 0) === undefined) now += 1_000;
       expect(now).toBeLessThan(5 * flapDampingMs);
@@ -113,15 +113,15 @@ describe("a peer that was taken for dead", () => {
 
   test("an unresponsive peer also gets a probation from a neighbor that only heard of its death", () => {
     const flapping = scene();
-    flapping.damping.returned(0, neighbor, record, true);
+    flapping.damping.onReturned(0, neighbor, record, true);
     expect(flapping.answerUntilBelieved()).toBe(flapDampingMs);
   });
 
   test("a peer that renews its record during probation is readmitted with the newer one", () => {
     const { damping, acked, probed } = scene();
-    damping.died(0, id, false);
-    damping.returned(1, neighbor, record, false);
-    damping.returned(1, neighbor, { ...record, incarnation: 10 }, false);
+    damping.onDied(0, id, false);
+    damping.onReturned(1, neighbor, record, false);
+    damping.onReturned(1, neighbor, { ...record, incarnation: 10 }, false);
     let word: PeerRecord | undefined;
     while (word === undefined) word = acked(1, true);
     expect(word.incarnation).toBe(10);
@@ -131,9 +131,9 @@ describe("a peer that was taken for dead", () => {
 
 test("the death of an earlier process does not prolong the probation", () => {
   const { damping, ...peer } = scene();
-  damping.died(0, id, false);
-  damping.restarted(id);
-  damping.died(0, id, true);
-  damping.returned(0, neighbor, record, true);
+  damping.onDied(0, id, false);
+  damping.onRestarted(id);
+  damping.onDied(0, id, true);
+  damping.onReturned(0, neighbor, record, true);
   expect(peer.answerUntilBelieved()).toBeLessThan(flapDampingMs);
 });

@@ -54,7 +54,7 @@ class Scene {
       } as PeerRecord;
     };
     const members: Members = {
-      observers,
+      possibleAccusers: observers,
       present: observers + 1,
       summary: { type: "summary", set: "directory", lower: 0, upper: 0, count: 0 },
       next: () => undefined,
@@ -80,7 +80,7 @@ class Scene {
   /** @returns whether it is news */
   accuse(accusation: Accusation, now = this.#now): boolean {
     const before = this.told.length;
-    this.suspicion.weigh(now, accusation, undefined);
+    this.suspicion.onAccusation(now, accusation, undefined);
     return this.told.slice(before).some(({ type }) => type === "accused");
   }
 
@@ -199,7 +199,7 @@ describe("an accused peer", () => {
     const scene = new Scene(3, true, { ...peerDefaults.directory, silentGraceMs: Infinity });
     scene.accuse(by(1, "silent"));
     scene.run(5_000);
-    expect(scene.told.map(({ type }) => type)).toContain("unclear");
+    expect(scene.told.map(({ type }) => type)).toContain("check-needed");
   });
 
   test.each<[string, number, readonly Evidence[], number]>([
@@ -270,7 +270,7 @@ describe("an accused peer", () => {
   test("a suspect is cleared by a newer record", () => {
     const scene = new Scene();
     for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, "silent"));
-    scene.suspicion.renewed(100, { id: subject, epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
+    scene.suspicion.onRecordRenewed(100, { id: subject, epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
     scene.run(2 * suspicionMaxMs);
     expect(scene.died).toEqual([]);
   });
@@ -280,7 +280,7 @@ describe("an accused peer", () => {
     const other = (accuser: number) => ({ ...by(accuser, "refused"), subject: idOf(9) });
     for (const accuser of [1, 2]) scene.accuse(other(accuser));
     for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
-    scene.suspicion.renewed(300, { id: idOf(9), epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
+    scene.suspicion.onRecordRenewed(300, { id: idOf(9), epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
     scene.run(70_000);
     expect(scene.died).toEqual([[subject, 10 * refusedGraceMs]]);
   });
@@ -289,12 +289,12 @@ describe("an accused peer", () => {
     const scene = new Scene(200);
     const accuse = (id: PeerId) => [1, 2].map((accuser) => scene.accuse({ ...by(accuser, "refused"), subject: id }));
     accuse(idOf(9));
-    scene.suspicion.renewed(0, { id: idOf(9), epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
+    scene.suspicion.onRecordRenewed(0, { id: idOf(9), epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
     const suspects = [10, 11, 12, 13, 14].map(idOf);
     for (const id of suspects) accuse(id);
     scene.told.length = 0;
     scene.run(10 * refusedGraceMs - 1);
-    const checked = scene.told.flatMap((event) => (event.type === "unclear" ? [event.record.id] : []));
+    const checked = scene.told.flatMap((event) => (event.type === "check-needed" ? [event.record.id] : []));
     expect([new Set(checked), scene.died]).toEqual([new Set(suspects), []]);
   });
 
@@ -305,7 +305,7 @@ describe("an accused peer", () => {
     const scene = new Scene(200);
     for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, evidence));
     scene.run(refusedGraceMs);
-    expect(scene.told.filter(({ type }) => type === "unclear")).toHaveLength(dials);
+    expect(scene.told.filter(({ type }) => type === "check-needed")).toHaveLength(dials);
   });
 
   test.each([
@@ -342,7 +342,7 @@ describe("an accused peer", () => {
     const record = { id: subject, epoch: 5, incarnation: 7 } as PeerRecord;
     const scene = new Scene();
     for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
-    scene.suspicion.found(0, record);
+    scene.suspicion.onCheckPassed(0, record);
     expect(scene.told.at(-1)).toEqual({ type: "cleared", record });
     scene.run(2 * suspicionMaxMs);
     expect(scene.died).toEqual([]);
@@ -352,7 +352,7 @@ describe("an accused peer", () => {
     const scene = new Scene(10);
     scene.accuse(by(1, "silent"));
     scene.run(suspicionMaxMs / 30 - 1);
-    const checks = () => scene.told.filter(({ type }) => type === "unclear").length;
+    const checks = () => scene.told.filter(({ type }) => type === "check-needed").length;
     expect(checks()).toBe(0);
     scene.run(suspicionMaxMs - 1);
     expect(checks()).toBeGreaterThanOrEqual(3);
@@ -365,7 +365,7 @@ describe("an accused peer", () => {
     const scene = new Scene(100_000);
     scene.accuse(by(accuser, "silent"));
     scene.run(suspicionMaxMs / 2 - 1);
-    const checks = () => scene.told.filter(({ type }) => type === "unclear");
+    const checks = () => scene.told.filter(({ type }) => type === "check-needed");
     expect(checks()).toEqual([]);
     scene.run(suspicionMaxMs);
     expect(checks()).not.toEqual([]);
@@ -460,17 +460,17 @@ describe("an accused peer", () => {
 
 describe("accusations", () => {
   test("accusations are credible at first: the accused have no more time than usual", () => {
-    const credibility = new AccusationDamping();
-    expect(credibility.factor(0, true, 20)).toBe(1);
-    expect(credibility.factor(0, false, 20)).toBe(1);
+    const damping = new AccusationDamping();
+    expect(damping.factor(0, true, 20)).toBe(1);
+    expect(damping.factor(0, false, 20)).toBe(1);
   });
 
   test("accusations are less credible for a minute after a peer that was said to be gone has refuted", () => {
-    const credibility = new AccusationDamping();
-    credibility.refuted(1_000, idOf(1), true);
-    expect(credibility.factor(61_000, true, 20)).toBeGreaterThan(1);
-    expect(credibility.factor(61_001, true, 20)).toBe(1);
-    expect(credibility.factor(1_000, false, 20)).toBe(1);
+    const damping = new AccusationDamping();
+    damping.onRefuted(1_000, idOf(1), true);
+    expect(damping.factor(61_000, true, 20)).toBeGreaterThan(1);
+    expect(damping.factor(61_001, true, 20)).toBe(1);
+    expect(damping.factor(1_000, false, 20)).toBe(1);
   });
 
   test.each([
@@ -478,15 +478,15 @@ describe("accusations", () => {
     [100, 5],
     [10_000, 64],
   ])("accusations of silence are less credible, among %i peers, after %i have refuted", (others, refuters) => {
-    const credibility = new AccusationDamping();
-    for (let number = 1; number < refuters; number++) credibility.refuted(number, idOf(number), false);
+    const damping = new AccusationDamping();
+    for (let number = 1; number < refuters; number++) damping.onRefuted(number, idOf(number), false);
     // One that hears badly refutes again and again.
-    for (let again = 0; again < 10; again++) credibility.refuted(900, idOf(1), false);
-    expect(credibility.factor(1_000, false, others)).toBe(1);
-    credibility.refuted(1_000, idOf(refuters), false);
-    expect(credibility.factor(1_000, false, others)).toBeGreaterThan(1);
-    expect(credibility.factor(1_000, true, others)).toBe(1);
-    expect(credibility.factor(70_000, false, others)).toBe(1);
+    for (let again = 0; again < 10; again++) damping.onRefuted(900, idOf(1), false);
+    expect(damping.factor(1_000, false, others)).toBe(1);
+    damping.onRefuted(1_000, idOf(refuters), false);
+    expect(damping.factor(1_000, false, others)).toBeGreaterThan(1);
+    expect(damping.factor(1_000, true, others)).toBe(1);
+    expect(damping.factor(70_000, false, others)).toBe(1);
   });
 });
 
@@ -502,21 +502,21 @@ test("an overload that shows after the accusations gives four times the grace, a
 });
 
 test("a peer whose accusations are refuted is muted with backoff, which resets after a long time", () => {
-  const credibility = new AccusationDamping();
+  const damping = new AccusationDamping();
   let now = 0;
   const pauses: number[] = [];
   for (let mistake = 0; mistake < 9; mistake++) {
     // What comes from the same fault counts once.
-    credibility.wasWrong(now);
-    credibility.wasWrong(now);
+    damping.onOwnAccusationRefuted(now);
+    damping.onOwnAccusationRefuted(now);
     const begin = now;
-    while (!credibility.mayAccuse(now)) now += 1_000;
+    while (!damping.mayAccuse(now)) now += 1_000;
     pauses.push(now - begin);
   }
   expect(pauses).toEqual([2_000, 4_000, 8_000, 16_000, 32_000, 64_000, 120_000, 120_000, 120_000]);
   now += 1_000_000;
-  credibility.wasWrong(now);
-  expect(credibility.mayAccuse(now + 2_000)).toBe(true);
+  damping.onOwnAccusationRefuted(now);
+  expect(damping.mayAccuse(now + 2_000)).toBe(true);
 });
 
 test("after three peers have refuted their silence, a fourth survives although its refutation is late", () => {
@@ -529,7 +529,7 @@ test("after three peers have refuted their silence, a fourth survives although i
   ]) {
     for (const accuser of [1, 2, 3]) scene.accuse({ ...by(accuser, "silent"), subject: idOf(slow) });
     scene.run(refutesAt);
-    scene.suspicion.renewed(refutesAt, { id: idOf(slow) }, false);
+    scene.suspicion.onRecordRenewed(refutesAt, { id: idOf(slow) }, false);
   }
   expect(scene.died).toEqual([]);
 });

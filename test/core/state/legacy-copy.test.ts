@@ -24,7 +24,7 @@ function newcomer(perPrefix: number) {
 test("a large map of 0.2 is fetched in parts, and an ignored request is repeated", () => {
   const { state, sent, pass, answer } = newcomer(8);
   while (!state.isKnown) {
-    expect(state.versionsFor(legacy)!.count).toBeGreaterThan(2_048);
+    expect(state.digestsFor(legacy)!.count).toBeGreaterThan(2_048);
     sent.length = 0;
     pass(1_000);
     expect(answer()).toBeLessThan(5_000_000);

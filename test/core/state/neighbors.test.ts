@@ -78,7 +78,7 @@ test("maps that differ only in a key have different digests, except towards 0.2"
   const sums = (key: string) => {
     const { state, hear } = stateScene([current, legacy]);
     hear(current, [entryOf(key)]);
-    return [current, legacy].map((neighbor) => state.versionsFor(neighbor)!.lower);
+    return [current, legacy].map((neighbor) => state.digestsFor(neighbor)!.lower);
   };
   expect(sums("one")[0]).not.toBe(sums("other")[0]);
   expect(sums("one")[1]).toBe(sums("other")[1]);

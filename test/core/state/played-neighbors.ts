@@ -22,7 +22,7 @@ export const badProof = Uint8Array.of(0);
 export const markedSignatures: Signatures = {
   isSigning: true,
   sign: (statement) => ({ ...statement, proof: goodProof }),
-  judge: (statement) => ((statement as Entry).proof === goodProof ? "believed" : "forged"),
+  verify: (statement) => ((statement as Entry).proof === goodProof ? "believed" : "forged"),
 };
 
 /** An entry of a peer that is no neighbor. */
@@ -52,7 +52,7 @@ export function stateScene(neighbors: readonly Neighbor[], { signatures = noSign
       sent.flatMap(([to, message]) => (to === link && message.type === "entries" ? message.entries : [])),
     keys: () => Array.from(state.all(), ({ key }) => key),
   };
-  if (!isNew) state.alone(scene.now);
+  if (!isNew) state.onAlone(scene.now);
   for (const neighbor of neighbors) state.neighborUp(scene.now, neighbor);
   return scene;
 }

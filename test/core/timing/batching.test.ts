@@ -24,7 +24,8 @@ const other = neighborOf(1, 101);
 
 function joins(io) {
   const news = new DirectoryGossip(50, { present: 16 }, io);
-  return (now) => news.tellRecord(now, { id: idOf(now), address: addressOf(1), tags: {}, secrets: [] }, other, "join");
+  return (now) =>
+    news.spreadRecord(now, { id: idOf(now), address: addressOf(1), tags: {}, secrets: [] }, other, "join");
 }
 
 function topicPages(io) {
@@ -58,7 +59,7 @@ function fetches(io) {
 }
 
 function antiEntropy(io) {
-  const set = { versionsFor: () => noDigests };
+  const set = { digestsFor: () => noDigests };
   const comparison = new AntiEntropy(2_000, { directory: set, messages: set, entries: set, topics: set }, io);
   comparison.neighborUp(0, neighbor, false);
   return (now) => comparison.markActive(now);
@@ -162,8 +163,8 @@ test.each([
     { ...io, neighbors: [neighbor], send: (link) => sent.push(link) },
   );
   const record = { id: idOf(7), address: addressOf(7), epoch: 1, incarnation: 2, tags: {}, secrets: [] };
-  news.tellRecord(0, record);
-  news.heard(neighbor, { ...record, incarnation });
+  news.spreadRecord(0, record);
+  news.onDuplicate(neighbor, { ...record, incarnation });
   news.flush(0);
   expect(sent).toHaveLength(count);
 });

@@ -6,7 +6,7 @@ export type Load = "calm" | "busy" | "overloaded";
 
 /** The effect lasts for at least a second. */
 export function impose(state: Load, load: LocalLoad, now: number): void {
-  load.lagMs = state === "calm" ? 0 : 40;
+  Object.assign(load, { lagMs: state === "calm" ? 0 : 40 });
   load.timerFired(now, load.lagMs);
   if (state === "overloaded") load.penalize(now);
 }

@@ -81,7 +81,7 @@ test.each([
   const members = { get: () => ({ address: "192.168.0.1:5000", tags: { [relaysTag]: relays.join(" ") } }) };
   const links = { isCalled: () => true, peerAt: () => undefined };
   const calls = new ReverseDials(self, { members, links, checkTimeoutMs: 1_500 }, io);
-  for (const number of numbers(20)) calls.want(0, idOf(number));
+  for (const number of numbers(20)) calls.request(0, idOf(number));
   runUnder(load, io.timers, 0, 2_900);
   expect(dialed.filter((address) => relays.includes(address))).toHaveLength(dials);
 });
@@ -95,7 +95,7 @@ test.each([
   const dialability = new Dialability(self, true, sources, io);
   dialability.neighborUp(0, { contact: processOf(9), capabilities: relayCapability });
   impose(load, io.load, 0);
-  for (const number of numbers(3)) dialability.accusedBy(0, processOf(number));
+  for (const number of numbers(3)) dialability.onAccused(0, processOf(number));
   expect(dialed).toHaveLength(dials);
 });
 
@@ -105,7 +105,7 @@ test.each(["is overloaded", "waits for a slow contact"])(
     const { io, dialed } = partIo();
     const handshakes = new Handshakes(self, io);
     const addresses = numbers(3).map(addressOf);
-    new Reconnect(handshakes, { known: () => [], knowsAll: true }, io).expect(0, addresses);
+    new Reconnect(handshakes, { known: () => [], hasFullDirectory: true }, io).expect(0, addresses);
     const redials = () => dialed.filter((address) => addresses.includes(address));
     if (why === "is overloaded") runUnder("overloaded", io.timers, 0, 20_000);
     else

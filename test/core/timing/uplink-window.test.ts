@@ -7,7 +7,7 @@ const fast = Number.POSITIVE_INFINITY;
 /** Endless flows through one uplink, each to a receiver with its own rate. Rates are in bytes per second. */
 function saturate(rate, receiverRates) {
   const uplink = new UplinkWindow({ lagMs: 0 });
-  uplink.fanOut.receiverCount = receiverRates.length;
+  uplink.starts.setReceiverCount(receiverRates.length);
   const all = receiverRates.map((own) => ({ flow: uplink.open(4_194_304), own, freeAt: 0, acks: [], bytes: 0 }));
   let [freeAt, waitMaxMs] = [0, 0];
   for (let now = 0; now < 1_000 * seconds; now++) {
@@ -71,8 +71,8 @@ test.each([
 /** The bytes of each round trip of a flow that starts beside two others, which never get an ack. */
 function thirdFlow(delayMs, rounds, ackDelayMs = 0) {
   const uplink = new UplinkWindow({ lagMs: 0 });
-  uplink.bytes = 1_000_000;
-  uplink.fanOut.receiverCount = 5;
+  uplink.resize(1_000_000);
+  uplink.starts.setReceiverCount(5);
   const [flow, ...frozen] = [0, 1, 2].map(() => uplink.open(1_000_000));
   for (const other of frozen) {
     expect(other.admitWhole(0, 70_000)).toBe(true);
@@ -108,6 +108,6 @@ test("a third flow with late acks is not starved", () => {
 
 test("four receivers get a large frame at once", () => {
   const uplink = new UplinkWindow({ lagMs: 0 });
-  uplink.fanOut.receiverCount = 4;
+  uplink.starts.setReceiverCount(4);
   expect([0, 1, 2, 3].map(() => uplink.open(1_000_000).admitWhole(0, 70_000))).toEqual([true, true, true, true]);
 });

@@ -155,7 +155,7 @@ test("signatures are those of the protocol's vectors, and hold for nothing else"
   const proofs = [gossip.batch.proof, its.records[0]!.proof, its.accusations[0]!.proof];
   const own = statements.map((statement) => signatures.sign(statement));
   expect(own.map((one) => Buffer.from(signedPartOf(one).proof!).toString("hex"))).toEqual(proofs);
-  expect(own.map((one) => signatures.judge(one))).toEqual(["believed", "believed", "believed"]);
+  expect(own.map((one) => signatures.verify(one))).toEqual(["believed", "believed", "believed"]);
   const [, record, accusation] = own as [Batch, PeerRecord, never];
   const proof = signedPartOf(own[0]!).proof!;
   const forgeries = [
@@ -164,5 +164,5 @@ test("signatures are those of the protocol's vectors, and hold for nothing else"
     { ...record, proof },
     { ...(accusation as object), evidence: "silent" },
   ] as Statement[];
-  expect(forgeries.map((one) => signatures.judge(one))).toEqual(["forged", "forged", "forged", "forged"]);
+  expect(forgeries.map((one) => signatures.verify(one))).toEqual(["forged", "forged", "forged", "forged"]);
 });

@@ -29,7 +29,7 @@ test("ready waits for a neighbor that pauses in the middle", async () => {
   const { peer, process } = world.start(1);
   const map = peer.latest("large");
   const count = map.ready().then(() => map.entries().length);
-  world.network.runUntil(() => process.core.state.size > 0, 1_000);
+  world.network.runUntil(() => process.core.maps.size > 0, 1_000);
   writer.process.freeze();
   await world.run(2_200);
   writer.process.thaw();
@@ -39,7 +39,7 @@ test("ready waits for a neighbor that pauses in the middle", async () => {
 test.each(["dies", "freezes"])("a newcomer whose source %s gets the rest from another peer", async (fault) => {
   const { world, writer } = await filled(3, 2_000);
   const { peer, process } = world.start(3, [0]);
-  world.network.runUntil(() => process.core.state.size > 0, 1_000);
+  world.network.runUntil(() => process.core.maps.size > 0, 1_000);
   if (fault === "dies") writer.crash();
   else writer.process.freeze();
   await world.until(peer.latest("large").ready());
@@ -49,7 +49,7 @@ test.each(["dies", "freezes"])("a newcomer whose source %s gets the rest from an
 test("a newcomer whose only peer dies is alone, and so ready", async () => {
   const { world, writer } = await filled(1, 2_000);
   const { peer, process } = world.start(1);
-  world.network.runUntil(() => process.core.state.size > 0, 1_000);
+  world.network.runUntil(() => process.core.maps.size > 0, 1_000);
   writer.crash();
   await expect(world.until(peer.latest("large").ready())).resolves.toBeUndefined();
 });
@@ -99,7 +99,7 @@ test("a closing peer finishes the copy for its successor", async () => {
   const { world, writer } = await filled(2, 2_000);
   await writer.peer.close();
   const { peer, process } = world.start(2);
-  world.network.runUntil(() => process.core.state.size > 0, 1_000);
+  world.network.runUntil(() => process.core.maps.size > 0, 1_000);
   await world.members[1]!.peer.close();
   await world.until(peer.latest("large").ready());
   expect(peer.latest("large").entries()).toHaveLength(2_000);

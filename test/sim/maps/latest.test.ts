@@ -68,7 +68,7 @@ test("a write before the file is read wins over a saved value from a clock that 
 test("old tombstones beyond the newest 10,000 go, and do not travel again", async () => {
   const world = new ApiWorld({ isSigning: false });
   const [{ peer }] = [await world.join(), await world.join()];
-  const sizes = () => world.members.map(({ process }) => process.core.state.size);
+  const sizes = () => world.members.map(({ process }) => process.core.maps.size);
   forKeys(500, (key) => peer.latest("older").delete(key));
   await world.run(1_000);
   forKeys(10_000, (key) => peer.latest("newer").delete(key));

@@ -4,7 +4,7 @@ import { ApiWorld } from "../../support/api-world.js";
 import { dayMs, forKeys } from "./keys.js";
 
 const usersAt = ({ peer }: VirtualPeer) => new Set(Array.from(peer.presence("room").list(), ({ key }) => key));
-const sizesIn = ({ members }: ApiWorld) => members.map(({ process }) => process.core.state.size);
+const sizesIn = ({ members }: ApiWorld) => members.map(({ process }) => process.core.maps.size);
 
 async function crowded(users: number) {
   const world = new ApiWorld();
@@ -23,7 +23,7 @@ test("untracked keys and their rooms are freed at all peers within a minute", as
   await world.run(61_000);
   // Two users and one roster.
   expect(sizesIn(world)).toEqual([3, 3, 3]);
-  expect([...watcher.process.core.state.replica.store.names("presence")]).toEqual(["room", ""]);
+  expect([...watcher.process.core.maps.replica.store.names("presence")]).toEqual(["room", ""]);
 });
 
 test.each([
@@ -76,7 +76,7 @@ test("the users of a frozen owner go, come back with it, and are freed when it l
 test("opening a room looks only at its own users", async () => {
   const { owner } = await crowded(500);
   owner.peer.presence("small").track("ann");
-  const looks = vi.spyOn(owner.process.core.state.replica.owners, "of");
+  const looks = vi.spyOn(owner.process.core.maps.replica.owners, "of");
   expect(owner.peer.presence("small").list()).toHaveLength(1);
   expect(looks).toHaveBeenCalledTimes(1);
 });
