@@ -1,6 +1,7 @@
 /** Bugs that the checker must find from random seeds. Each one reverts a fix, or drops a rule of durable queues. */
 import type { Guarantee } from "../src/sim/checker/checks/violation.js";
 import type { Call, Plan } from "../src/sim/checker/plan.js";
+import type { Edit } from "./edits.js";
 import type { Workload } from "./workloads.js";
 
 /** A change to the sources, and the guarantee that it violates. */
@@ -10,7 +11,7 @@ export interface PlantedBug {
   readonly workload?: Workload;
   /** What a plan must have to show it. The search skips other plans, which would only cost time. */
   readonly needs?: (plan: Plan) => boolean;
-  readonly edits: readonly { readonly file: string; readonly from: string; readonly to: string }[];
+  readonly edits: readonly Edit[];
 }
 
 function queueBug(violates: Guarantee, file: string, from: string, to: string): PlantedBug {
@@ -25,25 +26,25 @@ function callsOf({ steps }: Plan): Call[] {
 export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   freeze: {
     violates: "host keeps running",
-    edits: [{ file: "src/core/event-router.ts", from: "parts.overlay.fallBackOn(now,", to: "parts.overlay.meet(now," }],
+    edits: [{ file: "src/core/wiring/join-routes.ts", from: "overlay.fallBackOn(now,", to: "overlay.meet(now," }],
   },
   "stalled-queue": {
     violates: "no idle worker",
     // Either side prevents it alone, because the other may run 0.4.
     edits: [
       {
-        file: "src/api/calls/job-queue.ts",
+        file: "src/api/jobs/job-queue.ts",
         from: 'worker.peer.id, "job", content',
         to: 'worker.peer.id, "none", content',
       },
-      { file: "src/api/calls/worker-slots.ts", from: "jobs === undefined || mayBeStale", to: "jobs === undefined" },
+      { file: "src/api/jobs/worker-slots.ts", from: "jobs === undefined || mayBeStale", to: "jobs === undefined" },
     ],
   },
   reordering: {
     violates: "arrival order",
     edits: [
       {
-        file: "src/api/handler-queue.ts",
+        file: "src/api/scheduling/handler-queue.ts",
         from: "this.#order.push(call);",
         to: "this.#order.push(call.mayPass ? Object.assign(call, { sender: undefined }) : call);",
       },
@@ -51,17 +52,23 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   starvation: {
     violates: "no starvation",
-    edits: [{ file: "src/api/handler-queue.ts", from: "this.#order.charge(tookMs)", to: "this.#order.charge(0)" }],
+    edits: [
+      { file: "src/api/scheduling/handler-queue.ts", from: "this.#order.charge(tookMs)", to: "this.#order.charge(0)" },
+    ],
   },
   "dropped-send": {
     violates: "acknowledged means delivered",
     edits: [
-      { file: "src/api/listeners.ts", from: "this.#all) listener.unsubscribe();", to: "this.#all) listener.end();" },
+      {
+        file: "src/api/subscribe/listeners.ts",
+        from: "this.#all) listener.unsubscribe();",
+        to: "this.#all) listener.end();",
+      },
     ],
   },
   "missing-gap": {
     violates: "no silent loss",
-    edits: [{ file: "src/core/straight/published-topics.ts", from: "pending.set(topic, tally)", to: "void tally" }],
+    edits: [{ file: "src/core/fanout/published-topics.ts", from: "losses.add(topic, tally)", to: "void tally" }],
   },
   "leaked-stream": {
     needs: (plan) =>
@@ -100,7 +107,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     violates: "progress",
     edits: [
       {
-        file: "src/core/session/broadcast-lane.ts",
+        file: "src/core/session/broadcast-sender.ts",
         from: "this.queue.bytes - this.#unsubscribedBytes",
         to: "this.queue.bytes",
       },
@@ -110,11 +117,11 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     violates: "idle readers lose nothing",
     edits: [
       {
-        file: "src/api/subscription.ts",
+        file: "src/api/subscribe/subscription.ts",
         from: 'mayPassBacklog: request.overflow !== "error"',
         to: "mayPassBacklog: false",
       },
-      { file: "src/api/subscription.ts", from: "this.#gate.holdUp(waiting > 0)", to: "undefined" },
+      { file: "src/api/subscribe/subscription.ts", from: "this.#gate.holdUp(waiting > 0)", to: "undefined" },
     ],
   },
   "slow-last-replica": {
@@ -133,17 +140,19 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     violates: "result or stated error",
     edits: [
       {
-        file: "src/core/broadcast/publisher.ts",
+        file: "src/core/publish/publisher.ts",
         from: "(request.allowAlone || !this.#parts.hasSilentSuspect())",
         to: "true",
       },
-      { file: "src/core/membership/overlay.ts", from: " && !this.#ask.listsOthers?.()", to: "" },
+      { file: "src/core/membership/overlay.ts", from: " && !this.#sources.listsOthers?.()", to: "" },
     ],
   },
   "double-stall": {
     needs: (plan) => callsOf(plan).some(({ computeMs = 0 }) => computeMs >= 2_000),
     violates: "alive means alive",
-    edits: [{ file: "src/api/handler-slices.ts", from: "hasBlocked && this.#handlersMs >= sliceMs", to: "false" }],
+    edits: [
+      { file: "src/api/scheduling/handler-slices.ts", from: "hasBlocked && this.#handlersMs >= sliceMs", to: "false" },
+    ],
   },
   "ack-before-replication": queueBug("no job lost", "replication/replication", "await this.commit()", "this.commit()"),
   "ack-before-sync": queueBug(

@@ -1,6 +1,26 @@
 /** Hearsay's public API: peers, seeds, a virtual network to test with, and the classic network. */
 
-export type { AttemptFailedEvent } from "./api/attempt-failed-event.js";
+export type {
+  AnswerOptions,
+  Job,
+  Question,
+  QuestionHandler,
+  Reply,
+  Responder,
+  Worker,
+} from "./api/calls/inbound-call.js";
+export { AnswerError, type ErrorDetail, HearsayError, type HearsayErrorCode } from "./api/errors.js";
+export type { AttemptFailedEvent } from "./api/events/attempt-failed-event.js";
+export type { HandlerErrorEvent, NoWorkerEvent } from "./api/events/call-events.js";
+export type { Listener, ListenOptions } from "./api/events/emitter.js";
+export type { OverflowEvent, PeerEventMap, StorageEvent } from "./api/events/peer-events.js";
+export type { QueueTroubleCause, QueueTroubleEvent } from "./api/events/queue-trouble-event.js";
+export type { IncomingCall, Interceptor, OutgoingCall } from "./api/interceptors.js";
+export type { Change, Latest, LatestOptions, Presence, Present, SharedValue } from "./api/maps/shared-maps.js";
+export type { NativePeerState, PeersWhere, PeerTraitsWanted } from "./api/membership/peer-filter.js";
+export type { MessageHeaders, NoteOptions } from "./api/messages/message-note.js";
+export { type Json, json, text } from "./api/messages/payload.js";
+export { printMessageId, type ReceivedMessage } from "./api/messages/received-message.js";
 export type {
   DispatchOptions,
   DrainOptions,
@@ -11,10 +31,7 @@ export type {
   SurveyOptions,
   TopicsOptions,
   WorkOptions,
-} from "./api/call-options.js";
-export type { HandlerErrorEvent, NoWorkerEvent } from "./api/calls/call-events.js";
-export type { AnswerOptions, Job, Question, QuestionHandler, Reply, Responder, Worker } from "./api/calls/question.js";
-export type { PeerTopics, TopicsResult, TopicsSurvey } from "./api/calls/survey.js";
+} from "./api/options/call-options.js";
 export {
   type ClassicPeerConfig,
   classicPeerDefaults,
@@ -23,40 +40,31 @@ export {
   presets,
   type SeedConfig,
   seedDefaults,
-} from "./api/defaults.js";
-export type { DrainHook, DrainTask, DrainTasks } from "./api/drain-hooks.js";
-export type { Listener, ListenOptions } from "./api/emitter.js";
-export { AnswerError, type ErrorDetail, HearsayError, type HearsayErrorCode } from "./api/errors.js";
-export { globMatcher, globPrefix } from "./api/glob.js";
-export { GlobIndex } from "./api/glob-index.js";
-export type { OverflowEvent, PeerEventMap, StorageEvent } from "./api/inbox.js";
-export type { IncomingCall, Interceptor, OutgoingCall } from "./api/interceptors.js";
-export type { Delivery, Listening, MessageHandler, MessageListenOptions } from "./api/listeners.js";
-export type { Overflow } from "./api/message-buffer.js";
-export type { MessageHeaders, NoteOptions } from "./api/message-note.js";
-export { type Json, json, text } from "./api/payload.js";
+} from "./api/options/defaults.js";
+export type { BackoffOptions } from "./api/options/retry-backoff.js";
+export type { Published } from "./api/outbound/publications.js";
+export type { Queued, UnsentEvent } from "./api/outbound/sender.js";
+export type { Answer, Answers, MissingAnswer } from "./api/outbound/unicast.js";
 export type { AskOptions, CloseOptions, Peer, PublishOptions, ReadyOptions } from "./api/peer.js";
-export type { NativePeerState, PeersWhere, PeerTraitsWanted } from "./api/peer-choice.js";
 export type { PeerCounters, PeerCounterValues } from "./api/peer-counters.js";
-export type { Published } from "./api/publications.js";
-export type { QueueTroubleCause, QueueTroubleEvent } from "./api/queue-trouble-event.js";
-export { printMessageId, type ReceivedMessage } from "./api/received-message.js";
-export type { Answer, Answers, MissingAnswer } from "./api/requests.js";
-export type { BackoffOptions } from "./api/retry-backoff.js";
-export type { Queued, UnsentEvent } from "./api/sender.js";
-export type { Change, Latest, LatestOptions, Presence, Present, SharedValue } from "./api/shared-maps.js";
-export type { SubscribeOptions, Subscription } from "./api/subscription.js";
-export type { TopicState } from "./api/topic-counts.js";
-export type { TopicMatch } from "./api/topic-filter.js";
-export type { Exchange } from "./api/topic-types.js";
+export type { DrainHook, DrainTask, DrainTasks } from "./api/shutdown/drain-hooks.js";
+export { globMatcher, globPrefix } from "./api/subscribe/glob.js";
+export { GlobIndex } from "./api/subscribe/glob-index.js";
+export type { Delivery, Listening, MessageHandler, MessageListenOptions } from "./api/subscribe/listeners.js";
+export type { Overflow } from "./api/subscribe/message-buffer.js";
+export type { SubscribeOptions, Subscription } from "./api/subscribe/subscription.js";
+export type { TopicMatch } from "./api/subscribe/topic-filter.js";
+export type { PeerTopics, TopicsResult, TopicsSurvey } from "./api/topics/survey.js";
+export type { TopicState } from "./api/topics/topic-counts.js";
+export type { Exchange } from "./api/topics/topic-types.js";
 export { type ClassicPeerEvent, PeerError } from "./classic/classic-peer-core.js";
-export { type Address, joinAddress, parseAddress, splitAddress } from "./core/address.js";
 export type { DeathReport, Gossip } from "./core/classic.js";
 export type { PeerTuning, PresetName } from "./core/config.js";
 export type { Dialect } from "./core/effects.js";
-export type { PeerId } from "./core/identity.js";
+export { type Address, joinAddress, parseAddress, splitAddress } from "./core/model/address.js";
+export type { PeerId } from "./core/model/identity.js";
+export type { PeerState, PeerStatus, Tags } from "./core/model/record.js";
 export type { Gap, NeighborState, PeerEvent } from "./core/peer-events.js";
-export type { PeerState, PeerStatus, Tags } from "./core/record.js";
 export { IdentityError, ListenError, SeedsFileError } from "./net/errors.js";
 export type { SecurityOptions, TlsOptions } from "./net/security/security-options.js";
 export { addMetrics, type CustomMetric } from "./observe/custom-metrics.js";

@@ -2,9 +2,9 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /** The admin endpoint of a peer, on a port of its own. */
 import { HearsayError } from "../api/errors.js";
-import { checkNames } from "../api/option-names.js";
+import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
-import { isLoopback } from "../core/address.js";
+import { isLoopback } from "../core/model/address.js";
 import { peerSubject } from "../http/peer-subject.js";
 import { startEndpoint } from "../http/server.js";
 import { adminOptions, onErrorOf, tokenOf, tokenVariable, watchOf } from "./checks.js";

@@ -1,6 +1,6 @@
 /** The methods with which BullMQ adds, changes and removes jobs. */
 import type { IQueueBackend, JobJson } from "bullmq";
-import { choice } from "../api/option-names.js";
+import { choice } from "../api/options/option-names.js";
 import type { ArgsOf } from "../queue/commands/commands.js";
 import { sweep } from "../queue/commands/paging.js";
 import { attributeRecords } from "../queue/jobs/attributes.js";

@@ -1,5 +1,5 @@
 /** What one object of BullMQ has instead of a connection to Redis: an open queue, and its calls in progress. */
-import { json } from "../api/payload.js";
+import { json } from "../api/messages/payload.js";
 import type { Send } from "../queue/commands/paging.js";
 import type { CommandOptions } from "../queue/jobs/client.js";
 import { queuePrefix } from "../queue/replication/members.js";

@@ -2,7 +2,7 @@
 import { join } from "node:path";
 import { HearsayError } from "../api/errors.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
-import { checkNames } from "../api/option-names.js";
+import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
 import type { Endpoint } from "../queue/endpoint.js";
 import { openQueue, type Queue, type QueueOptions } from "../queue/index.js";

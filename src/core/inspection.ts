@@ -3,16 +3,17 @@
  * and cost nothing unless they are used.
  */
 
-import type { MessageId } from "./batch.js";
-import { isInUse, type Tree } from "./broadcast/trees.js";
 import { countOf } from "./collections/ranges.js";
 import type { PeerConfig } from "./config.js";
 import type { LinkId } from "./effects.js";
 import { type EpochView, firstHand } from "./history/history.js";
-import { type Contact, isCapable, type PeerId } from "./identity.js";
-import { type Entry, straightCapability } from "./message.js";
-import type { PeerParts } from "./peer-parts.js";
-import type { Accusation } from "./record.js";
+import type { MessageId } from "./model/batch.js";
+import { type Contact, isCapable, type PeerId } from "./model/identity.js";
+import { type Entry, straightCapability } from "./model/message.js";
+import type { Accusation } from "./model/record.js";
+import { isInUse, type Tree } from "./plumtree/trees.js";
+import { longAgo } from "./timing/timers.js";
+import type { Components } from "./wiring/components.js";
 
 /** A peer's place in one broadcast tree. A snapshot. */
 export interface TreeState {
@@ -43,7 +44,7 @@ export interface EpochState {
   readonly last: number;
   /** Count of the numbers below the highest that were not seen. */
   readonly missing: number;
-  /** Number of messages that are kept whole. */
+  /** Number of messages that are retained. */
   readonly kept: number;
   /** When the last message came, in milliseconds since 1970. */
   readonly heardAt: number;
@@ -51,25 +52,25 @@ export interface EpochState {
 
 /** The views of one peer; see `PeerCore.inspection`. */
 export class Inspection {
-  readonly #parts: PeerParts;
+  readonly #components: Components;
 
-  constructor(parts: PeerParts) {
-    this.#parts = parts;
+  constructor(components: Components) {
+    this.#components = components;
   }
 
   /** Whether this peer has ever known another member, or a seed has confirmed that it is the first one. */
   get hasFoundNetwork(): boolean {
-    return this.#parts.hasFoundNetwork;
+    return this.#components.joinStatus.hasFoundNetwork;
   }
 
   get config(): PeerConfig {
-    return this.#parts.config;
+    return this.#components.config;
   }
 
   links(): { readonly contact: Contact; readonly link: LinkId }[] {
-    return this.#parts.overlay.neighbors.map(({ contact, link }) => ({
+    return this.#components.overlay.neighbors.map(({ contact, link }) => ({
       contact,
-      link: this.#parts.links.connectionOf(link)!,
+      link: this.#components.links.connectionOf(link)!,
     }));
   }
 
@@ -78,54 +79,54 @@ export class Inspection {
    * full uplink take trees even then.
    */
   get sendsStraight(): boolean {
-    const { straight, overlay, isDirectoryKnown } = this.#parts;
-    if (!straight.isSmall || !isDirectoryKnown || straight.needsTree) return false;
+    const { fanout, overlay, isDirectoryKnown } = this.#components;
+    if (!fanout.routes.isSmall || !isDirectoryKnown || fanout.routes.needsTree) return false;
     return overlay.neighbors.every((one) => isCapable(one, straightCapability));
   }
 
   trees(now: number): TreeState[] {
-    return Array.from(this.#parts.broadcast.trees.all(), (tree) => treeState(now, tree));
+    return Array.from(this.#components.plumtree.trees.all(), (tree) => treeState(now, tree));
   }
 
   inventory(): EpochState[] {
-    return [...this.#parts.history.allEpochs()].map(epochState);
+    return [...this.#components.history.allEpochs()].map(epochState);
   }
 
-  /** Number of messages that are kept whole, and their size in bytes. */
+  /** Number of messages that are retained, and their size in bytes. */
   get kept(): { readonly messages: number; readonly bytes: number } {
-    const { size, bytes } = this.#parts.history;
+    const { size, bytes } = this.#components.history;
     return { messages: size, bytes };
   }
 
-  /** All entries of the shared state, in no order. Deleted keys are included. */
+  /** All entries of the shared maps, in no order. Deleted keys are included. */
   entries(): Iterable<Entry> {
-    return this.#parts.state.all();
+    return this.#components.maps.all();
   }
 
   get entriesHeld(): number {
-    return this.#parts.state.size;
+    return this.#components.maps.size;
   }
 
   /** Number of timeouts that the API has set. An idle peer has none. */
   get alarms(): number {
-    return this.#parts.alarms.size;
+    return this.#components.alarms.size;
   }
 
   /** Number of sessions that still send, dial or wait for an acknowledgement. An idle peer has none. */
   get activeSessions(): number {
-    const sessions = [...this.#parts.sessions.table.all];
-    return sessions.filter((one) => one.hasReliableWork || one.isDialing || one.broadcast.queue.size > 0).length;
+    const sessions = [...this.#components.sessions.table.all];
+    return sessions.filter((one) => one.hasReliableWork || one.isDialing || one.broadcastOut.queue.size > 0).length;
   }
 
   accusationsOf(id: PeerId): readonly Accusation[] {
-    return this.#parts.directory.table.accusationsOf(id);
+    return this.#components.directory.table.accusationsOf(id);
   }
 
   /** The peer that sent a batch. Undefined for own batches, those of classic peers, and those that are not kept. */
   bringer(id: MessageId): Contact | undefined {
-    const slot = this.#parts.history.get(id)?.from;
-    if (slot === firstHand) return this.#parts.directory.table.get(id.origin);
-    return this.#parts.overlay.neighbors.find((neighbor) => neighbor.slot === slot)?.contact;
+    const slot = this.#components.history.get(id)?.from;
+    if (slot === firstHand) return this.#components.directory.table.get(id.origin);
+    return this.#components.overlay.neighbors.find((neighbor) => neighbor.slot === slot)?.contact;
   }
 }
 
@@ -138,7 +139,7 @@ function treeState(now: number, tree: Readonly<Tree>): TreeState {
     parent: tree.parent?.contact,
     eager: tree.edges.filter(({ isEager }) => isEager).map(({ neighbor }) => neighbor.contact),
     lazy: tree.edges.filter(({ isEager }) => !isEager).map(({ neighbor }) => neighbor.contact),
-    activeAt: activeAt === Number.NEGATIVE_INFINITY ? undefined : activeAt,
+    activeAt: activeAt === longAgo ? undefined : activeAt,
   };
 }
 

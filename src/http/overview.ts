@@ -8,11 +8,11 @@
 import { Socket } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
-import { splitAddress } from "../core/address.js";
-import type { PeerId } from "../core/identity.js";
-import { now } from "../net/clock.js";
-import { inNextTurn } from "../net/next-turn.js";
-import { sharedLookup } from "../net/shared-lookup.js";
+import { splitAddress } from "../core/model/address.js";
+import type { PeerId } from "../core/model/identity.js";
+import { now } from "../net/platform/clock.js";
+import { inNextTurn } from "../net/platform/next-turn.js";
+import { sharedLookup } from "../net/addresses/shared-lookup.js";
 import { type ReportQuestion, shortId } from "../observe/peer-report.js";
 import { mergeChanges, type SeenChange } from "./changes.js";
 import { freshMs, Rounds, roundMaxMs } from "./rounds.js";

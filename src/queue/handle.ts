@@ -1,8 +1,9 @@
 /** What `openQueue` returns. */
-import { limit } from "../api/call-options.js";
+
 import { HearsayError } from "../api/errors.js";
-import { checkNames, choice } from "../api/option-names.js";
-import type { PayloadOf } from "../api/topic-types.js";
+import { limit } from "../api/options/call-options.js";
+import { checkNames, choice } from "../api/options/option-names.js";
+import type { PayloadOf } from "../api/topics/topic-types.js";
 import type { Cursor } from "./commands/commands.js";
 import { readLog, readSchedules, type Send, sweep } from "./commands/paging.js";
 import type { Endpoint } from "./endpoint.js";

@@ -1,6 +1,6 @@
 /** Checks the settings and schedules that a queue stores. All functions throw `HearsayError`. */
 import { HearsayError } from "../api/errors.js";
-import { checkNames } from "../api/option-names.js";
+import { checkNames } from "../api/options/option-names.js";
 import { badOption, checkedKey, integer } from "./options.js";
 import { durationMaxMs } from "./records.js";
 import { nextDueAt, type Timing } from "./schedules/timing.js";

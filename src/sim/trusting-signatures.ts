@@ -1,6 +1,6 @@
 /** Signatures without cryptography, which would take most of a run's time. */
-import { proofBytes } from "../core/record.js";
-import type { Signatures } from "../core/signatures.js";
+import { proofBytes } from "../core/model/record.js";
+import type { Signatures } from "../core/model/signatures.js";
 
 const emptyProof = new Uint8Array(proofBytes);
 
@@ -9,5 +9,5 @@ export const trustingSignatures: Signatures = {
   isSigning: true,
   // Only an entry with a proof waits for its check.
   sign: (statement) => ("key" in statement ? { ...statement, proof: emptyProof } : statement),
-  judge: () => "believed",
+  verify: () => "believed",
 };

@@ -1,17 +1,17 @@
 /** A virtual peer with the public API. */
-import { PeerInbox } from "../api/inbox.js";
+
 import { Peer } from "../api/peer.js";
+import { PeerInbox } from "../api/peer-services.js";
 import type { PeerRunner } from "../api/runner.js";
-import type { Address } from "../core/address.js";
 import type { ClassicMessage, MakeClassicSide } from "../core/classic.js";
 import type { PeerConfig } from "../core/config.js";
-import { isObserver } from "../core/directory/observer.js";
 import type { Effects } from "../core/effects.js";
-import { maxPauseMsOf } from "../core/max-pause.js";
-import type { Message } from "../core/message.js";
+import type { Address } from "../core/model/address.js";
+import type { Message } from "../core/model/message.js";
+import { isObserver, maxPauseMsOf } from "../core/model/reserved-tags.js";
 import { PeerCore } from "../core/peer-core.js";
 import type { Beginning, PeerEvent, PeerSelf } from "../core/peer-events.js";
-import type { PeerEffects } from "../core/peer-parts.js";
+import type { PeerEffects } from "../core/wiring/components.js";
 import type { VirtualNetwork } from "./network.js";
 import type { VirtualProcess } from "./process.js";
 import { chargedSignatures, type Work } from "./processors/work.js";
@@ -60,7 +60,7 @@ export class VirtualPeer {
           clockMs,
         }),
       (event) => {
-        this.#inbox.notify(event);
+        this.#inbox.sink.notify(event);
         onActivity();
       },
     );
@@ -110,15 +110,15 @@ function effectsOn(effects: Effects<AnyMessage, PeerEvent>, inbox: PeerInbox, on
     meetings: effects.meetings,
     fragments: effects.fragments,
     arrived(batch, _round, arrivedAt) {
-      inbox.arrived(batch, arrivedAt);
+      inbox.sink.arrived(batch, arrivedAt);
       onActivity();
     },
     unretained(batch, arrivedAt) {
-      inbox.unretained(batch, arrivedAt);
+      inbox.sink.unretained(batch, arrivedAt);
       onActivity();
     },
     ordered(batch, arrivedAt) {
-      inbox.ordered(batch, arrivedAt);
+      inbox.sink.ordered(batch, arrivedAt);
       onActivity();
     },
   };

@@ -1,14 +1,14 @@
 /** A peer whose core is a stand-in: tests say what the core tells, and see what it is asked. */
 
-import { PeerInbox } from "../../src/api/inbox.js";
 import { Peer } from "../../src/api/peer.js";
+import { PeerInbox } from "../../src/api/peer-services.js";
 import type { PeerRequests } from "../../src/api/runner.js";
-import type { Address } from "../../src/core/address.js";
-import { type Batch, type Envelope, NewBatch } from "../../src/core/batch.js";
-import type { PublishRequest } from "../../src/core/broadcast/publisher.js";
-import type { PeerId } from "../../src/core/identity.js";
+import type { Address } from "../../src/core/model/address.js";
+import { type Batch, type Envelope, NewBatch } from "../../src/core/model/batch.js";
+import type { PeerId } from "../../src/core/model/identity.js";
+import type { PeerState, Tags } from "../../src/core/model/record.js";
 import type { NeighborState, PeerEvent } from "../../src/core/peer-events.js";
-import type { PeerState, Tags } from "../../src/core/record.js";
+import type { PublishRequest } from "../../src/core/publish/publisher.js";
 import type { DirectRequest } from "../../src/core/session/sessions.js";
 
 export const address = "10.0.0.1:5000" as Address;
@@ -34,7 +34,7 @@ export class CoreStandIn implements PeerRequests {
   alarms = {} as PeerRequests["alarms"];
   topics = { onChange() {}, announce() {}, own: { withdraw: () => false } };
   straight = { subscribed() {}, unsubscribed() {}, tellAll() {}, drain: () => 0 };
-  state = { size: 0 } as PeerRequests["state"];
+  maps = { size: 0 } as PeerRequests["maps"];
   isCaughtUp = true;
   isDirectoryKnown = true;
   counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0, dials: 0, checks: 0, repairs: 0 };
@@ -115,15 +115,15 @@ export function scene() {
   /** The core is fed something, and tells this. */
   const tell = (...events: PeerEvent[]) =>
     runner.call(() => {
-      for (const event of events) inbox.notify(event);
+      for (const event of events) inbox.sink.notify(event);
     });
   /** Messages arrive, each at its turn. */
   const hear = (...envelopes: Envelope[]) =>
     runner.call((_core, now) => {
       for (const envelope of envelopes) {
         core.past.push(envelope);
-        inbox.arrived(batchOf(envelope), now);
-        inbox.ordered(batchOf(envelope), now);
+        inbox.sink.arrived(batchOf(envelope), now);
+        inbox.sink.ordered(batchOf(envelope), now);
       }
     });
   const peer = new Peer({ id, network: "test", maxPayloadBytes: 1_000, directory: "full" }, runner, inbox);

@@ -1,17 +1,17 @@
 import { describe, expect, test } from "vitest";
-import { joinAddress } from "../../src/core/address.js";
+import { AntiEntropy, type ReplicatedSet } from "../../src/core/anti-entropy/anti-entropy.js";
+import { noDigests } from "../../src/core/anti-entropy/digest-index.js";
+import type { ComponentContext } from "../../src/core/component.js";
 import { peerDefaults } from "../../src/core/config.js";
-import { NewsSpreader } from "../../src/core/directory/news.js";
+import { DirectoryGossip } from "../../src/core/directory/gossip.js";
 import { DirectoryTable } from "../../src/core/directory/table.js";
 import type { LinkId } from "../../src/core/effects.js";
-import type { Neighbor } from "../../src/core/identity.js";
-import { type PeerId, parsePeerId } from "../../src/core/identity.js";
-import type { Message } from "../../src/core/message.js";
-import type { PartIo } from "../../src/core/part.js";
+import { joinAddress } from "../../src/core/model/address.js";
+import type { Neighbor } from "../../src/core/model/identity.js";
+import { type PeerId, parsePeerId } from "../../src/core/model/identity.js";
+import type { Message } from "../../src/core/model/message.js";
+import type { PeerRecord } from "../../src/core/model/record.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
-import type { PeerRecord } from "../../src/core/record.js";
-import { type ComparedSet, Comparison } from "../../src/core/sync/comparison.js";
-import { noVersions } from "../../src/core/sync/versions.js";
 import { Timers } from "../../src/core/timing/timers.js";
 import { encodeNative } from "../../src/wire/native.js";
 import { seededRuns } from "../seeded.js";
@@ -29,7 +29,7 @@ class Pair {
   ];
   readonly said: Message[] = [];
   now = 1_000_000;
-  readonly #sides: [Comparison, Comparison];
+  readonly #sides: [AntiEntropy, AntiEntropy];
   #onTheWay: { readonly to: 0 | 1; readonly message: Message }[] = [];
 
   constructor(random: Random) {
@@ -40,18 +40,18 @@ class Pair {
         if (!isOfOthers) this.said.push(message);
         this.#onTheWay.push({ to: own === 0 ? 1 : 0, message });
       };
-      const io: PartIo<never> = { ...partIo().io, random, send, neighbors: [neighbor] };
+      const io: ComponentContext<never> = { ...partIo().io, random, send, neighbors: [neighbor] };
       const table = this.tables[own];
-      const news = new NewsSpreader(50, table, io);
-      const directory: ComparedSet = {
-        versionsFor: () => table.versions,
+      const news = new DirectoryGossip(50, table, io);
+      const directory: ReplicatedSet = {
+        digestsFor: () => table.digests,
         isOver: (id: PeerId) => table.get(id) !== undefined,
-        tell: (now, to, ids) => news.tellOf(now, to, ids),
+        tell: (now, to, ids) => news.sendEntries(now, to, ids),
       };
-      const messages: ComparedSet = { versionsFor: () => noVersions, isOver: () => true, tell: () => 0 };
-      return new Comparison(
+      const messages: ReplicatedSet = { digestsFor: () => noDigests, isOver: () => true, tell: () => 0 };
+      return new AntiEntropy(
         2_000,
-        { directory, messages, entries: messages, topics: { ...messages, versionsFor: () => undefined } },
+        { directory, messages, entries: messages, topics: { ...messages, digestsFor: () => undefined } },
         { ...io, emit: () => {} },
       );
     };
@@ -70,7 +70,7 @@ class Pair {
   }
 
   get areEqual(): boolean {
-    const [one, other] = [this.tables[0].versions, this.tables[1].versions];
+    const [one, other] = [this.tables[0].digests, this.tables[1].digests];
     return one.lower === other.lower && one.upper === other.upper && one.count === other.count;
   }
 }
@@ -83,7 +83,7 @@ function recordOf(random: Random, index: number): PeerRecord {
 }
 
 describe("comparing directories", () => {
-  seededRuns("ends with the same directory on both sides, whatever differs", 20, (randomSeed) => {
+  seededRuns("anti-entropy makes two directories equal, whatever differs", 20, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const pair = new Pair(random);
     const size = [2, 40, 700, 3_000][random.below(4)]!;
@@ -93,14 +93,14 @@ describe("comparing directories", () => {
       const dice = random.below(10);
       if (dice !== 0) pair.tables[0].put(pair.now, dice === 1 ? newer : record);
       if (dice !== 2) pair.tables[1].put(pair.now, dice === 3 ? newer : record);
-      if (dice === 4) for (const table of pair.tables) table.bury(pair.now, record, []);
+      if (dice === 4) for (const table of pair.tables) table.markDead(pair.now, record, []);
     }
     // One side may know nothing at all: a newcomer.
     pair.compare();
     expect(pair.areEqual).toBe(true);
   });
 
-  test("costs one summary when nothing differs", () => {
+  test("anti-entropy costs one digest when nothing differs", () => {
     const random = seededRandom(1);
     const pair = new Pair(random);
     for (let i = 0; i < 500; i++) {
@@ -112,7 +112,7 @@ describe("comparing directories", () => {
     expect(encodeNative(pair.said[0]!).length).toBeLessThan(24);
   });
 
-  test("tells a newcomer everything at once, in messages that the wire takes", () => {
+  test("anti-entropy sends a newcomer everything at once, in frames within the size limit", () => {
     const random = seededRandom(1);
     const pair = new Pair(random);
     for (let i = 0; i < 3_000; i++)
@@ -123,7 +123,7 @@ describe("comparing directories", () => {
     expect(new Set(pair.said.map(({ type }) => type))).toEqual(new Set(["summary", "news"]));
   });
 
-  test("one difference among a thousand costs its part, not all", () => {
+  test("anti-entropy repairs one difference among a thousand entries without sending them all", () => {
     const random = seededRandom(1);
     const pair = new Pair(random);
     for (let i = 0; i < 1_000; i++) {

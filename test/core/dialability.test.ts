@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import type { Neighbor } from "../../src/core/identity.js";
-import { Dialability, type DialabilityEvent } from "../../src/core/membership/dialability.js";
-import { relayCapability } from "../../src/core/message.js";
+import type { Neighbor } from "../../src/core/model/identity.js";
+import { relayCapability } from "../../src/core/model/message.js";
+import { Dialability, type DialabilityEvent } from "../../src/core/nat/dialability.js";
 import { addressOf, idOf } from "../support/numbered.js";
 import { partIo } from "./part-io.js";
 
-test("a test without a report goes to another neighbor, within a budget", () => {
+test("a reachability test without a report is retried with another neighbor, within a rate limit", () => {
   const { io, neighbors, dialed, run } = partIo<DialabilityEvent>();
   const contactOf = (number: number) => ({ id: idOf(number), address: addressOf(number) });
   const sources = { links: { standingOf: () => ({ isDialed: true }) }, members: { get: () => undefined } };
@@ -28,6 +28,6 @@ test("a neighbor makes the test for an accuser that can't be dialed itself", () 
   const members = { get: (id) => ({ tags: id === idOf(2) ? {} : { "hearsay.relays": addressOf(2) } }) };
   const dialability = new Dialability({ contact: contactOf(9), epoch: 1, network: "test" }, true, { members }, io);
   for (const number of [1, 2]) neighbors.push({ contact: contactOf(number), capabilities: relayCapability });
-  dialability.accusedBy(0, contactOf(3));
+  dialability.onAccused(0, contactOf(3));
   expect(dialed).toEqual([addressOf(2)]);
 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { peerDefaults } from "../../src/core/config.js";
-import type { Contact, Neighbor } from "../../src/core/identity.js";
 import { Keepalive, type KeepaliveEvent } from "../../src/core/links/keepalive.js";
+import type { Contact, Neighbor } from "../../src/core/model/identity.js";
 import { partIo } from "./part-io.js";
 
 interface Scene {
@@ -33,7 +33,7 @@ function scene(): Scene {
     if (event.type === "was-away") away.push(event.forMs);
     else if (event.type === "taken") taken.push([event.neighbor.slot, event.mark]);
     else if (event.type === "acked") acked.push([event.neighbor.slot, event.isInTime]);
-    else if (event.type === "doubted") doubted.push([event.neighbor.slot, now]);
+    else if (event.type === "probe-missed") doubted.push([event.neighbor.slot, now]);
     else {
       lost.push([event.neighbor.slot, event.type, now]);
       watch.neighborDown(now, event.neighbor);
@@ -59,15 +59,15 @@ function scene(): Scene {
   };
 }
 
-describe("a watch over links", () => {
-  test("asks how near a new neighbor is, and then only now and then as long as it is heard from", () => {
+describe("keepalive", () => {
+  test("a new neighbor is probed at once, and then seldom while it keeps sending", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.receive(3, neighbors[0]!, { type: "ack", nonce: 1 });
     expect(rttOf(world)).toBe(3);
     for (let now = 500; now <= 60_000; now += 500) {
       world.run(now);
-      world.watch.heard(now, neighbors[0]!);
+      world.watch.onFrame(now, neighbors[0]!);
       const nonce = Number(world.sent.at(-1)!.split(" ")[2]);
       world.watch.receive(now, neighbors[0]!, { type: "ack", nonce });
     }
@@ -77,7 +77,7 @@ describe("a watch over links", () => {
     expect(world.lost).toEqual([]);
   });
 
-  test("asks with one neighbor those who would have to be asked soon: later one wake does for all", () => {
+  test("probes that are almost due are sent together, so that they share a wakeup", () => {
     const world = scene();
     for (const [slot, now] of [0, 150, 500].entries()) {
       world.run(now);
@@ -90,7 +90,7 @@ describe("a watch over links", () => {
     expect(world.sent).toEqual(["7 probe 4", "8 probe 5"]);
   });
 
-  test("gives a silent neighbor up after three probes, a stopped one within three seconds, and doubts it after the first", () => {
+  test("keepalive gives a silent neighbor up after three probes, a stopped one within three seconds, and doubts it after the first", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[2]!);
     world.run(60_000);
@@ -99,12 +99,12 @@ describe("a watch over links", () => {
     expect(world.lost).toEqual([[2, "silent", 2_800]]);
   });
 
-  test("keeps a neighbor that answers its third probe", () => {
+  test("keepalive keeps a neighbor that answers its third probe", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.run(2_700);
     expect(world.sent).toHaveLength(4);
-    world.watch.heard(2_700, neighbors[0]!);
+    world.watch.onFrame(2_700, neighbors[0]!);
     world.watch.receive(2_700, neighbors[0]!, { type: "ack", nonce: 1 });
     // It may be the first one that is answered.
     expect(rttOf(world)).toBe(2_700);
@@ -113,7 +113,7 @@ describe("a watch over links", () => {
     expect(world.lost).toEqual([]);
   });
 
-  test("takes no round trip from a probe that was sent twice, or who is far away would never answer in time again", () => {
+  test("a retransmitted probe gives no round-trip sample", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     answer(world, 170);
@@ -127,7 +127,7 @@ describe("a watch over links", () => {
     expect(world.acked).toEqual([true, false, true].map((isInTime) => [0, isInTime]));
   });
 
-  test("gets used to a way that has become longer", () => {
+  test("keepalive adapts to a path that has become longer", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     answer(world, 5);
@@ -139,7 +139,7 @@ describe("a watch over links", () => {
     expect(world.acked.at(-1)).toEqual([0, true]);
   });
 
-  test("does not blame its neighbors for having been stopped itself", () => {
+  test("keepalive does not blame its neighbors for having been stopped itself", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.neighborUp(0, neighbors[1]!);
@@ -149,29 +149,29 @@ describe("a watch over links", () => {
     expect([world.doubted, world.lost, world.away.length]).toEqual([[], [], 1]);
     world.run(126_000);
     expect(world.lost).toEqual([]);
-    world.watch.heard(126_000, neighbors[0]!);
+    world.watch.onFrame(126_000, neighbors[0]!);
     world.run(160_000);
     expect(world.lost.map(([slot]) => slot)).toEqual([1, 0]);
   });
 
-  test("gives up a neighbor that is heard and never answers: it is unresponsive", () => {
+  test("keepalive gives up a neighbor that is heard and never answers: it is unresponsive", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     for (let now = 500; now <= 10_000 && world.lost.length === 0; now += 500) {
       world.run(now);
-      if (world.lost.length === 0) world.watch.heard(now, neighbors[0]!);
+      if (world.lost.length === 0) world.watch.onFrame(now, neighbors[0]!);
     }
     expect(world.lost).toEqual([[0, "unresponsive", 6_000]]);
   });
 
   test.each([1_500, 3_000])(
-    "takes a neighbor for unresponsive that speaks %i ms after a probe, and does not hear it for as long again",
+    "keepalive takes a neighbor for unresponsive that speaks %i ms after a probe, and does not hear it for as long again",
     (gapMs) => {
       const { watch } = scene();
       watch.neighborUp(0, neighbors[0]!);
       expect(watch.isUnresponsive(900, neighbors[0]!)).toBe(false);
-      watch.heard(gapMs, neighbors[0]!);
-      watch.heard(gapMs + 600, neighbors[0]!);
+      watch.onFrame(gapMs, neighbors[0]!);
+      watch.onFrame(gapMs + 600, neighbors[0]!);
       // One that was stopped would hear by then.
       expect(watch.isUnresponsive(2 * gapMs - 1, neighbors[0]!)).toBe(false);
       expect(watch.isUnresponsive(2 * gapMs, neighbors[0]!)).toBe(true);
@@ -180,7 +180,7 @@ describe("a watch over links", () => {
     },
   );
 
-  test("has more patience while none of several neighbors answers", () => {
+  test("probe timeouts grow while none of several neighbors answers", () => {
     const alone = scene();
     alone.watch.neighborUp(0, neighbors[0]!);
     alone.run(60_000);
@@ -192,7 +192,7 @@ describe("a watch over links", () => {
     expect(several.lost[0]![2]).toBeGreaterThan(alone.lost[0]![2]);
   });
 
-  test("takes an answer for late that may have been sent twice", () => {
+  test("an ack that may have been retransmitted counts as late", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     for (const [sentAt, afterMs] of [
@@ -207,7 +207,7 @@ describe("a watch over links", () => {
     expect(world.acked.map(([, isInTime]) => isInTime)).toEqual([true, true, false]);
   });
 
-  test("tells what has been taken, one probe at a time, the last mark for all before it", () => {
+  test("the link barrier sends one probe at a time, and its last mark covers all earlier ones", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.receive(1, neighbors[0]!, { type: "ack", nonce: 1 });
@@ -229,7 +229,7 @@ describe("a watch over links", () => {
     expect(world.sent).toHaveLength(2);
   });
 
-  test("does not let a mere question for signs of life hold up a request", () => {
+  test("a pending liveness probe does not delay a barrier request", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.request(1, neighbors[0]!, 1);
@@ -240,16 +240,16 @@ describe("a watch over links", () => {
     expect(world.taken).toEqual([[0, 1]]);
   });
 
-  test("answers probes, and gives up a neighbor that is congested for ten seconds", () => {
+  test("keepalive answers probes, and gives up a neighbor that is congested for ten seconds", () => {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.receive(0, neighbors[0]!, { type: "probe", nonce: 99 });
     expect(world.sent).toEqual(["7 probe 1", "7 ack 99"]);
-    world.watch.congested(100, neighbors[0]!, true);
+    world.watch.onCongestion(100, neighbors[0]!, true);
     expect(world.watch.stateOf(neighbors[0]!).isCongested).toBe(true);
     for (let now = 500; now <= 15_000; now += 500) {
       world.run(now);
-      if (world.lost.length === 0) world.watch.heard(now, neighbors[0]!);
+      if (world.lost.length === 0) world.watch.onFrame(now, neighbors[0]!);
     }
     expect(world.lost.map(([slot, why]) => [slot, why])).toEqual([[0, "slow"]]);
     expect(world.lost[0]![2]).toBeGreaterThanOrEqual(10_100);
@@ -259,11 +259,11 @@ describe("a watch over links", () => {
 test("the ten seconds of a congested neighbor begin with its last progress", () => {
   const world = scene();
   world.watch.neighborUp(0, neighbors[0]!);
-  world.watch.congested(0, neighbors[0]!, true);
+  world.watch.onCongestion(0, neighbors[0]!, true);
   for (let now = 500; now <= 45_000; now += 500) {
     world.run(now);
-    world.watch.heard(now, neighbors[0]!);
-    if (now <= 30_000) world.watch.progressed(now, neighbors[0]!);
+    world.watch.onFrame(now, neighbors[0]!);
+    if (now <= 30_000) world.watch.onProgress(now, neighbors[0]!);
   }
   expect(world.lost).toEqual([[0, "slow", 40_000]]);
 });
@@ -274,7 +274,7 @@ test.each([
 ])("a neighbor that acknowledges an upload %s, and no probe, has lost touch or not", (_how, fromMs, hasLost) => {
   const world = scene();
   world.watch.neighborUp(0, neighbors[0]!);
-  for (let now = fromMs; now <= 10_000; now += 500) world.watch.uploaded(now, neighbors[0]!);
+  for (let now = fromMs; now <= 10_000; now += 500) world.watch.onUploadAcked(now, neighbors[0]!);
   expect(world.watch.hasLostTouch(10_000, neighbors[0]!)).toBe(hasLost);
 });
 
@@ -283,23 +283,23 @@ test("a neighbor that streams and never answers a probe is given up after two mi
   world.watch.neighborUp(0, neighbors[0]!);
   for (let now = 500; now <= 150_000; now += 500) {
     world.run(now);
-    world.watch.heard(now, neighbors[0]!);
-    world.watch.progressed(now, neighbors[0]!);
+    world.watch.onFrame(now, neighbors[0]!);
+    world.watch.onProgress(now, neighbors[0]!);
   }
   expect(world.lost).toEqual([[0, "unresponsive", 126_000]]);
 });
 
-test("a way that is full is nobody's fault when all ways are: then it is this peer's own that is narrow", () => {
+test("no neighbor is dropped as slow when all links are congested", () => {
   for (const isAll of [true, false]) {
     const world = scene();
     world.watch.neighborUp(0, neighbors[0]!);
     world.watch.neighborUp(0, neighbors[1]!);
-    world.watch.congested(0, neighbors[0]!, true);
-    if (isAll) world.watch.congested(0, neighbors[1]!, true);
+    world.watch.onCongestion(0, neighbors[0]!, true);
+    if (isAll) world.watch.onCongestion(0, neighbors[1]!, true);
     for (let now = 100; now <= 15_000; now += 100) {
       world.run(now);
       for (const slot of [0, 1])
-        if (world.lost.every(([one]) => one !== slot)) world.watch.heard(now, neighbors[slot]!);
+        if (world.lost.every(([one]) => one !== slot)) world.watch.onFrame(now, neighbors[slot]!);
       const asked = world.sent.findLast((line) => line.startsWith("8 probe"))!;
       world.watch.receive(now, neighbors[1]!, { type: "ack", nonce: Number(asked.split(" ")[2]) });
     }
@@ -311,7 +311,7 @@ test("a way that is full is nobody's fault when all ways are: then it is this pe
 function answer(world: Scene, afterMs: number): void {
   world.now += afterMs;
   const nonce = Number(world.sent.at(-1)!.split(" ")[2]);
-  world.watch.heard(world.now, neighbors[0]!);
+  world.watch.onFrame(world.now, neighbors[0]!);
   world.watch.receive(world.now, neighbors[0]!, { type: "ack", nonce });
 }
 

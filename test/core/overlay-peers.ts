@@ -1,11 +1,13 @@
 /** A network of peers that have an overlay and nothing else, and what a test wants to know about its shape. */
-import type { Address } from "../../src/core/address.js";
+
 import { type OverlayConfig, peerDefaults } from "../../src/core/config.js";
 import type { DownReason, Effects, LinkId } from "../../src/core/effects.js";
-import type { Contact, PeerId } from "../../src/core/identity.js";
 import type { HelloSelf } from "../../src/core/links/handshake.js";
-import { Overlay, type OverlayEvent } from "../../src/core/membership/overlay.js";
-import type { Message } from "../../src/core/message.js";
+import { Overlay } from "../../src/core/membership/overlay.js";
+import type { OverlayEvent } from "../../src/core/membership/overlay-context.js";
+import type { Address } from "../../src/core/model/address.js";
+import type { Contact, PeerId } from "../../src/core/model/identity.js";
+import type { Message } from "../../src/core/model/message.js";
 import { type Random, sample } from "../../src/core/random.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
 import { componentsOf, type Graph, oneWayLinks } from "../support/graph.js";
@@ -27,7 +29,7 @@ class OverlayCore extends ToyCore<OverlayEvent> {
       usesOf: () => 0,
       isWaitingForSeeds: () => false,
       known,
-      knowsAll: false,
+      hasFullDirectory: false,
       isLarge: () => this.isLarge,
     };
     const io = this.partIo<OverlayEvent>(random, (_now, event) => effects.notify(event));
@@ -167,7 +169,7 @@ export class OverlayWorld extends World<OverlayPeer> {
       const seen = this.#seen.get(peer) ?? 0;
       if (seen === peer.events.length) continue;
       this.#seen.set(peer, peer.events.length);
-      if (peer.process.frozen || !peer.events.slice(seen).some(({ type }) => type === "lonely")) continue;
+      if (peer.process.frozen || !peer.events.slice(seen).some(({ type }) => type === "contacts-needed")) continue;
       const found = sample(this.random, alive, 6).flatMap((one) => (one === peer ? [] : [one.address]));
       peer.call((core) => {
         for (const address of found) core.overlay.meetAddress(address);

@@ -1,10 +1,10 @@
 /** Which dials a member may ask for. The dials are only recorded. */
 import { expect, test } from "vitest";
-import { type Address, parseAddress } from "../../src/core/address.js";
+import type { ComponentContext } from "../../src/core/component.js";
+import type { PooledConnection } from "../../src/core/links/connection-pool.js";
 import { helloOf } from "../../src/core/links/handshake.js";
-import { RequestedDials, type RequestedDialsSources } from "../../src/core/links/requested-dials.js";
-import type { StandingLink } from "../../src/core/links/standing-links.js";
-import type { PartIo } from "../../src/core/part.js";
+import { type Address, parseAddress } from "../../src/core/model/address.js";
+import { RequestedDials, type RequestedDialsSources } from "../../src/core/nat/requested-dials.js";
 import { idOf } from "../support/numbered.js";
 
 const at = (host: string) => parseAddress(`${host}:7946`)!;
@@ -20,7 +20,7 @@ function asked(remote: string, inHello: string) {
   const dial = (address: Address) => done.push(address);
   const links = {
     meet: dial,
-    sendStraight: (_to: unknown, { outcome }: { outcome: string }) => done.push(outcome),
+    sendOnConnection: (_to: unknown, { outcome }: { outcome: string }) => done.push(outcome),
     sendTo: () => done.push("passed on") > 0,
   };
   const sources = {
@@ -32,14 +32,14 @@ function asked(remote: string, inHello: string) {
   const part = new RequestedDials(
     selfOf(1, "10.0.0.1"),
     sources as unknown as RequestedDialsSources,
-    io as unknown as PartIo<never>,
+    io as unknown as ComponentContext<never>,
   );
-  const standing = { remote: at(remote), hello: helloOf(selfOf(2, inHello)) } as StandingLink;
+  const standing = { remote: at(remote), hello: helloOf(selfOf(2, inHello)) } as PooledConnection;
   return {
     done,
-    test: (host: string) => part.test(0, standing, { type: "dial-request", address: at(host) }),
+    test: (host: string) => part.onTestRequest(0, standing, { type: "dial-request", address: at(host) }),
     call: (from: number, host: string, to: number, meeting?: string) =>
-      part.called(0, standing, { type: "call", to: idOf(to), from: selfOf(from, host).contact, meeting }),
+      part.onReverseDialRequest(0, standing, { type: "call", to: idOf(to), from: selfOf(from, host).contact, meeting }),
   };
 }
 

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { Neighbor, PeerId } from "../../src/core/identity.js";
-import type { Entry, Message } from "../../src/core/message.js";
-import { noSignatures } from "../../src/core/signatures.js";
-import { SharedState } from "../../src/core/state/state.js";
+import { ReplicatedMaps } from "../../src/core/maps/replicated-maps.js";
+import type { Neighbor, PeerId } from "../../src/core/model/identity.js";
+import type { Entry, Message } from "../../src/core/model/message.js";
+import { noSignatures } from "../../src/core/model/signatures.js";
 import { partIo } from "./part-io.js";
 
 const self = { contact: { id: "1".repeat(32) as PeerId, address: "10.0.0.1:5000" }, epoch: 1_000, network: "test" };
@@ -23,8 +23,8 @@ function stateOf(epochs: Readonly<Record<PeerId, number>> = {}) {
   const get = (id: PeerId) =>
     epochs[id] === undefined ? undefined : ({ epoch: epochs[id], status: "alive" } as never);
   const sources = { members: { get }, peer: get, signatures: noSignatures, clockMs: (now: number) => now };
-  const state = new SharedState(self as never, { ...sources, isSearching: () => false, hasOthers: () => true }, io);
-  state.alone(0);
+  const state = new ReplicatedMaps(self as never, { ...sources, isSearching: () => false, hasOthers: () => true }, io);
+  state.onAlone(0);
   state.neighborUp(0, neighbor);
   const pass = (from: number, until: number) => run(until, from);
   return { state, sent, pass };
@@ -35,17 +35,17 @@ function entriesOf(sent: readonly (readonly [number, Message])[]): Entry[] {
 }
 
 describe("presence", () => {
-  test("of a peer that nobody remembers is in no copy, and is forgotten after a minute", () => {
+  test("the presence of a peer that nobody remembers is in no copy, and is forgotten after a minute", () => {
     const { state, sent, pass } = stateOf();
     state.receive(2_000, neighbor, { type: "entries", isAll: false, entries: [said] });
     expect([...state.all()]).toEqual([said]);
-    state.tell(2_000, neighbor, state.replica.store.index.versions.ids(), false);
+    state.tell(2_000, neighbor, state.replica.store.index.digests.ids(), false);
     state.tell(2_000, neighbor, [], true);
     pass(2_000, 62_000);
     expect([entriesOf(sent), [...state.all()]]).toEqual([[], []]);
   });
 
-  test("outdoes what an earlier life of the peer has said by a clock that was ahead", () => {
+  test("new presence overrides that of an earlier process whose clock was ahead", () => {
     for (const epoch of [999, 1_001]) {
       const { state, sent, pass } = stateOf({ [self.contact.id]: self.epoch });
       state.set(2_000, { kind: "presence", map: "room", key: "ann", value: new Uint8Array(2) });

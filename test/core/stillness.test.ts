@@ -1,20 +1,20 @@
 import { describe, expect, test } from "vitest";
 import { ExperimentWorld } from "../../lab/experiments/world.js";
-import { Stillness } from "../../src/core/timing/stillness.js";
+import { IdleDetector } from "../../src/core/timing/idle-detector.js";
 
-describe("stillness", () => {
-  test("begins 30 s after the last change, and the next one ends it", () => {
-    const stillness = new Stillness();
-    expect(stillness.factor(0)).toBe(4);
-    expect(stillness.markActive(100)).toBe(true);
-    expect(stillness.markActive(200)).toBe(false);
-    expect(stillness.factor(30_199)).toBe(1);
-    expect(stillness.factor(30_200)).toBe(4);
-    expect(stillness.markActive(30_300)).toBe(true);
-    expect(stillness.factor(30_300)).toBe(1);
+describe("idle detection", () => {
+  test("a peer is idle from 30 s after the last change until the next one", () => {
+    const idleDetector = new IdleDetector();
+    expect(idleDetector.factor(0)).toBe(4);
+    expect(idleDetector.markActive(100)).toBe(true);
+    expect(idleDetector.markActive(200)).toBe(false);
+    expect(idleDetector.factor(30_199)).toBe(1);
+    expect(idleDetector.factor(30_200)).toBe(4);
+    expect(idleDetector.markActive(30_300)).toBe(true);
+    expect(idleDetector.factor(30_300)).toBe(1);
   });
 
-  test("makes peers look at strangers seldom, and a death makes them look again", () => {
+  test("idle peers seldom check non-neighbors, and a death speeds the checks up", () => {
     // As in a large network, where each look is a dial.
     const world = new ExperimentWorld(7, { broadcast: { straightPeersMax: 0 } }, { seeds: 0 });
     world.grow(12, { settleMs: 10_000 });

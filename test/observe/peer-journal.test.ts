@@ -1,11 +1,11 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { PeerInbox } from "../../src/api/inbox.js";
 import { Peer } from "../../src/api/peer.js";
-import { joinAddress } from "../../src/core/address.js";
-import { parsePeerId } from "../../src/core/identity.js";
+import { PeerInbox } from "../../src/api/peer-services.js";
+import { joinAddress } from "../../src/core/model/address.js";
+import { parsePeerId } from "../../src/core/model/identity.js";
+import type { PeerState } from "../../src/core/model/record.js";
 import type { PeerEvent } from "../../src/core/peer-events.js";
-import type { PeerState } from "../../src/core/record.js";
 import { journalOf } from "../../src/observe/peer-journal.js";
 
 const id = parsePeerId("0123456789abcdef0123456789abcdef")!;
@@ -44,7 +44,7 @@ async function written(events: readonly PeerEvent[]): Promise<{ lines: string[];
     onWarning: (line) => result.warnings.push(line),
     onEvent: ({ type }) => result.told.push(type),
   });
-  for (const event of events) inbox.notify(event);
+  for (const event of events) inbox.sink.notify(event);
   await turn();
   return result;
 }

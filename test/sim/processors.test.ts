@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { Core, Effects } from "../../src/core/effects.js";
+import { noSignatures } from "../../src/core/model/signatures.js";
 import { seededRandom } from "../../src/core/random.js";
-import { noSignatures } from "../../src/core/signatures.js";
 import { VirtualNetwork } from "../../src/sim/network.js";
 import { Machine } from "../../src/sim/processors/machine.js";
 import { type WorkCosts, workCosts } from "../../src/sim/processors/model.js";
@@ -123,7 +123,7 @@ describe("a process whose work takes time", () => {
   test("gets a late timer before waiting input, and no call passes that timer", () => {
     const { network, other, send } = linked({ verifyMs: 100 });
     other.call((core) => {
-      chargedSignatures(noSignatures, other.work).judge({} as never);
+      chargedSignatures(noSignatures, other.work).verify({} as never);
       core.nextWake = 1_050;
     });
     send("hello");

@@ -2,9 +2,9 @@
 import { InvalidArgumentError } from "commander";
 import ms from "ms";
 import { HearsayError } from "../../api/errors.js";
-import { checkTopic, topicBytesMax } from "../../api/topic.js";
-import { type Address, canonicalIp, isWildcard, parseAddress } from "../../core/address.js";
-import { type Tags, tagsFault } from "../../core/record.js";
+import { checkTopic, topicBytesMax } from "../../api/topics/topic.js";
+import { type Address, canonicalIp, isWildcard, parseAddress } from "../../core/model/address.js";
+import { type Tags, tagsFault } from "../../core/model/record.js";
 import { maxNetworkBytes, readAdvertised, readListenPlace } from "../../runtime/environment.js";
 import type { HttpPlace } from "./http-options.js";
 

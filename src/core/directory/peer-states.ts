@@ -1,27 +1,26 @@
-/** The directory as applications and strangers see it: records, with this peer's own observations. */
+/** The directory as applications and directory queries see it: records, with this peer's own observations. */
 import type { ClassicSide } from "../classic.js";
-import type { Checker } from "../failure/checker.js";
-import type { Neighbor, PeerId } from "../identity.js";
+import type { HealthChecker } from "../failure/health-checker.js";
 import type { Keepalive } from "../links/keepalive.js";
-import type { Message } from "../message.js";
-import { type PeerRecord, type PeerState, profileOf } from "../record.js";
-import { isUndialable } from "../undialable.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import type { Message } from "../model/message.js";
+import { type PeerRecord, type PeerState, profileOf } from "../model/record.js";
+import { applicationTags, isObserver, isUndialable } from "../model/reserved-tags.js";
 import type { Directory } from "./directory.js";
-import { applicationTags, isObserver } from "./observer.js";
 import { entryOf, PageBudget, pageAfter, stateWithoutRecord } from "./page.js";
 
 interface Sources {
   readonly directory: Directory;
   readonly classic: ClassicSide;
   readonly neighbors: readonly Neighbor[];
-  readonly checker: Checker;
+  readonly healthChecker: HealthChecker;
   readonly keepalive: Keepalive;
 }
 
-/** Makes the states of peers. */
+/** Builds {@link PeerState} snapshots, and answers directory queries. */
 export class PeerStates {
   readonly #sources: Sources;
-  readonly #questions = new PageBudget();
+  readonly #rateLimit = new PageBudget();
 
   constructor(sources: Sources) {
     this.#sources = sources;
@@ -39,13 +38,13 @@ export class PeerStates {
     return [...states, ...[...classic.values()].map(stateWithoutRecord)];
   }
 
-  /** The answer to a stranger's request; undefined if there is none. */
+  /** The reply to a request from a peer that is not a neighbor. Undefined if the request is invalid or rate-limited. */
   answer(now: number, message: Message): Message | undefined {
     if (message.type === "summary") return this.#sources.directory.table.summary;
     if (message.type !== "directory-request") return undefined;
     const classic = this.#sources.classic.neighbors().map(stateWithoutRecord);
     const known = [...this.#sources.directory.table.records(), ...classic];
-    if (!this.#questions.take(now, known.length)) return undefined;
+    if (!this.#rateLimit.take(now, known.length)) return undefined;
     return pageAfter(known, message.after, (one) => entryOf(now, "status" in one ? one : this.stateOf(one)));
   }
 
@@ -55,10 +54,10 @@ export class PeerStates {
   }
 
   stateOf(record: PeerRecord): PeerState {
-    const { directory, neighbors, checker, keepalive } = this.#sources;
+    const { directory, neighbors, healthChecker, keepalive } = this.#sources;
     const { id, address, epoch, incarnation } = record;
     const neighbor = neighbors.find(({ contact }) => contact.id === id);
-    const sighting = checker.sightingOf(id);
+    const sighting = healthChecker.sightingOf(id);
     return {
       id,
       address,

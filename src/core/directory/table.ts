@@ -1,19 +1,21 @@
 /**
  * The entries of a directory: the newest record of each peer, and whether the peer is alive.
  *
- * Dead peers and those that left stay in the table for at least ten minutes. Otherwise old news would bring them back.
- * Neighbors are told of them, but not in the last minute: then these entries only keep old news out. So all peers
- * forget them at about the same time, no matter when each heard of the end.
+ * Peers that have *ended* (died or left) stay as tombstones for at least ten minutes, or stale gossip would bring them
+ * back. In its last minute a tombstone is no longer replicated, and only blocks such gossip. So all peers forget it at
+ * about the same time, no matter when each heard of it.
  */
+
+import { type Digest, DigestIndex, hashOf } from "../anti-entropy/digest-index.js";
 import type { DirectoryConfig } from "../config.js";
-import type { PeerId } from "../identity.js";
-import type { Members } from "../members.js";
-import type { Summary } from "../message.js";
-import { type Accusation, isNewer, type PeerRecord, type PeerStatus } from "../record.js";
-import { hashOf, type Version, Versions } from "../sync/versions.js";
+import type { PeerId } from "../model/identity.js";
+import type { Members } from "../model/members.js";
+import type { Summary } from "../model/message.js";
+import { type Accusation, isNewer, type PeerRecord, type PeerStatus } from "../model/record.js";
+import { applicationTags, isUndialable } from "../model/reserved-tags.js";
 import type { Timer, Timers } from "../timing/timers.js";
-import { isUndialable } from "../undialable.js";
-import { applicationTags } from "./observer.js";
+import { longAgo } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
 
 /** What happened to an entry. */
 export type ChangeType = "join" | "update" | "suspect" | "alive" | "dead" | "leave";
@@ -21,75 +23,85 @@ export type ChangeType = "join" | "update" | "suspect" | "alive" | "dead" | "lea
 /** Called after each change. */
 export type Changed = (now: number, type: ChangeType, record: PeerRecord) => void;
 
-/** State of a peer beside its record. Peers without a note are alive. */
-interface Note {
+/** The status of a peer that is not alive. Live peers have none, which saves memory. */
+interface StatusEntry {
   status: "suspect" | "dead" | "left";
   since: number;
   /** The accusations behind a suspicion or a death. */
   accusations: readonly Accusation[];
-  /** Whether the peer counts in comparisons, and neighbors are told of it. */
-  isTold: boolean;
+  /** Whether the entry counts in the digest, and is sent to neighbors. */
+  isReplicated: boolean;
   /** Whether the peer was already dead when this directory first heard of it. The death was not judged here. */
   readonly isHearsay?: boolean;
 }
 
-/** After {@link DirectoryTable.distrust}, a peer that nobody mentions for this long is dead. */
-const doubtMs = 15_000;
-/** Neighbors are told of ended peers (dead or left) for at least this long. Longer if messages are kept longer. */
+/** After {@link DirectoryTable.invalidate}, a peer that nobody mentions for this long is dead. */
+const unconfirmedMaxMs = 15_000;
+/** Tombstones are replicated for at least this long, and longer if messages are retained longer. */
 export const endedMinAgeMs = 600_000;
-/** Neighbors are told of ended peers for at most this long, because the size of a directory is limited. */
+/** Tombstones are replicated for at most this long, because the size of a directory is limited. */
 const endedMostAgeMs = 86_400_000;
-/** Ended peers are remembered this much longer than neighbors are told of them. Clocks and news differ by far less. */
+/** Tombstones are kept this much longer than they are replicated. Clock skew and gossip delays are far smaller. */
 const keptOutMs = 60_000;
 /** All peers forget ended peers at multiples of this time, so their directories stay equal. */
 const lookMs = 10_000;
 
-/** The entries of one directory. */
+/**
+ * Stores records, and the status of each peer:
+ * - `alive` becomes `suspect` by {@link accuse}, and returns by {@link clear}.
+ * - `alive` or `suspect` becomes `dead` by {@link markDead}.
+ * - Any status becomes `alive` or `left` when {@link put} stores a newer record.
+ *
+ * The digest always covers exactly the replicated entries. It includes deaths, but not suspicions.
+ *
+ * Specification: docs/internals/protocol/directory.md, "Dead and departed peers".
+ */
 export class DirectoryTable implements Members {
-  /** Versions of the entries that neighbors are told of. */
-  readonly versions = new Versions();
+  readonly #writable: Writable<DirectoryTable> = this;
+  /** Digests of the replicated entries. */
+  readonly digests = new DigestIndex();
   /** How long neighbors are told of a peer that has died or left. */
   readonly endedMaxAgeMs: number;
   /** When an entry last changed. A new incarnation without other changes does not count. */
-  changedAt = Number.NEGATIVE_INFINITY;
+  readonly changedAt: number = longAgo;
   readonly #config: DirectoryConfig;
-  readonly #doubtTimer: Timer;
+  readonly #unconfirmedTimer: Timer;
   readonly #forgetTimer: Timer;
-  readonly #told: Changed;
+  readonly #onChange: Changed;
   readonly #records = new Map<PeerId, PeerRecord>();
-  readonly #notes = new Map<PeerId, Note>();
+  readonly #notes = new Map<PeerId, StatusEntry>();
   /** Number of peers that are dead or have left. */
   #ended = 0;
-  /** Peers known before the last {@link distrust}, and not mentioned since. */
-  readonly #doubtful = new Map<PeerId, PeerRecord>();
+  /** Peers known before the last {@link invalidate}, and not mentioned since. */
+  readonly #unconfirmed = new Map<PeerId, PeerRecord>();
   #cursor = this.#records.values();
 
   /** @param retainedMaxAgeMs - how long messages are kept: newcomers must know the publishers of these */
   constructor(config: DirectoryConfig, timers: Timers, changed: Changed, retainedMaxAgeMs = 0) {
     this.#config = config;
     this.endedMaxAgeMs = Math.max(endedMinAgeMs, Math.min(endedMostAgeMs, retainedMaxAgeMs));
-    this.#doubtTimer = timers.add("bury-unmentioned-peers", (now) => this.endDoubt(now));
+    this.#unconfirmedTimer = timers.add("bury-unmentioned-peers", (now) => this.expireUnconfirmed(now));
     this.#forgetTimer = timers.add("forget-ended-peers", (now) => this.forget(now));
-    this.#told = changed;
+    this.#onChange = changed;
   }
 
   get present(): number {
     return this.#records.size - this.#ended;
   }
 
-  /** Whether peers that were known before {@link distrust} are neither back nor dead. */
+  /** Whether peers that were known before {@link invalidate} are neither back nor dead. */
   get isRelearning(): boolean {
-    return this.#doubtful.size > 0;
+    return this.#unconfirmed.size > 0;
   }
 
   /** See {@link Members}. */
   get summary(): Summary {
-    const { lower, upper, count } = this.versions;
+    const { lower, upper, count } = this.digests;
     return { type: "summary", set: "directory", lower, upper, count };
   }
 
   /** See {@link Members}. */
-  get observers(): number {
+  get possibleAccusers(): number {
     return this.#config.directory === "neighbors" ? 1 : this.present - 1;
   }
 
@@ -124,15 +136,15 @@ export class DirectoryTable implements Members {
     return this.#notes.get(id)?.accusations ?? none;
   }
 
-  /** Whether neighbors are told of a peer. They are not if it ended long ago. */
-  isTold(id: PeerId): boolean {
-    return this.#records.has(id) && this.#notes.get(id)?.isTold !== false;
+  /** Whether a peer's entry is sent to neighbors. False if it died or left long ago. */
+  isReplicated(id: PeerId): boolean {
+    return this.#records.has(id) && this.#notes.get(id)?.isReplicated !== false;
   }
 
   /** Milliseconds since a peer died or left. Undefined if it has not, or if neighbors are no longer told of it. */
   endedAgo(now: number, id: PeerId): number | undefined {
     const note = this.#notes.get(id);
-    if (note === undefined || note.status === "suspect" || !note.isTold) return undefined;
+    if (note === undefined || note.status === "suspect" || !note.isReplicated) return undefined;
     return Math.max(0, now - note.since);
   }
 
@@ -150,16 +162,16 @@ export class DirectoryTable implements Members {
     const known = this.#records.get(id);
     if (known !== undefined && !isNewer(record, known)) return false;
     if (known === undefined && this.#isFull()) return false;
-    const doubtful = this.#doubtful.get(id);
-    this.#doubtful.delete(id);
-    const before = doubtful === undefined ? this.statusOf(id) : "alive";
+    const unconfirmed = this.#unconfirmed.get(id);
+    this.#unconfirmed.delete(id);
+    const before = unconfirmed === undefined ? this.statusOf(id) : "alive";
     if (known !== undefined) this.#tally(known, -1);
     this.#notes.delete(id);
     this.#records.set(id, record);
     if (record.hasLeft)
-      this.#note(now, record, { status: "left", since: now - agoMs, accusations: none, isTold: true });
+      this.#note(now, record, { status: "left", since: now - agoMs, accusations: none, isReplicated: true });
     this.#tally(record, 1);
-    this.#tellPut(now, known ?? doubtful, before, record);
+    this.#reportPut(now, known ?? unconfirmed, before, record);
     return true;
   }
 
@@ -170,7 +182,7 @@ export class DirectoryTable implements Members {
       note.accusations = accusations;
       return;
     }
-    this.#notes.set(record.id, { status: "suspect", since: now, accusations, isTold: true });
+    this.#notes.set(record.id, { status: "suspect", since: now, accusations, isReplicated: true });
     this.#changed(now, "suspect", record);
   }
 
@@ -180,10 +192,10 @@ export class DirectoryTable implements Members {
     this.#changed(now, "alive", record);
   }
 
-  bury(now: number, record: PeerRecord, accusations: readonly Accusation[]): void {
+  markDead(now: number, record: PeerRecord, accusations: readonly Accusation[]): void {
     if (!this.isPresent(record.id)) return;
     this.#tally(record, -1);
-    this.#note(now, record, { status: "dead", since: now, accusations, isTold: true });
+    this.#note(now, record, { status: "dead", since: now, accusations, isReplicated: true });
     this.#tally(record, 1);
     this.#changed(now, "dead", record);
   }
@@ -192,11 +204,13 @@ export class DirectoryTable implements Members {
   putDead(now: number, record: PeerRecord, accusations: readonly Accusation[], agoMs: number): void {
     if (this.#records.has(record.id) || this.#isFull()) return;
     this.#records.set(record.id, record);
-    this.#note(now, record, { status: "dead", since: now - agoMs, accusations, isTold: true, isHearsay: true });
+    this.#note(now, record, { status: "dead", since: now - agoMs, accusations, isReplicated: true, isHearsay: true });
     this.#tally(record, 1);
   }
 
-  /** Others know this record as that of a present peer. If the death was hearsay, it is forgotten. */
+  /**
+   * A neighbor lists this record as present. If this peer only heard of the death from others, it forgets the death.
+   */
   forgetHearsay({ id, epoch, incarnation }: PeerRecord): void {
     const record = this.#records.get(id);
     if (record?.epoch !== epoch || record.incarnation !== incarnation) return;
@@ -205,17 +219,17 @@ export class DirectoryTable implements Members {
 
   /**
    * Forgets all other peers until somebody mentions them again. This peer was away for so long that others may have
-   * forgotten the dead, and the old entries would bring them back. See {@link endDoubt}.
+   * forgotten the dead, and the old entries would bring them back. See {@link expireUnconfirmed}.
    */
-  distrust(now: number, self: PeerId): void {
+  invalidate(now: number, self: PeerId): void {
     for (const [id, record] of this.#records) {
-      // A goodbye or a closed port stays true. Newcomers need such a record to accept that peer's messages.
+      // Keep the tombstones of processes that have certainly ended. Newcomers need them to accept their messages.
       const hasEnded = record.hasLeft || this.accusationsOf(id).some(({ evidence }) => evidence === "refused");
       if (id === self || (hasEnded && (this.endedAgo(now, id) ?? this.endedMaxAgeMs) < this.endedMaxAgeMs)) continue;
-      if (this.isPresent(id)) this.#doubtful.set(id, record);
+      if (this.isPresent(id)) this.#unconfirmed.set(id, record);
       this.remove(id);
     }
-    if (this.#doubtful.size > 0) this.#doubtTimer.set(now + doubtMs);
+    if (this.#unconfirmed.size > 0) this.#unconfirmedTimer.set(now + unconfirmedMaxMs);
   }
 
   /** Forgets a peer without telling the application. */
@@ -227,10 +241,10 @@ export class DirectoryTable implements Members {
     this.#notes.delete(id);
   }
 
-  /** Declares peers dead that nobody has mentioned since {@link distrust}. */
-  endDoubt(now: number): void {
-    for (const record of this.#doubtful.values()) this.#changed(now, "dead", record);
-    this.#doubtful.clear();
+  /** Declares peers dead that nobody has mentioned since {@link invalidate}. */
+  expireUnconfirmed(now: number): void {
+    for (const record of this.#unconfirmed.values()) this.#changed(now, "dead", record);
+    this.#unconfirmed.clear();
   }
 
   /** Forgets peers that died or left long ago. */
@@ -238,38 +252,38 @@ export class DirectoryTable implements Members {
     this.#forgetTimer.set(this.#ended > 0 ? nextLook(now) : Number.POSITIVE_INFINITY);
     for (const [id, note] of this.#notes) {
       if (note.status === "suspect") continue;
-      if (note.isTold && now - note.since >= this.endedMaxAgeMs) {
-        this.versions.tally(id, versionOf(this.#records.get(id)!, note.status === "dead"), -1);
-        note.isTold = false;
+      if (note.isReplicated && now - note.since >= this.endedMaxAgeMs) {
+        this.digests.tally(id, digestOf(this.#records.get(id)!, note.status === "dead"), -1);
+        note.isReplicated = false;
       }
       if (now - note.since >= this.endedMaxAgeMs + keptOutMs) this.remove(id);
     }
   }
 
   #changed(now: number, type: ChangeType, record: PeerRecord): void {
-    this.changedAt = now;
-    this.#told(now, type, record);
+    this.#writable.changedAt = now;
+    this.#onChange(now, type, record);
   }
 
   #isFull(): boolean {
     return this.#records.size >= this.#config.entriesMax;
   }
 
-  #note(now: number, { id }: PeerRecord, note: Note): void {
+  #note(now: number, { id }: PeerRecord, note: StatusEntry): void {
     this.#notes.set(id, note);
-    if (now - note.since >= this.endedMaxAgeMs) note.isTold = false;
+    if (now - note.since >= this.endedMaxAgeMs) note.isReplicated = false;
     this.#forgetTimer.setBy(nextLook(now));
   }
 
-  /** Adds an entry to the counters and versions (1), or removes it from them (-1). */
+  /** Adds an entry to the counters and digests (1), or removes it from them (-1). */
   #tally(record: PeerRecord, sign: 1 | -1): void {
     const note = this.#notes.get(record.id);
     if (note !== undefined && note.status !== "suspect") this.#ended += sign;
-    if (note?.isTold === false) return;
-    this.versions.tally(record.id, versionOf(record, note?.status === "dead"), sign);
+    if (note?.isReplicated === false) return;
+    this.digests.tally(record.id, digestOf(record, note?.status === "dead"), sign);
   }
 
-  #tellPut(now: number, known: PeerRecord | undefined, before: PeerStatus | undefined, record: PeerRecord): void {
+  #reportPut(now: number, known: PeerRecord | undefined, before: PeerStatus | undefined, record: PeerRecord): void {
     const wasPresent = before === "alive" || before === "suspect";
     const isNewProcess = known === undefined || known.epoch !== record.epoch;
     // The peer has restarted. Its earlier process is gone, even if nobody noticed, and even if the new one has left too.
@@ -300,6 +314,6 @@ function areEqual(one: PeerRecord["tags"], other: PeerRecord["tags"]): boolean {
 }
 
 /** A hash of one state of a peer. */
-export function versionOf({ id, epoch, incarnation }: PeerRecord, isDead: boolean): Version {
+export function digestOf({ id, epoch, incarnation }: PeerRecord, isDead: boolean): Digest {
   return hashOf(id, epoch, [incarnation, isDead ? 1 : 0]);
 }

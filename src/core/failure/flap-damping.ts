@@ -10,23 +10,26 @@
  * resumes after a stop looks the same.
  */
 
-import { setRecent } from "../collections/recent.js";
+import { lruSet } from "../collections/lru.js";
+import type { ComponentContext } from "../component.js";
 import type { DirectoryConfig } from "../config.js";
-import type { Neighbor, PeerId } from "../identity.js";
 import type { Keepalive } from "../links/keepalive.js";
-import type { PartIo } from "../part.js";
-import type { PeerRecord } from "../record.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import type { Members } from "../model/members.js";
+import type { PeerRecord } from "../model/record.js";
+import { maxPauseMsOf } from "../model/reserved-tags.js";
 import { backoffMs } from "../timing/backoff.js";
+import { saysUnresponsive } from "./suspicion.js";
 
 /** A neighbor that was declared dead counts as alive again. */
 export interface FlapDampingEvent {
-  readonly type: "believed";
+  readonly type: "readmitted";
   readonly neighbor: Neighbor;
   /** The neighbor's newest record. */
   readonly record: PeerRecord;
 }
 
-interface Trial {
+interface Probation {
   record: PeerRecord;
   readonly death: Death;
   /** Points for prompt answers, less those lost by late or missing ones. */
@@ -46,7 +49,7 @@ interface Death {
 
 /** A death this long after the previous one counts as the first. */
 const againMs = 600_000;
-/** Score at which a peer is believed after its first death. */
+/** Score at which a peer is readmitted after its first death. */
 export const scoreNeeded = 9;
 /** Points lost by a late or missing answer. */
 const delayCost = 3;
@@ -58,30 +61,37 @@ const doublingsMax = 5;
 /** Peers whose deaths are remembered. The oldest death is forgotten first. */
 const deathsMax = 4_096;
 
-/** The neighbors that one peer does not believe yet, and the deaths of each peer. */
+/**
+ * Keeps returning neighbors on probation, and counts each peer's recent deaths.
+ *
+ * Probation starts with {@link onReturned}, and ends with a `readmitted` event or the loss of the link. Until then, the
+ * directory keeps the peer as dead.
+ *
+ * Specification: docs/internals/protocol/directory.md, "Dead and departed peers".
+ */
 export class FlapDamping {
   readonly #config: DirectoryConfig;
   readonly #keepalive: Pick<Keepalive, "probeNow">;
-  readonly #io: PartIo<FlapDampingEvent>;
-  readonly #trials = new WeakMap<Neighbor, Trial>();
+  readonly #io: ComponentContext<FlapDampingEvent>;
+  readonly #probations = new WeakMap<Neighbor, Probation>();
   readonly #deaths = new Map<PeerId, Death>();
 
-  constructor(config: DirectoryConfig, keepalive: Pick<Keepalive, "probeNow">, io: PartIo<FlapDampingEvent>) {
+  constructor(config: DirectoryConfig, keepalive: Pick<Keepalive, "probeNow">, io: ComponentContext<FlapDampingEvent>) {
     this.#config = config;
     this.#keepalive = keepalive;
     this.#io = io;
   }
 
-  died(now: number, id: PeerId, wasUnresponsive: boolean): void {
+  onDied(now: number, id: PeerId, wasUnresponsive: boolean): void {
     const before = this.#deaths.get(id);
     const isAgain = before !== undefined && now - before.at <= againMs;
     const count = isAgain ? before.count + 1 : 1;
     const isFlapping = wasUnresponsive || (isAgain && before.wasUnresponsive);
-    setRecent(this.#deaths, id, { count, at: now, wasUnresponsive: isFlapping }, deathsMax);
+    lruSet(this.#deaths, id, { count, at: now, wasUnresponsive: isFlapping }, deathsMax);
   }
 
-  /** The deaths of earlier processes say nothing about the path to this one. */
-  restarted(id: PeerId): void {
+  /** Forgets a peer's deaths, because those of its earlier processes say nothing about the new one. */
+  onRestarted(id: PeerId): void {
     this.#deaths.delete(id);
   }
 
@@ -89,44 +99,52 @@ export class FlapDamping {
    * A neighbor that was declared dead says that it is alive. If this peer only heard of the death, it does not know the
    * number of deaths. It then assumes two for an unresponsive neighbor, one for others.
    */
-  returned(now: number, neighbor: Neighbor, record: PeerRecord, wasUnresponsive: boolean): void {
-    const known = this.#trials.get(neighbor);
+  onReturned(now: number, neighbor: Neighbor, record: PeerRecord, wasUnresponsive: boolean): void {
+    const known = this.#probations.get(neighbor);
     if (known !== undefined) {
       known.record = record;
       return;
     }
     const death = this.#deaths.get(record.id) ?? { count: wasUnresponsive ? 2 : 1, at: now, wasUnresponsive };
-    // This may have become known after the death.
+    // An accusation of unresponsiveness may have arrived after the death was recorded.
     death.wasUnresponsive ||= wasUnresponsive;
-    this.#trials.set(neighbor, { record, death, score: 0, wellSince: now });
+    this.#probations.set(neighbor, { record, death, score: 0, wellSince: now });
     this.#keepalive.probeNow(now, neighbor);
   }
 
-  acked(now: number, neighbor: Neighbor, isInTime: boolean): void {
-    const trial = this.#trials.get(neighbor);
-    if (trial === undefined) return;
-    const { death, record } = trial;
+  onAck(now: number, neighbor: Neighbor, isInTime: boolean): void {
+    const probation = this.#probations.get(neighbor);
+    if (probation === undefined) return;
+    const { death, record } = probation;
     const needed = Math.min(scoreMax, scoreNeeded + scoreMore * (death.count - 1));
-    if (isInTime) trial.score = Math.min(needed, trial.score + 1);
-    else this.silent(now, neighbor);
-    if (trial.score < needed) this.#keepalive.probeNow(now, neighbor);
+    if (isInTime) probation.score = Math.min(needed, probation.score + 1);
+    else this.onProbeMissed(now, neighbor);
+    if (probation.score < needed) this.#keepalive.probeNow(now, neighbor);
     // The score is high enough. Keepalive's usual probes suffice for the rest of the time.
-    else if (now - trial.wellSince >= this.#calmMs(death)) {
-      this.#trials.delete(neighbor);
-      this.#io.emit(now, { type: "believed", neighbor, record });
+    else if (now - probation.wellSince >= this.#probationMs(death)) {
+      this.#probations.delete(neighbor);
+      this.#io.emit(now, { type: "readmitted", neighbor, record });
     }
   }
 
   /** A neighbor answered a probe late, or not at all. */
-  silent(now: number, neighbor: Neighbor): void {
-    const trial = this.#trials.get(neighbor);
-    if (trial === undefined) return;
-    trial.score = Math.max(0, trial.score - delayCost);
-    if (trial.score === 0) trial.wellSince = now;
+  onProbeMissed(now: number, neighbor: Neighbor): void {
+    const probation = this.#probations.get(neighbor);
+    if (probation === undefined) return;
+    probation.score = Math.max(0, probation.score - delayCost);
+    if (probation.score === 0) probation.wellSince = now;
   }
 
-  #calmMs({ wasUnresponsive, count }: Death): number {
+  #probationMs({ wasUnresponsive, count }: Death): number {
     const { flapDampingMs } = this.#config;
     return wasUnresponsive && count > 1 ? backoffMs(count - 2, flapDampingMs, flapDampingMs * 2 ** doublingsMax) : 0;
   }
+}
+
+/**
+ * Whether a dead peer was accused of sending without answering. For a peer that may pause, the same evidence means only
+ * that its machine was unreachable, so it does not count.
+ */
+export function diedUnresponsive(members: Pick<Members, "accusationsOf">, record: PeerRecord): boolean {
+  return maxPauseMsOf(record) === 0 && members.accusationsOf(record.id).some(saysUnresponsive);
 }

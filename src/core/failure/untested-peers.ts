@@ -1,28 +1,29 @@
 /** Tracks the peers that are new at their address. Such a peer may be behind a NAT, and not have found out yet. */
-import { setRecent } from "../collections/recent.js";
-import type { PeerId } from "../identity.js";
-import { never } from "../timing/timers.js";
+
+import { lruSet } from "../collections/lru.js";
+import type { PeerId } from "../model/identity.js";
+import { longAgo } from "../timing/timers.js";
 
 const rememberedMax = 4_096;
 
 /** The peers that have not had time to test their address. */
 export class UntestedPeers {
-  /** When each one has had that time. Oldest first. */
+  /** When each peer stops counting as untested. Oldest first. */
   readonly #times = new Map<PeerId, { readonly until: number; readonly unloadedUntil: number }>();
 
-  /** @param unloadedUntil - when it would have had that time without an allowance for load */
+  /** @param unloadedUntil - like `until`, without the allowance for load */
   add(id: PeerId, until: number, unloadedUntil: number = until): void {
-    setRecent(this.#times, id, { until, unloadedUntil }, rememberedMax);
+    lruSet(this.#times, id, { until, unloadedUntil }, rememberedMax);
   }
 
   /** When a peer stops counting as untested. */
   until(id: PeerId): number {
-    return this.#times.get(id)?.until ?? -never;
+    return this.#times.get(id)?.until ?? longAgo;
   }
 
   /** Like {@link until}, without an allowance for load. */
   unloadedUntil(id: PeerId): number {
-    return this.#times.get(id)?.unloadedUntil ?? -never;
+    return this.#times.get(id)?.unloadedUntil ?? longAgo;
   }
 
   /** Frees the entries that have expired. */

@@ -5,10 +5,12 @@
  * to subscribers, has expired, or was reported as a gap.
  */
 
-import type { EpochId, MessageId } from "../batch.js";
+import { checkMs, InitialSync, type Progress, type SyncRules, searchMaxMs } from "../anti-entropy/initial-sync.js";
 import { lastOf, subtract } from "../collections/ranges.js";
+import type { ComponentContext } from "../component.js";
 import type { ReconcileConfig } from "../config.js";
-import { isCapable, type Neighbor } from "../identity.js";
+import type { EpochId, MessageId } from "../model/batch.js";
+import { isCapable, type Neighbor } from "../model/identity.js";
 import {
   type CatchingUp,
   type EpochInventory,
@@ -16,10 +18,8 @@ import {
   historyCapability,
   type InventoryList,
   type Ranges,
-} from "../message.js";
-import type { PartIo } from "../part.js";
+} from "../model/message.js";
 import type { PeerEventOf } from "../peer-events.js";
-import { checkMs, InitialSync, type Progress, type SyncRules, searchMaxMs } from "../sync/initial-sync.js";
 import type { HistoryParts } from "./gaps.js";
 import type { Inventory } from "./inventory.js";
 import type { Sequencer } from "./sequencer.js";
@@ -45,7 +45,7 @@ interface CatchUpParts extends HistoryParts {
 }
 
 /** The past of one epoch: its numbers up to `last`. */
-export interface Past extends EpochId {
+export interface CatchUpTarget extends EpochId {
   readonly last: number;
 }
 
@@ -53,13 +53,13 @@ export interface Past extends EpochId {
 export class CatchUp extends InitialSync {
   readonly #config: ReconcileConfig;
   readonly #parts: CatchUpParts;
-  readonly #io: PartIo<CatchUpEvent>;
-  readonly #past = new Map<string, Past>();
+  readonly #io: ComponentContext<CatchUpEvent>;
+  readonly #past = new Map<string, CatchUpTarget>();
   readonly #listed = new WeakSet<Neighbor>();
   /** Time since a message of the past has come, counted in checks, because this process may be stopped. */
   #stalledMs = 0;
 
-  constructor(config: ReconcileConfig, parts: CatchUpParts, io: PartIo<CatchUpEvent>) {
+  constructor(config: ReconcileConfig, parts: CatchUpParts, io: ComponentContext<CatchUpEvent>) {
     super(rules, io.timers, parts.isSearching);
     this.#config = config;
     this.#parts = parts;
@@ -88,7 +88,7 @@ export class CatchUp extends InitialSync {
   }
 
   /** Notes what a neighbor keeps of an epoch, unless that is here or noted already. @returns whether it was noted */
-  addMissing(missing: Map<string, Past>, { origin, epoch, kept }: EpochInventory): boolean {
+  addMissing(missing: Map<string, CatchUpTarget>, { origin, epoch, kept }: EpochInventory): boolean {
     const past = { origin, epoch, last: lastOf(kept) };
     const key = epochKey(past);
     const isHigher = past.last > (missing.get(key)?.last ?? 0);
@@ -108,7 +108,7 @@ export class CatchUp extends InitialSync {
     this.#stalledMs += checkMs;
     if (this.#stalledMs % askMs === 0) {
       const past = [...this.#past.values()];
-      const mayCome = (one: Past): boolean =>
+      const mayCome = (one: CatchUpTarget): boolean =>
         gaps.expected(one).length > 0 && gaps.isProgressing(now, one, this.#stalledMs);
       if (this.#stalledMs >= this.#config.holeAfterMs && !past.some(mayCome)) this.#reportMissing(now);
       else gaps.askAbout(past);
@@ -144,13 +144,13 @@ export class CatchUp extends InitialSync {
     this.#parts.collectHeld(now, (then) => this.#parts.inventory.tell(then, neighbor, [], true, true));
   }
 
-  #missingOf(past: Past): Ranges {
+  #missingOf(past: CatchUpTarget): Ranges {
     const { history, gaps } = this.#parts;
     return subtract(subtract([1, past.last], history.seen(past.origin, past.epoch)), gaps.settled(past));
   }
 
   /** Whether each of these messages was released to subscribers, has expired, or was reported as a gap. */
-  isHere(past: Past): boolean {
+  isHere(past: CatchUpTarget): boolean {
     return this.#missingOf(past).length === 0 && !this.#parts.sequencer.holdsUpTo(past, past.last);
   }
 

@@ -14,16 +14,16 @@
  * A lying neighbor can make a message count as gone although distant peers still have it.
  */
 
-import type { EpochId, MessageId } from "../batch.js";
 import { holesOf, intersect, lastOf, noRanges, subtract, union } from "../collections/ranges.js";
+import type { ComponentContext } from "../component.js";
 import type { PeerConfig } from "../config.js";
-import type { Neighbor, PeerId } from "../identity.js";
-import { type EpochInventory, epochKey, listMax, type Ranges } from "../message.js";
-import type { PartIo } from "../part.js";
+import type { EpochId, MessageId } from "../model/batch.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import { type EpochInventory, epochKey, listMax, type Ranges } from "../model/message.js";
 import type { Gap } from "../peer-events.js";
 import type { Timer } from "../timing/timers.js";
-import type { Fetch } from "./fetch.js";
 import { type EpochView, gapOf, type History, holeLookMs } from "./history.js";
+import type { RepairFetcher } from "./repair-fetcher.js";
 
 /** Events about messages that will never arrive. */
 export type GapsEvent =
@@ -38,7 +38,7 @@ export type GapsEvent =
 /** What inventories, watermarks and catching up all use. */
 export interface HistoryParts {
   readonly history: History;
-  readonly fetch: Fetch;
+  readonly fetch: RepairFetcher;
   readonly gaps: Gaps;
   /** Whether this peer has the past. */
   isCaughtUp(): boolean;
@@ -70,15 +70,21 @@ export class Gaps {
   isNew: boolean;
   readonly #config: PeerConfig;
   readonly #history: History;
-  readonly #fetch: Fetch;
+  readonly #fetch: RepairFetcher;
   readonly #isRunning: IsRunning;
-  readonly #io: PartIo<GapsEvent>;
+  readonly #io: ComponentContext<GapsEvent>;
   readonly #timer: Timer;
   readonly #holes = new Map<EpochView, Hole>();
   /** By epoch: numbers that were not given up, but need no further `gap` event. */
   readonly #settled = new Map<string, Ranges>();
 
-  constructor(config: PeerConfig, history: History, fetch: Fetch, isRunning: IsRunning, io: PartIo<GapsEvent>) {
+  constructor(
+    config: PeerConfig,
+    history: History,
+    fetch: RepairFetcher,
+    isRunning: IsRunning,
+    io: ComponentContext<GapsEvent>,
+  ) {
     this.#config = config;
     this.#history = history;
     this.#fetch = fetch;

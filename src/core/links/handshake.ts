@@ -4,11 +4,12 @@
  * Both sides say hello first: the dialing side when the link is up, the other side after it has received that hello.
  * Each step has a deadline from the timing model.
  */
-import type { Address } from "../address.js";
+
+import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import type { Contact, PeerId } from "../identity.js";
-import { type Hello, type Message, seedCapability } from "../message.js";
-import type { PartIo } from "../part.js";
+import type { Address } from "../model/address.js";
+import type { Contact, PeerId } from "../model/identity.js";
+import { type Hello, type Message, seedCapability } from "../model/message.js";
 import type { PeerSelf } from "../peer-events.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import { never, type Timer, type TimerName } from "../timing/timers.js";
@@ -28,7 +29,7 @@ export function helloOf({ contact, epoch, network, capabilities = 0 }: HelloSelf
 }
 
 /** One link, and its progress. */
-export interface Conversation {
+export interface Exchange {
   /** One link. During a dial there may be several, of which the first one that is up stays. */
   links: readonly LinkId[];
   /** `parting`: the other side must close the link. If this side did, a reset could destroy the last message. */
@@ -41,18 +42,18 @@ export interface Conversation {
 }
 
 /** The conversations of one part of a peer. `Reason`: why they may fail although their link works. */
-export abstract class Conversations<One extends Conversation, Event = never, Reason = never> {
+export abstract class PendingExchanges<One extends Exchange, Event = never, Reason = never> {
   /** Oldest first. Read-only outside. */
   readonly all: One[] = [];
   protected readonly self: HelloSelf;
-  protected readonly io: PartIo<Event>;
+  protected readonly io: ComponentContext<Event>;
   protected readonly timer: Timer;
   /** When the regular work of a subclass is due, beside the deadlines. Only {@link setDue} changes it. */
   protected dueAt = never;
   readonly #timeoutMs: number;
 
   /** @param timeoutMs - limit for a dial and its hello together, and then for each answer */
-  constructor(timer: TimerName, timeoutMs: number, self: HelloSelf, io: PartIo<Event>) {
+  constructor(timer: TimerName, timeoutMs: number, self: HelloSelf, io: ComponentContext<Event>) {
     this.self = self;
     this.io = io;
     this.timer = io.timers.add(timer, (now) => this.timeout(now));
@@ -132,8 +133,8 @@ export abstract class Conversations<One extends Conversation, Event = never, Rea
   }
 
   /** By default the link is being dialed, and has the usual time. */
-  protected begin(now: number, link: LinkId, fields: Omit<One, keyof Conversation> & Partial<Conversation>): One {
-    const one = { links: [link], state: "dialing", ...fields } as Conversation as One;
+  protected begin(now: number, link: LinkId, fields: Omit<One, keyof Exchange> & Partial<Exchange>): One {
+    const one = { links: [link], state: "dialing", ...fields } as Exchange as One;
     this.wait(now, one, fields.timeoutMs);
     this.all.push(one);
     this.setTimer();
@@ -191,7 +192,7 @@ const dialedMax = 16;
 export type Purpose = "search" | "recall" | "call" | "near" | "shuffle" | "identify" | "accepted";
 
 /** A link that may become a neighbor's. */
-export interface Handshake extends Conversation {
+export interface Handshake extends Exchange {
   readonly link: LinkId;
   readonly purpose: Purpose;
   /** The address that was dialed, or that an incoming link comes from. */
@@ -214,12 +215,12 @@ export interface Handshake extends Conversation {
 export type HelloFailure = "mismatched" | "self" | "seed";
 
 /** All links between peers that are not neighbors yet, or no longer. */
-export class Handshakes extends Conversations<Handshake, never, HelloFailure> {
+export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure> {
   protected readonly failed: (now: number, handshake: Handshake, reason: DownReason | HelloFailure) => void;
   /** Limits dials to contacts named by others, who may have invented them. Even many new peers at once need fewer. */
   readonly #searches = new TokenBucket(10, 100);
 
-  constructor(self: HelloSelf, io: PartIo<never>, onFailed: Handshakes["failed"] = () => {}) {
+  constructor(self: HelloSelf, io: ComponentContext<never>, onFailed: Handshakes["failed"] = () => {}) {
     super("expire-handshakes", timeoutMs, self, io);
     this.failed = onFailed;
   }

@@ -5,13 +5,14 @@
  * Dadgar, Phillips, Currey, DSN-W 2018). The peers of a slow process often share its machine, and the work that
  * timeouts cause would keep them all slow.
  */
+import type { Writable } from "../writable.js";
 
 /** A timer that is this late shows a stall. Garbage collection and ordinary handlers stay below it. */
 const stallMinMs = 150;
 /** The clock advances by this much in each stall, so that deadlines also pass in a process that stalls constantly. */
 const stallCostMs = 50;
 const stallsMax = 64;
-/** A reply on a new connection takes four round trips, and the other side may stall like this one. */
+/** Event loop turns that a reply may need: four round trips on a new connection, with stalls on both sides. */
 const replyTurns = 8;
 
 /** The score is at least the mean lateness of timers, in this unit. On a calm machine they are 1 to 2 ms late. */
@@ -36,10 +37,18 @@ interface Stall {
   readonly forMs: number;
 }
 
-/** The load of one process. Only `src/core/timing/` may read its state; other code asks for a time. */
+/**
+ * The load of one process. Only `src/core/timing/` may read its state; other code asks for a time.
+ *
+ * The process is calm, busy (it skips optional work) or overloaded (it also extends timeouts). Late timers and late
+ * peers raise the score, which decays by one point per second.
+ *
+ * Specification: docs/internals/protocol/timing.md, "Local load".
+ */
 export class LocalLoad {
+  readonly #writable: Writable<LocalLoad> = this;
   /** The mean lateness of the last few timers. */
-  lagMs = 0;
+  readonly lagMs: number = 0;
   #score = 0;
   #now = Number.NEGATIVE_INFINITY;
   #firedAt = Number.NEGATIVE_INFINITY;
@@ -73,8 +82,8 @@ export class LocalLoad {
     }
     this.#firedAt = now;
     this.advance(now);
-    // One long stall is not an overload.
-    this.lagMs = Math.floor((3 * this.lagMs + Math.min(stallMinMs, lateMs)) / 4);
+    // Cap each sample, so that a single long stall does not count as overload.
+    this.#writable.lagMs = Math.floor((3 * this.lagMs + Math.min(stallMinMs, lateMs)) / 4);
     if (this.lagMs >= overloadedScore * pointMs) this.penalize(now);
     else this.#score = Math.max(this.#score, this.lagMs / pointMs);
   }

@@ -7,13 +7,13 @@
  * local load. The cap keeps a slow peer from inflating its own allowance.
  */
 
-import { setRecent } from "../collections/recent.js";
-import type { PeerId } from "../identity.js";
-import { smallNetworkMax } from "../members.js";
+import { lruSet } from "../collections/lru.js";
+import type { PeerId } from "../model/identity.js";
+import { smallNetworkMax } from "../model/members.js";
 import type { LocalLoad } from "./local-load.js";
 import { TokenBucket } from "./rate-limits.js";
 import { RoundTrip } from "./round-trip.js";
-import { never, type Timers } from "./timers.js";
+import { longAgo, type Timers } from "./timers.js";
 import { TreeDelay } from "./tree-delay.js";
 
 const capFactor = 4;
@@ -24,12 +24,15 @@ const latePeersMin = 3;
 /** A sample describes the present for this long: one round of probes. */
 const freshMs = 5_000;
 
-/** A process that joins a large network compiles its code, verifies the history and shakes hands with all. */
+/**
+ * How long a process may be slow after joining a large network. It compiles code, verifies the history and connects to
+ * all.
+ */
 const startupMs = 30_000;
 const rememberedMax = 4_096;
 /** More starts than this are a mass start. A rollout has fewer, and must not hide a frozen peer. */
 const startsPerSecond = 2;
-/** This outlasts a burst of load, and still ends a handshake with a frozen process. */
+/** The longest handshake timeout. It outlasts a burst of load, and still ends a handshake with a frozen process. */
 const handshakeMaxMs = 30_000;
 
 /** Gossip crosses the network in this many round trips. Garbage collection alone can take the minimum. */
@@ -44,9 +47,14 @@ const longQueueMs = 500;
 
 type Estimate = Pick<RoundTrip, "srttMs" | "rttvarMs">;
 
-/** The delays that one peer measures. */
+/**
+ * Estimates round trips and queueing, and derives timeouts from them. Peers that are not probed get the median estimate
+ * of the neighbors.
+ *
+ * Specification: docs/internals/protocol/timing.md, "Peer delays".
+ */
 export class PeerDelays {
-  /** The queues beyond the neighbors. */
+  /** The queueing delay on broadcast trees, which round trips to neighbors don't show. */
   readonly tree = new TreeDelay();
   readonly #timers: Timers;
   readonly #load: LocalLoad;
@@ -54,7 +62,10 @@ export class PeerDelays {
   /** When the startup of each newcomer ends. */
   readonly #newcomers = new Map<PeerId, number>();
   readonly #starts = new TokenBucket(startsPerSecond, smallNetworkMax);
-  /** Lower bounds for round trips that have not ended. They outlast a neighbor's link, which such a delay often ends. */
+  /**
+   * Lower bounds for round trips that are still open. They are kept after a link is dropped, which such delays often
+   * cause.
+   */
   readonly #overdue = new Map<PeerId, { readonly ms: number; readonly until: number }>();
   /** The peak of the prompt round trips to all neighbors. It outlasts their links. */
   #pathMs: number | undefined;
@@ -68,8 +79,7 @@ export class PeerDelays {
 
   /** A probe is under way. Its age shows a growing queue before its reply does. */
   probed(now: number, id: PeerId): void {
-    const known = this.#peers.get(id);
-    if (known !== undefined) known.probedAt ??= now;
+    this.#peers.get(id)?.onProbeSent(now);
   }
 
   /** Payload arrives from a peer. The reply to a probe may be minutes behind it, so the probe's age is the sample. */
@@ -82,7 +92,7 @@ export class PeerDelays {
   /** A peer is alive, and has kept this one waiting for so long. That counts until its next prompt reply. */
   heardLate(now: number, id: PeerId, waitedMs: number): void {
     const ms = Math.max(waitedMs, this.#overdueMs(id, now));
-    setRecent(this.#overdue, id, { ms, until: now + Math.min(backlogMaxMs, capFactor * ms) }, rememberedMax);
+    lruSet(this.#overdue, id, { ms, until: now + Math.min(backlogMaxMs, capFactor * ms) }, rememberedMax);
   }
 
   #overdueMs(id: PeerId | undefined, at: number): number {
@@ -101,7 +111,8 @@ export class PeerDelays {
       this.#pathMs = decayingPeak(this.#pathMs ?? 0, rttMs);
       this.#distanceMs = decayingPeak(this.#distanceMs, Math.min(rttMs, 2 * (known?.baseMs ?? rttMs)));
     } else {
-      // This process may get its turns in time, and still share the machine or the network of slow ones.
+      // Several late peers count as overload even if local timers are punctual: they may share this machine or its
+      // network.
       const late = [...this.#peers.values()].filter((one) => isFresh(now, one) && isLate(one.lastMs, one.baseMs));
       if (late.length >= latePeersMin) this.#load.penalize(now);
     }
@@ -123,12 +134,12 @@ export class PeerDelays {
    * That lasts no longer than this peer's own uptime, because all peers appear new to one that has just started.
    */
   joined(now: number, id: PeerId, peerCount: number, uptimeMs: number): void {
-    if (peerCount > smallNetworkMax) setRecent(this.#newcomers, id, now + Math.min(startupMs, uptimeMs), rememberedMax);
+    if (peerCount > smallNetworkMax) lruSet(this.#newcomers, id, now + Math.min(startupMs, uptimeMs), rememberedMax);
   }
 
   /**
-   * Records when a process that has appeared was started. In a mass start no round trip has a base yet, so none looks
-   * late. A peer that is busy then takes the starts themselves for late peers.
+   * Records the start time of a new member. In a mass start there are no baseline round trips yet, so no peer looks
+   * late. A busy peer therefore treats a high rate of starts as a sign of overload.
    */
   started(now: number, startedAt: number): void {
     if (now - startedAt >= startupMs || this.#starts.take(now, 1)) return;
@@ -137,7 +148,7 @@ export class PeerDelays {
 
   /** When a peer stops counting as a newcomer. */
   startupEndsAt(id: PeerId): number {
-    return this.#newcomers.get(id) ?? -never;
+    return this.#newcomers.get(id) ?? longAgo;
   }
 
   /** When a newcomer has had time to fetch the history. A peer that has just started itself does not wait. */
@@ -205,7 +216,7 @@ export class PeerDelays {
     return Math.ceil(longestMs);
   }
 
-  /** Whether a call to a neighbor would wait behind the backlog of the trees for longer than a handshake takes. */
+  /** Whether a request to a neighbor would wait behind the backlog of the trees for longer than a handshake takes. */
   get hasLongQueues(): boolean {
     return this.queueingMs > longQueueMs;
   }

@@ -1,40 +1,42 @@
-/** The timers of one peer. Each part adds its own with their handlers: search for a name to find the part. */
+/** The timers of one peer. Each component adds its own with their handlers: search for a name to find the component. */
+import type { Writable } from "../writable.js";
 import { LocalLoad } from "./local-load.js";
 
 /**
  * All timers, in the order in which they run if several are due.
  *
- * An idle peer runs only those marked IDLE. Periods are the defaults of `config.ts`
- * where a setting is named. "Still" means that nothing has changed for 30 s.
+ * An idle peer runs only those marked IDLE. Periods are the defaults of `config.ts` where a setting is named. "Quiet"
+ * means that nothing has changed for 30 s.
  */
 const timerNames = [
-  // It comes first: it notices if this process was stopped, and then others must not be judged.
+  // First, because it detects that this process was stopped, which must be known before any peer is accused.
   "probe-neighbors", // IDLE: after 1 s of silence on a link (`probeIntervalMs`); in large networks one link in turn
 
   // membership/
   "expire-handshakes",
-  "shuffle-contacts", // IDLE: every 10 s; 40 s while still
+  "shuffle-contacts", // IDLE: every 10 s; 40 s while quiet
   "redial-lost-peers", // for a day after a loss, with pauses that grow to 8 min
   "search-neighbors", // IDLE while there is room for a neighbor: pauses grow to 60 s, or 2 s without any neighbor
 
+  // nat/
   "test-own-address",
   "greet-relays", // IDLE if this peer can't be dialed: every second (`probeIntervalMs`)
 
-  // broadcast/publisher.ts
+  // publish/publisher.ts
   "ask-all-holders",
   "expire-publishes",
 
   // membership/registration.ts
   "register-with-seeds", // IDLE if there are seeds: every 17 s or so, after two thirds of a lease
 
-  // directory/, failure/, sync/
+  // directory/, failure/, anti-entropy/
   "check-join",
   "refute-claims",
-  "send-pulse", // IDLE: every 10 s; 40 s while still. Only the peer with the lowest id sends it
+  "send-pulse", // IDLE: every 10 s; 40 s while quiet. Only the peer with the lowest id sends it
   "expire-checks",
-  "check-next-peer", // IDLE: every 2 s (`sweepIntervalMs`); 8 s while still
+  "check-next-peer", // IDLE: every 2 s (`sweepIntervalMs`); 8 s while quiet
   "judge-suspects",
-  "compare-with-neighbor", // IDLE: every 2 s (`reconcileIntervalMs`); 8 s while still
+  "compare-with-neighbor", // IDLE: every 2 s (`reconcileIntervalMs`); 8 s while quiet
   "bury-unmentioned-peers",
   "forget-ended-peers", // every 10 s while the directory has dead peers, or those that left
   "call-stranger",
@@ -46,18 +48,18 @@ const timerNames = [
   "fetch-topics",
   "send-topics",
 
-  // session/, legacy/
+  // session/, compat/
   "close-direct-links",
   "retransmit",
 
-  // state/
+  // maps/
   "send-entries",
   "tidy-entries", // IDLE if the maps have entries: every 60 s
   "work-on-entries",
   "check-copy",
   "expire-flushes",
 
-  // broadcast/, history/
+  // plumtree/, history/
   "send-announcements",
   "prune-former-parents",
   "fetch-missing",
@@ -70,11 +72,11 @@ const timerNames = [
   "release-slice",
   "look-at-watermarks",
 
-  // links/standing-links.ts
+  // links/connection-pool.ts
   "tend-links", // IDLE: 1 s after a shuffle or a check has opened a channel
-  "close-idle-links", // IDLE while a standing link has no channel: every 10 s
+  "close-idle-links", // IDLE while a pooled connection has no channel: every 10 s
 
-  // straight/, session/dialer.ts
+  // fanout/, session/dialer.ts
   "tell-interest",
   "write-held",
   "ask-all-readers",
@@ -85,7 +87,7 @@ const timerNames = [
   // alarms.ts
   "ring-alarms",
 
-  // links/, for peers that can't be dialed. Last, because all other parts may have dialed
+  // nat/. Last, because all other components may have dialed
   "expire-requested-dials",
   "call-through-relays",
 ] as const;
@@ -96,8 +98,11 @@ export type TimerName = (typeof timerNames)[number];
 /** Runs when a timer is due. The timer is off by then. */
 export type TimerHandler = (now: number) => void;
 
-/** The time of what is not due at all. */
+/** Later than any time: the deadline of something that is not scheduled. */
 export const never = Number.POSITIVE_INFINITY;
+
+/** Earlier than any time: when something last happened that has not happened yet. */
+export const longAgo = Number.NEGATIVE_INFINITY;
 
 /** Periodic work may run early by this share of its pause, and at most by the longest gap between two probes in turn. */
 const slackShare = 0.25;
@@ -111,15 +116,16 @@ class Schedule {
   /** The earliest time. After that timer was moved to a later time, `isStale` is set and this is too early. */
   next = never;
   isStale = false;
-  inputAt = -never;
+  inputAt = longAgo;
 }
 
 /** One timer. Times are milliseconds of the core's own clock. */
 class Timer {
+  readonly #writable: Writable<Timer> = this;
   /** When it is due; `Infinity` if it is off. Only this class changes it. */
-  at = never;
+  readonly at: number = never;
   /** The last time that it was set to. Its handler can tell from this how late it runs. */
-  dueAt = never;
+  readonly dueAt: number = never;
   readonly #schedule: Schedule;
   readonly #place: number;
 
@@ -132,7 +138,10 @@ class Timer {
     return this.at !== never;
   }
 
-  /** A time in the past means now, or the timer would look like a stall. One that is overdue already stays so. */
+  /**
+   * Sets the timer. A past time becomes now, because a late timer would count as a stall. An overdue timer stays
+   * overdue.
+   */
   set(wantedAt: number): void {
     const schedule = this.#schedule;
     const at = Math.max(wantedAt, Math.min(schedule.inputAt, this.at));
@@ -140,8 +149,8 @@ class Timer {
       schedule.next = at;
       schedule.isStale = false;
     } else if (this.at === schedule.next) schedule.isStale = true;
-    this.at = schedule.times[this.#place] = schedule.earliest[this.#place] = at;
-    if (at !== never) this.dueAt = at;
+    this.#writable.at = schedule.times[this.#place] = schedule.earliest[this.#place] = at;
+    if (at !== never) this.#writable.dueAt = at;
   }
 
   /** Sets it for periodic work, which may run a little early to share a wakeup: an idle process pays for each. */
@@ -162,16 +171,20 @@ class Timer {
 
 export type { Timer };
 
-/** All timers of one peer. */
+/**
+ * All timers of one peer. The driver sees only the earliest. Due timers run in a fixed order, which keeps runs
+ * repeatable.
+ */
 export class Timers {
+  readonly #writable: Writable<Timers> = this;
   /** Learns how late the timers fire. */
   readonly load = new LocalLoad();
   readonly #schedule = new Schedule();
   readonly #timers = timerNames.map((_name, place) => new Timer(this.#schedule, place));
   readonly #handlers: (TimerHandler | undefined)[] = timerNames.map(() => undefined);
 
-  /** When timers last ran. For a part that sets one, but is not told the time. */
-  ranAt = 0;
+  /** When timers last ran. An approximate time for code that gets no `now`. */
+  readonly ranAt: number = 0;
 
   /** When the earliest timer is due; `Infinity` if all are off. Cached, because it is read after every input. */
   get next(): number {
@@ -197,7 +210,7 @@ export class Timers {
     return this.get(name);
   }
 
-  /** A timer whose handler is in another part. Keep the result: the look-up is slow. */
+  /** A timer whose handler is in another component. Keep the result: the look-up is slow. */
   get(name: TimerName): Timer {
     return this.#timers[timerNames.indexOf(name)]!;
   }
@@ -208,14 +221,14 @@ export class Timers {
    * @param afterEach - runs after each handler
    */
   run(now: number, afterEach?: TimerHandler): void {
-    this.ranAt = now;
+    this.#writable.ranAt = now;
     if (this.next <= now) this.load.timerFired(now, now - this.next);
     else this.load.advance(now);
     const { earliest } = this.#schedule;
     for (let place = 0; place < earliest.length; place++) {
       if (earliest[place]! > now) continue;
       const handler = this.#handlers[place];
-      if (handler === undefined) throw new Error(`no part handles the timer ${timerNames[place]}`);
+      if (handler === undefined) throw new Error(`no component handles the timer ${timerNames[place]}`);
       this.#timers[place]!.clear();
       handler(now);
       afterEach?.(now);

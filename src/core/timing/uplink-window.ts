@@ -8,10 +8,13 @@
  * A delay that only one flow sees is on its own path, and lowers only that flow's cap. The time that data waits for a
  * busy process is no delay of the link at all: see `ack-delay.ts`.
  */
-import { FanOut, firstWindowBytes, InFlight, sliceMinBytes } from "./fan-out.js";
-import type { LocalLoad } from "./local-load.js";
 
-/** Half a second at 128 kbit/s, which control frames on the same uplink can wait. */
+import type { Writable } from "../writable.js";
+import { FlowStartLimiter, firstWindowBytes, InFlight, sliceMinBytes } from "./flow-start-limiter.js";
+import type { LocalLoad } from "./local-load.js";
+import { longAgo } from "./timers.js";
+
+/** The smallest window. It takes half a second at 128 kbit/s, which is an acceptable delay for control frames. */
 const windowMinBytes = 8_192;
 /** The last slice may exceed a share, so it must be a small part of it. */
 const slicesPerShare = 4;
@@ -21,7 +24,7 @@ const targetDelayMs = 100;
 const baseDelayMaxMs = 600;
 /** A window that fills its link shrinks at least this often. */
 const lastingMs = 2_000;
-/** A queue counts as standing for this long after its last sign. */
+/** A queue is assumed to persist for this long after its last sign. */
 const standingMs = 10_000;
 /** Acks within this time count as one arrival. */
 const bunchMs = 50;
@@ -32,21 +35,28 @@ const receiveBufferMinBytes = 65_536;
 /** Until a path has proved slow, whole frames may exceed their share up to this size, so that bursts need no slow start. */
 const burstBytes = 131_072;
 
-/** The window that all flows of one peer share. Only its flows change it. */
+/**
+ * The window that all flows of one peer share. `usedBytes` is always the sum of their unacknowledged bytes.
+ *
+ * The uplink starts fast, and admits bursts. A long or lasting queue makes it slow, until the window has regrown.
+ *
+ * Specification: docs/internals/protocol/connections.md, "The uplink window".
+ */
 export class UplinkWindow {
-  bytes = firstWindowBytes;
-  usedBytes = 0;
+  readonly #writable: Writable<UplinkWindow> = this;
+  readonly bytes: number = firstWindowBytes;
+  readonly usedBytes: number = 0;
   /** The number of flows with unacknowledged bytes. */
-  activeCount = 0;
+  readonly activeCount: number = 0;
   /** The last flow whose ack has shown no queue, and the time of that ack. */
-  promptFlow: Flow | undefined;
-  promptAt = Number.NEGATIVE_INFINITY;
-  /** Whether acks have shown a long or lasting queue, and have not proved room for bursts since. */
-  isSlow = false;
-  /** When the window last had to shrink, and since when it has had to again and again. */
-  queuedSince = 0;
-  queuedAt = Number.NEGATIVE_INFINITY;
-  readonly fanOut = new FanOut();
+  readonly promptFlow: Flow | undefined;
+  readonly promptAt: number = longAgo;
+  /** Whether bursts are forbidden, because acks have shown a long or lasting queue. */
+  readonly isSlow: boolean = false;
+  /** When the current series of window reductions began. `queuedAt` is the time of the last one. */
+  readonly queuedSince: number = 0;
+  readonly queuedAt: number = longAgo;
+  readonly starts = new FlowStartLimiter();
   readonly load: Pick<LocalLoad, "lagMs">;
 
   constructor(load: Pick<LocalLoad, "lagMs">) {
@@ -56,6 +66,35 @@ export class UplinkWindow {
   /** Opens a flow to one receiver. It needs no closing once its bytes are released. */
   open(maxBytes: number): Flow {
     return new Flow(this, maxBytes);
+  }
+
+  /** Counts bytes in flight, and flows that have any. Negative numbers release them. */
+  addUsage(bytes: number, flows: number): void {
+    this.#writable.usedBytes += bytes;
+    this.#writable.activeCount += flows;
+  }
+
+  /** An ack has shown no queue. */
+  onPromptAck(now: number, flow: Flow): void {
+    this.#writable.promptFlow = flow;
+    this.#writable.promptAt = now;
+  }
+
+  /** An ack has shown a queue. A long or lasting one marks the uplink as slow. */
+  onQueue(now: number, isLong: boolean): void {
+    if (now - this.queuedAt > lastingMs) this.#writable.queuedSince = now;
+    this.#writable.isSlow ||= isLong || now - this.queuedSince > 2 * lastingMs;
+    this.#writable.queuedAt = now;
+  }
+
+  /** Enlarges the window. The uplink is fast again once every flow can burst and the last queue is long past. */
+  grow(now: number, bytes: number): void {
+    this.#writable.bytes += bytes;
+    this.#writable.isSlow &&= this.bytes < burstBytes * this.activeCount || now - this.queuedAt < standingMs;
+  }
+
+  resize(bytes: number): void {
+    this.#writable.bytes = bytes;
   }
 }
 
@@ -67,14 +106,14 @@ export class Flow {
   #capBytes = firstWindowBytes;
   #isPathSlow = false;
   #isWaitingForProcess = false;
-  #queuedAt = Number.NEGATIVE_INFINITY;
+  #queuedAt = longAgo;
   #baseDelayMs = baseDelayMaxMs;
-  #baseMeasuredAt = Number.NEGATIVE_INFINITY;
+  #baseMeasuredAt = longAgo;
   /** Whether the oldest unacknowledged slice has found the uplink idle. */
   #isUnqueued = false;
   /** The last two arrivals of acks. */
-  #ackedAt = Number.NEGATIVE_INFINITY;
-  #ackedBeforeAt = Number.NEGATIVE_INFINITY;
+  #ackedAt = longAgo;
+  #ackedBeforeAt = longAgo;
 
   constructor(uplink: UplinkWindow, maxBytes: number) {
     this.#uplink = uplink;
@@ -93,7 +132,7 @@ export class Flow {
 
   /** The size of the slice that may be written now. If it is 0, ask again after this flow's next ack. */
   nextSliceBytes(now: number): number {
-    const limitBytes = Math.min(this.#limitBytes, this.#uplink.fanOut.limitBytes(now, this.#inFlight));
+    const limitBytes = Math.min(this.#limitBytes, this.#uplink.starts.limitBytes(now, this.#inFlight));
     return this.usedBytes < limitBytes ? sliceOf(limitBytes) : 0;
   }
 
@@ -102,7 +141,7 @@ export class Flow {
     const isBurst = this.#mayBurst && bytes <= burstBytes;
     const hasRoom = (isBurst && this.usedBytes < burstBytes) || this.usedBytes < this.#limitBytes;
     if (!hasRoom || (!isBurst && bytes > this.#sliceBytes)) return false;
-    return this.#uplink.fanOut.admitUntracked(now, this.#inFlight, bytes);
+    return this.#uplink.starts.admitUntracked(now, this.#inFlight, bytes);
   }
 
   /** Whole frames need an ack when they add up to this size. */
@@ -119,9 +158,8 @@ export class Flow {
   take(bytes: number): void {
     const before = this.usedBytes;
     if (before === 0) this.#isUnqueued = this.#uplink.usedBytes === 0 && bytes <= this.#sliceBytes;
-    this.#uplink.fanOut.track(this.#inFlight, bytes);
-    this.#uplink.usedBytes += bytes;
-    this.#uplink.activeCount += Math.sign(this.usedBytes) - Math.sign(before);
+    this.#uplink.starts.track(this.#inFlight, bytes);
+    this.#uplink.addUsage(bytes, Math.sign(this.usedBytes) - Math.sign(before));
   }
 
   /** Bytes are acknowledged or given up. */
@@ -143,32 +181,36 @@ export class Flow {
       this.#baseMeasuredAt = now;
     }
     this.#isUnqueued = false;
-    uplink.fanOut.acked(now, this.#inFlight, bytes, delayMs, ackDelayMs);
+    uplink.starts.acked(now, this.#inFlight, bytes, delayMs, ackDelayMs);
     if (now - this.#ackedAt > bunchMs) [this.#ackedBeforeAt, this.#ackedAt] = [this.#ackedAt, now];
-    // A slice and its ack wait for four turns of event loops. On a busy machine, turns too short for a stall add up.
+    // Subtract waits that the link has not caused. A slice and its ack need four event loop turns, whose lag adds up on
+    // a busy machine even without a stall.
     const queuedMs = delayMs - this.#baseDelayMs - Math.max(ackDelayMs, 4 * uplink.load.lagMs);
     const isSlowStart = queuedMs < targetDelayMs / 4 && now - uplink.queuedAt > lastingMs;
     const gain = isSlowStart ? 1 : Math.min(1, (targetDelayMs - queuedMs) / delayMs);
     const isStalled = ackDelayMs > targetDelayMs && delayMs > targetDelayMs;
     this.#isWaitingForProcess = isStalled && (gain >= 0 || this.usedBytes >= receiveBufferMinBytes);
     if (gain >= 0) {
-      uplink.promptFlow = this;
-      uplink.promptAt = now;
+      uplink.onPromptAck(now, this);
       this.#grow(now, bytes * gain);
     }
     // A stalled process reads one receive buffer in each turn. The rest queues in this connection, and delays no other.
     else if (this.#isWaitingForProcess) this.#capBytes = Math.max(windowMinBytes, this.#capBytes + bytes * gain);
-    // A slow link spaces its acks. If a whole window has them at once, jitter has delayed it.
+    // A slow link spreads acks out, so shrink only then. If a whole window is acked at once, jitter has delayed it.
     else if (this.#ackedBeforeAt > sentAt + bunchMs) this.#shrink(now, -bytes * gain, sentAt, queuedMs);
     else if (!this.#mayHaveQueued(now, delayMs, queuedMs)) this.#grow(now, bytes);
     else if (uplink.isSlow && uplink.promptAt < sentAt)
-      uplink.bytes = Math.max(windowMinBytes, uplink.bytes + bytes * gain);
+      uplink.resize(Math.max(windowMinBytes, uplink.bytes + bytes * gain));
   }
 
-  /** A small share of a full uplink also has its acks at once. They must not undo what other acks have just shown. */
+  /**
+   * Whether acks that arrive together may still indicate a queue. That happens to a flow with a small share of a full
+   * uplink, and growing the window then would undo the reductions of other flows.
+   */
   #mayHaveQueued(now: number, delayMs: number, queuedMs: number): boolean {
     const { usedBytes, queuedAt, isSlow } = this.#uplink;
-    // At the speed of this bunch, the bytes of all flows take this long. Jitter explains more, up to a long round trip.
+    // Estimate how long all flows' bytes take at the rate of these acks. A longer delay is jitter, unless it is very
+    // long.
     const drainMs = (bunchMs * usedBytes) / this.usedBytes;
     if (drainMs < queuedMs && queuedMs <= baseDelayMaxMs) return false;
     return now - queuedAt < (isSlow ? standingMs : Math.min(delayMs, lastingMs));
@@ -194,26 +236,25 @@ export class Flow {
   #grow(now: number, bytes: number): void {
     const uplink = this.#uplink;
     // A window that is not used proves nothing (RFC 7661).
-    if (2 * this.usedBytes >= this.#shareBytes) uplink.bytes += bytes;
+    uplink.grow(now, 2 * this.usedBytes >= this.#shareBytes ? bytes : 0);
     if (2 * this.usedBytes >= this.#capBytes) this.#capBytes = Math.min(this.#maxBytes, this.#capBytes + bytes);
-    uplink.isSlow &&= uplink.bytes < burstBytes * uplink.activeCount || now - uplink.queuedAt < standingMs;
     this.#isPathSlow &&= this.#capBytes < burstBytes;
   }
 
   #shrink(now: number, bytes: number, sentAt: number, queuedMs: number): void {
     const uplink = this.#uplink;
-    // Jitter and retransmissions stay below this. Beyond it, the unused part of a window is out of date.
+    // Jitter and retransmissions cannot explain so long a delay. Then shrink from the bytes in use, not the window's
+    // size.
     const isLong = queuedMs > baseDelayMaxMs;
     const shrunk = (windowBytes: number, usedBytes: number): number =>
       Math.max(windowMinBytes, (isLong ? Math.min(windowBytes, usedBytes) : windowBytes) - bytes);
     this.#capBytes = shrunk(this.#capBytes, this.usedBytes);
     this.#isPathSlow ||= isLong;
     if (uplink.promptFlow !== this && uplink.promptAt > sentAt + queuedMs / 2) return;
-    // What other flows have beyond this one waits in their own buffers, and says nothing about the link.
-    uplink.bytes = shrunk(uplink.bytes, Math.min(uplink.usedBytes, this.usedBytes * uplink.activeCount));
-    if (now - uplink.queuedAt > lastingMs) uplink.queuedSince = now;
-    uplink.isSlow ||= isLong || now - uplink.queuedSince > 2 * lastingMs;
-    uplink.queuedAt = this.#queuedAt = now;
+    // Count other flows only up to this one's bytes. Their excess waits in their own buffers, not on the link.
+    uplink.resize(shrunk(uplink.bytes, Math.min(uplink.usedBytes, this.usedBytes * uplink.activeCount)));
+    uplink.onQueue(now, isLong);
+    this.#queuedAt = now;
   }
 }
 

@@ -3,9 +3,9 @@
  * so others can check it without knowing the peer.
  */
 import { createPublicKey, type KeyObject, sign, verify } from "node:crypto";
-import type { PeerId } from "../../core/identity.js";
-import { proofBytes } from "../../core/record.js";
-import type { Signatures, Verdict } from "../../core/signatures.js";
+import type { PeerId } from "../../core/model/identity.js";
+import { proofBytes } from "../../core/model/record.js";
+import type { Signatures, Verdict } from "../../core/model/signatures.js";
 import { signedPartOf, withProof } from "../../wire/native/signed.js";
 import { type Identity, idOfKeyBytes } from "./keys.js";
 
@@ -77,7 +77,7 @@ export function signaturesOf(identity: Identity, trustsUnsigned: boolean): Signa
   return {
     isSigning: true,
     sign: (statement) => withProof(statement, (bytes, room) => proofOf(identity, bytes, room)),
-    judge(statement): Verdict {
+    verify(statement): Verdict {
       const { signer, bytes, proof } = signedPartOf(statement);
       if (proof === undefined) return trustsUnsigned ? "believed" : "ignored";
       if (isProven(signer, bytes, proof)) return "believed";

@@ -2,7 +2,7 @@
  * Runs batches of commands at the leader. It remembers the results of each sender's last batch, so a command that is
  * sent again runs only once in a term. Across terms, the handlers must recognize a resent command themselves.
  */
-import { setRecent } from "../../core/collections/recent.js";
+import { lruSet } from "../../core/collections/lru.js";
 import type { Change, CommandsRequest, WithRecords } from "../messages.js";
 import type { Term } from "../replication/term.js";
 import { itemBytes, pack, unpack } from "./batch.js";
@@ -38,7 +38,7 @@ export class Executor {
       if (bytes > this.#term.group.pageBytes && answered.length > 0) break;
       answered.push(result);
     }
-    if (lane !== "read") setRecent(this.#lastResults, sender, byNumber, sendersMax);
+    if (lane !== "read") lruSet(this.#lastResults, sender, byNumber, sendersMax);
     const [results, records] = pack(answered);
     return { isApplied: true, results, records };
   }

@@ -1,6 +1,6 @@
 /** What a handler can do with its job besides finishing it. */
 import { HearsayError } from "../../api/errors.js";
-import { readJson } from "../../api/payload.js";
+import { readJson } from "../../api/messages/payload.js";
 import { badOption, delayOf } from "../options.js";
 import type { Group } from "../replication/group.js";
 import { isOutdated, whyOutdated } from "../replication/members.js";

@@ -1,8 +1,8 @@
 /** Jobs as applications see them. */
-import { type MessageHeaders, noHeaders } from "../../api/message-note.js";
-import { type Bytes, WithPayload } from "../../api/payload.js";
-import { ReceivedMessage } from "../../api/received-message.js";
-import type { BatchHead } from "../../core/batch.js";
+import { type MessageHeaders, noHeaders } from "../../api/messages/message-note.js";
+import { type Bytes, WithPayload } from "../../api/messages/payload.js";
+import { ReceivedMessage } from "../../api/messages/received-message.js";
+import type { BatchHead } from "../../core/model/batch.js";
 import { idOf, type JobRecord, type StateRecord, settingsOf } from "../records.js";
 import type { FailedJob, Job, JobInfo, JobListState } from "../types.js";
 import type { JobView } from "./views.js";

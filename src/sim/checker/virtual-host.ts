@@ -1,7 +1,7 @@
 /** An application's process in virtual time, with an event loop that its handlers can block. */
 import { AnswerError } from "../../api/errors.js";
 import type { Peer } from "../../api/peer.js";
-import type { Address } from "../../core/address.js";
+import type { Address } from "../../core/model/address.js";
 import type { VirtualNetwork } from "../network.js";
 import { type AnyMessage, VirtualPeer, type VirtualPeerOptions } from "../virtual-peer.js";
 import type { Application, Command, Host } from "./host.js";
@@ -153,7 +153,7 @@ export class VirtualHost implements Host {
     }
   }
 
-  /** As in `src/net/clock.ts`, the core's clock follows only the steps forward. */
+  /** As in `src/net/platform/clock.ts`, the core's clock follows only the steps forward. */
   #stepClock(): void {
     const { process } = this.virtual;
     process.clockAheadMs += Math.max(0, this.clockAheadMs - this.#seenAheadMs);

@@ -3,12 +3,12 @@
  * peer is a new life.
  */
 
-import type { Address } from "../../core/address.js";
-import type { Batch, Envelope } from "../../core/batch.js";
 import type { PeerConfig } from "../../core/config.js";
 import type { Effects } from "../../core/effects.js";
-import type { PeerId } from "../../core/identity.js";
-import type { Channel, Message } from "../../core/message.js";
+import type { Address } from "../../core/model/address.js";
+import type { Batch, Envelope } from "../../core/model/batch.js";
+import type { PeerId } from "../../core/model/identity.js";
+import type { Channel, Message } from "../../core/model/message.js";
 import { PeerCore } from "../../core/peer-core.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { type Random, sample } from "../../core/random.js";
@@ -174,7 +174,7 @@ export class Life {
       (event) => owner.told(this, event),
     );
     this.call((core, now) => core.start(now, { seeds, peers: entrances }));
-    if (owner.readsWorkload?.()) this.call((core, now) => core.straight.subscribed(now, workloadTopic));
+    if (owner.readsWorkload?.()) this.call((core, now) => core.fanout.subscribed(now, workloadTopic));
   }
 
   /** Whether the process runs, frozen or not. */

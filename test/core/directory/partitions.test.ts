@@ -2,8 +2,8 @@ import { describe, expect, test } from "vitest";
 import { ExperimentWorld } from "../../../lab/experiments/world.js";
 import { type PartitionEvent, Partitions } from "../../../src/core/directory/partitions.js";
 import type { DirectoryTable } from "../../../src/core/directory/table.js";
-import type { Contact, PeerId } from "../../../src/core/identity.js";
-import { Stillness } from "../../../src/core/timing/stillness.js";
+import type { Contact, PeerId } from "../../../src/core/model/identity.js";
+import { IdleDetector } from "../../../src/core/timing/idle-detector.js";
 import { runScenario } from "../../../src/sim/scenario/run.js";
 import { scenario } from "../../../src/sim/scenario/scenario.js";
 import { seededRuns } from "../../seeded.js";
@@ -12,22 +12,22 @@ import { regression } from "../../support/regressions.js";
 import { partIo } from "../part-io.js";
 
 /** What one peer knows of partitions, and when it has told what. */
-function scene(table: Partial<DirectoryTable> = {}, ownId = idOf(4), stillness = new Stillness()) {
+function scene(table: Partial<DirectoryTable> = {}, ownId = idOf(4), idleDetector = new IdleDetector()) {
   const told: [type: PartitionEvent["type"], at: number][] = [];
   const part = partIo<PartitionEvent>((now, { type }) => void told.push([type, now]));
-  const partitions = new Partitions(ownId, table as DirectoryTable, stillness, part.io);
+  const partitions = new Partitions(ownId, table as DirectoryTable, idleDetector, part.io);
   return { partitions, told, ...part };
 }
 
 describe("a pulse", () => {
-  test("is due every 10 s, or 40 while nothing changes, at the peer with the lowest id of those that are there", () => {
+  test("the present peer with the lowest id sends a pulse every 10 s, or every 40 s while idle", () => {
     const table = {
       records: () => [5, 3, 4].map((number) => ({ id: idOf(number) })),
       isPresent: (one: PeerId) => one !== idOf(3),
     } as unknown as DirectoryTable;
-    const stillness = new Stillness();
-    stillness.markActive(0);
-    const [third, fourth, fifth] = [3, 4, 5].map((number) => scene(table, idOf(number), stillness));
+    const idleDetector = new IdleDetector();
+    idleDetector.markActive(0);
+    const [third, fourth, fifth] = [3, 4, 5].map((number) => scene(table, idOf(number), idleDetector));
     fourth!.partitions.start(1_000);
     expect(fourth!.io.timers.get("send-pulse").at).toBe(11_000);
     expect(fourth!.partitions.isPulseDue(11_000)).toBe(true);
@@ -38,7 +38,7 @@ describe("a pulse", () => {
     expect(fourth!.io.timers.get("send-pulse").at).toBe(71_000);
   });
 
-  test("gets everywhere, and is no news to an application", () => {
+  test("the pulse reaches all peers without an application event", () => {
     const told: string[] = [];
     const world = new ExperimentWorld(3, {}, { told: (_index, { type }) => told.push(type) });
     world.grow(12, { settleMs: 30_000 });
@@ -55,22 +55,22 @@ describe("a pulse", () => {
 });
 
 describe("parts that know of each other and have no link between them", () => {
-  test("are noticed when three random peers in a row have another directory, and nothing is new here", () => {
+  test("a partition is detected after three digest mismatches in a row without a local change", () => {
     const { partitions, told } = scene({ changedAt: 0 });
     const compare = (isSame: boolean, ...times: number[]) => {
-      for (const now of times) partitions.compared(now, {} as Contact, isSame);
+      for (const now of times) partitions.onDigestCompared(now, {} as Contact, isSame);
     };
     compare(false, 1_000, 2_000, 2_900);
     expect(told).toEqual([]);
     compare(false, 4_000, 6_000, 8_000);
-    expect(told).toEqual([["separated", 8_000]]);
+    expect(told).toEqual([["partition-found", 8_000]]);
     compare(false, 10_000, 12_000);
     compare(true, 13_000);
     compare(false, 14_000, 16_000);
     expect(told).toHaveLength(1);
   });
 
-  seededRuns("become one, where many have joined at once without a seed", 9, (randomSeed) => {
+  seededRuns("partitions heal after many peers have joined at once without a seed", 9, (randomSeed) => {
     const storm = scenario({
       ...{ randomSeed, peers: 32, seeds: 0, joinEveryMs: 5, forMs: 20_000, calmMs: 10_000 },
       network: { latency: { kind: "uniform", minMs: 10, maxMs: 50 }, lossRate: 0.05 },
@@ -81,14 +81,14 @@ describe("parts that know of each other and have no link between them", () => {
 });
 
 describe("a peer that only a seed knows", () => {
-  test("is called some seconds later, unless the directory has it by then", () => {
+  test("a peer that only a seed knows is dialed seconds later, unless the directory has it by then", () => {
     const present = new Set<PeerId>();
     const { partitions, told, run } = scene({ isPresent: (one: PeerId) => present.has(one), present: 2 });
     const contacts = [7, 8].map((number) => ({ id: idOf(number) }) as Contact);
-    partitions.named(0, contacts);
+    partitions.onSeedContacts(0, contacts);
     present.add(idOf(7));
     run(60_000);
-    expect(told.map(([type]) => type)).toEqual(["separated"]);
+    expect(told.map(([type]) => type)).toEqual(["partition-found"]);
     expect(told[0]![1]).toBeGreaterThanOrEqual(5_000);
   });
 });

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { parseAddress } from "../../../src/core/address.js";
+import { DigestIndex } from "../../../src/core/anti-entropy/digest-index.js";
 import { peerDefaults } from "../../../src/core/config.js";
-import { DirectoryTable, endedMinAgeMs, versionOf } from "../../../src/core/directory/table.js";
-import { parsePeerId } from "../../../src/core/identity.js";
-import type { PeerRecord } from "../../../src/core/record.js";
-import { Versions } from "../../../src/core/sync/versions.js";
+import { DirectoryTable, digestOf, endedMinAgeMs } from "../../../src/core/directory/table.js";
+import { parseAddress } from "../../../src/core/model/address.js";
+import { parsePeerId } from "../../../src/core/model/identity.js";
+import type { PeerRecord } from "../../../src/core/model/record.js";
 import { Timers } from "../../../src/core/timing/timers.js";
 
 function record(number: number, changes: Partial<PeerRecord> = {}): PeerRecord {
@@ -24,16 +24,16 @@ function scene(config: Partial<typeof peerDefaults.directory> = {}) {
 
 /** What the table tells, counted anew. */
 function expectSums(table: DirectoryTable): void {
-  const anew = new Versions();
+  const anew = new DigestIndex();
   for (const one of table.records()) {
-    if (table.isTold(one.id)) anew.tally(one.id, versionOf(one, table.statusOf(one.id) === "dead"), 1);
+    if (table.isReplicated(one.id)) anew.tally(one.id, digestOf(one, table.statusOf(one.id) === "dead"), 1);
   }
   const { lower, upper, count } = anew;
-  expect(table.versions).toMatchObject({ lower, upper, count });
+  expect(table.digests).toMatchObject({ lower, upper, count });
 }
 
 describe("a directory's table", () => {
-  test("tells what becomes of a peer, and keeps its sums", () => {
+  test("the table reports each status change, and keeps its digest up to date", () => {
     const { table, told } = scene();
     const one = record(1);
     const newer = record(1, { incarnation: 101 });
@@ -42,7 +42,7 @@ describe("a directory's table", () => {
     table.accuse(1, one, []);
     expect(table.statusOf(one.id)).toBe("suspect");
     table.put(2, newer);
-    table.bury(3, newer, []);
+    table.markDead(3, newer, []);
     expect([table.statusOf(one.id), table.present, table.sinceOf(newer)]).toEqual(["dead", 0, 3]);
     expectSums(table);
     table.put(4, record(1, { incarnation: 102, tags: { role: "x" } }));
@@ -52,57 +52,61 @@ describe("a directory's table", () => {
     expectSums(table);
   });
 
-  test("another life is a join; the one before it is dead, if nobody had noticed", () => {
+  test("a restart is reported as a join, and as the death of the old process if that went unnoticed", () => {
     const { table, told } = scene();
     table.put(0, record(1));
     table.put(9, record(1, { epoch: 200, incarnation: 200 }));
     expect(told).toEqual(["join 1", "dead 1", "join 1"]);
   });
 
-  test("of equal incarnations the later life counts", () => {
+  test("with equal incarnations, the record of the later process wins", () => {
     const { table } = scene();
     table.put(0, record(1, { epoch: 200 }));
     expect(table.put(1, record(1, { epoch: 150 }))).toBe(false);
     expect(table.put(1, record(1, { epoch: 250 }))).toBe(true);
   });
 
-  test("the dead are told of for a time, keep old news out for a minute more, and are forgotten", () => {
+  test("a tombstone is replicated for a time, blocks stale gossip for another minute, and is then forgotten", () => {
     const { table } = scene();
     const one = record(1);
     table.put(0, one);
-    table.bury(0, one, []);
+    table.markDead(0, one, []);
     table.forget(endedMinAgeMs - 10_000);
-    expect([table.isTold(one.id), table.endedAgo(1_000, one.id)]).toEqual([true, 1_000]);
+    expect([table.isReplicated(one.id), table.endedAgo(1_000, one.id)]).toEqual([true, 1_000]);
     table.forget(endedMinAgeMs);
-    expect([table.isTold(one.id), table.endedAgo(1_000, one.id), table.versions.count]).toEqual([false, undefined, 0]);
+    expect([table.isReplicated(one.id), table.endedAgo(1_000, one.id), table.digests.count]).toEqual([
+      false,
+      undefined,
+      0,
+    ]);
     expect(table.put(endedMinAgeMs + 59_999, one)).toBe(false);
     table.forget(endedMinAgeMs + 60_000);
     expect(table.get(one.id)).toBeUndefined();
     expectSums(table);
   });
 
-  test("one that ended long ago elsewhere is remembered no longer for having been heard of late", () => {
+  test("a tombstone that arrives late expires at the same time as elsewhere", () => {
     const { table, told } = scene();
     table.putDead(1_000_000, record(1), [], endedMinAgeMs + 55_000);
-    expect([table.statusOf(record(1).id), table.isTold(record(1).id)]).toEqual(["dead", false]);
+    expect([table.statusOf(record(1).id), table.isReplicated(record(1).id)]).toEqual(["dead", false]);
     table.forget(1_010_000);
     expect(table.get(record(1).id)).toBeUndefined();
     expect(told).toEqual([]);
   });
 
-  test("who was away itself trusts nothing: what is heard anew is no news, and what is not is dead", () => {
+  test("after invalidation, peers that are mentioned again cause no event, and the others are declared dead", () => {
     const { table, told, timers } = scene();
     for (const number of [1, 2, 3]) table.put(0, record(number));
     told.length = 0;
-    table.distrust(1_000, record(1).id);
+    table.invalidate(1_000, record(1).id);
     expect([table.statusOf(record(1).id), table.statusOf(record(2).id)]).toEqual(["alive", undefined]);
     table.put(1_100, record(2));
-    table.endDoubt(timers.get("bury-unmentioned-peers").at);
+    table.expireUnconfirmed(timers.get("bury-unmentioned-peers").at);
     expect(told).toEqual(["dead 3"]);
     expectSums(table);
   });
 
-  test("takes no more peers than it may, and walks through all of them, round and round", () => {
+  test("the table respects its size limit, and its cursor cycles through all peers", () => {
     const { table } = scene({ entriesMax: 2 });
     expect([1, 2, 3].map((number) => table.put(0, record(number)))).toEqual([true, true, false]);
     expect([table.next(), table.next(), table.next()].map((one) => one?.address)).toEqual([
@@ -112,8 +116,8 @@ describe("a directory's table", () => {
     ]);
   });
 
-  test("the dead and the living of one record have different versions", () => {
-    expect(versionOf(record(1), true)).not.toEqual(versionOf(record(1), false));
-    expect(versionOf(record(1), false)).not.toEqual(versionOf(record(1, { incarnation: 101 }), false));
+  test("a record's digest differs between alive and dead", () => {
+    expect(digestOf(record(1), true)).not.toEqual(digestOf(record(1), false));
+    expect(digestOf(record(1), false)).not.toEqual(digestOf(record(1, { incarnation: 101 }), false));
   });
 });

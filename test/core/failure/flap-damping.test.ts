@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { peerDefaults } from "../../../src/core/config.js";
 import { FlapDamping, scoreNeeded } from "../../../src/core/failure/flap-damping.js";
-import type { Neighbor } from "../../../src/core/identity.js";
-import { parsePeerId } from "../../../src/core/identity.js";
+import type { Neighbor } from "../../../src/core/model/identity.js";
+import { parsePeerId } from "../../../src/core/model/identity.js";
+import type { PeerRecord } from "../../../src/core/model/record.js";
 import { seededRandom } from "../../../src/core/random.js";
-import type { PeerRecord } from "../../../src/core/record.js";
 
 const { flapDampingMs } = peerDefaults.directory;
 const id = parsePeerId("ab".repeat(16))!;
@@ -35,7 +35,7 @@ function scene() {
     probed,
     /** @returns the word that is believed from now on */
     acked(now: number, isInTime: boolean, one = neighbor): PeerRecord | undefined {
-      damping.acked(now, one, isInTime);
+      damping.onAck(now, one, isInTime);
       return believed.pop();
     },
     /** Answers each half second, without delay. @returns when the peer is believed */
@@ -51,8 +51,8 @@ function scene() {
 function answersNeeded(deaths: number, share: number, randomSeed = 1): number {
   const random = seededRandom(randomSeed);
   const { damping, acked } = scene();
-  for (let i = 0; i < deaths; i++) damping.died(i, id, false);
-  damping.returned(100, neighbor, record, false);
+  for (let i = 0; i < deaths; i++) damping.onDied(i, id, false);
+  damping.onReturned(100, neighbor, record, false);
   for (let answers = 1; answers <= 2_000; answers++) {
     if (acked(100 + answers, random.below(1_000) < share * 1_000) !== undefined) return answers;
   }
@@ -60,28 +60,28 @@ function answersNeeded(deaths: number, share: number, randomSeed = 1): number {
 }
 
 describe("a peer that was taken for dead", () => {
-  test("is believed after a few answers without delay, after more of them with each further death", () => {
+  test("a dead peer is readmitted after a few prompt acks, and needs more after each further death", () => {
     expect(answersNeeded(1, 1)).toBe(scoreNeeded);
     expect(answersNeeded(2, 1)).toBeGreaterThan(scoreNeeded);
     expect(answersNeeded(3, 1)).toBeGreaterThan(answersNeeded(2, 1));
     expect(answersNeeded(50, 1)).toBeLessThan(30);
   });
 
-  test("is believed in the end where a tenth of everything is lost, and not where most of it is", () => {
+  test("a dead peer is readmitted at 10 % loss, but not if most probes are lost", () => {
     for (let randomSeed = 1; randomSeed <= 30; randomSeed++) {
       expect(answersNeeded(1, 0.81, randomSeed)).toBeLessThan(200);
       expect(answersNeeded(1, 0.2, randomSeed)).toBe(Number.POSITIVE_INFINITY);
     }
   });
 
-  test("has to do well for some time when it was unresponsive again, and for twice as long the next time", () => {
+  test("a peer that is unresponsive again gets a probation, which doubles the next time", () => {
     for (const [deaths, factor] of [
       [2, 1],
       [3, 2],
     ] as const) {
       const flapping = scene();
-      for (let i = 0; i < deaths; i++) flapping.damping.died(0, id, true);
-      flapping.damping.returned(0, neighbor, record, false);
+      for (let i = 0; i < deaths; i++) flapping.damping.onDied(0, id, true);
+      flapping.damping.onReturned(0, neighbor, record, false);
       expect(flapping.answerUntilBelieved()).toBe(factor * flapDampingMs);
     }
   });
@@ -92,36 +92,36 @@ describe("a peer that was taken for dead", () => {
     ["was unresponsive now, and just stopped before", [false, true], true],
     ["was stopped again and again", [false, false, false], false],
     ["was unresponsive once, and never died before", [true], false],
-  ] as const)("that %s: how long it has to do well", (_what, deaths, isLong) => {
+  ] as const)("a peer that %s gets the matching probation", (_what, deaths, isLong) => {
     const flapping = scene();
-    for (const wasUnresponsive of deaths) flapping.damping.died(0, id, wasUnresponsive);
-    flapping.damping.returned(0, neighbor, record, false);
+    for (const wasUnresponsive of deaths) flapping.damping.onDied(0, id, wasUnresponsive);
+    flapping.damping.onReturned(0, neighbor, record, false);
     expect(flapping.answerUntilBelieved() >= flapDampingMs).toBe(isLong);
   });
 
-  test("is believed in the end where one answer in twenty is late, however often it was unresponsive", () => {
+  test("a peer with one late ack in twenty is eventually readmitted, however often it was unresponsive", () => {
     for (let randomSeed = 1; randomSeed <= 30; randomSeed++) {
       const random = seededRandom(randomSeed);
       const { damping, acked } = scene();
-      for (let i = 0; i < 4; i++) damping.died(0, id, true);
-      damping.returned(0, neighbor, record, false);
+      for (let i = 0; i < 4; i++) damping.onDied(0, id, true);
+      damping.onReturned(0, neighbor, record, false);
       let now = 0;
       while (acked(now, random.below(20) > 0) === undefined) now += 1_000;
       expect(now).toBeLessThan(5 * flapDampingMs);
     }
   });
 
-  test("has to do so as well where its death is known by hearsay only: how many there were, nobody there knows", () => {
+  test("an unresponsive peer also gets a probation from a neighbor that only heard of its death", () => {
     const flapping = scene();
-    flapping.damping.returned(0, neighbor, record, true);
+    flapping.damping.onReturned(0, neighbor, record, true);
     expect(flapping.answerUntilBelieved()).toBe(flapDampingMs);
   });
 
-  test("may be asked with a newer word of its own: that one counts then", () => {
+  test("a peer that renews its record during probation is readmitted with the newer one", () => {
     const { damping, acked, probed } = scene();
-    damping.died(0, id, false);
-    damping.returned(1, neighbor, record, false);
-    damping.returned(1, neighbor, { ...record, incarnation: 10 }, false);
+    damping.onDied(0, id, false);
+    damping.onReturned(1, neighbor, record, false);
+    damping.onReturned(1, neighbor, { ...record, incarnation: 10 }, false);
     let word: PeerRecord | undefined;
     while (word === undefined) word = acked(1, true);
     expect(word.incarnation).toBe(10);
@@ -131,9 +131,9 @@ describe("a peer that was taken for dead", () => {
 
 test("the death of an earlier process does not prolong the probation", () => {
   const { damping, ...peer } = scene();
-  damping.died(0, id, false);
-  damping.restarted(id);
-  damping.died(0, id, true);
-  damping.returned(0, neighbor, record, true);
+  damping.onDied(0, id, false);
+  damping.onRestarted(id);
+  damping.onDied(0, id, true);
+  damping.onReturned(0, neighbor, record, true);
   expect(peer.answerUntilBelieved()).toBeLessThan(flapDampingMs);
 });

@@ -1,13 +1,13 @@
 import { describe, expect, test } from "vitest";
 import { peerDefaults } from "../../../src/core/config.js";
-import { Credibility } from "../../../src/core/failure/credibility.js";
+import { AccusationDamping } from "../../../src/core/failure/accusation-damping.js";
 import { accusersNeeded, Suspicion, type SuspicionEvent, suspicionMaxMs } from "../../../src/core/failure/suspicion.js";
 import { UntestedPeers } from "../../../src/core/failure/untested-peers.js";
-import type { PeerId } from "../../../src/core/identity.js";
-import type { Members } from "../../../src/core/members.js";
-import type { Accusation, Evidence, PeerRecord } from "../../../src/core/record.js";
-import { noSignatures } from "../../../src/core/signatures.js";
-import { relaysTag } from "../../../src/core/undialable.js";
+import type { PeerId } from "../../../src/core/model/identity.js";
+import type { Members } from "../../../src/core/model/members.js";
+import type { Accusation, Evidence, PeerRecord } from "../../../src/core/model/record.js";
+import { relaysTag } from "../../../src/core/model/reserved-tags.js";
+import { noSignatures } from "../../../src/core/model/signatures.js";
 import { addressOf, idOf } from "../../support/numbered.js";
 import { partIo } from "../part-io.js";
 
@@ -54,7 +54,7 @@ class Scene {
       } as PeerRecord;
     };
     const members: Members = {
-      observers,
+      possibleAccusers: observers,
       present: observers + 1,
       summary: { type: "summary", set: "directory", lower: 0, upper: 0, count: 0 },
       next: () => undefined,
@@ -80,7 +80,7 @@ class Scene {
   /** @returns whether it is news */
   accuse(accusation: Accusation, now = this.#now): boolean {
     const before = this.told.length;
-    this.suspicion.weigh(now, accusation, undefined);
+    this.suspicion.onAccusation(now, accusation, undefined);
     return this.told.slice(before).some(({ type }) => type === "accused");
   }
 
@@ -107,7 +107,7 @@ describe("how many must agree", () => {
     [3, 2, 2],
     [3, 1, 1],
     [2, 0, 1],
-  ])("of %i that decide in a large network, with %i others: %i", (most, others, needed) => {
+  ])("a quorum of %i, with %i possible accusers, needs %i", (most, others, needed) => {
     expect(accusersNeeded(most, others)).toBe(needed);
   });
 });
@@ -138,7 +138,7 @@ describe("a silent peer that only this one accuses", () => {
       silentGraceMs,
     ],
     ["has started together with both", (scene) => appear(scene, [0, 1, 99]), suspicionMaxMs],
-  ])("is dead in time if the third peer %s", (_what, prepare, atMs) => {
+  ])("a silent peer with one accuser is dead in time if the third peer %s", (_what, prepare, atMs) => {
     const scene = new Scene(2);
     prepare(scene);
     expect(diedAt(scene)).toBe(atMs);
@@ -148,13 +148,16 @@ describe("a silent peer that only this one accuses", () => {
     ["this peer", 99, "full", silentGraceMs],
     ["gone", 50, "full", suspicionMaxMs],
     ["not a neighbor", 50, "neighbors", silentGraceMs],
-  ])("and that is behind NAT is dead in time if its relay is %s", (_what, relay, directory, atMs) => {
-    const scene = new Scene(1, true, { ...peerDefaults.directory, directory });
-    scene.subjectTags = { [relaysTag]: addressOf(relay) };
-    expect(diedAt(scene)).toBe(atMs);
-  });
+  ])(
+    "a silent peer that has one accuser and that is behind NAT is dead in time if its relay is %s",
+    (_what, relay, directory, atMs) => {
+      const scene = new Scene(1, true, { ...peerDefaults.directory, directory });
+      scene.subjectTags = { [relaysTag]: addressOf(relay) };
+      expect(diedAt(scene)).toBe(atMs);
+    },
+  );
 
-  test("waits for other suspects to confirm it if this peer has only just joined them", () => {
+  test("a silent peer with one accuser waits for other suspects to confirm it if this peer has only just joined them", () => {
     const scene = new Scene(2);
     appear(scene, [0, 1, 99]);
     scene.accuse({ ...by(99, "silent"), subject: idOf(1) });
@@ -163,13 +166,13 @@ describe("a silent peer that only this one accuses", () => {
     expect(scene.died).toEqual([]);
   });
 
-  test("waits for newcomers to confirm it in a large network", () => {
+  test("a silent peer with one accuser waits for newcomers to confirm it in a large network", () => {
     const scene = new Scene(20);
     appear(scene, [...Array(20).keys()]);
     expect(diedAt(scene)).toBe(suspicionMaxMs);
   });
 
-  test("is dead soon after the only other witness has ended", () => {
+  test("a silent peer with one accuser is dead soon after the only other witness has ended", () => {
     const scene = new Scene(2);
     scene.accuse(by(99, "silent"));
     scene.died.push([idOf(1), 0]);
@@ -181,7 +184,7 @@ describe("an accused peer", () => {
   test.each<[Evidence, number]>([
     ["refused", 3],
     ["silent", 9],
-  ])("of %s is dead after %i turns of an observer whose handlers block", (evidence, turns) => {
+  ])("a peer accused with %s is dead after %i event loop turns of a peer whose handlers block", (evidence, turns) => {
     const scene = new Scene(1);
     const { load } = scene.timers;
     scene.accuse(by(1, evidence));
@@ -192,11 +195,11 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, turns * 1_500]]);
   });
 
-  test("is still checked if its grace period is unlimited", () => {
+  test("a suspect is still checked if its grace period is unlimited", () => {
     const scene = new Scene(3, true, { ...peerDefaults.directory, silentGraceMs: Infinity });
     scene.accuse(by(1, "silent"));
     scene.run(5_000);
-    expect(scene.told.map(({ type }) => type)).toContain("unclear");
+    expect(scene.told.map(({ type }) => type)).toContain("check-needed");
   });
 
   test.each<[string, number, readonly Evidence[], number]>([
@@ -209,14 +212,14 @@ describe("an accused peer", () => {
     ["one silence among three", 2, ["silent"], suspicionMaxMs],
     ["two silences among three", 2, ["silent", "silent"], silentGraceMs],
     ["one silence between two", 1, ["silent"], silentGraceMs],
-  ])("of %s, with %i others, is dead in time", (_what, others, evidences, afterMs) => {
+  ])("a peer accused with %s, among %i others, is dead in time", (_what, others, evidences, afterMs) => {
     const scene = new Scene(others);
     for (const [index, evidence] of evidences.entries()) expect(scene.accuse(by(index + 1, evidence))).toBe(true);
     scene.run(suspicionMaxMs);
     expect(scene.died).toEqual([[subject, afterMs]]);
   });
 
-  test("has four round trips of those measured lately to refute, up to four times the grace", () => {
+  test("a suspect has four round trips of those measured lately to refute, up to four times the grace", () => {
     for (const [rttMs, graceMs] of [
       [20, refusedGraceMs],
       [250, 1_000],
@@ -230,7 +233,7 @@ describe("an accused peer", () => {
     }
   });
 
-  test("is accused once by each accuser; another word is news only when it says more", () => {
+  test("a second accusation by the same accuser counts only if its evidence is stronger", () => {
     const scene = new Scene();
     expect(scene.accuse(by(1, "silent"))).toBe(true);
     expect(scene.accuse(by(1, "silent"))).toBe(false);
@@ -239,7 +242,7 @@ describe("an accused peer", () => {
     expect(scene.accusations).toEqual([by(1, "refused")]);
   });
 
-  test("is called unresponsive by an accuser that had heard only silence, and not twice", () => {
+  test("an accuser can raise its evidence from silent to unresponsive once", () => {
     const scene = new Scene();
     expect(scene.accuse(by(1, "silent"))).toBe(true);
     expect(scene.accuse(by(1, "unresponsive"))).toBe(true);
@@ -247,7 +250,7 @@ describe("an accused peer", () => {
     expect(scene.accusations).toEqual([by(1, "unresponsive")]);
   });
 
-  test("that too few accuse has until this peer has heard others for long enough", () => {
+  test("a suspect that too few accuse has until this peer has heard others for long enough", () => {
     const backAt = 20_000;
     const scene = new Scene(100, false);
     scene.accuse(by(1, "silent"));
@@ -257,58 +260,58 @@ describe("an accused peer", () => {
     expect(scene.died[0]![1] - (backAt - 1 + suspicionMaxMs)).toBeLessThanOrEqual(1);
   });
 
-  test("that too few accuse has four times as long where this peer hears nobody", () => {
+  test("a suspect that too few accuse has four times as long where this peer hears nobody", () => {
     const scene = new Scene(100, false);
     scene.accuse(by(1, "silent"));
     scene.run(200_000, false);
     expect(scene.died).toEqual([[subject, 4 * suspicionMaxMs]]);
   });
 
-  test("lives when it says something newer", () => {
+  test("a suspect is cleared by a newer record", () => {
     const scene = new Scene();
     for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, "silent"));
-    scene.suspicion.renewed(100, { id: subject, epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
+    scene.suspicion.onRecordRenewed(100, { id: subject, epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
     scene.run(2 * suspicionMaxMs);
     expect(scene.died).toEqual([]);
   });
 
-  test("has longer for a minute after another peer that was said to be gone has refuted", () => {
+  test("a suspect has longer for a minute after another peer that was said to be gone has refuted", () => {
     const scene = new Scene();
     const other = (accuser: number) => ({ ...by(accuser, "refused"), subject: idOf(9) });
     for (const accuser of [1, 2]) scene.accuse(other(accuser));
     for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
-    scene.suspicion.renewed(300, { id: idOf(9), epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
+    scene.suspicion.onRecordRenewed(300, { id: idOf(9), epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
     scene.run(70_000);
     expect(scene.died).toEqual([[subject, 10 * refusedGraceMs]]);
   });
 
-  test("is checked by every observer before its death, while accusations that it is gone are in doubt", () => {
+  test("a suspect is checked by every observer before its death, while accusations that it is gone are in doubt", () => {
     const scene = new Scene(200);
     const accuse = (id: PeerId) => [1, 2].map((accuser) => scene.accuse({ ...by(accuser, "refused"), subject: id }));
     accuse(idOf(9));
-    scene.suspicion.renewed(0, { id: idOf(9), epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
+    scene.suspicion.onRecordRenewed(0, { id: idOf(9), epoch: 5, incarnation: 8, tags: {} } as PeerRecord, false);
     const suspects = [10, 11, 12, 13, 14].map(idOf);
     for (const id of suspects) accuse(id);
     scene.told.length = 0;
     scene.run(10 * refusedGraceMs - 1);
-    const checked = scene.told.flatMap((event) => (event.type === "unclear" ? [event.record.id] : []));
+    const checked = scene.told.flatMap((event) => (event.type === "check-needed" ? [event.record.id] : []));
     expect([new Set(checked), scene.died]).toEqual([new Set(suspects), []]);
   });
 
   test.each<[Evidence, number]>([
     ["refused", 1],
     ["replaced", 0],
-  ])("that others have found %s is dialed %i times within the grace", (evidence, dials) => {
+  ])("a suspect that others have found %s is dialed %i times within the grace", (evidence, dials) => {
     const scene = new Scene(200);
     for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, evidence));
     scene.run(refusedGraceMs);
-    expect(scene.told.filter(({ type }) => type === "unclear")).toHaveLength(dials);
+    expect(scene.told.filter(({ type }) => type === "check-needed")).toHaveLength(dials);
   });
 
   test.each([
     ["before", 600],
     ["after", refusedGraceMs],
-  ])("that refuses connections, with a slow round trip %s the accusations, is dead at %i ms", (when, at) => {
+  ])("a suspect that refuses connections, with a slow round trip %s the accusations, is dead at %i ms", (when, at) => {
     const scene = new Scene();
     scene.delays.measured(0, idOf(1), when === "before" ? 150 : 1);
     for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
@@ -317,7 +320,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, at]]);
   });
 
-  test("that refuses connections gets no more time because a near neighbor is busy", () => {
+  test("a suspect that refuses connections gets no more time because a near neighbor is busy", () => {
     const scene = new Scene();
     for (const rttMs of [1, 150]) scene.delays.measured(0, idOf(1), rttMs);
     for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
@@ -325,7 +328,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, refusedGraceMs]]);
   });
 
-  test("that is far away keeps its longer grace period when its link has closed", () => {
+  test("a suspect that is far away keeps its longer grace period when its link has closed", () => {
     const scene = new Scene();
     scene.delays.measured(0, idOf(1), 1);
     for (const rttMs of [250, 250]) scene.delays.measured(0, subject, rttMs);
@@ -335,21 +338,21 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, 1_000]]);
   });
 
-  test("that answers this peer is suspected no longer", () => {
+  test("a suspect that answers this peer is suspected no longer", () => {
     const record = { id: subject, epoch: 5, incarnation: 7 } as PeerRecord;
     const scene = new Scene();
     for (const accuser of [1, 2]) scene.accuse(by(accuser, "refused"));
-    scene.suspicion.found(0, record);
+    scene.suspicion.onCheckPassed(0, record);
     expect(scene.told.at(-1)).toEqual({ type: "cleared", record });
     scene.run(2 * suspicionMaxMs);
     expect(scene.died).toEqual([]);
   });
 
-  test("that too few accuse is to be checked again and again, not at once", () => {
+  test("a suspect that too few accuse is to be checked again and again, not at once", () => {
     const scene = new Scene(10);
     scene.accuse(by(1, "silent"));
     scene.run(suspicionMaxMs / 30 - 1);
-    const checks = () => scene.told.filter(({ type }) => type === "unclear").length;
+    const checks = () => scene.told.filter(({ type }) => type === "check-needed").length;
     expect(checks()).toBe(0);
     scene.run(suspicionMaxMs - 1);
     expect(checks()).toBeGreaterThanOrEqual(3);
@@ -358,17 +361,17 @@ describe("an accused peer", () => {
   test.each([
     ["another peer", 1],
     ["this peer, which may have been cut off,", 99],
-  ])("that only %s accuses is checked by this peer before its death", (_who, accuser) => {
+  ])("a suspect that only %s accuses is checked by this peer before its death", (_who, accuser) => {
     const scene = new Scene(100_000);
     scene.accuse(by(accuser, "silent"));
     scene.run(suspicionMaxMs / 2 - 1);
-    const checks = () => scene.told.filter(({ type }) => type === "unclear");
+    const checks = () => scene.told.filter(({ type }) => type === "check-needed");
     expect(checks()).toEqual([]);
     scene.run(suspicionMaxMs);
     expect(checks()).not.toEqual([]);
   });
 
-  test("does not die by the word of a newcomer that waits for the directory", () => {
+  test("a joining peer declares nobody dead on its own before it has the directory", () => {
     const scene = new Scene(1);
     scene.isDirectoryKnown = false;
     scene.accuse(by(99, "silent"));
@@ -380,17 +383,20 @@ describe("an accused peer", () => {
     [3, "silent", 40_000 + silentGraceMs],
     [1, "silent", 40_000 + suspicionMaxMs],
     [2, "refused", refusedGraceMs],
-  ])("whose data arrives for 40 s, and that %i peers find %s, is dead after %i ms", (accusers, evidence, diedAt) => {
-    const scene = new Scene();
-    for (let accuser = 1; accuser <= accusers; accuser++) scene.accuse(by(accuser, evidence));
-    for (let now = 0; now <= 80_000; now += 500) {
-      scene.run(now);
-      scene.progressAt = Math.min(now, 40_000);
-    }
-    expect(scene.died).toEqual([[subject, diedAt]]);
-  });
+  ])(
+    "a suspect whose data arrives for 40 s, and that %i peers find %s, is dead after %i ms",
+    (accusers, evidence, diedAt) => {
+      const scene = new Scene();
+      for (let accuser = 1; accuser <= accusers; accuser++) scene.accuse(by(accuser, evidence));
+      for (let now = 0; now <= 80_000; now += 500) {
+        scene.run(now);
+        scene.progressAt = Math.min(now, 40_000);
+      }
+      expect(scene.died).toEqual([[subject, diedAt]]);
+    },
+  );
 
-  test("with one accuser has two minutes under overload", () => {
+  test("a suspect with one accuser has two minutes under overload", () => {
     const scene = new Scene();
     scene.accuse(by(1, "silent"));
     for (let now = 0; now <= 120_000; now += 1_000) {
@@ -403,7 +409,7 @@ describe("an accused peer", () => {
   test.each<[Evidence, number]>([
     ["silent", 4 * silentGraceMs],
     ["refused", refusedGraceMs],
-  ])("that has just joined a large network and is %s has %i ms to refute", (evidence, graceMs) => {
+  ])("a suspect that has just joined a large network and is %s has %i ms to refute", (evidence, graceMs) => {
     const scene = new Scene();
     scene.delays.joined(0, subject, 100, 60_000);
     for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, evidence));
@@ -415,7 +421,7 @@ describe("an accused peer", () => {
     [100, 4 * silentGraceMs],
     [2_000, 12_000],
     [9_000, 16 * silentGraceMs],
-  ])("under overload, with acks that take %i ms, has %i ms to refute", (rttMs, graceMs) => {
+  ])("a suspect under overload, with acks that take %i ms, has %i ms to refute", (rttMs, graceMs) => {
     const scene = new Scene();
     scene.timers.load.penalize(0);
     scene.delays.measured(0, idOf(1), rttMs);
@@ -424,7 +430,7 @@ describe("an accused peer", () => {
     expect(scene.died).toEqual([[subject, graceMs]]);
   });
 
-  test("that does not refute its only accuser has the accusation passed on once more", () => {
+  test("a suspect that does not refute its only accuser has the accusation passed on once more", () => {
     const scene = new Scene();
     const passedOn = () => scene.told.filter(({ type }) => type === "accused").length;
     scene.accuse(by(1, "silent"));
@@ -434,7 +440,7 @@ describe("an accused peer", () => {
     expect(passedOn()).toBe(2);
   });
 
-  test("whose only accuser has died is suspected no longer, and costs no check", () => {
+  test("a suspect whose only accuser has died is suspected no longer, and costs no check", () => {
     const scene = new Scene(1_000);
     scene.accuse(by(1, "silent"));
     scene.died.push([idOf(1), 0]);
@@ -442,7 +448,7 @@ describe("an accused peer", () => {
     expect(scene.told.map(({ type }) => type)).toEqual(["accused", "cleared"]);
   });
 
-  test("has more time when this peer was away itself", () => {
+  test("a suspect has more time when this peer was away itself", () => {
     const scene = new Scene();
     for (const accuser of [1, 2, 3]) scene.accuse(by(accuser, "silent"));
     scene.timers.run(10_000);
@@ -453,34 +459,34 @@ describe("an accused peer", () => {
 });
 
 describe("accusations", () => {
-  test("are credible at first: the accused have no more time than usual", () => {
-    const credibility = new Credibility();
-    expect(credibility.factor(0, true, 20)).toBe(1);
-    expect(credibility.factor(0, false, 20)).toBe(1);
+  test("accusations are credible at first: the accused have no more time than usual", () => {
+    const damping = new AccusationDamping();
+    expect(damping.factor(0, true, 20)).toBe(1);
+    expect(damping.factor(0, false, 20)).toBe(1);
   });
 
-  test("are less credible for a minute after a peer that was said to be gone has refuted", () => {
-    const credibility = new Credibility();
-    credibility.refuted(1_000, idOf(1), true);
-    expect(credibility.factor(61_000, true, 20)).toBeGreaterThan(1);
-    expect(credibility.factor(61_001, true, 20)).toBe(1);
-    expect(credibility.factor(1_000, false, 20)).toBe(1);
+  test("accusations are less credible for a minute after a peer that was said to be gone has refuted", () => {
+    const damping = new AccusationDamping();
+    damping.onRefuted(1_000, idOf(1), true);
+    expect(damping.factor(61_000, true, 20)).toBeGreaterThan(1);
+    expect(damping.factor(61_001, true, 20)).toBe(1);
+    expect(damping.factor(1_000, false, 20)).toBe(1);
   });
 
   test.each([
     [20, 3],
     [100, 5],
     [10_000, 64],
-  ])("of silence are less credible, among %i peers, after %i have refuted", (others, refuters) => {
-    const credibility = new Credibility();
-    for (let number = 1; number < refuters; number++) credibility.refuted(number, idOf(number), false);
+  ])("accusations of silence are less credible, among %i peers, after %i have refuted", (others, refuters) => {
+    const damping = new AccusationDamping();
+    for (let number = 1; number < refuters; number++) damping.onRefuted(number, idOf(number), false);
     // One that hears badly refutes again and again.
-    for (let again = 0; again < 10; again++) credibility.refuted(900, idOf(1), false);
-    expect(credibility.factor(1_000, false, others)).toBe(1);
-    credibility.refuted(1_000, idOf(refuters), false);
-    expect(credibility.factor(1_000, false, others)).toBeGreaterThan(1);
-    expect(credibility.factor(1_000, true, others)).toBe(1);
-    expect(credibility.factor(70_000, false, others)).toBe(1);
+    for (let again = 0; again < 10; again++) damping.onRefuted(900, idOf(1), false);
+    expect(damping.factor(1_000, false, others)).toBe(1);
+    damping.onRefuted(1_000, idOf(refuters), false);
+    expect(damping.factor(1_000, false, others)).toBeGreaterThan(1);
+    expect(damping.factor(1_000, true, others)).toBe(1);
+    expect(damping.factor(70_000, false, others)).toBe(1);
   });
 });
 
@@ -495,22 +501,22 @@ test("an overload that shows after the accusations gives four times the grace, a
   expect(scene.died).toEqual([[subject, 4 * silentGraceMs]]);
 });
 
-test("a peer whose accusations are refuted is muted for ever longer, and not after a long time without", () => {
-  const credibility = new Credibility();
+test("a peer whose accusations are refuted is muted with backoff, which resets after a long time", () => {
+  const damping = new AccusationDamping();
   let now = 0;
   const pauses: number[] = [];
   for (let mistake = 0; mistake < 9; mistake++) {
     // What comes from the same fault counts once.
-    credibility.wasWrong(now);
-    credibility.wasWrong(now);
+    damping.onOwnAccusationRefuted(now);
+    damping.onOwnAccusationRefuted(now);
     const begin = now;
-    while (!credibility.mayAccuse(now)) now += 1_000;
+    while (!damping.mayAccuse(now)) now += 1_000;
     pauses.push(now - begin);
   }
   expect(pauses).toEqual([2_000, 4_000, 8_000, 16_000, 32_000, 64_000, 120_000, 120_000, 120_000]);
   now += 1_000_000;
-  credibility.wasWrong(now);
-  expect(credibility.mayAccuse(now + 2_000)).toBe(true);
+  damping.onOwnAccusationRefuted(now);
+  expect(damping.mayAccuse(now + 2_000)).toBe(true);
 });
 
 test("after three peers have refuted their silence, a fourth survives although its refutation is late", () => {
@@ -523,7 +529,7 @@ test("after three peers have refuted their silence, a fourth survives although i
   ]) {
     for (const accuser of [1, 2, 3]) scene.accuse({ ...by(accuser, "silent"), subject: idOf(slow) });
     scene.run(refutesAt);
-    scene.suspicion.renewed(refutesAt, { id: idOf(slow) }, false);
+    scene.suspicion.onRecordRenewed(refutesAt, { id: idOf(slow) }, false);
   }
   expect(scene.died).toEqual([]);
 });

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import type { Entry } from "../../../src/core/message.js";
-import { keysMax } from "../../../src/core/state/store.js";
-import { tombstoneAgeMs } from "../../../src/core/state/tombstones.js";
+import { keysMax } from "../../../src/core/maps/store.js";
+import { tombstoneAgeMs } from "../../../src/core/maps/tombstones.js";
+import type { Entry } from "../../../src/core/model/message.js";
 import { current, entryOf, stateScene } from "./played-neighbors.js";
 
 const many = (count: number, fields: Partial<Entry>) =>
@@ -46,11 +46,11 @@ describe("an old delete", () => {
     return { ...scene, isKept: () => scene.state.replica.store.get(deleted) !== undefined };
   }
 
-  test("is not pushed out by users who come and go", () => {
+  test("an old tombstone is not pushed out by users who come and go", () => {
     expect(crowdedOut("presence").isKept()).toBe(true);
   });
 
-  test("that was dropped is taken again once there is room, so that neighbors agree", () => {
+  test("an old tombstone that was dropped is taken again once there is room, so that neighbors agree", () => {
     const { hear, pass, now, isKept } = crowdedOut("latest");
     hear(current, [deleted]);
     expect(isKept()).toBe(false);

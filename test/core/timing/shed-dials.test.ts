@@ -2,11 +2,11 @@
 
 import { expect, test } from "vitest";
 import { Handshakes, helloOf } from "../../../src/core/links/handshake.js";
-import { ReverseDials } from "../../../src/core/links/reverse-dials.js";
-import { Dialability } from "../../../src/core/membership/dialability.js";
 import { Reconnect } from "../../../src/core/membership/reconnect.js";
-import { relayCapability, sessionCapability, straightCapability } from "../../../src/core/message.js";
-import { relaysTag } from "../../../src/core/undialable.js";
+import { relayCapability, sessionCapability, straightCapability } from "../../../src/core/model/message.js";
+import { relaysTag } from "../../../src/core/model/reserved-tags.js";
+import { Dialability } from "../../../src/core/nat/dialability.js";
+import { ReverseDials } from "../../../src/core/nat/reverse-dials.js";
 import { addressOf, idOf } from "../../support/numbered.js";
 import { PeerWorld } from "../../support/peer-world.js";
 import { partIo } from "../part-io.js";
@@ -81,7 +81,7 @@ test.each([
   const members = { get: () => ({ address: "192.168.0.1:5000", tags: { [relaysTag]: relays.join(" ") } }) };
   const links = { isCalled: () => true, peerAt: () => undefined };
   const calls = new ReverseDials(self, { members, links, checkTimeoutMs: 1_500 }, io);
-  for (const number of numbers(20)) calls.want(0, idOf(number));
+  for (const number of numbers(20)) calls.request(0, idOf(number));
   runUnder(load, io.timers, 0, 2_900);
   expect(dialed.filter((address) => relays.includes(address))).toHaveLength(dials);
 });
@@ -95,7 +95,7 @@ test.each([
   const dialability = new Dialability(self, true, sources, io);
   dialability.neighborUp(0, { contact: processOf(9), capabilities: relayCapability });
   impose(load, io.load, 0);
-  for (const number of numbers(3)) dialability.accusedBy(0, processOf(number));
+  for (const number of numbers(3)) dialability.onAccused(0, processOf(number));
   expect(dialed).toHaveLength(dials);
 });
 
@@ -105,7 +105,7 @@ test.each(["is overloaded", "waits for a slow contact"])(
     const { io, dialed } = partIo();
     const handshakes = new Handshakes(self, io);
     const addresses = numbers(3).map(addressOf);
-    new Reconnect(handshakes, { known: () => [], knowsAll: true }, io).expect(0, addresses);
+    new Reconnect(handshakes, { known: () => [], hasFullDirectory: true }, io).expect(0, addresses);
     const redials = () => dialed.filter((address) => addresses.includes(address));
     if (why === "is overloaded") runUnder("overloaded", io.timers, 0, 20_000);
     else

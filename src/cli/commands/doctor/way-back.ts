@@ -1,9 +1,9 @@
 /** Finds out for `hearsay doctor` whether other machines can dial the service, and why not. */
-import { type Address, canonicalIp, isLoopback, splitAddress } from "../../../core/address.js";
-import type { DialOutcome } from "../../../core/message.js";
-import { isUndialable } from "../../../core/undialable.js";
-import { askToDial, resolveName } from "../../../net/address-probe.js";
-import { knownInterfaces } from "../../../net/interfaces.js";
+import { type Address, canonicalIp, isLoopback, splitAddress } from "../../../core/model/address.js";
+import type { DialOutcome } from "../../../core/model/message.js";
+import { isUndialable } from "../../../core/model/reserved-tags.js";
+import { askToDial, resolveName } from "../../../net/diagnostics/address-probe.js";
+import { knownInterfaces } from "../../../net/addresses/interfaces.js";
 import { reachableAddress } from "../../../runtime/environment.js";
 import type { Fault, Findings } from "./findings.js";
 import { viewOf } from "./members.js";

@@ -1,0 +1,159 @@
+/** Constructs and connects the services behind the methods of a `Peer`. */
+
+import type { Batch } from "../core/model/batch.js";
+import type { PeerId } from "../core/model/identity.js";
+import { Caller } from "./calls/caller.js";
+import { Server } from "./calls/server.js";
+import { CoreEventSink } from "./core-event-sink.js";
+import { closedError } from "./errors.js";
+import type { HandlerErrorEvent, NoWorkerEvent } from "./events/call-events.js";
+import { Emitter } from "./events/emitter.js";
+import { type PeerEventMap, senderOf, type ToldEvent } from "./events/peer-events.js";
+import { Interceptors } from "./interceptors.js";
+import { SharedMaps, type StorageEvent } from "./maps/shared-maps.js";
+import { PartJoiner } from "./outbound/multipart.js";
+import { Publications } from "./outbound/publications.js";
+import { QueueSlips } from "./outbound/queue-name-hints.js";
+import { Sender, type UnsentEvent } from "./outbound/sender.js";
+import { Requests } from "./outbound/unicast.js";
+import type { PeerRunner } from "./runner.js";
+import { Schedule } from "./scheduling/schedule.js";
+import { DrainHooks } from "./shutdown/drain-hooks.js";
+import { Listeners } from "./subscribe/listeners.js";
+import { LiveSubscription, type SubscriptionRequest } from "./subscribe/subscription.js";
+import { onlookers, type Reader, Routes } from "./subscribe/subscription-index.js";
+import { TopicCounts, type TopicState } from "./topics/topic-counts.js";
+
+/**
+ * The services of one peer. They and the core depend on each other, so there are three phases:
+ *
+ * 1. Constructed. The core does not exist yet, and is then created with effects that call {@link sink}.
+ * 2. Started, by the constructor of `Peer`. Only now can the services call the core.
+ * 3. Ended, by `close` or a simulated crash. Pending calls have been rejected, and no timer fires any more.
+ */
+export class PeerInbox {
+  /** Listeners, and subscriptions with `order: "origin"`. */
+  readonly inOrder = new Routes();
+  /** Subscriptions with `order: "any"`. */
+  readonly inAnyOrder = new Routes();
+  readonly schedule = new Schedule();
+  readonly events = new Emitter<PeerEventMap>(this.schedule.queue);
+  readonly interceptors = new Interceptors();
+  readonly drainHooks = new DrainHooks(this.schedule);
+  readonly counts = new TopicCounts();
+  readonly publications = new Publications(this.counts, this.schedule);
+  /** Direct messages of this peer: questions, answers, and promises of `send`. */
+  readonly requests = new Requests(this.schedule);
+  readonly listeners: Listeners = new Listeners(this, this.inOrder);
+  readonly maps = new SharedMaps(this.schedule, (event) => this.tellLoss(event, event.lost !== undefined));
+  readonly parts = new PartJoiner((gap) => this.emit({ type: "gap", ...gap }));
+  readonly slips: QueueSlips = new QueueSlips(this);
+  /** Receives the core's effects. */
+  readonly sink: CoreEventSink = new CoreEventSink(this);
+  /** These exist from {@link start} on. The last two are the sides of requests and jobs. */
+  sender!: Sender;
+  server!: Server;
+  caller!: Caller;
+  /** Prints a warning, where the runtime has a place for it. */
+  warn: (message: string) => void = () => {};
+  /** Tells the logger what a long wait is for. Unlike a warning, it is not printed if there is no logger. */
+  reportStall: (message: string) => void = () => {};
+  /** Called when keys may have new owners. The core calls it, so it must not call the core. */
+  onMembersChange: () => void = () => {};
+
+  constructor(clockMs: () => number = () => Date.now()) {
+    this.schedule.clockMs = clockMs;
+  }
+
+  /** Connects all parts with the core. */
+  start(runner: PeerRunner, id: PeerId, maxPayloadBytes: number): void {
+    const { schedule, requests, interceptors, counts } = this;
+    const report = (event: HandlerErrorEvent | NoWorkerEvent): void =>
+      this.emit(event.type === "no-worker" ? this.slips.explain(event) : event);
+    schedule.runner = runner;
+    this.events.isolated = runner.isolated;
+    this.sender = new Sender(this, maxPayloadBytes);
+    this.maps.start();
+    const table = runner.call((core) => core.topics);
+    const context = { report, id, schedule, requests, interceptors, counts, table, maxPayloadBytes };
+    this.server = new Server({
+      ...context,
+      changed: () => this.caller.providers.outdate(),
+      subscribes: (topic) => this.inOrder.isWanted(topic) || this.inAnyOrder.isWanted(topic),
+      topics: () => this.topics(),
+      credit: (from, credit) => this.caller.credit(from, credit),
+    });
+    this.caller = new Caller(context, this.server);
+    table.onChange = (isOfPeers) => this.caller.providers.outdate(isOfPeers);
+  }
+
+  /** Tells the network soon of subscriptions that have ended. The core may call this. */
+  readonly announceSoon: () => void = this.schedule.once(() =>
+    this.schedule.runner.call(({ topics }, now) => topics.announce(now)),
+  );
+
+  /** The sum of `LiveSubscription.directBacklog`. */
+  get directBacklog(): number {
+    return this.#readers.reduce(
+      (sum, reader) => sum + (reader instanceof LiveSubscription ? reader.directBacklog : 0),
+      0,
+    );
+  }
+
+  get #readers(): Reader[] {
+    return [...this.inOrder.all, ...this.inAnyOrder.all];
+  }
+
+  /** What this peer does with each topic. */
+  topics(): TopicState[] {
+    const { answers, works } = this.server.list();
+    return this.counts.list(
+      this.#readers.filter((reader) => !onlookers.has(reader)),
+      [
+        ...answers.map((topic) => ({ topic, answers: true })),
+        ...works.map(([topic]) => ({ topic, works: true })),
+        ...this.server.runs.topics().map((topic) => ({ topic, running: 1 })),
+        ...this.caller.waitingJobs(),
+      ],
+    );
+  }
+
+  /**
+   * Starts a subscription. It gets the messages of `past` first.
+   *
+   * @throws HearsayError `closed`
+   */
+  subscribe(request: SubscriptionRequest, past: readonly Batch[]): LiveSubscription {
+    if (this.schedule.isEnded) throw closedError();
+    return new LiveSubscription(request, past, {
+      routes: request.order === "origin" ? this.inOrder : this.inAnyOrder,
+      schedule: this.schedule,
+      overflowed: (dropped) => this.emit({ type: "overflow", topic: request.topic, dropped }),
+    });
+  }
+
+  /** The core has ended. Open promises are rejected. Subscriptions and listeners still get what came before. */
+  end(): void {
+    this.schedule.end(() => {
+      this.publications.end();
+      this.requests.end();
+      this.caller.end();
+      this.sender.end();
+      this.server.runs.abortAll(closedError());
+      this.maps.end();
+      for (const subscription of this.#readers) subscription.end();
+      this.events.end();
+    });
+  }
+
+  /** Queues an event for the application's listeners. */
+  emit<Event extends ToldEvent>(event: Event): void {
+    this.events.emit(event.type, event as unknown as PeerEventMap[Event["type"]], senderOf(event));
+  }
+
+  /** A program that listens to nothing must still learn that it has lost data. */
+  tellLoss(event: StorageEvent | UnsentEvent, isLoss = true): void {
+    if (isLoss && !this.events.has(event.type)) this.warn(event.message);
+    this.emit(event);
+  }
+}

@@ -1,0 +1,174 @@
+/**
+ * The one path from the network to the application's code: messages, events, changes of maps, questions and replies.
+ * `call-order.ts` decides their order.
+ */
+import { CallOrder, type OrderedCall, type Place } from "./call-order.js";
+import { type HandlerSlices, sliceMs } from "./handler-slices.js";
+
+/** A call that waits. */
+export interface QueuedCall extends OrderedCall {
+  /** The payload that it keeps in memory. */
+  readonly bytes: number;
+  /** Read after {@link run} and its microtasks: whether it keeps its place, and runs again. */
+  readonly hasMore?: boolean;
+  /** Calls a handler or settles a promise, and never throws. @returns the microtasks that the next call must wait */
+  run(): number | undefined;
+  /** Called after these microtasks. @returns further ones */
+  settle?(): number | undefined;
+  /** Called with the time that it has taken, which {@link HandlerQueue.usedMs} then includes. */
+  charge?(tookMs: number): void;
+}
+
+/**
+ * Code that awaits a promise runs within this many microtasks, also through generators, interceptors and some async
+ * functions of its own. No runtime tells when the microtask queue is empty, and a turn per reply would cost too much.
+ */
+export const resumeMicrotasks = 32;
+/** A group shares one write to the socket. It ends early if it takes a slice: a cheap handler can turn slow. */
+export const groupMax = 8;
+
+/**
+ * Beyond these limits, calls no longer wait for the next slice. The peer then reads its sockets only as fast as the
+ * handlers work, which slows the senders down: the queue stays bounded, and nothing is dropped.
+ */
+export const backlogMax = { count: 100_000, bytes: 67_108_864 } as const;
+
+/** What has piled up in the sockets during a slice is read within the length of that slice, and this time at most. */
+const catchUpMaxMs = 100;
+
+/** The queue of one peer. */
+export class HandlerQueue {
+  /** The time that all calls have taken so far. */
+  usedMs = 0;
+  /** How many calls have begun so far. */
+  begun = 0;
+  /** How many times calls have blocked the event loop for a whole slice. */
+  fullSlices = 0;
+  readonly #slices: HandlerSlices;
+  readonly #order = new CallOrder<QueuedCall>();
+  #count = 0;
+  #bytes = 0;
+  #isScheduled = false;
+  #isCalling = false;
+  /** Until then, the peer reads input that a slice has delayed. Undefined once that time has passed. */
+  #caughtUpAt: number | undefined;
+
+  constructor(slices: HandlerSlices) {
+    this.#slices = slices;
+  }
+
+  /** Makes a function that says whether all calls that wait now have been made. */
+  watermark(): () => boolean {
+    return this.#order.watermark();
+  }
+
+  /** Resolves when all calls that wait now have been made. */
+  flush(): Promise<void> {
+    return new Promise((resolve) => this.push({ bytes: 0, run: () => void resolve() }));
+  }
+
+  get isEmpty(): boolean {
+    return this.#order.size === 0;
+  }
+
+  /** Whether calls wait, besides the one that runs. */
+  get isBehind(): boolean {
+    return this.#order.size > (this.#isCalling ? 1 : 0);
+  }
+
+  /** Whether a message that arrives now has to wait for a backlog, or has waited in its socket for a handler. */
+  get isBusy(): boolean {
+    if (this.#order.hasBacklog || this.#slices.isPaused) return true;
+    if (this.#caughtUpAt !== undefined && this.#slices.now >= this.#caughtUpAt) this.#caughtUpAt = undefined;
+    return this.#caughtUpAt !== undefined;
+  }
+
+  /** The call that was pushed last, unless it is done. */
+  get last(): QueuedCall | undefined {
+    return this.#order.last;
+  }
+
+  /** The core may call this. */
+  push(call: QueuedCall): void {
+    this.#order.push(call);
+    if (!call.mayPass) this.addBacklog(1, call.bytes);
+    this.#schedule();
+  }
+
+  /** Settles a promise of the application behind the calls of a sender. */
+  resume(sender: string, settle: () => void, group?: object): void {
+    const run = (): number => {
+      settle();
+      return resumeMicrotasks;
+    };
+    this.push({ sender, mayPass: true, bytes: 0, group, run });
+  }
+
+  /** Counts items that wait elsewhere for a call of this queue. Negative numbers take them back. */
+  addBacklog(count: number, bytes: number): void {
+    this.#count += count;
+    this.#bytes += bytes;
+    this.#slices.setUnlimited(this.#count > backlogMax.count || this.#bytes > backlogMax.bytes);
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.isEmpty) return;
+    this.#isScheduled = true;
+    this.#slices.run(this.#work);
+  }
+
+  readonly #work = async (): Promise<void> => {
+    let grouped = 0;
+    let follower: Place<QueuedCall> | undefined;
+    let chosenAt = 0;
+    let isOver = false;
+    const usedBeforeMs = this.usedMs;
+    this.#slices.setCalling(true);
+    // Calls that the handlers themselves cause wait for the next task.
+    for (let left = this.#order.size; left > 0 || follower !== undefined; left--) {
+      if (follower === undefined) chosenAt = this.#slices.checkedAt;
+      const place = follower ?? this.#order.next();
+      if (place === undefined) break;
+      const call = place.call!;
+      this.#isCalling = true;
+      this.begun++;
+      let microtasks = call.run();
+      const mayGroup = call.group !== undefined && !call.hasMore && ++grouped < groupMax;
+      follower = mayGroup ? this.#order.nextOfGroup(place) : undefined;
+      if (follower !== undefined && this.#slices.now - chosenAt >= sliceMs) follower = undefined;
+      if (follower === undefined) grouped = 0;
+      else microtasks = 0;
+      // An async handler may compute after some awaits, and that time must not be charged to the other side.
+      if (microtasks && this.#order.isContended) microtasks = resumeMicrotasks;
+      do {
+        if (microtasks) this.#slices.markActive();
+        for (let count = microtasks ?? 0; count > 0; count--) await undefined;
+        microtasks = call.settle?.();
+      } while (microtasks);
+      this.#isCalling = false;
+      if (!call.hasMore) this.#finish(place, call);
+      if (follower !== undefined) continue;
+      isOver = this.#slices.isOver();
+      const tookMs = this.#slices.checkedAt - chosenAt;
+      this.#order.charge(tookMs);
+      this.usedMs += tookMs;
+      call.charge?.(tookMs);
+      if (isOver && call.hasMore) this.#order.requeue(place);
+      if (isOver) break;
+    }
+    this.#slices.setCalling(false);
+    const blockedMs = this.usedMs - usedBeforeMs;
+    if (blockedMs >= sliceMs) {
+      this.fullSlices++;
+      this.#caughtUpAt = this.#slices.checkedAt + Math.min(blockedMs, catchUpMaxMs);
+    }
+    if (isOver) this.#order.markBacklog();
+    this.#isScheduled = false;
+    this.#schedule();
+  };
+
+  #finish(place: Place<QueuedCall>, { mayPass, bytes }: QueuedCall): void {
+    this.#order.finish(place);
+    if (!mayPass) this.addBacklog(-1, -bytes);
+  }
+}

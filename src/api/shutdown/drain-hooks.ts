@@ -1,0 +1,179 @@
+/** Work outside of Hearsay's handlers that `Peer.drain` waits for. */
+import type { Added } from "../added.js";
+import { closedError, HearsayError } from "../errors.js";
+import type { Schedule } from "../scheduling/schedule.js";
+
+/** See `Peer.onDrain`. The signal fires when the peer has closed, so that nothing waits for the hook any more. */
+export type DrainHook = (signal: AbortSignal) => unknown;
+
+/** One of the {@link DrainTasks}. It must be the same object for as long as the task is open. */
+export interface DrainTask {
+  /** What the log calls it. */
+  readonly name: string;
+}
+
+type WithBacklog = Added<{
+  /** The same object may also count a backlog. */
+  backlog?: () => number;
+}>;
+
+/** See `Peer.onDrain`. Work that a drain waits for up to its timeout, but that never fails it. */
+export interface DrainTasks extends WithBacklog {
+  /** The tasks that are open now. */
+  tasks(): Iterable<DrainTask>;
+  /** Is called in the async context of any code that begins to wait for the drain. A task that does so should end. */
+  onAwait?(): void;
+}
+
+/** One function may be added twice. */
+interface Entry {
+  readonly hook: DrainHook;
+}
+
+type DrainState =
+  | { readonly phase: "idle" }
+  | { readonly phase: "draining" | "finished"; readonly deadline: number; readonly signal: AbortSignal };
+
+/**
+ * The hooks, tasks and backlogs that delay one peer's shutdown.
+ *
+ * The phase moves from `idle` to `draining`, and to `finished` when the drain stops waiting and closes the peer. A
+ * `close` without a drain leaves it `idle`. Each hook runs at most once, and its error never interrupts the shutdown.
+ */
+export class DrainHooks {
+  readonly #schedule: Schedule;
+  readonly #waiting = new Set<Entry>();
+  readonly #running = new Set<Entry>();
+  readonly #counting = new Set<{ readonly count: () => number }>();
+  readonly #sources = new Set<{ readonly source: DrainTasks }>();
+  readonly #closeHooks = new Set<() => Promise<void>>();
+  readonly #errors: unknown[] = [];
+  #state: DrainState = { phase: "idle" };
+
+  constructor(schedule: Schedule) {
+    this.#schedule = schedule;
+  }
+
+  get phase(): DrainState["phase"] {
+    return this.#state.phase;
+  }
+
+  /** When the drain times out; `Infinity` until it begins. */
+  get deadline(): number {
+    return this.#state.phase === "idle" ? Number.POSITIVE_INFINITY : this.#state.deadline;
+  }
+
+  /** What hooks have thrown. `drain` rejects with the first of these. */
+  get errors(): readonly unknown[] {
+    return this.#errors;
+  }
+
+  /** The hooks that `close` must await. They never reject. */
+  get closeHooks(): ReadonlySet<() => Promise<void>> {
+    return this.#closeHooks;
+  }
+
+  /** Number of hooks that have not finished. */
+  get unfinished(): number {
+    return this.#waiting.size + this.#running.size;
+  }
+
+  /** The sum of all backlogs. */
+  get backlog(): number {
+    return this.#askAll(this.#counting, ({ count }) => count()).reduce((sum, count) => sum + count, 0);
+  }
+
+  /** The open tasks of all sources. */
+  get tasks(): DrainTask[] {
+    return this.#askAll(this.#sources, ({ source }) => [...source.tasks()]).flat();
+  }
+
+  /** @returns a function that removes the source */
+  addTasks(source: DrainTasks): () => void {
+    const entry = { source };
+    this.#sources.add(entry);
+    return () => void this.#sources.delete(entry);
+  }
+
+  /** Tells all sources that the current code waits for the drain. */
+  awaited(): void {
+    this.#askAll(this.#sources, ({ source }) => source.onAwait?.());
+  }
+
+  /** @returns a function that removes the backlog */
+  addBacklog(count: () => number): () => void {
+    const entry = { count };
+    this.#counting.add(entry);
+    return () => void this.#counting.delete(entry);
+  }
+
+  /** Makes a function that says whether the hooks that are unfinished now have finished. */
+  watermark(): () => boolean {
+    const open = [...this.#waiting, ...this.#running];
+    return () => !open.some((entry) => this.#waiting.has(entry) || this.#running.has(entry));
+  }
+
+  /** @returns a function that removes the hook, unless it has been called */
+  add(hook: DrainHook): () => void {
+    if (typeof hook !== "function") throw new HearsayError("bad-option", "the drain hook must be a function");
+    const entry = { hook };
+    this.#waiting.add(entry);
+    if (this.#state.phase !== "idle") this.#callSoon(this.#state.signal);
+    return () => void this.#waiting.delete(entry);
+  }
+
+  /** Calls all hooks, also those that are added later. */
+  begin(timeoutMs: number): void {
+    const controller = new AbortController();
+    this.#state = { phase: "draining", deadline: this.#schedule.now + timeoutMs, signal: controller.signal };
+    this.#schedule.whenEnded(() => controller.abort(closedError()));
+    this.#callSoon(controller.signal);
+  }
+
+  /** Records that the drain has stopped waiting, and is about to close the peer. */
+  finish(): void {
+    if (this.#state.phase === "draining") this.#state = { ...this.#state, phase: "finished" };
+  }
+
+  /** See `ExtensionHooks.onClose`. @returns a function that removes the hook */
+  addCloseHook(hook: () => Promise<void>): () => void {
+    const guarded = (): Promise<void> => hook().catch((error) => void this.#errors.push(error));
+    this.#closeHooks.add(guarded);
+    return () => void this.#closeHooks.delete(guarded);
+  }
+
+  /** An entry that throws is dropped, and fails the drain as a hook does. */
+  #askAll<One, Result>(entries: Set<One>, ask: (entry: One) => Result): Result[] {
+    const results: Result[] = [];
+    for (const entry of entries) {
+      try {
+        results.push(ask(entry));
+      } catch (error) {
+        this.#errors.push(error);
+        entries.delete(entry);
+      }
+    }
+    return results;
+  }
+
+  /** Not at once: a hook may call `drain`, which has yet to store its promise. */
+  #callSoon(signal: AbortSignal): void {
+    this.#schedule.soon(() => {
+      for (const entry of this.#waiting) {
+        this.#waiting.delete(entry);
+        this.#schedule.runner.isolated(() => void this.#call(entry, signal));
+      }
+    });
+  }
+
+  async #call(entry: Entry, signal: AbortSignal): Promise<void> {
+    this.#running.add(entry);
+    try {
+      await entry.hook(signal);
+    } catch (error) {
+      if (!signal.aborted) this.#errors.push(error);
+    } finally {
+      this.#running.delete(entry);
+    }
+  }
+}

@@ -1,0 +1,303 @@
+/**
+ * Anti-entropy repairs what gossip and broadcasts have missed, after a broken link, a partition or a late join. It
+ * covers the directory, retained messages, shared maps and the topic table.
+ *
+ * About every two seconds, a peer sends one neighbor the digest of each set (`summary`). If one side has far fewer ids,
+ * it gets everything. Otherwise they narrow a difference down with digests of ever longer id prefixes (`sums`). Where
+ * few ids are left, they exchange a digest per id (`versions`), and then the data that differs.
+ */
+
+import type { ComponentContext } from "../component.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import {
+  type Ask,
+  listMax,
+  prefixesMax,
+  type SetName,
+  type Summary,
+  type Sums,
+  setNames,
+  type VersionsOf,
+} from "../model/message.js";
+import { nearly } from "../random.js";
+import { IdleDetector } from "../timing/idle-detector.js";
+import type { Timer } from "../timing/timers.js";
+import { longAgo } from "../timing/timers.js";
+import type { Digest, DigestSource } from "./digest-index.js";
+
+/** A set that anti-entropy keeps equal between neighbors. */
+export interface ReplicatedSet {
+  /** The digests to compare with this neighbor. Undefined to skip the set, for example during its initial sync. */
+  digestsFor(neighbor: Neighbor): DigestSource | undefined;
+  /** Asks a neighbor for everything that it has. @returns false if that neighbor can't be asked */
+  askForAll?(neighbor: Neighbor): boolean;
+  /** Whether an id that only the neighbor has is known here, and has ended: then there is no need to ask for it. */
+  isOver?(id: PeerId): boolean;
+  /**
+   * Sends a neighbor everything that is known of these ids.
+   *
+   * @param isAll - whether these are all ids
+   * @returns roughly how many bytes that takes
+   */
+  tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number;
+}
+
+/** A set differs from that of a neighbor. */
+export interface AntiEntropyEvent {
+  readonly type: "differs";
+  readonly set: SetName;
+}
+
+/** The state of one neighbor. */
+interface NeighborState {
+  /**
+   * Replies left for this neighbor in this interval. They are limited, because a tiny request can ask for everything.
+   */
+  answersLeft: number;
+  readonly sentAllAt: Map<SetName, number>;
+  /** The neighbor's last directory digest, and when it arrived. */
+  last: Digest | undefined;
+  lastAt: number;
+}
+
+/**
+ * Differences on a link younger than this are examined at once. On an older link they are most likely gossip in flight,
+ * so every second one is ignored.
+ */
+const youngMs = 3_000;
+/** Answers to one neighbor in one interval. Each `answerBytes` of an answer count as another one. */
+const answersMax = 64;
+const answerBytes = 65_536;
+/** A neighbor that has less than this share of the ids gets everything. */
+const fewShare = 0.25;
+/** A neighbor does not get everything again for this long: it may never want most of it. */
+const sentAllMs = 10_000;
+/** A prefix with at most this many ids is compared id by id. */
+const fewIds = 8;
+/** If this many prefixes differ, sending everything is quicker than finding each difference. */
+const manyPrefixes = 1_024;
+/** The longest prefix on the wire, in digits. */
+const prefixMax = 8;
+
+/**
+ * Compares digests with each neighbor in turn. Every frame is answered on its own, with no state per exchange, so a
+ * broken link leaves nothing to clean up. Replies to each neighbor are rate-limited.
+ *
+ * Specification: docs/internals/protocol/anti-entropy.md, "Exchange".
+ */
+export class AntiEntropy {
+  readonly #intervalMs: number;
+  readonly #sets: Readonly<Record<SetName, ReplicatedSet>>;
+  readonly #io: ComponentContext<AntiEntropyEvent>;
+  readonly #timer: Timer;
+  readonly #idleDetector = new IdleDetector();
+  /** The neighbor that was compared with last is at the end. */
+  readonly #neighbors = new Map<Neighbor, NeighborState>();
+  readonly #passedOver = new Set<SetName>();
+
+  /** @param intervalMs - time between comparisons, ±25 %; four times as long while nothing differs */
+  constructor(
+    intervalMs: number,
+    sets: Readonly<Record<SetName, ReplicatedSet>>,
+    io: ComponentContext<AntiEntropyEvent>,
+  ) {
+    this.#intervalMs = intervalMs;
+    this.#sets = sets;
+    this.#io = io;
+    this.#timer = io.timers.add("compare-with-neighbor", (now) => this.timeout(now));
+  }
+
+  /** Adds a neighbor. `goesFirst`: whether this side starts the comparison. */
+  neighborUp(now: number, neighbor: Neighbor, goesFirst: boolean): void {
+    this.#neighbors.set(neighbor, { answersLeft: answersMax, sentAllAt: new Map(), last: undefined, lastAt: 0 });
+    this.markActive(now);
+    if (!this.#timer.isOn) this.#timer.set(this.#nextTurn(now));
+    if (goesFirst) this.compare(neighbor);
+  }
+
+  neighborDown(neighbor: Neighbor): void {
+    this.#neighbors.delete(neighbor);
+    if (this.#neighbors.size === 0) this.#timer.clear();
+  }
+
+  /** Something has changed here, or is different elsewhere. After a quiet time the next comparison comes sooner. */
+  markActive(now: number): void {
+    if (this.#idleDetector.markActive(now) && this.#neighbors.size > 0) this.#timer.setBy(this.#nextTurn(now));
+  }
+
+  /** Whether any neighbor has sent this directory digest after `since`. */
+  isOfNeighbor({ lower, upper }: Digest, since: number): boolean {
+    for (const { last, lastAt } of this.#neighbors.values()) {
+      if (last?.lower === lower && last.upper === upper && lastAt > since) return true;
+    }
+    return false;
+  }
+
+  compare(neighbor: Neighbor, sets: readonly SetName[] = setNames): void {
+    for (const set of sets) {
+      const digests = this.#sets[set].digestsFor(neighbor);
+      if (digests === undefined) continue;
+      const { lower, upper, count } = digests;
+      this.#io.send(neighbor.link, { type: "summary", set, lower, upper, count });
+    }
+  }
+
+  /** Compares with the next neighbor that is not congested. */
+  timeout(now: number): void {
+    this.#timer.setWithSlack(now, this.#nextTurn(now));
+    for (const state of this.#neighbors.values()) state.answersLeft = answersMax;
+    for (const [neighbor, state] of this.#neighbors) {
+      if (neighbor.isCongested) continue;
+      this.#neighbors.delete(neighbor);
+      this.#neighbors.set(neighbor, state);
+      this.compare(neighbor);
+      return;
+    }
+  }
+
+  /** Handles an anti-entropy frame. @returns false if it is invalid, and its sender misbehaves */
+  receive(now: number, neighbor: Neighbor, message: Summary | Sums | VersionsOf | Ask): boolean {
+    const state = this.#neighbors.get(neighbor);
+    if (state === undefined || state.answersLeft <= 0) return true;
+    if (this.#sets[message.set].digestsFor(neighbor) === undefined) return true;
+    state.answersLeft--;
+    switch (message.type) {
+      case "summary":
+        this.#onSummary(now, neighbor, state, message);
+        return true;
+      case "sums":
+        return this.#onSums(now, neighbor, state, message);
+      case "versions":
+        return this.#onVersions(now, neighbor, state, message);
+      case "ask":
+        this.#sendItems(now, neighbor, state, message.set, message.ids);
+        return true;
+    }
+  }
+
+  #nextTurn(now: number): number {
+    const { load, random } = this.#io;
+    const intervalMs = Math.max(this.#intervalMs * this.#idleDetector.factor(now), load.scale(this.#intervalMs));
+    return load.coalesce(now + nearly(random, intervalMs));
+  }
+
+  #sendItems(
+    now: number,
+    neighbor: Neighbor,
+    state: NeighborState,
+    set: SetName,
+    ids: Iterable<PeerId>,
+    isAll = false,
+  ): void {
+    state.answersLeft -= Math.floor(this.#sets[set].tell(now, neighbor, ids, isAll) / answerBytes);
+  }
+
+  #onSummary(now: number, neighbor: Neighbor, state: NeighborState, { set, lower, upper, count }: Summary): void {
+    const digests = this.#sets[set].digestsFor(neighbor)!;
+    if (set === "directory") {
+      state.last = { lower, upper };
+      state.lastAt = now;
+    }
+    // A neighbor that has nothing gets an answer even if there is nothing to send: it may wait to know that it has
+    // everything.
+    if (count === 0 || count < digests.count * fewShare) {
+      if (wasSentAll(now, state, set)) return;
+      if (digests.count > 0) state.sentAllAt.set(set, now);
+      this.#sendItems(now, neighbor, state, set, digests.ids(), true);
+      return;
+    }
+    if (lower === digests.lower && upper === digests.upper) return;
+    this.markActive(now);
+    this.#io.emit(now, { type: "differs", set });
+    if (now - neighbor.since >= youngMs && !this.#passedOver.has(set)) {
+      this.#passedOver.add(set);
+      return;
+    }
+    this.#passedOver.delete(set);
+    if (digests.count < count * fewShare) this.compare(neighbor, [set]);
+    else this.#io.send(neighbor.link, { type: "sums", set, parts: digests.sums([""]) });
+  }
+
+  #onSums(now: number, neighbor: Neighbor, state: NeighborState, { set, parts }: Sums): boolean {
+    const { link } = neighbor;
+    const prefixes = parts.map(({ prefix }) => prefix);
+    if (!areAlike(prefixes) || prefixes[0]!.length >= prefixMax) return false;
+    const digests = this.#sets[set].digestsFor(neighbor)!;
+    const own = digests.sums(prefixes);
+    const differing = parts.flatMap(({ prefix, sums }, part) =>
+      sums.flatMap((sum, digit) => (sum === own[part]!.sums[digit] ? [] : [prefix + digit.toString(16)])),
+    );
+    if (differing.length > manyPrefixes && !wasSentAll(now, state, set) && this.#sets[set].askForAll?.(neighbor)) {
+      state.sentAllAt.set(set, now);
+      this.#sendItems(now, neighbor, state, set, digests.ids(), true);
+      return true;
+    }
+    const longer: string[] = [];
+    const few: string[] = [];
+    let ids: PeerId[] = [];
+    const sendVersions = () => {
+      if (few.length === 0) return;
+      const told = ids.slice(0, listMax).map((id) => ({ id, version: digests.of(id)! }));
+      this.#io.send(link, { type: "versions", set, prefixes: few.splice(0), versions: told });
+      ids = [];
+    };
+    const found = digests.under(differing, prefixes[0]!.length + 1 < prefixMax ? fewIds : undefined);
+    for (const prefix of differing) {
+      const its = found.get(prefix);
+      if (its === undefined) {
+        longer.push(prefix);
+        continue;
+      }
+      if (few.length === prefixesMax || ids.length + its.length > listMax) sendVersions();
+      few.push(prefix);
+      ids.push(...its);
+    }
+    sendVersions();
+    for (let i = 0; i < longer.length; i += prefixesMax) {
+      this.#io.send(link, { type: "sums", set, parts: digests.sums(longer.slice(i, i + prefixesMax)) });
+    }
+    return true;
+  }
+
+  #onVersions(
+    now: number,
+    neighbor: Neighbor,
+    state: NeighborState,
+    { set, prefixes, versions: told }: VersionsOf,
+  ): boolean {
+    if (!areAlike(prefixes)) return false;
+    const theirs = new Map(told.map(({ id, version }) => [id, version]));
+    const digests = this.#sets[set].digestsFor(neighbor)!;
+    const given: PeerId[] = [];
+    const lacking: PeerId[] = [];
+    for (const ids of digests.under(prefixes).values()) {
+      for (const id of ids) {
+        const version = theirs.get(id);
+        theirs.delete(id);
+        if (version === digests.of(id)) continue;
+        given.push(id);
+        if (version !== undefined) lacking.push(id);
+      }
+    }
+    for (const id of theirs.keys()) if (!this.#sets[set].isOver?.(id)) lacking.push(id);
+    if (given.length > 0) this.#sendItems(now, neighbor, state, set, given);
+    for (let i = 0; i < lacking.length; i += listMax) {
+      this.#io.send(neighbor.link, { type: "ask", set, ids: lacking.slice(i, i + listMax) });
+    }
+    return true;
+  }
+}
+
+function wasSentAll(now: number, { sentAllAt }: NeighborState, set: SetName): boolean {
+  return now - (sentAllAt.get(set) ?? longAgo) < sentAllMs;
+}
+
+/** Whether there are prefixes, all of the same length and without duplicates. */
+function areAlike(prefixes: readonly string[]): boolean {
+  const [first] = prefixes;
+  return (
+    first !== undefined &&
+    prefixes.every(({ length }) => length === first.length) &&
+    new Set(prefixes).size === prefixes.length
+  );
+}

@@ -1,0 +1,142 @@
+/**
+ * Decides when everything has arrived at a new peer: the directory, the retained messages, or the shared maps.
+ *
+ * Usually a neighbor that has everything vouches for its answer. If all peers are new, none can, and termination
+ * detection takes over: each newcomer tells its neighbors its distance from the nearest peer that still waits for
+ * something. If there is no such peer, the distances grow with each exchange, up to a limit.
+ *
+ * The wait for a silent neighbor ends with its link, never with a timer.
+ */
+
+import type { Neighbor } from "../model/identity.js";
+import type { Timer, TimerName, Timers } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
+
+/**
+ * Time between two checks. A busy peer sends its distance only then, because each update costs a frame on every link.
+ */
+export const checkMs = 50;
+/** The longest wait for the neighbor search. With many dead contacts, it would never end. */
+export const searchMaxMs = 10_000;
+
+/** The parameters of one kind of initial sync. */
+export interface SyncRules {
+  readonly timer: TimerName;
+  /** The distance at the start, and the one at which no peer waits any more. */
+  readonly distanceMin: number;
+  readonly distanceMax: number;
+  /** After the first link, the distance starts to grow when the neighbor search ends, but within these bounds. */
+  readonly searchMinMs: number;
+  readonly searchMaxMs: number;
+}
+
+/** The new distance, and whether data is missing that this peer has requested or was told of. */
+export type Progress = { readonly distance: number; readonly isWaiting: boolean };
+
+/**
+ * One peer's initial sync of one set of data. A subclass requests the data, and calls {@link decide} at each answer.
+ *
+ * The sync first waits for the neighbor search, and then counts up its distance. It is done when no data is
+ * outstanding, and either a synced neighbor has answered or the distance has reached its limit. It is also done if
+ * there is no other peer. It never restarts.
+ *
+ * Specification: docs/internals/protocol/anti-entropy.md, "Catching up".
+ */
+export abstract class InitialSync<Request = unknown> {
+  readonly #writable: Writable<InitialSync<Request>> = this;
+  /** Whether everything has arrived, or there was no other peer. */
+  readonly isDone: boolean = false;
+  protected distance: number;
+  protected hasSearched = false;
+  /** Whether a neighbor that has everything has answered in full. */
+  protected isVouchedFor = false;
+  /** The neighbors, oldest first, each with its last reported distance and the subclass's state of requests to it. */
+  protected readonly sources = new Map<Neighbor, Partial<Request & { distance: number }>>();
+  readonly #rules: SyncRules;
+  readonly #timers: Timers;
+  readonly #isSearching: () => boolean;
+  readonly #timer: Timer;
+  #isTold = true;
+  #linkedAt = Number.POSITIVE_INFINITY;
+
+  /** @param isSearching - whether a seed or a dial may still bring a neighbor that knows more */
+  constructor(rules: SyncRules, timers: Timers, isSearching: () => boolean) {
+    this.distance = rules.distanceMin;
+    this.#rules = rules;
+    this.#timers = timers;
+    this.#isSearching = isSearching;
+    this.#timer = timers.add(rules.timer, (now) => this.check(now));
+  }
+
+  /** Sends this peer's sync status to a neighbor, when its link comes up and when the distance changes. */
+  protected abstract tell(neighbor: Neighbor): void;
+  /**
+   * Runs before each decision, and may request more data. `next` is the distance that follows from the neighbors'
+   * reports.
+   */
+  protected abstract advance(next: number): Progress;
+  protected abstract ended(now: number, isAlone: boolean): void;
+
+  neighborUp(now: number, neighbor: Neighbor): void {
+    if (this.isDone) return;
+    this.#linkedAt = Math.min(this.#linkedAt, now);
+    this.sources.set(neighbor, {});
+    this.tell(neighbor);
+    this.#timer.setBy(Math.max(now + checkMs, this.#linkedAt + this.#rules.searchMinMs));
+  }
+
+  neighborDown(neighbor: Neighbor): void {
+    this.sources.delete(neighbor);
+  }
+
+  /** There is no other peer, so nothing more will come. */
+  alone(now: number): void {
+    if (!this.isDone) this.#end(now, true);
+  }
+
+  protected heard(now: number, neighbor: Neighbor, distance: number): void {
+    const source: { distance?: number } | undefined = this.sources.get(neighbor);
+    if (source === undefined) return;
+    source.distance = distance;
+    this.decide(now);
+  }
+
+  protected check(now: number): void {
+    if (this.sources.size > 0) this.#timer.set(this.#timers.load.coalesce(now + this.#timers.load.scale(checkMs)));
+    this.decide(now, true);
+  }
+
+  protected decide(now: number, mayTell = this.#timers.load.batchingMs(0, checkMs) === 0): void {
+    const { distanceMax, searchMinMs, searchMaxMs } = this.#rules;
+    const searchedMs = now - this.#linkedAt;
+    // Only the first search counts: a peer with few neighbors searches again and again.
+    this.hasSearched ||= searchedMs >= searchMinMs && (searchedMs >= searchMaxMs || !this.#isSearching());
+    const { distance, isWaiting } = this.advance(this.hasSearched ? this.#nextDistance() : this.distance);
+    this.#isTold &&= distance === this.distance;
+    this.distance = distance;
+    if ((distance === distanceMax || this.isVouchedFor) && !isWaiting) this.#end(now, false);
+    else if (mayTell && !this.#isTold) {
+      this.#isTold = true;
+      for (const neighbor of this.sources.keys()) this.tell(neighbor);
+    }
+  }
+
+  /**
+   * A neighbor that has not reported yet holds the distance, but does not reset it. Otherwise no sync would end under
+   * churn.
+   */
+  #nextDistance(): number {
+    const { distanceMax } = this.#rules;
+    const halted = Math.min(this.distance, distanceMax - 1);
+    let next = this.sources.size === 0 ? halted : distanceMax;
+    for (const { distance } of this.sources.values()) next = Math.min(next, (distance ?? halted - 1) + 1);
+    return next;
+  }
+
+  #end(now: number, isAlone: boolean): void {
+    this.#writable.isDone = true;
+    this.#timer.clear();
+    this.ended(now, isAlone);
+    this.sources.clear();
+  }
+}

@@ -1,0 +1,230 @@
+/**
+ * Which way a broadcast takes. A publisher gives each batch to the session of every peer that it has a link to. Nobody
+ * relays, announces or verifies it, because the link proves the origin. A tree reaches the rest, while
+ * the dialer makes more links. In a small network the publisher dials all at once.
+ *
+ * Gossip is the safety net. If a reader stops acknowledging, the others announce what it lacks, and then trees take over.
+ */
+
+import type { ComponentContext } from "../component.js";
+import type { PeerConfig } from "../config.js";
+import type { PooledConnection } from "../links/connection-pool.js";
+import type { Batch, EpochId } from "../model/batch.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import { smallNetworkMax } from "../model/members.js";
+import type { Hello, InventoryList, Want } from "../model/message.js";
+import type { BroadcastSender } from "../session/broadcast-sender.js";
+import type { Session, SessionContext } from "../session/session.js";
+import type { SessionTable } from "../session/session-table.js";
+import type { Timer } from "../timing/timers.js";
+import { bitsOf } from "../topics/topic-set.js";
+import { BandwidthEstimator } from "./bandwidth-estimator.js";
+import { type FanoutEvent, relayEventOf } from "./events.js";
+import { InterestRounds } from "./interest-rounds.js";
+import { PublishedTopics } from "./published-topics.js";
+import { FanoutReceiver } from "./receiver.js";
+import { type FanoutSources, RouteSelector } from "./route-selector.js";
+import { FanoutSender } from "./sender.js";
+import { StallMonitor } from "./stall-monitor.js";
+import { SubscriptionTimes } from "./subscription-times.js";
+
+/** One peer's part in the straight way. */
+export class DirectFanout {
+  readonly uplink: BandwidthEstimator;
+  readonly dispatch: FanoutSender;
+  readonly receiver: FanoutReceiver;
+  readonly routes: RouteSelector;
+  readonly rounds: InterestRounds;
+  readonly subscriptionTimes = new SubscriptionTimes();
+  readonly #stalls: StallMonitor;
+  readonly #published: PublishedTopics;
+  readonly #sources: FanoutSources;
+  readonly #context: SessionContext;
+  readonly #table: SessionTable;
+  readonly #io: ComponentContext<FanoutEvent>;
+  readonly #checkTimer: Timer;
+  #hasUsedTable = false;
+
+  constructor(config: PeerConfig, sources: FanoutSources, io: ComponentContext<FanoutEvent>) {
+    const { sessions } = sources;
+    this.#sources = sources;
+    this.#context = sessions.context;
+    this.#table = sessions.table;
+    this.#io = io;
+    this.uplink = new BandwidthEstimator(config.overlay.activeViewMax);
+    this.dispatch = new FanoutSender(sessions, this.uplink, io);
+    this.#published = new PublishedTopics(sessions);
+    this.rounds = new InterestRounds(sessions);
+    this.routes = new RouteSelector(config, sources, this.uplink);
+    this.receiver = new FanoutReceiver(
+      { ...sources, rounds: this.rounds, subscriptionTimes: this.subscriptionTimes },
+      io,
+    );
+    this.#stalls = new StallMonitor(config, sessions, this.dispatch, this.rounds, io);
+    this.#checkTimer = io.timers.add("check-readers", (now) => this.#check(now));
+    sessions.observeBroadcasts({
+      acked: this.dispatch.acked,
+      unwanted: this.dispatch.unwanted,
+      interestChanged: (now, { process }) => this.#published.review(now, this.#table.open(process)),
+      linkLost: (now, session) => this.#stalls.onConnectionLost(now, session),
+      lost: (now, session) => this.#stalls.giveUp(now, session),
+    });
+  }
+
+  /** Whether a connection to a process should stay while no part uses it. In a tiny network, all do. */
+  wants(now: number, hello: Hello): boolean {
+    const { members } = this.#context;
+    const isListed = members.isPresent(hello.self.id) && members.get(hello.self.id)?.epoch === hello.epoch;
+    return (
+      (isListed && this.routes.isSmall && members.present <= smallNetworkMax) ||
+      this.#sources.sessions.wants(now, hello)
+    );
+  }
+
+  // Publishing
+
+  /** Sends a retained batch to all peers. @returns how many they are, or undefined if a tree must carry the batch */
+  publish(now: number, batch: Batch, isAwaited: boolean): number | undefined {
+    const route = this.routes.select(now, batch);
+    if (route === undefined) {
+      if (this.dispatch.isHolding) this.dispatch.writeHeld(now);
+      return undefined;
+    }
+    const { receivers, forward } = route;
+    this.dispatch.send(now, batch, true, isAwaited, receivers, forward);
+    if (forward === undefined) return receivers.length;
+    this.#io.emit(now, relayEventOf(batch, forward));
+    return receivers.length + forward.to.length;
+  }
+
+  /** Sends a batch to the peers that subscribe to it. @returns their number, with those whose interest is unknown */
+  publishUnretained(now: number, batch: Batch, isAwaited: boolean): number {
+    if (!this.#hasUsedTable) {
+      this.#hasUsedTable = true;
+      this.#context.topics.refreshOnce(now, (then) => {
+        for (const session of this.#table.all) this.#interestChanged(then, session);
+      });
+    }
+    this.#published.meetAll(now);
+    const all = this.#table.present(now);
+    // In a small network the filter saves less than it costs.
+    const bits = all.length > smallNetworkMax && this.#context.topics.isCurrent ? bitsOf(batch.topics) : 0;
+    const readers = all.filter(
+      ({ filter }) => (bits === 0 || filter.mayRead(batch.topics, bits)) && filter.reads(batch.topics),
+    );
+    this.#published.add(now, batch, readers);
+    this.dispatch.send(now, batch, false, isAwaited, readers);
+    this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
+    return readers.length;
+  }
+
+  #interestChanged(now: number, session: Session): void {
+    const { broadcastOut, interest, process } = session;
+    const isWaiting = broadcastOut.queue.next !== undefined;
+    if (isWaiting && interest.theirs === undefined && this.#context.topics.isLegacy(process.id)) interest.ask(now);
+    broadcastOut.interestChanged(now);
+    if (isWaiting) this.#context.connect(now, session);
+  }
+
+  /** Writes what is held, and asks for acks, because this peer will leave. @returns the unacknowledged parcels */
+  drain(now: number): number {
+    this.dispatch.askAll(now, true);
+    let count = 0;
+    for (const { broadcastOut, reach } of this.#table.all)
+      count +=
+        broadcastOut.relayed + (reach === "healthy" && !broadcastOut.isBehindOnRetention ? broadcastOut.queue.size : 0);
+    return count;
+  }
+
+  leave(now: number): void {
+    for (const { broadcastOut } of this.#table.all) broadcastOut.release(now);
+    for (const session of this.#table.all) {
+      if (session.link === undefined || session.broadcastOut.queue.next !== undefined)
+        this.#stalls.requestAnnouncements(now, session);
+    }
+    this.receiver.leave();
+  }
+
+  /** A neighbor has told what it has. */
+  told(neighbor: Neighbor, { epochs }: InventoryList): void {
+    for (const item of epochs) this.#laneOf(neighbor, item)?.dropSeen(item.seen);
+  }
+
+  /** The part of a neighbor's request that its session won't bring anyway. */
+  unqueued(neighbor: Neighbor, want: Want): Want {
+    return { ...want, seqs: this.#laneOf(neighbor, want)?.withoutWaiting(want.seqs) ?? want.seqs };
+  }
+
+  /** The lane that carries an epoch to a neighbor, if that epoch is this process. */
+  #laneOf(neighbor: Neighbor, { origin, epoch }: EpochId): BroadcastSender | undefined {
+    const { self } = this.#context;
+    if (origin !== self.contact.id || epoch !== self.epoch) return undefined;
+    return this.#table.find(neighbor.contact.id, neighbor.epoch)?.broadcastOut;
+  }
+
+  // Reading
+
+  /** A subscription has begun. `*` stands for all topics. `isExact`: it reads all that `topic` stands for. */
+  subscribed(now: number, topic: string, isExact = true): void {
+    this.subscriptionTimes.subscribed(now, topic);
+    const hasChanged = this.#count(topic, 1, isExact);
+    this.#context.topics.announce(now);
+    if (hasChanged) this.rounds.sendChangesBy(now);
+  }
+
+  /** A subscription has ended. Sets no timer: others are told when the next batch comes. */
+  unsubscribed(topic: string, isExact = true): void {
+    this.subscriptionTimes.unsubscribed(topic);
+    this.#count(topic, -1, isExact);
+  }
+
+  #count(topic: string, step: 1 | -1, isExact: boolean): boolean {
+    const told = this.#context.topics.own.count("subscribes", topic, step, isExact);
+    if (told !== undefined) this.#context.ownInterest.markChanged(told);
+    return told !== undefined;
+  }
+
+  /** Calls back when all living peers know this peer's interest, or send it everything. */
+  tellAll(now: number, end: () => void): void {
+    this.#context.topics.poll(now, "write", (then) => this.rounds.tellLegacy(then, end));
+  }
+
+  // Other inputs
+
+  /** A standing link has come up, has ended, or takes bytes again. */
+  linkChanged(now: number, connection: PooledConnection): void {
+    if (!this.#context.links.isOpen(connection)) this.receiver.onConnectionClosed(connection);
+    this.#sources.sessions.linkChanged(now, connection);
+  }
+
+  /** The directory or the neighbors have changed. */
+  moved(now: number): void {
+    this.#table.outdate();
+    if (this.#table.all.size > 0 || this.receiver.isBuffering || this.#hasUsedTable) this.#checkTimer.setBy(now);
+  }
+
+  /** The table has new topics of a peer. */
+  topicsChanged(now: number, id: PeerId): void {
+    for (const session of this.#table.ofPeer(id)) this.#interestChanged(now, session);
+  }
+
+  /** A peer of an older release has come, or the last one has gone. */
+  mixedChanged(now: number): void {
+    for (const session of this.#table.all) {
+      if (!this.#context.topics.isLegacy(session.process.id)) session.interest.end();
+      this.#interestChanged(now, session);
+    }
+    this.#checkTimer.setBy(now);
+  }
+
+  /** Sends the acks that could not be piggybacked, and gives up on readers that acknowledge nothing. */
+  #check(now: number): void {
+    this.receiver.releaseBuffered(now);
+    this.#table.refresh(now);
+    if (this.#hasUsedTable) this.#published.meetAll(now);
+    this.rounds.beginUntold(now);
+    this.#stalls.check(now);
+    this.#io.emit(now, { type: "readers-have-room" });
+    this.rounds.settle(now);
+  }
+}

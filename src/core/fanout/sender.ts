@@ -1,0 +1,251 @@
+/**
+ * Hands a batch to the sessions of its readers, and gets its first ack.
+ *
+ * Interest says when a retained batch is written, never whether: a peer that does not read it gets it a moment later.
+ */
+
+import type { ComponentContext } from "../component.js";
+import { transferPauseMs } from "../links/connection-pool.js";
+import type { Batch } from "../model/batch.js";
+import type { Forward } from "../model/message.js";
+import { isObserver } from "../model/reserved-tags.js";
+import { queuedBytesOf } from "../session/broadcast-receiver.js";
+import type { BroadcastSender, OutboundBatch } from "../session/broadcast-sender.js";
+import { broadcastLimits } from "../session/lane.js";
+import type { RemoteProcess } from "../session/remote-process.js";
+import type { Session } from "../session/session.js";
+import type { Sessions } from "../session/sessions.js";
+import { never, type Timer } from "../timing/timers.js";
+import type { BandwidthEstimator } from "./bandwidth-estimator.js";
+
+/** How long a batch is held for a peer that does not read it. */
+export const holdMs = 250;
+/** First one reader is asked for an ack. After this time others are. */
+const askAllAfterMs = 250;
+/** The publisher waits for a reader with a backlog, while that reader acknowledges at least this often. */
+const readingMs = 500;
+
+/** A reader has a batch of this peer. `readers` is 0 if nobody subscribes to an unretained one. */
+export type FanoutSenderEvent = { readonly type: "reader-confirmed"; readonly batch: Batch; readonly readers: number };
+
+/** The publishing side of the straight way. */
+export class FanoutSender {
+  readonly #sessions: Sessions;
+  readonly #uplink: BandwidthEstimator;
+  readonly #io: ComponentContext<FanoutSenderEvent>;
+  readonly #holdTimer: Timer;
+  readonly #askTimer: Timer;
+  readonly #checkTimer: Timer;
+  /** Parcels for which only one reader was asked, oldest first. */
+  readonly #awaited = new Set<OutboundBatch>();
+  /** Readers that may be far behind, and since when. Before that, they were free to be lazy with acks. */
+  readonly #behind = new Map<BroadcastSender, number>();
+  #lastNumber = 0;
+  /** The reader that sent the last awaited ack: it is alive and quick. */
+  #quickest: BroadcastSender | undefined;
+
+  constructor(sessions: Sessions, uplink: BandwidthEstimator, io: ComponentContext<FanoutSenderEvent>) {
+    this.#sessions = sessions;
+    this.#uplink = uplink;
+    this.#io = io;
+    this.#holdTimer = io.timers.add("write-held", (now) => this.writeHeld(now));
+    this.#askTimer = io.timers.add("ask-all-readers", (now) => this.askAll(now));
+    this.#checkTimer = io.timers.get("check-readers");
+  }
+
+  /** Whether a batch may be held for a peer that does not read it. */
+  get isHolding(): boolean {
+    return this.#holdTimer.isOn;
+  }
+
+  /** False while the uplink is full, or a subscriber is far behind. One that stops reading is not waited for again. */
+  hasRoom(now: number): boolean {
+    const { fullUntil } = this.#uplink;
+    if (now < fullUntil) {
+      this.#checkTimer.setBy(fullUntil);
+      return false;
+    }
+    if (this.#behind.size === 0) return true;
+    for (const [lane, since] of this.#behind) {
+      const deadline = Math.max(since, lane.waitingSince) + readingMs;
+      const isBehind = lane.subscribedBytes >= broadcastLimits.backlogBytes;
+      if (isBehind && now >= deadline) lane.markLagging();
+      if (!isBehind || lane.isLagging) this.#behind.delete(lane);
+      else {
+        this.#checkTimer.setBy(deadline);
+        return false;
+      }
+    }
+    return true;
+  }
+
+  /**
+   * Sends a batch. `wantsAck`: one reader must acknowledge it at once.
+   *
+   * @param forward - how the readers pass a retained batch on to the other peers
+   */
+  send(
+    now: number,
+    batch: Batch,
+    isRetained: boolean,
+    wantsAck: boolean,
+    readers: readonly Session[],
+    forward?: Forward,
+  ): void {
+    const { table, context } = this.#sessions;
+    let isSpread = false;
+    let audience = table.ownFingerprint;
+    if (forward !== undefined) for (const fingerprint of forward.to) audience += fingerprint;
+    for (const reader of readers) {
+      if (reader.link === undefined) reader.connect(now);
+      if (reader.reach === "healthy") audience += reader.fingerprint;
+      else isSpread = true;
+    }
+    audience >>>= 0;
+    const isAwaited = wantsAck || (isRetained && this.#uplink.needsReceipt(batch.payloadBytes * readers.length));
+    const asked = isAwaited ? this.#whomToAsk(readers, batch, isRetained) : undefined;
+    const number = ++this.#lastNumber;
+    const outbound: OutboundBatch = {
+      frame: {
+        type: "straight",
+        number,
+        heard: 0,
+        ageMs: 0,
+        audience,
+        isRetained,
+        wantsReceipt: false,
+        forward,
+        batch,
+      },
+      publishedAt: now,
+      bytes: queuedBytesOf(batch),
+      trustsTable: !context.topics.isMixed && (isRetained || context.topics.isFresh),
+      isAwaited,
+      asked,
+      readers: readers.length,
+      lanes: 0,
+      isAcked: false,
+      isSpread,
+      uplinkPlace: 0,
+      underWayBytes: 0,
+    };
+    if (isRetained) this.#uplink.sent(now, outbound);
+    if (asked !== undefined) this.#give(now, asked, outbound);
+    for (const { broadcastOut } of readers) if (broadcastOut !== asked) this.#give(now, broadcastOut, outbound);
+    if (!isRetained)
+      for (const { broadcastOut } of table.absent)
+        if (broadcastOut.filter.reads(batch.topics, true)) broadcastOut.lose(outbound);
+    if (outbound.isAwaited && readers.length > 0) {
+      // An ack leaves the timer set, so that steady traffic does not move it for each batch.
+      this.#askTimer.setBy(now + this.#io.load.scale(askAllAfterMs));
+      this.#awaited.add(outbound);
+    }
+  }
+
+  #give(now: number, lane: BroadcastSender, outbound: OutboundBatch): void {
+    const { isRetained } = outbound.frame;
+    const reader = lane.remote;
+    if (reader.reach === "legacy" || reader.reach === "unreachable") {
+      if (!isRetained) lane.relay(now, outbound);
+      return;
+    }
+    if (lane.add(now, outbound)) this.#holdTimer.setBy(now + holdMs);
+    if (lane.subscribedBytes >= broadcastLimits.backlogBytes && !this.#behind.has(lane)) this.#behind.set(lane, now);
+    if (reader.link === undefined) reader.connect(now);
+  }
+
+  /** See `BroadcastObserver`. */
+  readonly acked = (now: number, outbound: OutboundBatch, by: BroadcastSender | undefined): void => {
+    if (by !== undefined) {
+      if (outbound.isAwaited && by !== this.#quickest && !this.#isObserver(by.remote)) this.#quickest = by;
+      this.#uplink.carried(now, outbound, by.queue.bytes, by.remote.link?.queue.isWaitingForProcess);
+    }
+    this.#settle(now, outbound);
+  };
+
+  /** See `BroadcastObserver`. */
+  readonly unwanted = (now: number, outbound: OutboundBatch): void => {
+    if (--outbound.readers === 0) this.#settle(now, outbound);
+  };
+
+  /** When an unretained batch published at `since` times out. Only its readers can ack it, so their delays count. */
+  readersDeadline({ topics }: Batch, since: number, timeoutMs: number): number {
+    const { delays } = this.#io;
+    let deadline = -never;
+    for (const { process, isPresent, linkedAt, isDialing, dials, broadcastOut } of this.#sessions.table.all) {
+      if (!broadcastOut.filter.reads(topics)) continue;
+      const isNew = linkedAt === never ? isDialing && dials === 1 : linkedAt > since;
+      if (isNew) deadline = Math.max(deadline, delays.handshakeDeadline(process.id, since, timeoutMs));
+      else if (isPresent && linkedAt !== never)
+        deadline = Math.max(deadline, delays.deadline(process.id, since, timeoutMs));
+    }
+    return deadline;
+  }
+
+  /** The batches that are queued for readers whose links move bulk data. */
+  inTransfer(now: number): Set<Batch> {
+    const batches = new Set<Batch>();
+    for (const { link, broadcastOut } of this.#sessions.table.all) {
+      if (link === undefined || now - link.progressAt >= transferPauseMs) continue;
+      for (const { frame } of broadcastOut.queue.toArray()) batches.add(frame.batch);
+    }
+    return batches;
+  }
+
+  writeHeld(now: number): void {
+    this.#holdTimer.clear();
+    for (const session of this.#sessions.table.all) {
+      session.broadcastOut.release(now);
+      if (session.link === undefined && session.broadcastOut.needsLink) session.connect(now);
+    }
+  }
+
+  /**
+   * Asks all readers for an ack if `isUrgent`, or some if the chosen one has taken too long. Under overload every ack
+   * is late, and a question to each reader would triple the frames.
+   */
+  askAll(now: number, isUrgent = false): void {
+    const [oldest] = this.#awaited;
+    const dueAt = (oldest?.publishedAt ?? never) + this.#io.load.scale(askAllAfterMs);
+    this.#askTimer.set(dueAt > now && !isUrgent ? dueAt : never);
+    if (dueAt > now && !isUrgent) return;
+    const isLeftOut = (session: Session): boolean =>
+      session.broadcastOut.queue.size > 0 &&
+      session.broadcastOut.queue.toArray().some(({ isAwaited, asked }) => isAwaited && asked !== session.broadcastOut);
+    const others = [...this.#sessions.table.all].filter((session) => isUrgent || isLeftOut(session));
+    for (const outbound of this.#awaited) outbound.asked = undefined;
+    this.#awaited.clear();
+    this.writeHeld(now);
+    let left = isUrgent ? Number.POSITIVE_INFINITY : this.#uplink.neighborsMax;
+    for (const { broadcastOut, reach } of others)
+      if (left > 0 && broadcastOut.askForAck() && reach === "healthy") left--;
+  }
+
+  #settle(now: number, outbound: OutboundBatch): void {
+    if (outbound.isAcked) return;
+    outbound.isAcked = true;
+    outbound.isAwaited = false;
+    this.#awaited.delete(outbound);
+    this.#io.emit(now, { type: "reader-confirmed", batch: outbound.frame.batch, readers: outbound.readers });
+  }
+
+  #isObserver({ process }: RemoteProcess): boolean {
+    return isObserver(this.#sessions.context.members.get(process.id) ?? { tags: {} });
+  }
+
+  /** A peer that reads the batch is written to anyway. An observer may leave at any moment, so it comes last. */
+  #whomToAsk(readers: readonly Session[], { topics }: Batch, isRetained: boolean): BroadcastSender | undefined {
+    const isAble = (lane: BroadcastSender): boolean => {
+      const { isPresent, reach, link } = lane.remote;
+      return (
+        isPresent && reach === "healthy" && link?.isCongested === false && (isRetained || lane.filter.isInterestKnown)
+      );
+    };
+    const quickest = this.#quickest !== undefined && isAble(this.#quickest) ? this.#quickest : undefined;
+    if (quickest?.filter.reads(topics, isRetained)) return quickest;
+    const able = readers.map(({ broadcastOut }) => broadcastOut).filter(isAble);
+    const lasting = able.filter(({ remote }) => !this.#isObserver(remote));
+    const reading = lasting.find((lane) => lane.filter.reads(topics, isRetained));
+    return reading ?? (isRetained ? quickest : undefined) ?? lasting[0] ?? able[0];
+  }
+}

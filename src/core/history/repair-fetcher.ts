@@ -1,0 +1,319 @@
+/**
+ * Fetches batches that neighbors have and this peer lacks. Neighbors announce such batches, or name them in a
+ * comparison. Most of them are already on their way, so this peer waits first. Then it asks one neighbor after another.
+ */
+
+import { includes, intersect, noRanges, rangesMax, subtract, union } from "../collections/ranges.js";
+import { transferPauseMs } from "../links/connection-pool.js";
+import type { Batch, EpochId, MessageId } from "../model/batch.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import { epochKey, type Ranges } from "../model/message.js";
+import type { Timer } from "../timing/timers.js";
+import type { Timing } from "../timing/timing.js";
+import type { History } from "./history.js";
+
+/**
+ * How long to wait for an announced batch before asking for it. Less if neighbors are near. More if
+ * batches have come late: 1.5 times the longest recent delay.
+ */
+const waitMs = 300;
+/** Upper limit for {@link waitMs} when batches come late. */
+const waitMaxMs = 2_000;
+/** The next neighbor is asked if one sends nothing for this time, or for 1.5 times the longest recent delay. */
+const retryMs = 400;
+/** Upper limit for {@link retryMs} when batches come late. */
+const retryMaxMs = 5_000;
+/** A neighbor that sends other requested batches meanwhile may take this many times as long. */
+const extensionsMax = 10;
+/** Limit for remembered ranges. Later comparisons bring back what was left out. */
+const rangesHeldMax = 100_000;
+
+/** Stands for "no tree". Such batches are announced to all neighbors, and sent to those that ask. */
+export const noTree = "f".repeat(32) as PeerId;
+
+/** Batches of one epoch (one run of an origin's process) that a neighbor has and this peer lacks. */
+interface Source {
+  readonly neighbor: Neighbor;
+  seqs: Ranges;
+  /** The tree that should have delivered them. */
+  readonly tree: PeerId;
+  readonly knownSince: number;
+  /** When to ask the neighbor. After the request: when its time is over. */
+  dueAt: number;
+  askedAt: number | undefined;
+  /** Whether the neighbor has sent later batches first. With a full uplink, it leaves second copies to other peers. */
+  isSkipped?: boolean;
+  /** Whether a draining peer waits for them, so that their tree is not waited for. */
+  isUrgent?: boolean;
+}
+
+interface Missing extends EpochId {
+  sources: Source[];
+  /** When to look at the sources again. */
+  dueAt: number;
+}
+
+/** The requests to one neighbor. */
+interface Asked {
+  /** Sources that have not sent everything. */
+  open: number;
+  /** When the neighbor last sent a requested batch. */
+  sentAt: number;
+  /** When it last sent any other batch. */
+  otherAt?: number;
+}
+
+/** What was known of a batch before it arrived. */
+export interface Expected extends Pick<Source, "tree" | "knownSince"> {
+  /** Neighbors that have it. */
+  readonly holders: readonly Neighbor[];
+  /** Whether a neighbor was asked for it. */
+  readonly isAsked: boolean;
+}
+
+/** A request to send to a neighbor. */
+export type Request = EpochId & Pick<Source, "neighbor" | "seqs" | "tree" | "knownSince">;
+
+/** Whether a publisher will most likely send its messages from `seq` on by itself. `knownSince`: since when they lack. */
+export type IsComing = (id: MessageId, knownSince?: number) => boolean;
+
+/** The batches that one peer lacks, and the neighbors that have them. */
+export class RepairFetcher {
+  readonly #history: History;
+  readonly #timing: Timing;
+  readonly #timer: Timer;
+  readonly #missing = new Map<string, Missing>();
+  readonly #asked = new Map<Neighbor, Asked>();
+  readonly #isComing: IsComing;
+  readonly #downloadedAt: (id: PeerId) => number;
+  #rangesHeld = 0;
+  /** The longest recent delay of a batch after its announcement or request. */
+  #latenessMs = 0;
+  #isHurried = false;
+
+  /** @param downloadedAt - when bulk data last arrived from a peer */
+  constructor(
+    history: History,
+    timing: Timing,
+    isComing: IsComing = () => false,
+    downloadedAt: (id: PeerId) => number = () => Number.NEGATIVE_INFINITY,
+  ) {
+    this.#isComing = isComing;
+    this.#downloadedAt = downloadedAt;
+    this.#history = history;
+    this.#timing = timing;
+    this.#timer = timing.timers.get("fetch-missing");
+  }
+
+  /** Number of epochs with missing batches. */
+  get size(): number {
+    return this.#missing.size;
+  }
+
+  get waitMs(): number {
+    const usualMs = Math.max(this.#timing.delays.gossipMs(waitMs), Math.ceil(1.5 * this.#latenessMs));
+    return Math.max(this.backlogMs, Math.min(usualMs, waitMaxMs));
+  }
+
+  /** How long a batch may still be queued on its tree. A repair would be as late. */
+  get backlogMs(): number {
+    return this.#isHurried ? 0 : this.#timing.delays.backlogMs;
+  }
+
+  /** Numbers of an epoch that neighbors have offered, or that its publisher is sending. Some may have arrived since. */
+  known(origin: PeerId, epoch: number): Ranges {
+    const sources = this.#missing.get(epochKey({ origin, epoch }))?.sources ?? [];
+    const seq = this.#history.frontier(origin, epoch) + 1;
+    const coming = this.#isComing({ origin, epoch, seq }) ? [seq, 2 ** 52] : noRanges;
+    return sources.reduce<Ranges>((all, { seqs }) => union(all, seqs), coming);
+  }
+
+  /** When bulk data last arrived from the publisher of an epoch, or from a neighbor that offers missing batches of it. */
+  progressAt(id: EpochId): number {
+    const holders = new Set(this.#missing.get(epochKey(id))?.sources.map(({ neighbor }) => neighbor.contact.id));
+    return Math.max(...[id.origin, ...holders].map(this.#downloadedAt));
+  }
+
+  /**
+   * A neighbor has these numbers of an epoch. This peer has seen none of them.
+   *
+   * @param tree - the tree that should deliver them; {@link noTree} for none
+   * @param forMs - how long to wait before asking for them
+   */
+  add(now: number, neighbor: Neighbor, { origin, epoch }: EpochId, seqs: Ranges, tree: PeerId, forMs: number): void {
+    const key = epochKey({ origin, epoch });
+    // A longer wait goes on in steps, because the backlog may drain early.
+    const dueAt = now + Math.min(forMs, waitMaxMs);
+    const missing = this.#missing.get(key) ?? { origin, epoch, sources: [], dueAt };
+    const news = missing.sources.reduce(
+      (left, one) => (one.neighbor === neighbor ? subtract(left, one.seqs) : left),
+      seqs,
+    );
+    if (news.length === 0 || this.#rangesHeld >= rangesHeldMax) return;
+    this.#missing.set(key, missing);
+    missing.sources.push({ neighbor, seqs: news, tree, knownSince: now, dueAt, askedAt: undefined });
+    missing.dueAt = Math.min(missing.dueAt, dueAt);
+    this.#rangesHeld += news.length / 2;
+    this.#timer.setBy(forMs === 0 ? dueAt : this.#timing.load.coalesce(dueAt));
+  }
+
+  /** The history has taken a batch from a neighbor. @returns what was known of the batch */
+  arrived(now: number, from: Neighbor, { origin, epoch, seq }: Batch): Expected | undefined {
+    if (this.#missing.size === 0) return undefined;
+    const missing = this.#missing.get(epochKey({ origin, epoch }));
+    const sources = missing?.sources.filter(({ seqs }) => includes(seqs, seq)) ?? [];
+    const asked = this.#asked.get(from);
+    if (asked !== undefined && !sources.some(({ neighbor }) => neighbor === from)) asked.otherAt = now;
+    if (missing === undefined || sources.length === 0) return undefined;
+    const { tree, knownSince } = sources.find((source) => source.tree !== noTree) ?? sources[0]!;
+    const isAsked = sources.some(({ askedAt }) => askedAt !== undefined);
+    const askedAt = sources.find(({ neighbor }) => neighbor === from)?.askedAt;
+    if (askedAt !== undefined) this.#asked.get(from)!.sentAt = now;
+    if (askedAt !== undefined || tree !== noTree) {
+      this.#latenessMs = Math.max(now - (askedAt ?? knownSince), this.#latenessMs * (63 / 64));
+    }
+    this.#tidy(missing);
+    if (askedAt !== undefined) this.#noteSkipped(missing, from, seq, askedAt);
+    return { tree, knownSince, holders: sources.map(({ neighbor }) => neighbor), isAsked };
+  }
+
+  /** A neighbor serves in ascending order, so it won't send what it was asked for by then and lies below `seq`. */
+  #noteSkipped({ origin, epoch, sources }: Missing, from: Neighbor, seq: number, askedAt: number): void {
+    const seen = this.#history.seen(origin, epoch);
+    for (const source of sources) {
+      if (source.neighbor !== from || source.askedAt === undefined || source.askedAt > askedAt) continue;
+      source.isSkipped ||= subtract(source.seqs, seen)[0]! < seq;
+    }
+  }
+
+  /** This peer will leave, so it no longer waits for slow trees. */
+  hurry(now: number): void {
+    this.#isHurried = true;
+    for (const missing of this.#missing.values()) this.#askNow(now, missing);
+  }
+
+  /** Asks at once for what is offered of an epoch. @returns a function that says whether no more of that will come */
+  expedite(now: number, id: EpochId): () => boolean {
+    const missing = this.#missing.get(epochKey(id));
+    if (missing === undefined) return () => true;
+    for (const source of missing.sources) source.isUrgent = true;
+    this.#askNow(now, missing);
+    const offered = missing.sources.reduce<Ranges>((all, { seqs }) => union(all, seqs), noRanges);
+    return () => {
+      const lacking = subtract(offered, this.#history.seen(id.origin, id.epoch));
+      return missing.sources.every(({ seqs }) => intersect(seqs, lacking).length === 0);
+    };
+  }
+
+  /** A neighbor is gone. Others are asked at once for what it had not sent. */
+  neighborDown(now: number, neighbor: Neighbor): void {
+    for (const missing of this.#missing.values()) this.#lose(now, missing, (source) => source.neighbor === neighbor);
+    this.#asked.delete(neighbor);
+  }
+
+  /** A neighbor has told everything that it keeps of an epoch. Others are asked at once for the rest. */
+  told(now: number, neighbor: Neighbor, { origin, epoch }: EpochId, kept: Ranges): void {
+    const missing = this.#missing.get(epochKey({ origin, epoch }));
+    if (missing === undefined) return;
+    this.#lose(now, missing, (source) => source.neighbor === neighbor && intersect(source.seqs, kept).length === 0);
+  }
+
+  /** Some sources will send nothing more. */
+  #lose(now: number, missing: Missing, isLost: (source: Source) => boolean): void {
+    const wasAsked = missing.sources.some((source) => source.askedAt !== undefined && isLost(source));
+    this.#keep(missing, (source) => !isLost(source));
+    if (wasAsked) this.#askNow(now, missing);
+  }
+
+  #askNow(now: number, missing: Missing): void {
+    for (const source of missing.sources) if (source.askedAt === undefined) source.dueAt = now;
+    missing.dueAt = now;
+    this.#timer.setBy(now);
+  }
+
+  takeDue(now: number): Request[] {
+    const requests: Request[] = [];
+    let next = Number.POSITIVE_INFINITY;
+    for (const missing of this.#missing.values()) {
+      if (missing.dueAt <= now) this.#look(now, missing, requests);
+      next = Math.min(next, missing.dueAt);
+    }
+    this.#timer.set(this.#timing.load.coalesce(next));
+    return requests;
+  }
+
+  /** Gives up on neighbors whose time is over, and asks others. Those with the fewest open requests come first. */
+  #look(now: number, missing: Missing, requests: Request[]): void {
+    const { origin, epoch } = missing;
+    const answerMs = Math.min(
+      Math.max(this.#timing.load.scale(retryMs), Math.ceil(1.5 * this.#latenessMs)),
+      retryMaxMs,
+    );
+    this.#tidy(missing);
+    this.#keep(missing, (source) => {
+      if (source.askedAt === undefined || source.dueAt > now) return true;
+      if (source.isSkipped) return false;
+      const { neighbor, askedAt } = source;
+      const { sentAt, otherAt = askedAt } = this.#asked.get(neighbor)!;
+      const answerDueAt = Math.max(askedAt, sentAt) + answerMs;
+      // Repairs overtake new batches. So while those keep coming, the arriving bytes are not the answer.
+      const bytesDueAt = otherAt > answerDueAt ? 0 : this.#downloadedAt(neighbor.contact.id) + transferPauseMs;
+      source.dueAt = Math.min(Math.max(answerDueAt, bytesDueAt), askedAt + extensionsMax * answerMs);
+      return source.dueAt > now;
+    });
+    let open = this.#history.seen(origin, epoch);
+    let openUntil = now + answerMs;
+    for (const { askedAt, seqs, dueAt } of missing.sources) {
+      if (askedAt === undefined) continue;
+      open = union(open, seqs);
+      openUntil = Math.min(openUntil, dueAt);
+    }
+    // Queues may have grown since the announcement.
+    const { backlogMs } = this;
+    for (const source of missing.sources) {
+      const mayWait = source.askedAt === undefined && source.dueAt > source.knownSince && !source.isUrgent;
+      const waitsUntil = Math.min(source.knownSince + backlogMs, now + waitMaxMs);
+      if (mayWait) source.dueAt = Math.max(source.dueAt, waitsUntil);
+    }
+    const due = missing.sources.filter(({ askedAt, dueAt }) => askedAt === undefined && dueAt <= now);
+    for (const source of due.sort((a, b) => this.#openAt(a.neighbor) - this.#openAt(b.neighbor))) {
+      const { neighbor, tree, knownSince } = source;
+      const seqs = subtract(source.seqs, open).slice(0, 2 * rangesMax);
+      source.dueAt = openUntil;
+      if (seqs.length === 0) continue;
+      if (tree === noTree && this.#isComing({ origin, epoch, seq: seqs[0]! }, knownSince)) continue;
+      // Others are asked for the rest. This neighbor may be asked for it later.
+      const rest = subtract(source.seqs, seqs);
+      if (rest.length > 0) missing.sources.push({ ...source, seqs: rest });
+      this.#rangesHeld += (seqs.length + rest.length - source.seqs.length) / 2;
+      source.seqs = seqs;
+      source.askedAt = now;
+      source.dueAt = now + answerMs;
+      this.#asked.set(neighbor, { open: this.#openAt(neighbor) + 1, sentAt: this.#asked.get(neighbor)?.sentAt ?? now });
+      // An urgent request has not waited for the tree, so it does not show that the tree is broken.
+      requests.push({ neighbor, origin, epoch, seqs, tree: source.isUrgent ? noTree : tree, knownSince });
+      open = union(open, seqs);
+    }
+    missing.dueAt = missing.sources.reduce((first, { dueAt }) => Math.min(first, dueAt), Number.POSITIVE_INFINITY);
+  }
+
+  #openAt(neighbor: Neighbor): number {
+    return this.#asked.get(neighbor)?.open ?? 0;
+  }
+
+  /** Forgets sources whose batches have all been seen. */
+  #tidy(missing: Missing): void {
+    const seen = this.#history.seen(missing.origin, missing.epoch);
+    this.#keep(missing, ({ seqs }) => subtract(seqs, seen).length > 0);
+  }
+
+  #keep(missing: Missing, isKept: (source: Source) => boolean): void {
+    missing.sources = missing.sources.filter((source) => {
+      if (isKept(source)) return true;
+      this.#rangesHeld -= source.seqs.length / 2;
+      if (source.askedAt !== undefined) this.#asked.get(source.neighbor)!.open--;
+      return false;
+    });
+    if (missing.sources.length === 0) this.#missing.delete(epochKey(missing));
+  }
+}

@@ -1,0 +1,243 @@
+/**
+ * Sends neighbors the batches that they ask for, a little at a time and in turns.
+ *
+ * The uplink window paces them. A second window for each neighbor limits the signatures that it must verify at once,
+ * and the bytes for releases up to 0.3, which acknowledge no fragments.
+ */
+
+import { intersect, noRanges, subtract, union } from "../collections/ranges.js";
+import type { ComponentContext } from "../component.js";
+import type { ConnectionPool } from "../links/connection-pool.js";
+import { type Batch, lastOfBatch } from "../model/batch.js";
+import type { Neighbor } from "../model/identity.js";
+import { epochKey, type InventoryList, type Ranges, type Repair, type Want } from "../model/message.js";
+import { noSignatures, type Signatures } from "../model/signatures.js";
+import type { Timer } from "../timing/timers.js";
+import { firstHand, type History, type Retained } from "./history.js";
+
+/** Events of serving. */
+export type RepairSenderEvent =
+  /** A neighbor was sent a batch that it had asked for. */
+  | { readonly type: "served"; readonly neighbor: Neighbor; readonly batch: Batch }
+  /** Many bytes are under way to a neighbor. It must be probed, and {@link RepairSender.confirmed} told of the ack. */
+  | { readonly type: "unconfirmed"; readonly neighbor: Neighbor };
+
+type ServedLinks = Pick<ConnectionPool, "backlogOn" | "isSpareCopy">;
+
+interface Asker {
+  /** What to send, by epoch. Only kept messages are added, which limits the size. */
+  readonly wants: Map<string, Want>;
+  /** Numbers sent since the neighbor last confirmed everything, by epoch. It may ask again for those under way. */
+  readonly sent: Map<string, Ranges>;
+  /** Limit for the bytes under way to this neighbor. */
+  windowBytes: number;
+  /** The fastest ack so far: about the round-trip time of the link. */
+  quickestMs: number;
+  /** Bytes that the neighbor has not confirmed. */
+  openBytes: number;
+  /** The same bytes, by the time when they were sent. */
+  open: { at: number; bytes: number }[];
+}
+
+/** Limit for the bytes sent to all neighbors within one millisecond. */
+const sentMaxBytes = 262_144;
+/** The check of a signature counts as this many of them. */
+const checkBytes = 16_384;
+/** Bytes sent to one neighbor before the next one has its turn. */
+const turnBytes = 32_768;
+/** The window of a new neighbor: bytes that may be under way to it. */
+const windowStartBytes = 524_288;
+/** Limits for the window. The largest one sends 64 MB in four seconds if a round trip takes 250 ms. */
+const windowMinBytes = 131_072;
+const windowMaxBytes = 4_194_304;
+/** The window doubles if an ack took at most this much longer than the fastest one. */
+const promptMs = 200;
+/** The window halves if an ack took at least this much longer than the fastest one. */
+const tardyMs = 1_000;
+/** Upper limit for the round-trip time of an idle link. */
+const farthestMs = 500;
+/** Size of a repair beside its payload. */
+const overheadBytes = 100;
+/**
+ * In the window, a signature counts as this many bytes. Its receiver checks all that one read brings, and answers nothing
+ * meanwhile: 512 KiB of small batches would block a newcomer on a busy machine for seconds.
+ */
+const signatureBytes = 8_192;
+
+/** Serves the neighbors of one peer. */
+export class RepairSender {
+  readonly #history: History;
+  readonly #io: ComponentContext<RepairSenderEvent>;
+  readonly #timer: Timer;
+  /** The neighbor that was served last comes last. */
+  readonly #askers = new Map<Neighbor, Asker>();
+  readonly #signatures: Signatures;
+  readonly #links: ServedLinks | undefined;
+  readonly #verified = new WeakSet<Batch>();
+  #at = 0;
+  #sentBytes = 0;
+
+  constructor(
+    history: History,
+    io: ComponentContext<RepairSenderEvent>,
+    signatures: Signatures = noSignatures,
+    links?: ServedLinks,
+  ) {
+    this.#links = links;
+    this.#signatures = signatures;
+    this.#history = history;
+    this.#io = io;
+    this.#timer = io.timers.add("send-repairs", (now) => this.timeout(now));
+  }
+
+  neighborUp(neighbor: Neighbor): void {
+    this.#askers.set(neighbor, {
+      wants: new Map(),
+      sent: new Map(),
+      windowBytes: windowStartBytes,
+      quickestMs: farthestMs,
+      openBytes: 0,
+      open: [],
+    });
+  }
+
+  neighborDown(neighbor: Neighbor): void {
+    this.#askers.delete(neighbor);
+  }
+
+  /** A neighbor has received all that was sent before `askedAt`. */
+  confirmed(now: number, neighbor: Neighbor, askedAt: number): void {
+    const asker = this.#askers.get(neighbor);
+    if (asker === undefined) return;
+    asker.quickestMs = Math.min(asker.quickestMs, now - askedAt);
+    if (asker.openBytes === 0) return;
+    const { openBytes, windowBytes } = asker;
+    while (asker.open.length > 0 && asker.open[0]!.at < askedAt) asker.openBytes -= asker.open.shift()!.bytes;
+    if (asker.openBytes === 0) asker.sent.clear();
+    // The window grows only if at least half of it was in use.
+    const waitedMs = now - askedAt - asker.quickestMs;
+    if (waitedMs >= tardyMs) asker.windowBytes = Math.max(windowMinBytes, windowBytes / 2);
+    else if (waitedMs <= promptMs && 2 * openBytes >= windowBytes) {
+      asker.windowBytes = Math.min(windowMaxBytes, 2 * windowBytes);
+    }
+    this.#follow(now, neighbor, asker);
+    // Not at once: if others confirm in the same moment, the first one would take most of this millisecond's bytes.
+    if (asker.wants.size > 0) this.#timer.setBy(now);
+  }
+
+  wanted(now: number, neighbor: Neighbor, want: Want): void {
+    const { origin, epoch } = want;
+    const { wants, sent } = this.#askers.get(neighbor)!;
+    const key = epochKey(want);
+    const offered = this.#history.offered(origin, epoch, neighbor);
+    const seqs = subtract(intersect(want.seqs, offered), sent.get(key) ?? noRanges);
+    if (seqs.length === 0) return;
+    wants.set(key, { ...want, seqs: union(wants.get(key)?.seqs ?? noRanges, seqs) });
+    if (!this.#timer.isOn) this.timeout(now);
+  }
+
+  /** A neighbor may have got messages elsewhere since it asked. On a narrow link, second copies would delay the rest. */
+  told(neighbor: Neighbor, { epochs }: InventoryList): void {
+    const { wants } = this.#askers.get(neighbor)!;
+    for (const item of epochs) {
+      const want = wants.get(epochKey(item));
+      if (want !== undefined) wants.set(epochKey(item), { ...want, seqs: subtract(want.seqs, item.seen) });
+    }
+  }
+
+  /** Sends as much as this millisecond allows. Call it again when a congestion ends. */
+  timeout(now: number): void {
+    if (now > this.#at) this.#sentBytes = 0;
+    this.#at = now;
+    this.#timer.clear();
+    for (let isDone = false; !isDone; ) {
+      isDone = true;
+      for (const [neighbor, asker] of [...this.#askers]) {
+        if (asker.wants.size === 0 || !this.#hasRoom(neighbor, asker)) continue;
+        if (this.#sentBytes >= sentMaxBytes) {
+          this.#timer.set(now + 1);
+          return;
+        }
+        isDone = false;
+        this.#askers.delete(neighbor);
+        this.#askers.set(neighbor, asker);
+        this.#serve(now, neighbor, asker);
+      }
+    }
+  }
+
+  /** Data has left on a neighbor's link. */
+  progressed(now: number, neighbor: Neighbor): void {
+    const asker = this.#askers.get(neighbor);
+    if (asker !== undefined && asker.wants.size > 0 && this.#hasRoom(neighbor, asker)) this.#timer.setBy(now);
+  }
+
+  /** Behind a backlog, repairs take turns with broadcasts. The probes that open the window would wait for all of it. */
+  #hasRoom({ link, isCongested }: Neighbor, { openBytes, windowBytes }: Asker): boolean {
+    const backlog = this.#links?.backlogOn(link) ?? "none";
+    return backlog === "none" ? !isCongested && openBytes < windowBytes : backlog === "broadcasts";
+  }
+
+  /** Sends a part of the neighbor's first request. */
+  #serve(now: number, neighbor: Neighbor, asker: Asker): void {
+    const [first] = asker.wants;
+    const [key, want] = first!;
+    const { origin, epoch } = want;
+    let left: Ranges = want.seqs;
+    let spare = noRanges;
+    for (let bytes = 0; left.length > 0 && bytes < turnBytes && this.#sentBytes < sentMaxBytes; ) {
+      const [seq, last] = left as [number, number];
+      const retained = this.#history.next(origin, epoch, seq);
+      const isWanted = retained !== undefined && retained.batch.seq <= last;
+      left = subtract(left, [seq, isWanted ? lastOfBatch(retained.batch) : last]);
+      if (!isWanted) continue;
+      // The neighbor gets it from another peer, or asks again.
+      if (this.#links?.isSpareCopy(neighbor.link, retained.batch))
+        spare = union(spare, [seq, lastOfBatch(retained.batch)]);
+      else if (this.#isGenuine(now, retained)) bytes += this.#send(now, neighbor, asker, retained);
+    }
+    const sent = subtract(want.seqs, union(left, spare));
+    asker.sent.set(key, union(asker.sent.get(key) ?? noRanges, sent));
+    if (left.length === 0) asker.wants.delete(key);
+    else asker.wants.set(key, { ...want, seqs: left });
+    this.#follow(now, neighbor, asker);
+  }
+
+  /** The neighbor would hang up on this peer for a wrong signature, so a first-hand batch is checked now. */
+  #isGenuine(now: number, retained: Retained): boolean {
+    const { batch, from } = retained;
+    if (from !== firstHand || !this.#signatures.isSigning || this.#verified.has(batch)) return true;
+    this.#sentBytes += checkBytes;
+    const isGenuine = this.#signatures.verify(batch) === "believed";
+    if (isGenuine) this.#verified.add(batch);
+    else this.#history.discard(now, retained);
+    return isGenuine;
+  }
+
+  #send(now: number, neighbor: Neighbor, asker: Asker, retained: Retained): number {
+    const { batch } = retained;
+    this.#io.send(neighbor.link, repairOf(now, retained));
+    const bytes = batch.payloadBytes + overheadBytes;
+    const weight = this.#signatures.isSigning ? Math.max(bytes, signatureBytes) : bytes;
+    this.#sentBytes += bytes;
+    asker.openBytes += weight;
+    const last = asker.open.at(-1);
+    if (last?.at === now) last.bytes += weight;
+    else asker.open.push({ at: now, bytes: weight });
+    this.#io.emit(now, { type: "served", neighbor, batch });
+    return weight;
+  }
+
+  #follow(now: number, neighbor: Neighbor, { openBytes, windowBytes }: Asker): void {
+    if (2 * openBytes >= windowBytes) this.#io.emit(now, { type: "unconfirmed", neighbor });
+  }
+}
+
+/** Makes the message that sends a kept batch again. */
+export function repairOf(
+  now: number,
+  { batch, round, arrivedAt }: Pick<Retained, "batch" | "round" | "arrivedAt">,
+): Repair {
+  // One millisecond less, because clocks count whole milliseconds: no message may seem older than it is.
+  return { type: "repair", ageMs: Math.max(0, now - arrivedAt - 1), round: round + 1, batch };
+}

@@ -1,0 +1,152 @@
+/**
+ * Indexes entries by id, for anti-entropy. There may be a million, so the digests under the first three digits are
+ * maintained incrementally, and a full id is computed only when it is needed for a frame.
+ */
+
+import { type Digest, type DigestSource, hashOf, idOfText, saltedDigest } from "../anti-entropy/digest-index.js";
+import type { PeerId } from "../model/identity.js";
+import type { PrefixSums } from "../model/message.js";
+import type { Writable } from "../writable.js";
+import { nameOf, rosterMap, type StoredEntry } from "./entry.js";
+
+const bucketDigits = 3;
+const bucketShift = 32 - 4 * bucketDigits;
+
+type Buckets = Map<number, StoredEntry[]>;
+
+/**
+ * All entries by id, with one set of digests for current peers and one for release 0.2.
+ *
+ * Specification: docs/internals/protocol/maps.md, "Reconciliation".
+ */
+export class EntryIndex {
+  readonly #buckets: Buckets = new Map();
+  /** Digests salted with the key. Otherwise two keys with the same writer and time would have the same one. */
+  readonly digests = new EntryDigests(this.#buckets, ({ word }, hash) => saltedDigest(hash, word));
+  /** The digests as release 0.2 computes them. It knows no rosters. */
+  readonly unsalted = new EntryDigests(this.#buckets, ({ entry }, hash) =>
+    entry.map === rosterMap ? undefined : hash,
+  );
+
+  add(stored: StoredEntry): void {
+    const bucket = this.#buckets.get(stored.word >>> bucketShift);
+    if (bucket === undefined) this.#buckets.set(stored.word >>> bucketShift, [stored]);
+    else bucket.push(stored);
+  }
+
+  remove(stored: StoredEntry): void {
+    const bucket = this.#buckets.get(stored.word >>> bucketShift)!;
+    bucket[bucket.indexOf(stored)] = bucket.at(-1)!;
+    bucket.pop();
+    if (bucket.length === 0) this.#buckets.delete(stored.word >>> bucketShift);
+  }
+
+  /** Adds the current entry to the digests, or subtracts it. */
+  tally(stored: StoredEntry, sign: 1 | -1): void {
+    const hash = hashOfEntry(stored);
+    this.digests.tally(stored, hash, sign);
+    this.unsalted.tally(stored, hash, sign);
+  }
+
+  get(id: PeerId): StoredEntry | undefined {
+    return find(this.#buckets, id);
+  }
+}
+
+/** The digests of all entries under one hash function. */
+export class EntryDigests implements DigestSource {
+  readonly #writable: Writable<EntryDigests> = this;
+  readonly count: number = 0;
+  readonly lower: number = 0;
+  readonly upper: number = 0;
+  readonly #buckets: Buckets;
+  readonly #digestOf: (stored: StoredEntry, hash: Digest) => Digest | undefined;
+  readonly #bucketSums = new Map<number, number>();
+
+  constructor(buckets: Buckets, digestOf: (stored: StoredEntry, hash: Digest) => Digest | undefined) {
+    this.#buckets = buckets;
+    this.#digestOf = digestOf;
+  }
+
+  tally(stored: StoredEntry, hash: Digest, sign: 1 | -1): void {
+    const digest = this.#digestOf(stored, hash);
+    if (digest === undefined) return;
+    const bucket = stored.word >>> bucketShift;
+    this.#writable.count += sign;
+    this.#writable.lower = (this.lower + sign * digest.lower) >>> 0;
+    this.#writable.upper = (this.upper + sign * digest.upper) >>> 0;
+    this.#bucketSums.set(bucket, ((this.#bucketSums.get(bucket) ?? 0) + sign * digest.lower) | 0);
+  }
+
+  of(id: PeerId): number | undefined {
+    const stored = find(this.#buckets, id);
+    return stored === undefined ? undefined : this.#lowerOf(stored);
+  }
+
+  *ids(): Iterable<PeerId> {
+    yield* this.under([""]).get("")!;
+  }
+
+  under(prefixes: readonly string[], most = Number.POSITIVE_INFINITY): Map<string, PeerId[]> {
+    const found = new Map<string, PeerId[]>();
+    for (const prefix of prefixes) {
+      const entries = this.#under(prefix, most);
+      if (entries.length > most) continue;
+      found.set(prefix, entries.filter((stored) => this.#lowerOf(stored) !== undefined).map(idOf));
+    }
+    return found;
+  }
+
+  sums(prefixes: readonly string[]): PrefixSums[] {
+    return prefixes.map((prefix) => {
+      const sums = new Array<number>(16).fill(0);
+      const add = (word: number, lower = 0): void => {
+        const digit = (word >>> (28 - 4 * prefix.length)) & 15;
+        sums[digit] = (sums[digit]! + lower) >>> 0;
+      };
+      if (prefix.length >= bucketDigits)
+        for (const stored of this.#under(prefix)) add(stored.word, this.#lowerOf(stored));
+      else {
+        const [first, last] = wordsUnder(prefix);
+        for (let bucket = first >>> bucketShift; bucket <= last >>> bucketShift; bucket++) {
+          add(bucket << bucketShift, this.#bucketSums.get(bucket));
+        }
+      }
+      return { prefix, sums };
+    });
+  }
+
+  #lowerOf(stored: StoredEntry): number | undefined {
+    return this.#digestOf(stored, hashOfEntry(stored))?.lower;
+  }
+
+  /** Stops looking when it has found more than `most`. */
+  #under(prefix: string, most = Number.POSITIVE_INFINITY): StoredEntry[] {
+    const [first, last] = wordsUnder(prefix);
+    const found: StoredEntry[] = [];
+    for (let bucket = first >>> bucketShift; bucket <= last >>> bucketShift; bucket++) {
+      for (const stored of this.#buckets.get(bucket) ?? []) {
+        const word = stored.word >>> 0;
+        if (word >= first && word <= last && found.push(stored) > most) return found;
+      }
+    }
+    return found;
+  }
+}
+
+function wordsUnder(prefix: string): [first: number, last: number] {
+  return [Number.parseInt(prefix.padEnd(8, "0"), 16), Number.parseInt(prefix.padEnd(8, "f"), 16)];
+}
+
+function find(buckets: Buckets, id: PeerId): StoredEntry | undefined {
+  const word = Number.parseInt(id.slice(0, 8), 16) | 0;
+  return buckets.get(word >>> bucketShift)?.find((stored) => stored.word === word && idOf(stored) === id);
+}
+
+function idOf({ entry }: StoredEntry): PeerId {
+  return idOfText(nameOf(entry));
+}
+
+function hashOfEntry({ entry }: StoredEntry): Digest {
+  return hashOf(entry.origin, entry.epoch, [entry.time]);
+}

@@ -1,0 +1,293 @@
+/**
+ * One peer's replica of the shared maps: which entry of a key wins, and when an entry is dropped.
+ *
+ * - **Latest**: one value per key. The last write wins. A new value always gets a later time than the one that its
+ *   writer knew, whatever the machines' clocks say.
+ * - **Presence**: one value per key and peer. It ends with the process of that peer.
+ */
+import type { EpochId } from "../model/batch.js";
+import type { Entry } from "../model/message.js";
+import { canBeOutdone, type PeerState } from "../model/record.js";
+import type { Signatures } from "../model/signatures.js";
+import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.js";
+import { haveSameValue, type ProofState, rosterMap, type StoredEntry } from "./entry.js";
+import { type OwnerSources, Owners } from "./owners.js";
+import { RosterDraft } from "./roster.js";
+import { EntryStore, type StoreLimit } from "./store.js";
+import { Tombstones, tombstoneAgeMs } from "./tombstones.js";
+import type { Arrival } from "./verification-queue.js";
+
+/** A value to set for all peers, or `undefined` to delete the key. */
+export interface EntryRequest extends Pick<Entry, "kind" | "map" | "key" | "value"> {
+  /** Every other value of the key wins, at whatever time it was set. */
+  readonly isDefault?: boolean | undefined;
+}
+
+/** Where an entry comes from. `kept`: it was restored from a file, or reissues an existing value. */
+export type Cause = "write" | "kept" | Arrival;
+
+/** What a replica needs of the rest of the peer. */
+export interface ReplicaSources extends EpochId, Pick<OwnerSources, "members" | "peer"> {
+  readonly signatures: Signatures;
+  readonly scheduler: WorkScheduler;
+  /** The time of the machine's clock. Unlike `now`, it goes back when a wrong clock is corrected. */
+  clockMs(now: number): number;
+  onStored(now: number, stored: StoredEntry, cause: Cause): void;
+  removed(stored: StoredEntry): void;
+  /** `stored.shown` will change to `next`. `peer`: the owner of a presence entry. */
+  showing(stored: StoredEntry, next: Entry | undefined, peer: PeerState | undefined): void;
+}
+
+/** Time of a default value, so that all others are newer. */
+const defaultTime = 1;
+/** Several peers may write the last allowed values at once. So others' values are taken up to twice the limits. */
+const othersFactor = 2;
+
+/**
+ * Applies local writes and remote entries to the store. A `latest` key never moves back in time, and the watcher is
+ * told before a visible value changes. Local writes are signed lazily, but always before they are sent.
+ *
+ * Specification: docs/internals/protocol/maps.md, "Conflict resolution".
+ */
+export class Replica {
+  readonly store = new EntryStore();
+  readonly owners: Owners;
+  /** Separate by kind, so that heavy presence churn cannot evict the tombstones of `latest` maps. */
+  readonly #tombstones = { latest: new Tombstones(), presence: new Tombstones() };
+  readonly #sources: ReplicaSources;
+  #unsigned: StoredEntry[] = [];
+  #defersSigning = false;
+  /** The latest time of this process's presence entries, and that of its last roster. */
+  #presenceTime = 0;
+  #rosterTime = 0;
+
+  constructor(sources: ReplicaSources) {
+    this.#sources = sources;
+    const { members, peer, scheduler } = sources;
+    this.owners = new Owners(
+      { members, peer, show: (stored) => this.#show(stored), remove: (stored) => this.#remove(stored) },
+      scheduler,
+    );
+  }
+
+  /** A write of the application. @returns the limit that refuses it, if one does */
+  set(now: number, request: EntryRequest): StoreLimit | undefined {
+    const { kind, map, key, value } = request;
+    const stored = this.store.get({ kind, map, key, origin: this.#sources.origin });
+    const known = stored?.entry;
+    const clockMs = this.#sources.clockMs(now);
+    if (kind === "presence" && value === undefined && known?.value === undefined) return undefined;
+    const isSet = known !== undefined && (known.value !== undefined || clockMs - known.time < tombstoneAgeMs);
+    if (request.isDefault && isSet) return undefined;
+    const time = Math.max(request.isDefault ? defaultTime : clockMs, (known?.time ?? 0) + 1);
+    const limit = this.store.exceeded(value, stored);
+    if (limit === undefined) this.#writeOwn(now, request, time, stored, "write");
+    return limit;
+  }
+
+  /** Adds an entry from this peer's file. No age and no limit keeps it out. */
+  restore(now: number, saved: Entry): void {
+    const stored = this.store.get(saved);
+    if (stored !== undefined) {
+      const known = stored.entry;
+      if (known.time === saved.time && haveSameValue(known, saved)) stored.isRestored = true;
+      else if (areRivalDefaults(known, saved)) this.#writeOwn(now, saved, defaultTime + 1, stored, "kept");
+      if (stored.entry.time >= saved.time) return;
+    }
+    const needsProof = this.#sources.signatures.isSigning === true && saved.proof === undefined;
+    const restored = needsProof
+      ? this.#writeOwn(now, saved, saved.time, stored, "kept")
+      : this.#put(now, saved, stored, "unchecked", "kept");
+    restored.isRestored = true;
+  }
+
+  /** Repeats a write of this process with a later time, if `older` would win because a clock was ahead. */
+  outdo(now: number, older: Entry): void {
+    const stored = this.store.get(older);
+    if (stored === undefined || stored.isRestored || !this.#isOwn(stored.entry)) return;
+    const { time } = stored.entry;
+    if (time !== defaultTime && time <= older.time) this.#writeOwn(now, stored.entry, older.time + 1, stored, "write");
+  }
+
+  /** Whether a neighbor's entry would change anything. `stored`: what the store has under its name. */
+  matters(now: number, entry: Entry, stored: StoredEntry | undefined): boolean {
+    if (entry.map.includes("\0") || !canBeOutdone(now, entry.time)) return false;
+    if (entry.kind === "presence" && entry.origin === this.#sources.origin) return this.#isGhost(entry, stored);
+    if (stored !== undefined && !this.#isNewer(entry, stored)) return false;
+    if (entry.kind === "presence" && this.owners.isOver(entry)) return false;
+    if (entry.value !== undefined) return this.store.exceeded(entry.value, stored, othersFactor) === undefined;
+    return stored !== undefined || !this.#tombstones[entry.kind].isOver(this.#sources.clockMs(now), entry.time);
+  }
+
+  /** Stores an authentic entry that {@link matters}, or overrides it with a write of this peer. */
+  take(now: number, arrival: Arrival, stored: StoredEntry | undefined, proof: ProofState): void {
+    const { entry } = arrival;
+    const { origin, signatures } = this.#sources;
+    if (entry.kind === "presence" && entry.origin === origin) {
+      this.#writeOwn(now, stored?.entry ?? { ...entry, value: undefined }, entry.time + 1, stored, "kept");
+    } else if (stored?.isRestored && areRivalDefaults(stored.entry, entry)) {
+      this.#writeOwn(now, stored.entry, defaultTime + 1, stored, "kept");
+    } else if (arrival.isEarly && entry.kind === "latest" && entry.proof === undefined && signatures.isSigning) {
+      // The network is adopting a secret, and will soon reject unsigned values. So reissue this one with a signature.
+      this.#writeOwn(now, entry, entry.time, stored, "kept");
+    } else this.#put(now, entry, stored, proof, arrival);
+  }
+
+  /** Signs an entry if it is unsigned. With `mustBeValid`, it removes one with a wrong signature. @returns the cost */
+  prove(stored: StoredEntry, mustBeValid: boolean): number {
+    const { signatures } = this.#sources;
+    const { entry, proof } = stored;
+    if (proof === "valid" || (proof === "unchecked" && !mustBeValid)) return 0;
+    stored.proof = "valid";
+    if (proof === "unchecked") {
+      if (signatures.verify(entry) !== "believed") this.#remove(stored);
+      return costs.verify;
+    }
+    stored.entry = signatures.sign(entry);
+    if (stored.shown === entry) stored.shown = stored.entry;
+    return costs.sign;
+  }
+
+  /** While a file is read, signing in advance would only delay `ready`. */
+  deferSigning(now: number, defers: boolean): void {
+    this.#defersSigning = defers;
+    if (this.#unsigned.length > 0) this.#sources.scheduler.start(now, this.#sources.signatures, () => this.#signAll());
+  }
+
+  /** Removes expired tombstones, and the entries of forgotten owners. */
+  tidy(now: number): void {
+    const { scheduler, clockMs } = this.#sources;
+    this.owners.tidy(now);
+    for (const tombstones of Object.values(this.#tombstones)) {
+      scheduler.start(now, tombstones, () => tombstones.collect(clockMs(now), (stored) => this.#remove(stored)));
+    }
+  }
+
+  /**
+   * Replaces this process's tombstones with rosters, if they number at least `tombstonesMin` and an eighth of its
+   * entries.
+   */
+  compact(now: number, tombstonesMin: number): void {
+    const own = this.owners.of(this.#sources);
+    if (own === undefined || own.tombstones < Math.max(tombstonesMin, own.entries.size / 8)) return;
+    this.#sources.scheduler.start(now, rosterMap, () =>
+      this.#writeRosters(own.entries, own.entries.size - own.tombstones),
+    );
+  }
+
+  *#writeRosters(entries: Iterable<StoredEntry>, count: number): Job {
+    const { origin, epoch, scheduler } = this.#sources;
+    // All writes from now on get a later time, so they need not be listed.
+    const time = ++this.#presenceTime;
+    this.#rosterTime = time;
+    const draft = new RosterDraft(count);
+    for (const { entry, word } of entries) {
+      if (entry.value !== undefined && entry.map !== rosterMap) draft.add(entry, word);
+      yield costs.entry;
+    }
+    for (const [key, value] of draft.rosters()) {
+      const roster: Entry = { kind: "presence", map: rosterMap, key, origin, epoch, time, value };
+      this.#put(scheduler.now, roster, this.store.get(roster), "unsigned", "write");
+      yield costs.entry + value.length / 16;
+    }
+    // Remove the tombstones within this job. Otherwise they would trigger another compaction.
+    for (const stored of entries) {
+      if (stored.entry.value === undefined && this.owners.isOver(stored.entry)) this.#remove(stored);
+      yield costs.entry;
+    }
+  }
+
+  /** Stores a value under this process's name. */
+  #writeOwn(
+    now: number,
+    { kind, map, key, value }: EntryRequest,
+    at: number,
+    stored: StoredEntry | undefined,
+    cause: Cause,
+  ): StoredEntry {
+    const { origin, epoch } = this.#sources;
+    const time = kind === "latest" ? at : Math.max(at, this.#rosterTime + 1);
+    if (kind === "presence") this.#presenceTime = Math.max(this.#presenceTime, time);
+    return this.#put(now, { kind, map, key, origin, epoch, time, value }, stored, "unsigned", cause);
+  }
+
+  #put(now: number, entry: Entry, known: StoredEntry | undefined, proof: ProofState, cause: Cause): StoredEntry {
+    const { signatures, scheduler } = this.#sources;
+    if (known !== undefined) this.#release(known, entry);
+    const stored = this.store.put(entry, known);
+    if (signatures.isSigning) {
+      const isDue = proof === "unsigned" && stored.proof !== "unsigned";
+      if (isDue && this.#unsigned.push(stored) === 1) scheduler.start(now, signatures, () => this.#signAll());
+      stored.proof = proof;
+    }
+    stored.isRestored = false;
+    if (entry.value === undefined) this.#tombstones[entry.kind].add(stored);
+    if (entry.kind === "presence") this.owners.add(now, stored);
+    this.#show(stored);
+    this.#sources.onStored(now, stored, cause);
+    return stored;
+  }
+
+  /** Signs entries in the background, so that a joining peer need not wait for that. */
+  *#signAll(): Job {
+    while (this.#unsigned.length > 0 && !this.#defersSigning) {
+      const entries = this.#unsigned;
+      this.#unsigned = [];
+      for (const stored of entries) yield costs.look + (stored.isRemoved ? 0 : this.prove(stored, false));
+    }
+  }
+
+  #remove(stored: StoredEntry): void {
+    this.#release(stored);
+    this.store.remove(stored);
+    this.#sources.removed(stored);
+  }
+
+  /** The current entry of a key is replaced by `successor`, or removed. */
+  #release(stored: StoredEntry, successor?: Entry): void {
+    const { kind, epoch, value } = stored.entry;
+    if (successor === undefined || (kind === "presence" && successor.epoch !== epoch)) this.#show(stored, false);
+    if (value === undefined) this.#tombstones[kind].delete(stored);
+    if (kind === "presence") this.owners.remove(stored, successor);
+  }
+
+  #show(stored: StoredEntry, stays = true): void {
+    const { entry, shown } = stored;
+    const owner = entry.kind === "presence" ? this.owners.of(entry) : undefined;
+    const counts = stays && entry.value !== undefined && entry.map !== rosterMap && owner?.isPresent !== false;
+    const next = counts ? entry : undefined;
+    // The same value under another signature is no change.
+    const isSame = next === shown || (next?.time === shown?.time && haveSameValue(next!, shown!));
+    if (!isSame) this.#sources.showing(stored, next, owner?.peer);
+    stored.shown = next;
+  }
+
+  #isOwn({ origin, epoch }: Entry): boolean {
+    return origin === this.#sources.origin && epoch === this.#sources.epoch;
+  }
+
+  /**
+   * Whether a presence entry with this peer's id misleads a peer of release 0.2, which reads no rosters and compares
+   * only times. It was untracked, or an earlier process wrote it with a clock that was ahead.
+   */
+  #isGhost(entry: Entry, stored: StoredEntry | undefined): boolean {
+    if (entry.map === rosterMap) return false;
+    if (stored === undefined) return this.#isOwn(entry) && entry.value !== undefined;
+    return !this.#isOwn(entry) && entry.time >= stored.entry.time;
+  }
+
+  #isNewer(entry: Entry, { entry: known, proof }: StoredEntry): boolean {
+    if (entry.kind === "presence" && entry.epoch !== known.epoch) {
+      return this.owners.isKnown(entry) || (!this.owners.isKnown(known) && entry.epoch > known.epoch);
+    }
+    if (entry.time !== known.time) return entry.time > known.time;
+    const isSigned = entry.proof !== undefined;
+    if (isSigned !== (known.proof !== undefined || proof === "unsigned")) return isSigned;
+    return entry.origin === known.origin ? entry.epoch > known.epoch : entry.origin > known.origin;
+  }
+}
+
+/** Whether two different defaults tie. The one from a file must win, so the caller reissues it with the next time. */
+function areRivalDefaults(one: Entry, other: Entry): boolean {
+  return one.time === defaultTime && other.time === defaultTime && !haveSameValue(one, other);
+}

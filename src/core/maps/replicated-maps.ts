@@ -1,0 +1,412 @@
+/**
+ * Replicates the shared maps, by moving entries between the local replica and the neighbors.
+ *
+ * Changes travel from neighbor to neighbor (`replication-stream.ts`). A newcomer gets a copy (`bootstrap.ts`).
+ * Anti-entropy repairs what is lost. `replica.ts` decides which entry wins.
+ */
+
+import { LegacyCopy } from "../../compat/core/maps/legacy-copy.js";
+import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
+import type { DigestSource } from "../anti-entropy/digest-index.js";
+import type { ComponentContext } from "../component.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import type { Copy, CopyOffer, CopyRequest, Entries, Entry } from "../model/message.js";
+import type { PeerEventOf, PeerSelf } from "../peer-events.js";
+import type { Timer, TimerHandler, TimerName } from "../timing/timers.js";
+import { longAgo } from "../timing/timers.js";
+import { costs, type Job, WorkScheduler } from "../timing/work-scheduler.js";
+import type { Writable } from "../writable.js";
+import { MapBootstrap } from "./bootstrap.js";
+import { rosterMap, type StoredEntry } from "./entry.js";
+import { Flushes } from "./flushes.js";
+import { unknownMaxMs } from "./owners.js";
+import { type Cause, type EntryRequest, Replica, type ReplicaSources } from "./replica.js";
+import { type CopySource, ReplicationStream } from "./replication-stream.js";
+import type { StoreLimit } from "./store.js";
+import { type Arrival, VerificationQueue } from "./verification-queue.js";
+
+/** Events of the shared maps. */
+export type MapsEvent =
+  | PeerEventOf<"entry" | "state-known">
+  /** A neighbor that should have checked an entry has passed on a forged one. */
+  | { readonly type: "misbehaved"; readonly neighbor: Neighbor };
+
+/** What the shared maps read from other components. */
+export interface MapsSources extends Pick<ReplicaSources, "members" | "peer" | "signatures" | "clockMs"> {
+  /** Whether this peer waits for a seed or a dialed peer. */
+  isSearching(): boolean;
+  /** Whether the directory has another present peer that is not an observer. */
+  hasOthers(): boolean;
+  /** Asks for a call of {@link ReplicatedMaps.work} in a later turn of the event loop. Default: a timer. */
+  readonly workLater?: (() => void) | undefined;
+}
+
+/** The application's side of the maps. It is called within inputs, so it must not give the core another one. */
+export interface MapsWatcher extends Pick<ReplicaSources, "showing"> {
+  /** {@link ReplicatedMaps.isReady} may have become true for some map. */
+  progressed(): void;
+}
+
+/** The shortest time between two sends of changes. Changes are collected meanwhile. */
+const holdMs = 20;
+/** How often outdated entries are removed. */
+const tidyMs = 60_000;
+/** This many tombstones of presence are replaced by rosters at once, without waiting for `tidy`. */
+const manyTombstones = 10_000;
+/** Release 0.2 needs tombstones. For this long after a link to such a peer, far more of them are kept. */
+const legacyMemoryMs = 3_600_000;
+const legacyTombstonesMax = 100_000;
+/** Anti-entropy pauses above this many unverified entries, because it would mostly fetch those again. */
+const arrivalsBusyMin = 256;
+/** Limit for the work on each neighbor's last changes, when this peer leaves. */
+const lastCostMax = 8_000;
+
+/**
+ * One peer's shared maps, with one replication stream per neighbor.
+ *
+ * After its start the peer copies the maps, then verifies the copied entries and waits for their owners' records. Then
+ * {@link isKnown} becomes true for good, and `state-known` is emitted.
+ *
+ * Specification: docs/internals/protocol/maps.md.
+ */
+export class ReplicatedMaps implements ReplicatedSet {
+  readonly #writable: Writable<ReplicatedMaps> = this;
+  readonly replica: Replica;
+  readonly flushes: Flushes;
+  #watcher: MapsWatcher | undefined;
+  /** Whether this peer has received all entries that existed when it joined. */
+  readonly isKnown: boolean = false;
+  readonly #id: PeerId;
+  readonly #sources: MapsSources;
+  readonly #io: ComponentContext<MapsEvent>;
+  readonly #sendTimer: Timer;
+  readonly #tidyTimer: Timer;
+  readonly #scheduler: WorkScheduler;
+  readonly #streams = new Map<Neighbor, ReplicationStream>();
+  readonly #unverified = new VerificationQueue();
+  readonly #bootstrap: MapBootstrap;
+  readonly #legacyCopies = new Map<Neighbor, LegacyCopy>();
+  /** Copies that wait until the files are read. */
+  readonly #postponed = new Map<ReplicationStream, CopyRequest["scope"]>();
+  #filesUnread = 0;
+  #sentAt = longAgo;
+  #legacyAt = longAgo;
+
+  constructor({ contact, epoch }: PeerSelf, sources: MapsSources, io: ComponentContext<MapsEvent>) {
+    this.#id = contact.id;
+    this.#sources = sources;
+    this.#io = io;
+    const addTimer = (name: TimerName, handler: TimerHandler): Timer =>
+      io.timers.add(name, (now) => {
+        handler(now);
+        this.#checkSynced(now);
+      });
+    this.#sendTimer = addTimer("send-entries", (now) => this.#sendChanges(now));
+    this.#tidyTimer = addTimer("tidy-entries", (now) => this.#tidy(now));
+    const workTimer = addTimer("work-on-entries", (now) => this.#scheduler.work(now));
+    const flushTimer = addTimer("expire-flushes", (now) => this.flushes.timeout(now));
+    this.#scheduler = new WorkScheduler(sources.workLater ?? ((now) => workTimer.set(now + 1)));
+    this.replica = new Replica({
+      ...sources,
+      origin: contact.id,
+      epoch,
+      scheduler: this.#scheduler,
+      onStored: (now, stored, cause) => this.#onStored(now, stored, cause),
+      removed: (stored) => this.flushes.untrack(stored),
+      showing: (stored, next, peer) => this.#watcher?.showing(stored, next, peer),
+    });
+    const count = (): number => this.size + this.#unverified.size;
+    const ended = (now: number): void => this.#checkSynced(now);
+    this.#bootstrap = new MapBootstrap({ count, isSearching: sources.isSearching, ended }, io);
+    const streams = (): Iterable<ReplicationStream> => this.#streams.values();
+    const keeps = ({ neighbor }: ReplicationStream): boolean => sources.peer(neighbor.contact.id)?.isObserver !== true;
+    const hasKeeper = (): boolean | undefined =>
+      [...streams()].some(keeps) || sources.hasOthers() || (this.#bootstrap.isDone ? false : undefined);
+    this.flushes = new Flushes({ timer: flushTimer, load: io.load, streams, keeps, hasKeeper });
+  }
+
+  /** Number of entries, deleted keys included. */
+  get size(): number {
+    return this.replica.store.size;
+  }
+
+  /** Like {@link isKnown}, for one map. If its entries still wait for their check, they go first from now on. */
+  isReady(kind: Entry["kind"], map: string): boolean {
+    if (this.isKnown) return true;
+    if (this.#unverified.prioritize(kind, map) || !this.#bootstrap.isDone) return false;
+    return kind === "latest" || this.replica.owners.isSettled;
+  }
+
+  /** All entries in no order, deleted keys included. */
+  *all(): Iterable<Entry> {
+    for (const { entry } of this.replica.store.all()) if (entry.map !== rosterMap) yield entry;
+  }
+
+  // Inputs of the application
+
+  /** Sets the one watcher of all maps. */
+  watch(watcher: MapsWatcher): void {
+    this.#watcher = watcher;
+  }
+
+  /** Sets a value for all peers. @returns the limit that refuses it, if one does */
+  set(now: number, request: EntryRequest): StoreLimit | undefined {
+    const limit = this.replica.set(now, request);
+    if (request.kind === "presence" && request.value === undefined) this.#compact(now, manyTombstones);
+    return limit;
+  }
+
+  /**
+   * A file is being read (true), or has been read (false). Copies for neighbors wait meanwhile, or they would be
+   * incomplete.
+   */
+  reading(now: number, isReading: boolean): void {
+    this.#filesUnread += isReading ? 1 : -1;
+    this.replica.deferSigning(now, this.#filesUnread > 0);
+    if (this.#filesUnread > 0) return;
+    for (const [stream, scope] of this.#postponed) this.#copy(now, stream, scope);
+    this.#postponed.clear();
+  }
+
+  /** Adds entries from this peer's file. `isOlder`: the file is older than all writes of this process. */
+  restore(now: number, entries: Iterable<Entry>, isOlder: boolean): void {
+    for (const entry of entries) {
+      if (isOlder) this.replica.outdo(now, entry);
+      this.replica.restore(now, entry);
+    }
+  }
+
+  /** Whether a neighbor is in the middle of reading many entries. */
+  isFeeding(now: number): boolean {
+    return [...this.#streams.values()].some((stream) => stream.isRead(now));
+  }
+
+  /** Sends the last changes, with a cost limit to protect the event loop. In virtual time there is no limit. */
+  leave(): void {
+    const costMax = this.#sources.workLater === undefined ? Number.POSITIVE_INFINITY : lastCostMax;
+    for (const stream of this.#streams.values()) stream.sendLast(costMax);
+  }
+
+  // Inputs of other components
+
+  /** There is no other peer, so there is nothing to wait for. */
+  onAlone(now: number): void {
+    this.flushes.onAlone();
+    this.#bootstrap.alone(now);
+  }
+
+  neighborUp(now: number, neighbor: Neighbor): void {
+    const stream = new ReplicationStream(neighbor, {
+      scheduler: this.#scheduler,
+      send: this.#io.send,
+      prove: (stored, mustBeValid) => this.replica.prove(stored, mustBeValid),
+      unconfirmed: this.flushes.unconfirmed,
+    });
+    this.#streams.set(neighbor, stream);
+    // A new stream starts with all unconfirmed writes, so its ack can complete the open flushes.
+    this.flushes.extend(stream);
+    stream.send(now);
+    this.#bootstrap.neighborUp(now, neighbor);
+    if (!stream.isLegacy || this.#bootstrap.isDone) return;
+    this.#legacyCopies.set(neighbor, new LegacyCopy((message) => this.#io.send(neighbor.link, message)));
+    this.#requestLegacyCopies(now);
+  }
+
+  neighborDown(now: number, neighbor: Neighbor): void {
+    const stream = this.#streams.get(neighbor);
+    if (stream === undefined) return;
+    if (stream.isLegacy) this.#legacyAt = now;
+    stream.end();
+    this.#streams.delete(neighbor);
+    this.#postponed.delete(stream);
+    this.#legacyCopies.delete(neighbor);
+    this.#bootstrap.onNeighborLost(now, neighbor);
+  }
+
+  /** The record or the status of a peer has changed. */
+  onMemberChanged(now: number, id: PeerId): void {
+    this.replica.owners.onMemberChanged(now, id);
+    this.#checkSynced(now);
+  }
+
+  /** A neighbor has answered the probe of its replication stream. */
+  onAck(now: number, neighbor: Neighbor, nonce: number): void {
+    this.flushes.onAck(now, this.#streams.get(neighbor)!, nonce);
+  }
+
+  receive(now: number, neighbor: Neighbor, message: Entries | Copy | CopyOffer | CopyRequest): void {
+    const stream = this.#streams.get(neighbor)!;
+    if (message.type === "copy-offer") this.#bootstrap.onOffer(now, neighbor, message);
+    else if (message.type === "copy-request") this.#copy(now, stream, message.scope);
+    else {
+      const isEarly = !this.#bootstrap.isDone;
+      const isNews = !isEarly || message.type === "entries";
+      for (const entry of message.entries) this.#onEntry(now, stream, { entry, from: neighbor, isNews, isEarly });
+      this.#legacyCopies.get(neighbor)?.received(message.entries);
+      if (message.type === "copy" || stream.isLegacy) stream.onCopyPage(message.entries.length);
+      if (message.isAll) this.#onCopyComplete(now, stream);
+    }
+    this.#checkSynced(now);
+  }
+
+  /** Does one slice of the long work. */
+  work(now: number): void {
+    this.#scheduler.work(now);
+    this.#checkSynced(now);
+  }
+
+  // Anti-entropy
+
+  /** See {@link ReplicatedSet}. */
+  digestsFor(neighbor: Neighbor): DigestSource | undefined {
+    const stream = this.#streams.get(neighbor)!;
+    if (!this.#bootstrap.isDone) return this.#legacyCopies.get(neighbor)?.versions;
+    if (stream.isBusy || this.#unverified.early > 0 || this.#unverified.size > arrivalsBusyMin) return undefined;
+    return this.replica.store.index[stream.isLegacy ? "unsalted" : "digests"];
+  }
+
+  /** See {@link ReplicatedSet}. Returns 0 bytes, because the stream has its own flow control. */
+  tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number {
+    const stream = this.#streams.get(neighbor)!;
+    if (isAll) {
+      if (this.#bootstrap.isDone && (stream.isLegacy || this.size > 0)) this.#copy(now, stream, "known");
+      return 0;
+    }
+    if (this.#legacyCopies.get(neighbor)?.asked(now, ids)) this.#bootstrap.onCopyComplete(now, neighbor);
+    for (const id of ids) {
+      const stored = this.replica.store.index.get(id);
+      if (stored !== undefined && this.#isWithin("known", stored.entry)) stream.add(stored);
+    }
+    stream.send(now);
+    return 0;
+  }
+
+  /** See {@link ReplicatedSet}. */
+  askForAll(neighbor: Neighbor): boolean {
+    const { isLegacy } = this.#streams.get(neighbor)!;
+    if (!isLegacy) this.#io.send(neighbor.link, { type: "copy-request", scope: "known" });
+    return !isLegacy;
+  }
+
+  #copy(now: number, stream: ReplicationStream, scope: CopyRequest["scope"]): void {
+    if (this.#filesUnread > 0) this.#postponed.set(stream, scope);
+    else stream.copy(now, this.#entriesWithin(scope));
+  }
+
+  /**
+   * Handles the end of a neighbor's copy. Anti-entropy sends a copy only to the side with far fewer entries. If most of
+   * them are obsolete here, the sender would never learn that, so it gets a copy in return.
+   */
+  #onCopyComplete(now: number, stream: ReplicationStream): void {
+    const isMostlyOver = stream.takeReceivedCount() > 2 * (this.size + this.#unverified.size);
+    if (!this.#bootstrap.isDone) this.#bootstrap.onCopyComplete(now, stream.neighbor);
+    else if (isMostlyOver) this.#copy(now, stream, "known");
+  }
+
+  *#entriesWithin(scope: CopyRequest["scope"]): CopySource {
+    // Unverified entries go first. One that is verified during the iteration is then found in the store.
+    if (scope === "all") yield* this.#unverified.all();
+    for (const stored of this.replica.store.all()) yield this.#isWithin(scope, stored.entry) ? stored : undefined;
+  }
+
+  /** Whether a copy includes an entry. The presence of forgotten peers is left out, or it would circulate forever. */
+  #isWithin(scope: CopyRequest["scope"], entry: Entry): boolean {
+    if (scope === "own") return entry.origin === this.#id;
+    if (entry.kind === "latest") return true;
+    const { owners } = this.replica;
+    if (!owners.isKnown(entry)) return scope === "all" && !this.isKnown;
+    return scope === "known" || owners.of(entry)!.isPresent;
+  }
+
+  #onEntry(now: number, stream: ReplicationStream, arrival: Arrival): void {
+    const { entry } = arrival;
+    // A neighbor that reads rosters needs no new tombstone for what this process has untracked.
+    const isOwn = entry.kind === "presence" && entry.origin === this.#id && this.replica.owners.isKnown(entry);
+    if (isOwn && !stream.isLegacy && this.replica.owners.isOver(entry)) return;
+    const stored = this.replica.store.get(entry);
+    if (!this.replica.matters(now, entry, stored)) {
+      const hasIt = stored?.entry.time === entry.time && stored.entry.origin === entry.origin;
+      if (hasIt && !this.flushes.unconfirmed.has(stored)) stream.skip(stored);
+    } else if (!this.#sources.signatures.isSigning || entry.proof === undefined) this.#verify(now, arrival, stored);
+    // The neighbor wrote this entry, and the connection has authenticated it. So the signature needs no check.
+    else if (entry.origin === stream.neighbor.contact.id) this.replica.take(now, arrival, stored, "unchecked");
+    else {
+      this.#unverified.add(arrival);
+      this.#scheduler.start(now, this.#unverified, () => this.#checkArrivals());
+    }
+  }
+
+  *#checkArrivals(): Job {
+    while (this.#unverified.size > 0) {
+      const { now } = this.#scheduler;
+      const arrival = this.#unverified.take();
+      const stored = this.replica.store.get(arrival.entry);
+      const matters = this.replica.matters(now, arrival.entry, stored);
+      if (matters) this.#verify(now, arrival, stored);
+      yield matters ? costs.verify : costs.entry;
+    }
+  }
+
+  #verify(now: number, arrival: Arrival, stored: StoredEntry | undefined): void {
+    const verdict = this.#sources.signatures.verify(arrival.entry);
+    if (verdict === "believed") this.replica.take(now, arrival, stored, "valid");
+    else if (verdict === "forged" && this.#streams.get(arrival.from)?.isLegacy) {
+      this.#io.emit(now, { type: "misbehaved", neighbor: arrival.from });
+    }
+  }
+
+  #onStored(now: number, stored: StoredEntry, cause: Cause): void {
+    const { entry } = stored;
+    const arrival = typeof cause === "object" ? cause : undefined;
+    if (cause === "write") this.flushes.track(stored);
+    else this.flushes.untrack(stored);
+    for (const stream of this.#streams.values()) {
+      const { neighbor } = stream;
+      const isWriter = neighbor.contact.id === entry.origin && neighbor.epoch === entry.epoch;
+      if (arrival?.isNews === false || neighbor === arrival?.from || isWriter) continue;
+      stream.add(stored, cause === "write");
+      // A roster stands in for tombstones that a flush waits for.
+      if (cause === "write" && entry.map === rosterMap) this.flushes.extend(stream);
+    }
+    if (this.#streams.size > 0) this.#sendTimer.setBy(Math.max(now, this.#sentAt + holdMs));
+    this.#tidyLater(now);
+    if (entry.map !== rosterMap) this.#io.emit(now, { type: "entry", entry });
+  }
+
+  #sendChanges(now: number): void {
+    this.#sentAt = now;
+    for (const stream of this.#streams.values()) stream.send(now);
+    this.#requestLegacyCopies(now);
+  }
+
+  #requestLegacyCopies(now: number): void {
+    for (const copy of this.#legacyCopies.values()) {
+      if (copy.dueAt <= now) copy.request(now);
+      this.#sendTimer.setBy(copy.dueAt);
+    }
+  }
+
+  #tidy(now: number): void {
+    if (this.size > 0) this.#tidyLater(now);
+    this.replica.tidy(now);
+    this.#compact(now, 1);
+  }
+
+  /** Runs sooner during the initial sync, which may be waiting for the record of an owner that all have forgotten. */
+  #tidyLater(now: number): void {
+    this.#tidyTimer.setBy(now + (this.isKnown ? tidyMs : unknownMaxMs));
+  }
+
+  #compact(now: number, tombstonesMin: number): void {
+    for (const { isLegacy } of this.#streams.values()) if (isLegacy) this.#legacyAt = now;
+    this.replica.compact(now, now - this.#legacyAt < legacyMemoryMs ? legacyTombstonesMax : tombstonesMin);
+  }
+
+  #checkSynced(now: number): void {
+    if (this.isKnown || !this.#bootstrap.isDone) return;
+    this.#legacyCopies.clear();
+    this.#writable.isKnown = this.#unverified.early === 0 && this.replica.owners.isSettled;
+    this.#watcher?.progressed();
+    if (this.isKnown) this.#io.emit(now, { type: "state-known" });
+  }
+}

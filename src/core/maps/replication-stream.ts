@@ -1,0 +1,251 @@
+/**
+ * Sends entries to one neighbor, in pages, as fast as the neighbor reads them.
+ *
+ * A probe follows the pages. Links keep their order, so its ack confirms them, and opens the window for more. Peers of
+ * release 0.2 answer probes too.
+ */
+
+import { Queue } from "../collections/queue.js";
+import { streamNonceMin } from "../links/probe-nonces.js";
+import { isCapable, type Neighbor } from "../model/identity.js";
+import { copiesCapability, type Entry, type Message } from "../model/message.js";
+import { longAgo } from "../timing/timers.js";
+import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.js";
+import type { Writable } from "../writable.js";
+import { bytesOf, pageMaxBytes, rosterMap, StoredEntry } from "./entry.js";
+
+/** Limit for unconfirmed bytes. It is far below the size at which a link counts as congested. */
+const windowMaxBytes = 262_144;
+/** Each entry counts as at least this size, because the receiver's work also depends on the number of entries. */
+const entryMinBytes = 768;
+/**
+ * A neighbor counts as reading for this long after an ack. A full copy gets longer, as this peer may be its only
+ * source.
+ */
+const readingMs = 1_000;
+const copyReadingMs = 5_000;
+
+/** The entries of a copy. Undefined stands for one that was looked at and left out. */
+export type CopySource = Iterator<StoredEntry | Entry | undefined, void, void>;
+
+/** What a stream needs from the maps. */
+export interface StreamSources {
+  readonly scheduler: WorkScheduler;
+  send(link: Neighbor["link"], message: Message): void;
+  /** Signs an entry if it is unsigned. With `mustBeValid`, it removes one with a wrong signature. @returns the cost */
+  prove(stored: StoredEntry, mustBeValid: boolean): number;
+  /** This peer's writes that no other peer has confirmed. */
+  readonly unconfirmed: ReadonlySet<StoredEntry>;
+}
+
+/** What the ack of a probe confirms. */
+interface Mark {
+  readonly nonce: number;
+  readonly position: number;
+  readonly bytes: number;
+  readonly writes: readonly (readonly [StoredEntry, Entry])[];
+}
+
+/**
+ * The entries on their way to one neighbor: a queue of changes, and at most one copy.
+ *
+ * Positions count the changes that were ever queued, and the confirmed position never passes the sent one. The stream
+ * is idle, sending, or blocked by its window, until {@link end} stops it for good.
+ *
+ * Specification: docs/internals/protocol/maps.md, "Flow control".
+ */
+export class ReplicationStream {
+  readonly #writable: Writable<ReplicationStream> = this;
+  readonly neighbor: Neighbor;
+  /** Whether the neighbor runs release 0.2: it knows no copies and no rosters, and hangs up at a wrong signature. */
+  readonly isLegacy: boolean;
+  /** The position after this peer's last write. */
+  readonly writtenPosition: number = 0;
+  readonly confirmedPosition: number = 0;
+  /** When the neighbor last confirmed something. */
+  readonly confirmedAt: number = longAgo;
+  /** Number of entries so far in the copy that the neighbor sends. */
+  #receivedCount = 0;
+  readonly #sources: StreamSources;
+  readonly #slotBit: number;
+  readonly #waiting = new Queue<StoredEntry>();
+  #position = 0;
+  /** The position after the writes that waited when the link came up. */
+  readonly #backlogPosition: number;
+  #copy: CopySource | undefined;
+  #copyAt = longAgo;
+  readonly #marks: Mark[] = [];
+  #lastMark: Mark = { nonce: streamNonceMin, position: 0, bytes: 0, writes: [] };
+  #writes: [StoredEntry, Entry][] = [];
+  #sentBytes = 0;
+  #confirmedBytes = 0;
+  #windowBytes = windowMaxBytes;
+  #job: Job | undefined;
+  #isEnded = false;
+
+  constructor(neighbor: Neighbor, sources: StreamSources) {
+    this.neighbor = neighbor;
+    this.isLegacy = !isCapable(neighbor, copiesCapability);
+    this.#sources = sources;
+    this.#slotBit = 1 << neighbor.slot;
+    for (const stored of sources.unconfirmed) this.add(stored, true);
+    this.#backlogPosition = this.writtenPosition;
+  }
+
+  /** Whether a copy is under way, or the backlog exceeds the window. */
+  get isBusy(): boolean {
+    return this.#copy !== undefined || this.#waiting.size * entryMinBytes > windowMaxBytes || !this.#hasCapacity;
+  }
+
+  /** Whether the neighbor is in the middle of reading many entries. */
+  isRead(now: number): boolean {
+    if (this.#copy === undefined) return this.isBusy && now - this.confirmedAt < readingMs;
+    return now - Math.max(this.confirmedAt, this.#copyAt) < copyReadingMs;
+  }
+
+  /**
+   * Whether a copy covers the initial backlog. Every copy includes this peer's own writes, so they need not be sent
+   * twice.
+   */
+  get #copyTakesBacklog(): boolean {
+    return this.#copy !== undefined && this.#position < this.#backlogPosition;
+  }
+
+  get #hasCapacity(): boolean {
+    return !this.#isEnded && this.#sentBytes - this.#confirmedBytes < this.#windowBytes;
+  }
+
+  /** Adds a change. A key that changes again while it waits is sent once. `isWrite`: it must be confirmed. */
+  add(stored: StoredEntry, isWrite = false): void {
+    if ((stored.queuedSlots & this.#slotBit) === 0) this.#waiting.push(stored);
+    stored.queuedSlots |= this.#slotBit;
+    if (isWrite) this.#writable.writtenPosition = this.#position + this.#waiting.size;
+  }
+
+  /** The neighbor needs this entry no longer. */
+  skip(stored: StoredEntry): void {
+    stored.queuedSlots &= ~this.#slotBit;
+  }
+
+  /** Sends these entries as a copy, in place of one that is under way. */
+  copy(now: number, source: CopySource): void {
+    this.#copy = source;
+    this.#copyAt = now;
+    this.send(now);
+  }
+
+  /** Starts to send what waits. */
+  send(now: number): void {
+    if (this.#job !== undefined || (this.#waiting.size === 0 && this.#copy === undefined)) return;
+    const job = this.#sendAll();
+    this.#job = job;
+    this.#sources.scheduler.start(now, job, () => job);
+  }
+
+  /** Sends waiting changes at once, because this peer leaves. It stops at this cost. */
+  sendLast(costMax: number): void {
+    this.#copy = undefined;
+    this.#windowBytes = Number.POSITIVE_INFINITY;
+    const job = this.#job ?? this.#sendAll();
+    for (let spent = 0, step = job.next(); !step.done; step = job.next()) {
+      spent += step.value;
+      if (spent > costMax) this.#windowBytes = 0;
+    }
+  }
+
+  /** The ack of a probe has come. @returns this peer's writes that it confirms, each with the entry that was sent */
+  onAck(now: number, nonce: number): Mark["writes"] {
+    if (this.#marks[0]?.nonce !== nonce) return [];
+    const { position, bytes, writes } = this.#marks.shift()!;
+    const wasFull = !this.#hasCapacity;
+    this.#writable.confirmedPosition = position;
+    this.#confirmedBytes = bytes;
+    this.#writable.confirmedAt = now;
+    if (wasFull) this.send(now);
+    return writes;
+  }
+
+  /** Counts the entries of a page of the neighbor's copy. */
+  onCopyPage(count: number): void {
+    this.#receivedCount += count;
+  }
+
+  /** Returns the size of the copy that the neighbor has completed, and starts counting the next. */
+  takeReceivedCount(): number {
+    const count = this.#receivedCount;
+    this.#receivedCount = 0;
+    return count;
+  }
+
+  /** The link is gone. Another neighbor may get its slot. */
+  end(): void {
+    this.#isEnded = true;
+    for (const stored of this.#waiting.takeAll()) this.skip(stored);
+  }
+
+  /** Changes and the copy take turns, so that neither waits for all of the other. */
+  *#sendAll(): Job {
+    while (this.#hasCapacity && (this.#waiting.size > 0 || this.#copy !== undefined)) {
+      const { entries } = yield* this.#page(this.#changes());
+      if (entries.length > 0) this.#sendFrame({ type: "entries", isAll: false, entries });
+      const copy = this.#copy;
+      if (copy !== undefined) {
+        const page = yield* this.#page(copy);
+        const isAll = page.isLast && copy === this.#copy;
+        if (isAll) this.#copy = undefined;
+        this.#sendFrame({ type: this.isLegacy ? "entries" : "copy", isAll, entries: page.entries });
+      }
+      this.#probeIfDue();
+    }
+    this.#job = undefined;
+  }
+
+  *#changes(): CopySource {
+    while (this.#waiting.size > 0 && !this.#copyTakesBacklog) {
+      const stored = this.#waiting.shift()!;
+      const isWanted = (stored.queuedSlots & this.#slotBit) !== 0;
+      this.#position++;
+      this.skip(stored);
+      yield isWanted ? stored : undefined;
+    }
+  }
+
+  *#page(source: CopySource): Generator<number, { entries: Entry[]; isLast: boolean }, void> {
+    const entries: Entry[] = [];
+    for (let bytes = 0; bytes < pageMaxBytes; ) {
+      const { done, value } = source.next();
+      if (done) return { entries, isLast: true };
+      const stored = value instanceof StoredEntry && !value.isRemoved ? value : undefined;
+      const cost = stored === undefined ? 0 : this.#sources.prove(stored, this.isLegacy);
+      const entry = value instanceof StoredEntry ? (value.isRemoved ? undefined : value.entry) : value;
+      if (stored !== undefined && this.#sources.unconfirmed.has(stored)) this.#writes.push([stored, stored.entry]);
+      if (stored !== undefined && this.#copyTakesBacklog) this.skip(stored);
+      if (entry === undefined || (this.isLegacy && entry.map === rosterMap)) {
+        yield cost + costs.look;
+        continue;
+      }
+      const itsBytes = bytesOf(entry);
+      entries.push(entry);
+      bytes += itsBytes;
+      this.#sentBytes += Math.max(entryMinBytes, itsBytes);
+      yield cost + costs.entry * Math.ceil(itsBytes / entryMinBytes);
+    }
+    return { entries, isLast: false };
+  }
+
+  /**
+   * Requests an ack after own writes, or after a quarter of the window. Forwarded changes alone need none before that.
+   */
+  #probeIfDue(): void {
+    const { nonce, position, bytes } = this.#lastMark;
+    if (position >= this.writtenPosition && this.#sentBytes - bytes < windowMaxBytes / 4) return;
+    this.#lastMark = { nonce: nonce + 1, position: this.#position, bytes: this.#sentBytes, writes: [] };
+    this.#marks.push({ ...this.#lastMark, writes: this.#writes });
+    this.#writes = [];
+    this.#sendFrame({ type: "probe", nonce: nonce + 1 });
+  }
+
+  #sendFrame(message: Message): void {
+    if (!this.#isEnded) this.#sources.send(this.neighbor.link, message);
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * Entries that wait for the check of their signature. Checking takes far longer than receiving. So maps take turns, and
+ * those that the application waits for go first: a small map does not wait for a large one.
+ */
+
+import { Queue } from "../collections/queue.js";
+import type { Neighbor } from "../model/identity.js";
+import type { Entry } from "../model/message.js";
+import type { Writable } from "../writable.js";
+import { bytesOf } from "./entry.js";
+
+/** An entry from a neighbor. */
+export interface Arrival {
+  readonly entry: Entry;
+  readonly from: Neighbor;
+  /** Whether other neighbors may lack it. */
+  readonly isNews: boolean;
+  /** Whether it came before the end of the initial sync. */
+  readonly isEarly: boolean;
+}
+
+interface MapQueue {
+  readonly name: string;
+  readonly arrivals: Queue<Arrival>;
+  early: number;
+}
+
+/** Limit for queued changes. Further ones are dropped, and anti-entropy fetches them later. */
+const newsMaxBytes = 67_108_864;
+/** Limit for the queue during the initial sync. A copy of maps within their limits is smaller. */
+const allMaxBytes = 2 ** 32;
+
+/**
+ * Queues unverified entries, in arrival order per map.
+ *
+ * Specification: docs/internals/protocol/maps.md, "Initial sync".
+ */
+export class VerificationQueue {
+  readonly #writable: Writable<VerificationQueue> = this;
+  readonly size: number = 0;
+  /** Number of queued entries that are {@link Arrival.isEarly}. */
+  readonly early: number = 0;
+  readonly #queues = new Map<string, MapQueue>();
+  readonly #wanted = new Set<MapQueue>();
+  #turns = this.#queues.values();
+  #bytes = 0;
+
+  add(arrival: Arrival): void {
+    if (this.#bytes > (arrival.isEarly ? allMaxBytes : newsMaxBytes)) return;
+    const name = `${arrival.entry.kind} ${arrival.entry.map}`;
+    const queue = this.#queues.get(name) ?? { name, arrivals: new Queue(), early: 0 };
+    this.#queues.set(name, queue);
+    queue.arrivals.push(arrival);
+    this.#tally(queue, arrival, 1);
+  }
+
+  /** Whether early entries of a map wait. If so, that map goes first from now on. */
+  prioritize(kind: Entry["kind"], map: string): boolean {
+    const queue = this.#queues.get(`${kind} ${map}`);
+    if (queue === undefined || queue.early === 0) return false;
+    this.#wanted.add(queue);
+    return true;
+  }
+
+  /** Takes the next entry. There must be one. */
+  take(): Arrival {
+    const queue = this.#nextQueue();
+    const arrival = queue.arrivals.shift()!;
+    this.#tally(queue, arrival, -1);
+    if (this.#wanted.delete(queue) && queue.early > 0) this.#wanted.add(queue);
+    if (queue.arrivals.size === 0) this.#queues.delete(queue.name);
+    return arrival;
+  }
+
+  /** The entries that wait now. It may leave out those that are taken during the iteration. */
+  *all(): Iterable<Entry> {
+    for (const { arrivals } of [...this.#queues.values()]) for (const { entry } of arrivals.toArray()) yield entry;
+  }
+
+  #nextQueue(): MapQueue {
+    const queue = this.#wanted.values().next().value ?? this.#turns.next().value;
+    if (queue !== undefined) return queue;
+    this.#turns = this.#queues.values();
+    return this.#turns.next().value!;
+  }
+
+  #tally(queue: MapQueue, { entry, isEarly }: Arrival, sign: 1 | -1): void {
+    this.#writable.size += sign;
+    this.#bytes += sign * bytesOf(entry);
+    if (!isEarly) return;
+    queue.early += sign;
+    this.#writable.early += sign;
+  }
+}

@@ -1,0 +1,30 @@
+import type { PeerId } from "./identity.js";
+import type { Summary } from "./message.js";
+import type { Accusation, PeerRecord, PeerStatus } from "./record.js";
+
+/** What other components read from the directory. */
+export interface Members {
+  /** Peers that can accuse another peer. 1 if directories hold neighbors only: then each peer judges alone. */
+  readonly possibleAccusers: number;
+  /** Number of peers that are alive or suspect. */
+  readonly present: number;
+  /** The digest of the directory, as a frame. */
+  readonly summary: Summary;
+  get(id: PeerId): PeerRecord | undefined;
+  /** All records, those of ended peers included. */
+  records(): Iterable<PeerRecord>;
+  /** Undefined for an unknown peer. */
+  statusOf(id: PeerId): PeerStatus | undefined;
+  /** Whether a peer is alive or suspect. */
+  isPresent(id: PeerId): boolean;
+  /** The accusations behind a suspicion or a death. */
+  accusationsOf(id: PeerId): readonly Accusation[];
+  /** The next record in an endless cycle over all peers, dead and left ones included. Undefined if there is none. */
+  next(): PeerRecord | undefined;
+}
+
+/**
+ * In a network of up to this many peers, connections stay open and dials are not rate-limited. The handshakes of all 78
+ * connections take a quarter of a second of CPU time.
+ */
+export const smallNetworkMax = 13;

@@ -1,0 +1,34 @@
+/**
+ * Signatures prove who said something. Neighbors pass on what others say about themselves, whom they accuse, and what
+ * they publish. In a network with a secret, each peer signs all that, so no member can speak in another's name.
+ *
+ * The driver makes the signatures: see `net/security/`. `wiring/batch-verifier.ts` checks batches as they arrive.
+ */
+import type { Batch } from "./batch.js";
+import type { Direct, Entry, TopicPage } from "./message.js";
+import type { Accusation, PeerRecord } from "./record.js";
+
+/** What others pass on in a peer's name. */
+export type Statement = PeerRecord | Accusation | Batch | Direct | Entry | TopicPage;
+
+/**
+ * The result of a check. `ignored`: the statement may be true but lacks proof, for example if its origin has no secret
+ * yet. `forged`: the neighbor that passed it on is an attacker.
+ */
+export type Verdict = "believed" | "ignored" | "forged";
+
+/** Signs a peer's own statements, and checks those of others. */
+export interface Signatures {
+  /** Whether `sign` and `verify` do anything, and so take time. Default: false. */
+  readonly isSigning?: boolean;
+  /** Adds the signature to one of this peer's own statements. */
+  sign<Own extends Statement>(statement: Own): Own;
+  /** Takes a tenth of a millisecond, so cheaper checks should come first. */
+  verify(statement: Statement): Verdict;
+}
+
+/** For networks without a secret: nothing is signed, and everything is accepted. */
+export const noSignatures: Signatures = {
+  sign: (statement) => statement,
+  verify: () => "believed",
+};

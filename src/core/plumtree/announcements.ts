@@ -1,0 +1,241 @@
+/**
+ * Announcements are the lazy half of the broadcast: they tell neighbors which messages this peer has.
+ *
+ * All announcements for a neighbor wait, and go out in one message. Whatever the neighbor has announced itself is
+ * removed. An announcement is also a question: "this is all I have, what do I lack?" A neighbor that still holds an
+ * older announcement for the sender answers with it at once.
+ * While no message is missing, announcements are useless, so they are rare and large. After a missing message or a lost
+ * neighbor they are frequent.
+ */
+
+import type { BroadcastConfig } from "../config.js";
+import { bySlot, type Neighbor, type PeerId } from "../model/identity.js";
+import type { Announcement } from "../model/message.js";
+import { never, type Timer, type TimerHandler } from "../timing/timers.js";
+import type { Timing } from "../timing/timing.js";
+
+/** The longest wait of an announcement while no message is missing. */
+export const calmMs = 8_000;
+/** The longest wait of an announcement right after a message was missing here, or a neighbor was lost. */
+const restlessMs = 250;
+/** How long announcements stay frequent after a missing message or a lost neighbor. */
+const unrestMs = 10_000;
+/** Full batches of announcements wait at least this long. */
+const pauseMs = 100;
+/** Neighbors wait out a backlog before they ask, so announcements may wait for it too, up to this long. */
+const backlogMaxMs = 2_000;
+/** Entries kept for all neighbors together. The oldest are dropped: reconciliation finds those messages. */
+export const announcementsMax = 1_024;
+
+type Entry = { -readonly [Name in keyof Announcement]: Announcement[Name] };
+
+/** Consecutive messages of one epoch, announced together. */
+interface Run extends Entry {
+  /** Neighbors that do not know of it yet, ordered by slot. */
+  untold: readonly Neighbor[];
+  /** When its first message arrived. */
+  readonly since: number;
+}
+
+/** The most entries in one `ihave`. The oldest are left out. */
+export const entriesMax = 1_024;
+/** Runs searched for the one that a message continues. This many peers may publish in turns. */
+const lookBack = 8;
+/** The most steps for removing what a neighbor has announced. More would cost more than it saves. */
+const strikeStepsMax = 16_384;
+
+/** The announcements for one neighbor. */
+interface Waiting {
+  readonly neighbor: Neighbor;
+  /** Messages that wait: an upper bound. */
+  count: number;
+  /** When the first of them began to wait. */
+  since: number;
+  flushAt: number;
+  /** True until the first announcement to this neighbor. */
+  isNew: boolean;
+}
+
+/** All announcements that wait. */
+export class Announcements {
+  readonly #timing: Timing;
+  readonly #timer: Timer;
+  readonly #batchCount: number;
+  readonly #waiting: Waiting[] = [];
+  #runs: Run[] = [];
+  #unrestUntil = Number.NEGATIVE_INFINITY;
+
+  /**
+   * @param jitter - 0 to 1, different for each peer, so that neighbors do not announce at the same time
+   * @param send - sends the announcements that are {@link due}
+   */
+  constructor(config: BroadcastConfig, jitter: number, timing: Timing, send: TimerHandler) {
+    this.#timing = timing;
+    this.#timer = timing.timers.add("send-announcements", send);
+    this.#batchCount = Math.max(1, Math.round(config.ihaveBatchCount * (0.75 + jitter / 2)));
+  }
+
+  /** Adds a batch to the announcements for some neighbors, which must be ordered by slot. */
+  add(
+    now: number,
+    neighbors: readonly Neighbor[],
+    { origin, epoch, seq, count }: Omit<Announcement, "tree">,
+    tree: PeerId,
+  ): void {
+    if (neighbors.length === 0) return;
+    // The first message of an epoch continues no run.
+    const run = seq === 1 ? undefined : this.#runBefore(neighbors, { origin, epoch, seq, tree });
+    if (run !== undefined) run.count += count;
+    else {
+      if (this.#runs.length >= announcementsMax) this.#runs.splice(0, announcementsMax / 4);
+      this.#runs.push({ origin, epoch, seq, count, tree, untold: neighbors, since: now });
+    }
+    for (const neighbor of neighbors) {
+      const waiting = this.#waitingOf(neighbor);
+      const isHasty = now < this.#unrestUntil || waiting.isNew;
+      const before = waiting.count;
+      waiting.count += count;
+      if (before === 0) {
+        waiting.since = now;
+        this.#flushBy(waiting, now + (isHasty ? this.#restlessMs(now) : calmMs));
+      }
+      if (before < this.#batchCount && waiting.count >= this.#batchCount) {
+        this.#flushBy(waiting, Math.max(now, waiting.since + pauseMs));
+      }
+    }
+  }
+
+  /** The recent run that a message continues. Compares numbers before names, because that is faster. */
+  #runBefore(
+    neighbors: readonly Neighbor[],
+    { origin, epoch, seq, tree }: Omit<Announcement, "count">,
+  ): Run | undefined {
+    const runs = this.#runs;
+    for (let i = runs.length - 1, end = Math.max(0, runs.length - lookBack); i >= end; i--) {
+      const run = runs[i]!;
+      if (run.seq + run.count !== seq) continue;
+      if (run.epoch !== epoch || run.origin !== origin || run.tree !== tree) continue;
+      if (run.untold.length === neighbors.length && run.untold.every((one, k) => one === neighbors[k])) return run;
+    }
+    return undefined;
+  }
+
+  #flushBy(waiting: Waiting, wantedAt: number): void {
+    const at = Math.max(wantedAt, waiting.since + Math.min(backlogMaxMs, this.#timing.delays.backlogMs));
+    if (at >= waiting.flushAt) return;
+    waiting.flushAt = at;
+    this.#timer.setBy(this.#timing.load.coalesce(at));
+  }
+
+  /** A message was missing, or a neighbor was lost: announce often for a while, beginning with all that waits now. */
+  unrest(now: number): void {
+    this.#unrestUntil = now + unrestMs;
+    for (const waiting of this.#waiting) if (waiting.count > 0) this.#flushBy(waiting, now + this.#restlessMs(now));
+  }
+
+  /** Near neighbors are told within a few round trips at first. Were it to stay so, each message would cost a write. */
+  #restlessMs(now: number): number {
+    const sinceMs = now < this.#unrestUntil ? now - (this.#unrestUntil - unrestMs) : 0;
+    return Math.max(this.#timing.delays.gossipMs(restlessMs), Math.floor(sinceMs / 4));
+  }
+
+  /** The neighbors that must get their announcements now. The caller must {@link take} these. */
+  due(now: number): Neighbor[] {
+    let next = never;
+    for (const { flushAt } of this.#waiting) if (flushAt > now && flushAt < next) next = flushAt;
+    this.#timer.set(this.#timing.load.coalesce(next));
+    return this.#waiting.filter(({ flushAt }) => flushAt <= now).map(({ neighbor }) => neighbor);
+  }
+
+  /** Removes the announcements for a neighbor. @returns the newest of them, at most {@link entriesMax} */
+  take(neighbor: Neighbor): Announcement[] {
+    const entries: Entry[] = [];
+    for (const run of this.#runs) {
+      if (!run.untold.includes(neighbor)) continue;
+      append(entries, run);
+      run.untold = without(run.untold, neighbor);
+    }
+    this.#runs = this.#runs.filter(({ untold }) => untold.length > 0);
+    const waiting = this.#waitingOf(neighbor);
+    waiting.isNew = false;
+    waiting.count = 0;
+    waiting.flushAt = never;
+    return entries.slice(-entriesMax);
+  }
+
+  /**
+   * A neighbor has sent all its announcements, so it need not be told of these messages. It lacks the rest. If the
+   * oldest of those arrived here before `settledBefore`, the neighbor is told at once.
+   */
+  heard(now: number, neighbor: Neighbor, entries: readonly Announcement[], settledBefore: number): void {
+    const waiting = this.#waitingOf(neighbor);
+    if (waiting.count === 0) return;
+    if (entries.length * this.#runs.length <= strikeStepsMax) {
+      const origins = this.#runs.map(({ origin }) => origin);
+      for (const entry of entries) this.#strikeOff(neighbor, entry, origins);
+    }
+    let count = 0;
+    let oldest = now;
+    for (const run of this.#runs) {
+      if (!run.untold.includes(neighbor)) continue;
+      count += run.count;
+      if (run.since < oldest) oldest = run.since;
+    }
+    waiting.count = count;
+    waiting.since = now;
+    if (count > 0 && oldest <= settledBefore) this.#flushBy(waiting, now);
+    else if (now >= this.#unrestUntil) {
+      waiting.flushAt = count === 0 ? never : now + calmMs;
+    }
+  }
+
+  /** The link to a new neighbor may be the only one between two parts of the network: announce soon. */
+  neighborUp(neighbor: Neighbor): void {
+    this.#waiting.push({ neighbor, count: 0, since: 0, flushAt: never, isNew: true });
+    this.#waiting.sort(bySlot);
+  }
+
+  neighborDown(neighbor: Neighbor): void {
+    this.take(neighbor);
+    this.#waiting.splice(this.#waiting.indexOf(this.#waitingOf(neighbor)), 1);
+  }
+
+  #waitingOf(neighbor: Neighbor): Waiting {
+    return this.#waiting.find((waiting) => waiting.neighbor === neighbor)!;
+  }
+
+  /** @param origins - of all runs, and kept so. `indexOf` searches them faster than a loop that is not compiled yet */
+  #strikeOff(neighbor: Neighbor, { origin, epoch, seq, count, tree }: Announcement, origins: PeerId[]): void {
+    const end = seq + count;
+    for (
+      let i = origins.indexOf(origin);
+      i >= 0 && origins.length < announcementsMax;
+      i = origins.indexOf(origin, i + 1)
+    ) {
+      const run = this.#runs[i]!;
+      if (run.epoch !== epoch || run.tree !== tree || !run.untold.includes(neighbor)) continue;
+      const runEnd = run.seq + run.count;
+      if (end <= run.seq || seq >= runEnd) continue;
+      const at = i;
+      // The messages before and after the removed ones must still be announced.
+      if (run.seq < seq) this.#runs.splice(i++, 0, { ...run, count: seq - run.seq });
+      if (end < runEnd) this.#runs.splice(i + 1, 0, { ...run, seq: end, count: runEnd - end });
+      while (origins.length < this.#runs.length) origins.splice(at, 0, origin);
+      run.seq = Math.max(run.seq, seq);
+      run.count = Math.min(runEnd, end) - run.seq;
+      run.untold = without(run.untold, neighbor);
+    }
+  }
+}
+
+function without(neighbors: readonly Neighbor[], neighbor: Neighbor): Neighbor[] {
+  return neighbors.filter((other) => other !== neighbor);
+}
+
+/** Adds a run to the entries. Runs that were split for another neighbor become one entry again. */
+function append(entries: Entry[], { origin, epoch, seq, count, tree }: Run): void {
+  const last = entries.at(-1);
+  const goesOn = last !== undefined && last.origin === origin && last.seq + last.count === seq && last.tree === tree;
+  if (goesOn && last.epoch === epoch) last.count += count;
+  else entries.push({ origin, epoch, seq, count, tree });
+}

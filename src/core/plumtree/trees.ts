@@ -1,0 +1,516 @@
+/**
+ * The trees on which messages travel. A neighbor on a tree gets whole messages, the others get announcements.
+ *
+ * One tree for all senders would be a detour for most of them, and a tree for each sender would cost all peers memory.
+ * So a peer publishes on the tree of the nearest root, and grows its own only if all roots are far away. A root sends
+ * beacons with the distance 0. A peer that hears of a shorter path to the root makes that neighbor its parent, and
+ * tells the others at once. Distances are milliseconds, so the shortest path is mostly heard of first.
+ * If a parent is lost or its path gets longer, the best neighbor that is no farther from the root replaces it: such a
+ * neighbor cannot be below this peer in the tree. Changes under a tenth are ignored, so updates soon end.
+ */
+
+import type { ComponentContext } from "../component.js";
+import { bySlot, type Neighbor, type PeerId } from "../model/identity.js";
+import type { Beacon } from "../model/message.js";
+import { TokenBucket } from "../timing/rate-limits.js";
+import type { Timer } from "../timing/timers.js";
+import { longAgo } from "../timing/timers.js";
+
+/** A peer grows its own tree if all roots are farther away than this, in links of average length. */
+const borrowLinksMax = 3;
+/** The same limit for a peer whose own messages are at least `busyShare` of all that it sees lately. */
+const borrowLinksBusyMax = 1;
+const busyShare = 0.2;
+/**
+ * Batches that a peer publishes on a far tree before it grows its own. A new tree costs each peer some six frames of
+ * beacons and grafts, which is as much as six batches.
+ */
+const detoursBurst = 6;
+const detoursPerSecond = 0.2;
+/** A new tree grows after this time, or up to twice as long: another root may appear nearby in the meantime. */
+const growDelayMs = 1_000;
+/** A tree is planted after this time. While a fleet starts, a peer soon hears of one with a lower id. */
+const plantDelayMs = 250;
+/** Other peers publish on a new tree only after this time: by then all peers know it. */
+const restMs = 2_000;
+/** Two paths to a root count as equally long if they differ by less than this share. */
+const differenceShare = 0.1;
+/** A tree is not borrowed if its root has been silent for this long: its shape is out of date. */
+const lifeMs = 1_800_000;
+/**
+ * The most trees remembered. The one unused for longest is forgotten, and grows again when a message arrives on it.
+ * Peers grow no new trees if three quarters are taken: detours are better than trees that some peers have forgotten.
+ */
+export const treesMax = 1_024;
+/** Messages sent before a graft or a prune took effect have arrived after this time. */
+const settlingMs = 1_000;
+/** A tree is broken if messages have been missing on it for this long, although others arrive. */
+const missingLongMs = 1_000;
+/** A missing message is forgotten after this time: the next one starts {@link missingLongMs} again. */
+const missingForgottenMs = 10_000;
+
+/** The link to one neighbor, as a part of one tree. Times are `longAgo` until the event has happened. */
+export interface Edge {
+  readonly neighbor: Neighbor;
+  /** Whether the neighbor gets whole messages. Otherwise it gets announcements. */
+  isEager: boolean;
+  /** Whether this peer is the neighbor's parent: the neighbor has asked for the messages of this tree. */
+  isChild: boolean;
+  /** The last distance from the root that the neighbor reported; Infinity if unknown. */
+  distance: number;
+  /** When this peer last asked the neighbor for whole messages (a graft). */
+  graftedAt: number;
+  /** When this peer last asked the neighbor for announcements only (a prune). */
+  prunedAt: number;
+}
+
+/** One tree, as one peer sees it. Times are `longAgo` until the event has happened. */
+export interface Tree {
+  /** The root. */
+  readonly id: PeerId;
+  /** When the root's process started; 0 if unknown. After a restart the tree grows anew. */
+  epoch: number;
+  /** One for each neighbor, ordered by slot. */
+  readonly edges: Edge[];
+  /** Milliseconds from the root, at least one for each hop; Infinity if unknown. */
+  distance: number;
+  /** The next neighbor on the path to the root; undefined for the root itself, or if unknown. */
+  parent: Neighbor | undefined;
+  /** When messages may first be published on it. */
+  readyAt: number;
+  /** When a message last arrived on it. */
+  activeAt: number;
+  /** When this peer last published on it. */
+  publishedAt: number;
+  /** When messages began to be missing, although others arrived. */
+  missedAt: number;
+  /** When the last message of the root itself arrived. */
+  heardAt: number;
+  /** A counter over all trees. The tree with the lowest value was unused for longest. */
+  usedAt: number;
+}
+
+/** All trees that one peer knows. */
+export class Trees {
+  readonly #self: PeerId;
+  readonly #io: ComponentContext<never>;
+  readonly #growTimer: Timer;
+  readonly #pruneTimer: Timer;
+  readonly #trees = new Map<PeerId, Tree>();
+  /** Former parents. They send until the new parents certainly do. */
+  #formerParents: { readonly tree: Tree; readonly edge: Edge; readonly at: number }[] = [];
+  readonly #detours = new TokenBucket(detoursPerSecond, detoursBurst);
+  /** Set while a tree is about to be planted. */
+  #isStillChosen: (() => boolean) | undefined;
+  #uses = 0;
+  /** The share of this peer's own messages among the latest 64 or so: 0 to 1. */
+  #share = 0;
+  #epoch = 0;
+
+  constructor(self: PeerId, io: ComponentContext<never>) {
+    this.#self = self;
+    this.#io = io;
+    this.#growTimer = io.timers.add("grow-tree", (now) => this.grow(now));
+    this.#pruneTimer = io.timers.add("prune-former-parents", (now) => this.pruneFormerParents(now));
+  }
+
+  /** In no particular order. */
+  all(): Iterable<Readonly<Tree>> {
+    return this.#trees.values();
+  }
+
+  /** The tree on which a message arrived. The first message on an unknown tree goes to all neighbors. */
+  use(now: number, id: PeerId): Tree {
+    const tree = this.#trees.get(id) ?? this.#add(id, 0, true, now);
+    tree.usedAt = ++this.#uses;
+    return tree;
+  }
+
+  /**
+   * The tree for a message of this peer.
+   *
+   * @param epoch - when this process started
+   * @param mayGrow - whether a detour counts toward a tree of its own
+   */
+  choose(now: number, epoch: number, mayGrow = true): Tree {
+    this.#epoch = epoch;
+    this.#share += (1 - this.#share) / 64;
+    let tree = this.#trees.get(this.#self);
+    if (tree === undefined || tree.readyAt > now) {
+      // Peers that do not know a young tree yet flood the batch, which is still less than a flood by all.
+      tree = this.#nearest(now, true) ?? tree ?? this.#nearest(now, false) ?? this.#root(now, true, now);
+      const isGrowing = this.#growTimer.isOn;
+      // The budget runs out only for a peer that keeps publishing.
+      const isWorthIt = mayGrow && tree.distance > this.#borrowMsMax && !this.#detours.take(now, 1);
+      if (!isGrowing && (tree.id === this.#self || isWorthIt) && this.#io.admission.permits("optional")) {
+        this.#growTimer.set(now + growDelayMs + this.#io.random.below(growDelayMs));
+      }
+    }
+    tree.usedAt = ++this.#uses;
+    tree.publishedAt = now;
+    return tree;
+  }
+
+  /** Grows this peer's own tree by beacons, unless another root is near now. A flooded tree gets beacons as well. */
+  grow(now: number): void {
+    const isChosen = this.#isStillChosen;
+    this.#isStillChosen = undefined;
+    if (isChosen !== undefined && (this.#trees.size > 0 || !isChosen())) return;
+    let own = this.#trees.get(this.#self);
+    if (own === undefined) {
+      const nearest = this.#nearest(now, false);
+      const isCrowded = this.#trees.size >= 0.75 * treesMax;
+      if (isCrowded || (nearest !== undefined && nearest.distance <= this.#borrowMsMax)) return;
+      own = this.#root(now, false, now + restMs);
+    }
+    this.#tell([own]);
+  }
+
+  /** Grows a tree soon if this peer knows none, and `isChosen` then. Others can publish on it from their first batch on. */
+  plant(now: number, epoch: number, isChosen: () => boolean): void {
+    if (this.#trees.size > 0 || this.#growTimer.isOn || !isChosen()) return;
+    this.#epoch = epoch;
+    this.#isStillChosen = isChosen;
+    this.#growTimer.set(now + plantDelayMs);
+  }
+
+  /** Another peer's message was delivered, so this peer's own share shrinks. */
+  othersPublished(): void {
+    this.#share -= this.#share / 64;
+  }
+
+  /** A new message arrived from a neighbor. So the neighbor belongs to the tree, unless it was pruned a moment ago. */
+  heard(now: number, tree: Tree, neighbor: Neighbor): void {
+    tree.activeAt = now;
+    const edge = edgeTo(tree, neighbor);
+    if (!this.#isPruned(now, edge)) edge.isEager = true;
+  }
+
+  /** A message of the root itself. The first copy of a flood takes the fastest path: its sender becomes the parent. */
+  heardRoot(now: number, tree: Tree, neighbor: Neighbor, epoch: number): void {
+    tree.heardAt = now;
+    tree.epoch = Math.max(tree.epoch, epoch);
+    if (tree.parent === undefined) this.graft(now, tree, neighbor);
+  }
+
+  /**
+   * A second neighbor has sent the same message, so the tree has a link too many. Links to a parent or a child stay:
+   * these seldom form a loop. It would be wrong to cut the link of the later copy: two peers could each cut another
+   * link of the same loop.
+   *
+   * @param from - the neighbor that sent the first copy; undefined for this peer's own message
+   */
+  heardTwice(now: number, tree: Tree, neighbor: Neighbor, from: Neighbor | undefined): void {
+    const spare = neighbor === tree.parent ? from : neighbor;
+    if (spare === undefined || spare === tree.parent) return;
+    const edge = edgeTo(tree, spare);
+    if (!edge.isChild && !this.#isPruned(now, edge)) this.#prune(now, tree, edge);
+  }
+
+  /** A neighbor reports its distance from some roots. */
+  offered(now: number, neighbor: Neighbor, beacons: readonly Beacon[]): void {
+    const changed: Tree[] = [];
+    for (const { root, epoch, distance } of beacons) {
+      if (root === this.#self) continue;
+      const tree = this.#trees.get(root) ?? this.#add(root, epoch, false, now + restMs);
+      if (epoch < tree.epoch) continue;
+      if (epoch > tree.epoch) {
+        // The root has restarted. Until a shorter path is known, messages take the old ones.
+        tree.epoch = epoch;
+        tree.distance = Number.POSITIVE_INFINITY;
+        for (const edge of tree.edges) edge.distance = Number.POSITIVE_INFINITY;
+      }
+      const edge = edgeTo(tree, neighbor);
+      edge.distance = distance;
+      const pathMs = distance + latencyMs(neighbor);
+      if (pathMs < tree.distance * (1 - differenceShare)) {
+        tree.distance = pathMs;
+        if (tree.parent !== neighbor) this.#turnTo(now, tree, neighbor);
+        changed.push(tree);
+      } else if (tree.parent === neighbor || (acceptsAnyPath(tree) && !edge.isChild)) {
+        if (this.#findParent(now, tree)) changed.push(tree);
+      }
+    }
+    this.#tell(changed);
+  }
+
+  /** Makes a neighbor the parent, and asks it for whole messages on this tree. */
+  graft(now: number, tree: Tree, neighbor: Neighbor): void {
+    tree.parent = neighbor;
+    this.#ask(now, tree, edgeTo(tree, neighbor));
+  }
+
+  /**
+   * Whether a tree needs a repair because an announced message has not arrived. One message that was lost while the
+   * tree changed is no reason, if others have arrived since.
+   *
+   * @param announcedAt - when the message was announced
+   */
+  isBroken(now: number, tree: Tree, announcedAt: number): boolean {
+    if (tree.activeAt <= announcedAt) return true;
+    if (now - tree.missedAt > missingForgottenMs) tree.missedAt = now;
+    if (now - tree.missedAt < this.#io.load.scale(missingLongMs)) return false;
+    tree.missedAt = longAgo;
+    return true;
+  }
+
+  /**
+   * A neighbor has made this peer its parent on some trees. If it was the parent here, it has lost its path to the
+   * root, and this peer needs another parent.
+   */
+  grafted(now: number, trees: readonly Tree[], neighbor: Neighbor): void {
+    const lost: Tree[] = [];
+    for (const tree of trees) {
+      const edge = edgeTo(tree, neighbor);
+      edge.isEager = true;
+      edge.isChild = true;
+      edge.distance = Number.POSITIVE_INFINITY;
+      edge.prunedAt = longAgo;
+      if (tree.parent !== neighbor) continue;
+      tree.parent = undefined;
+      lost.push(tree);
+    }
+    this.#tell(lost.filter((tree) => this.#findParent(now, tree, neighbor)));
+  }
+
+  /** A neighbor wants announcements only. If its prune crosses this peer's graft, the graft wins on both sides. */
+  pruned(now: number, neighbor: Neighbor, id: PeerId): void {
+    const tree = this.#trees.get(id);
+    if (tree === undefined) return;
+    const edge = edgeTo(tree, neighbor);
+    if (now - edge.graftedAt < settlingMs) return;
+    // No peer prunes a child, so the parent had not seen the graft. Under load, that can take any time.
+    if (tree.parent === neighbor) this.#ask(now, tree, edge);
+    else edge.isEager = edge.isChild = false;
+  }
+
+  /** Prunes the former parents that are due. */
+  pruneFormerParents(now: number): void {
+    const due = this.#formerParents.filter(({ at }) => at <= now);
+    this.#formerParents = this.#formerParents.filter(({ at }) => at > now);
+    this.#pruneTimer.set(Math.min(...this.#formerParents.map(({ at }) => at)));
+    for (const { tree, edge } of due) {
+      const isSpare = !edge.isChild && edge.neighbor !== tree.parent && !this.#isPruned(now, edge);
+      if (isSpare && tree.edges.includes(edge)) this.#prune(now, tree, edge);
+    }
+  }
+
+  /** A neighbor without other neighbors wants the messages of all trees. It gets beacons, since it knows no tree. */
+  graftedAll(now: number, neighbor: Neighbor): void {
+    const trees = [...this.#trees.values()];
+    this.grafted(now, trees, neighbor);
+    this.#tellOne(
+      neighbor,
+      trees.filter((tree) => !this.#isOld(now, tree)),
+    );
+  }
+
+  /**
+   * Existing trees do not need a new neighbor, but it may shorten those in use: so it gets their beacons. The very
+   * first neighbor is asked for all messages, because no other one sends them.
+   */
+  neighborUp(neighbor: Neighbor): void {
+    const isFirst = this.#io.neighbors.length === 1;
+    for (const tree of this.#trees.values()) {
+      tree.edges.push(newEdge(neighbor, isFirst));
+      tree.edges.sort(bySlot);
+      if (!isFirst || tree.id === this.#self) continue;
+      tree.distance = Number.POSITIVE_INFINITY;
+      tree.parent = neighbor;
+    }
+    if (isFirst) this.#io.send(neighbor.link, { type: "graft", tree: undefined });
+    const now = neighbor.since;
+    const used = [...this.#trees.values()].filter((tree) => isInUse(now, tree) || now - tree.readyAt < inUseMs);
+    this.#tellOne(neighbor, used);
+  }
+
+  /** If the lost neighbor was a parent, the next best neighbor replaces it. */
+  neighborDown(now: number, neighbor: Neighbor): void {
+    const cutOff: Tree[] = [];
+    for (const tree of this.#trees.values()) {
+      tree.edges.splice(tree.edges.indexOf(edgeTo(tree, neighbor)), 1);
+      const isCutOff = tree.parent === neighbor || !tree.edges.some(({ isEager }) => isEager);
+      if (tree.parent === neighbor) tree.parent = undefined;
+      if (isCutOff && tree.id !== this.#self) cutOff.push(tree);
+    }
+    this.#tell(cutOff.filter((tree) => this.#findParent(now, tree)));
+  }
+
+  /** Whether the link to a neighbor is a part of a tree. */
+  isEager(id: PeerId, neighbor: Neighbor): boolean {
+    const tree = this.#trees.get(id);
+    return tree !== undefined && edgeTo(tree, neighbor).isEager;
+  }
+
+  /** How many trees in use need the link to a neighbor. */
+  usesOf(now: number, neighbor: Neighbor): number {
+    let uses = 0;
+    for (const tree of this.#trees.values()) {
+      if (isInUse(now, tree) && (tree.parent === neighbor || edgeTo(tree, neighbor).isEager)) uses++;
+    }
+    return uses;
+  }
+
+  /** The longest distance to a root on whose tree this peer publishes, in milliseconds. */
+  get #borrowMsMax(): number {
+    const { neighbors } = this.#io;
+    const averageMs = neighbors.reduce((sumMs, neighbor) => sumMs + latencyMs(neighbor), 0) / neighbors.length;
+    return averageMs * (this.#share >= busyShare ? borrowLinksBusyMax : borrowLinksMax);
+  }
+
+  /** Whether the neighbor was pruned so recently that copies may still be under way. */
+  #isPruned(now: number, { prunedAt }: Edge): boolean {
+    return now - prunedAt < this.#io.load.scale(settlingMs);
+  }
+
+  /** Changes the parent. The old one sends for a moment longer, so that no message is lost between the two. */
+  #turnTo(now: number, tree: Tree, neighbor: Neighbor): void {
+    const old = tree.parent;
+    this.graft(now, tree, neighbor);
+    if (old === undefined) return;
+    // A longer time would cost more copies: on a slow link many messages are under way.
+    const at = now + Math.ceil(2 * neighbor.rttMs);
+    const edge = edgeTo(tree, old);
+    edge.isEager = false;
+    this.#formerParents.push({ tree, edge, at });
+    this.#pruneTimer.setBy(at);
+  }
+
+  #ask(now: number, tree: Tree, edge: Edge): void {
+    edge.isEager = true;
+    edge.isChild = false;
+    edge.prunedAt = longAgo;
+    edge.graftedAt = now;
+    this.#io.send(edge.neighbor.link, { type: "graft", tree: tree.id });
+  }
+
+  #prune(now: number, tree: Tree, edge: Edge): void {
+    edge.prunedAt = now;
+    edge.isEager = false;
+    this.#io.send(edge.neighbor.link, { type: "prune", tree: tree.id });
+  }
+
+  #tell(trees: readonly Tree[]): void {
+    for (const neighbor of this.#io.neighbors) this.#tellOne(neighbor, trees);
+  }
+
+  /** Tells a neighbor this peer's distance from some roots. A neighbor that is nearer to a root does not need it. */
+  #tellOne(neighbor: Neighbor, trees: readonly Tree[]): void {
+    const beacons: Beacon[] = [];
+    for (const tree of trees) {
+      const { id: root, epoch, distance } = tree;
+      if (distance !== Number.POSITIVE_INFINITY && edgeTo(tree, neighbor).distance >= distance) {
+        beacons.push({ root, epoch, distance });
+      }
+    }
+    if (beacons.length > 0) this.#io.send(neighbor.link, { type: "beacons", beacons });
+  }
+
+  /**
+   * Makes the neighbor with the shortest path to the root the parent. Neighbors that are no farther from the root than
+   * this peer come first, then all others with a known path. If there is none, all neighbors may be below this peer in
+   * the tree. Then this peer asks all that are not its children for messages, or else even its children, which then
+   * look for another path themselves. Copies of the next message show which links are not needed.
+   *
+   * @param asker - a neighbor that is looking for a path as well
+   * @returns whether the path has become longer, or was unknown before
+   */
+  #findParent(now: number, tree: Tree, asker?: Neighbor): boolean {
+    const strangers = tree.edges.filter(({ isChild }) => !isChild);
+    const nearer = strangers.filter((edge) => edge.distance <= tree.distance || edge.neighbor === tree.parent);
+    const parent = shortest(nearer) ?? shortest(strangers);
+    if (parent === undefined) {
+      const others = strangers.length > 0 ? strangers : tree.edges.filter(({ neighbor }) => neighbor !== asker);
+      for (const edge of others) this.#ask(now, tree, edge);
+      return false;
+    }
+    if (parent.neighbor !== tree.parent) this.#turnTo(now, tree, parent.neighbor);
+    const pathMs = parent.distance + latencyMs(parent.neighbor);
+    if (tree.distance !== Number.POSITIVE_INFINITY && pathMs <= tree.distance * (1 + differenceShare)) return false;
+    tree.distance = pathMs;
+    return true;
+  }
+
+  #nearest(now: number, isReady: boolean): Tree | undefined {
+    let nearest: Tree | undefined;
+    for (const tree of this.#trees.values()) {
+      if (nearest !== undefined && tree.distance >= nearest.distance) continue;
+      if ((isReady && tree.readyAt > now) || this.#isOld(now, tree)) continue;
+      nearest = tree;
+    }
+    return nearest;
+  }
+
+  #isOld(now: number, tree: Tree): boolean {
+    return now - tree.heardAt >= lifeMs;
+  }
+
+  #root(now: number, isEager: boolean, readyAt: number): Tree {
+    const own = this.#add(this.#self, this.#epoch, isEager, readyAt);
+    own.heardAt = now;
+    own.distance = 0;
+    return own;
+  }
+
+  /** Adds a tree that this peer has just heard of. Its root counts as heard when the tree is ready. */
+  #add(id: PeerId, epoch: number, isEager: boolean, readyAt: number): Tree {
+    if (this.#trees.size >= treesMax) {
+      const oldest = [...this.#trees.values()].reduce((one, other) => (other.usedAt < one.usedAt ? other : one));
+      this.#trees.delete(oldest.id);
+    }
+    const tree: Tree = {
+      id,
+      epoch,
+      edges: this.#io.neighbors.map((neighbor) => newEdge(neighbor, isEager)),
+      distance: Number.POSITIVE_INFINITY,
+      parent: undefined,
+      readyAt,
+      activeAt: longAgo,
+      publishedAt: longAgo,
+      missedAt: longAgo,
+      heardAt: readyAt,
+      usedAt: ++this.#uses,
+    };
+    this.#trees.set(id, tree);
+    return tree;
+  }
+}
+
+/**
+ * Whether a beacon with a path of any length replaces a lost parent. The stale distance would otherwise attract
+ * neighbors. A longer path can form a loop that is never pruned, so a tree that this peer has used relies on
+ * announcements for its repair.
+ */
+function acceptsAnyPath({ parent, activeAt, publishedAt }: Tree): boolean {
+  return parent === undefined && activeAt === longAgo && publishedAt === longAgo;
+}
+
+/** The edge with the shortest path to the root, if any path is known. */
+function shortest(edges: readonly Edge[]): Edge | undefined {
+  const pathsMs = edges.map(({ distance, neighbor }) => distance + latencyMs(neighbor));
+  const leastMs = Math.min(...pathsMs);
+  return Number.isFinite(leastMs) ? edges[pathsMs.indexOf(leastMs)] : undefined;
+}
+
+/** The delay to a neighbor in whole milliseconds, at least one, so that each hop counts. */
+function latencyMs({ rttMs }: Neighbor): number {
+  return Math.max(1, Math.round(rttMs / 2));
+}
+
+function newEdge(neighbor: Neighbor, isEager: boolean): Edge {
+  const distance = Number.POSITIVE_INFINITY;
+  return { neighbor, isEager, isChild: false, distance, graftedAt: longAgo, prunedAt: longAgo };
+}
+
+function edgeTo({ edges }: Tree, neighbor: Neighbor): Edge {
+  for (const edge of edges) if (edge.neighbor === neighbor) return edge;
+  throw new Error("not a neighbor");
+}
+
+/** A tree is in use for this long after its last message. */
+const inUseMs = 60_000;
+
+/** Whether a message arrived on the tree, or was published on it, a short time ago. */
+export function isInUse(now: number, { activeAt, publishedAt }: Readonly<Tree>): boolean {
+  return now - Math.max(activeAt, publishedAt) < inUseMs;
+}

@@ -1,0 +1,525 @@
+/**
+ * Publishes batches, and finds out when another peer has them.
+ *
+ * A batch counts as published when another peer has acknowledged it: from then on it survives the end of this process.
+ * Until then it takes up room in a window of limited size. If the window is full, or all links are congested, messages
+ * wait in a queue of limited length. So a peer that publishes faster than its neighbors read is slowed down, and its
+ * memory does not grow.
+ */
+
+import { Queue } from "../collections/queue.js";
+import { includes } from "../collections/ranges.js";
+import type { ComponentContext, ComponentSelf } from "../component.js";
+import type { PublishConfig } from "../config.js";
+import type { DirectFanout } from "../fanout/direct-fanout.js";
+import type { History } from "../history/history.js";
+import type { ConnectionPool } from "../links/connection-pool.js";
+import type { Keepalive } from "../links/keepalive.js";
+import { type Batch, type Content, type EpochId, lastOfBatch, NewBatch, unretainedSeqMin } from "../model/batch.js";
+import type { Neighbor } from "../model/identity.js";
+import type { InventoryList } from "../model/message.js";
+import type { PeerEventOf, PublishFailure } from "../peer-events.js";
+import type { Plumtree } from "../plumtree/plumtree.js";
+import { never, type Timer } from "../timing/timers.js";
+
+/** First one neighbor is asked for an acknowledgement. After this time all are asked that were sent the batch. */
+const askAllAfterMs = 250;
+/** Limit for the payload bytes of all waiting requests. */
+const waitingMaxBytes = 16_777_216;
+
+/** A request to publish messages. */
+export interface PublishRequest {
+  /** Chosen by the caller. The answer has the same token. */
+  readonly token: number;
+  /** At least one message. All of them form one batch. Must not change afterwards. */
+  readonly contents: readonly Content[];
+  /**
+   * Whether publishing also succeeds without neighbors, or when none acknowledges in time. The messages are kept for
+   * peers that join later.
+   */
+  readonly allowAlone: boolean;
+  /** Whether the request succeeds only after an acknowledgement. If not: as soon as it is sent. Default: true. */
+  readonly ack?: boolean;
+  /** Whether all peers get and keep the batch. If not, only those that subscribe to it get it. Default: true. */
+  readonly retain?: boolean;
+  /** The machine's time, in milliseconds since 1970. Default: the core's own time. */
+  readonly publishedAt?: number;
+}
+
+/** The result of a request, with its token. */
+export type PublisherEvent = PeerEventOf<"published" | "publish-failed">;
+
+/** The parts that the publisher uses. */
+export interface PublisherParts {
+  readonly own: Pick<OwnEpoch, "next" | "has">;
+  readonly plumtree: Pick<Plumtree, "publish" | "keep" | "resend">;
+  readonly fanout: Pick<DirectFanout, "dispatch" | "publish" | "publishUnretained" | "uplink">;
+  readonly keepalive: Pick<Keepalive, "request">;
+  readonly links: Pick<ConnectionPool, "progressAt" | "standingOf">;
+  /** Whether there is no other peer. */
+  isAlone(): boolean;
+  /** Whether the directory lists another peer as alive or suspect, with or without a link to it. */
+  listsOthers(): boolean;
+  /** Whether a suspect may only be paused. */
+  hasSilentSuspect(): boolean;
+}
+
+interface Waiting {
+  readonly request: PublishRequest;
+  readonly bytes: number;
+  readonly deadline: number;
+}
+
+/** A batch that no neighbor has acknowledged yet. */
+interface Sent {
+  /** Undefined if the request is already answered. */
+  readonly token: number | undefined;
+  readonly allowAlone: boolean;
+  readonly batch: Batch;
+  readonly sentAt: number;
+  readonly deadline: number;
+  /** Neighbors that were sent the batch, and are still connected. None if it went straight. */
+  holders: readonly Neighbor[];
+  /** Holders that were asked for an acknowledgement. */
+  asked: readonly Neighbor[];
+  /** When the other holders are asked as well. */
+  readonly askAllAt: number;
+  /** Until then it is on the straight way, which a change of neighbors does not disturb. */
+  readonly resendAt: number;
+  /** How many neighbors were sent the batch, including lost ones. */
+  neighbors: number;
+  /** Acks of this mark, or of a higher one, cover the batch. */
+  mark: number;
+}
+
+/** An unretained batch that no reader has acknowledged yet. */
+interface Unretained extends Pick<Sent, "token" | "allowAlone" | "batch" | "deadline"> {
+  /** The later deadline of a slow reader. Finding it takes a pass over all sessions. */
+  extendedTo?: number;
+}
+
+/** The receipt for a batch that went straight takes up to this long, if nobody asks for it. */
+const lazyReceiptMs = 2_500;
+
+/** The publishing side of one peer. */
+export class Publisher {
+  readonly #config: PublishConfig;
+  readonly #parts: PublisherParts;
+  readonly #io: ComponentContext<PublisherEvent>;
+  readonly #askTimer: Timer;
+  readonly #deadlineTimer: Timer;
+  readonly #waiting = new Queue<Waiting>();
+  /** Messages in `#waiting`, and their payload bytes. */
+  #waitingCount = 0;
+  #waitingBytes = 0;
+  /** By sequence number, ordered by mark. */
+  readonly #sent = new Map<number, Sent>();
+  #sentBytes = 0;
+  /** By sequence number. They take no room in the window: their only reader may be frozen. */
+  readonly #unretained = new Map<number, Unretained>();
+  /** The neighbor that sent the last acknowledgement: it is alive and fast. */
+  #lastTaker: Neighbor | undefined;
+  #lastMark = 0;
+  #hasLeft = false;
+
+  constructor(config: PublishConfig, parts: PublisherParts, io: ComponentContext<PublisherEvent>) {
+    this.#config = config;
+    this.#parts = parts;
+    this.#io = io;
+    this.#askTimer = io.timers.add("ask-all-holders", (now) => this.askAll(now));
+    this.#deadlineTimer = io.timers.add("expire-publishes", (now) => this.timeout(now));
+  }
+
+  /** Publishes, now or when there is room. */
+  publish(now: number, request: PublishRequest): void {
+    const { waitingMax, publishTimeoutMs } = this.#config;
+    const { token, contents } = request;
+    const bytes = contents.reduce((sum, { payload }) => sum + payload.length, 0);
+    const waiting = { request, bytes, deadline: now + publishTimeoutMs };
+    const count = this.#waitingCount;
+    if (this.#hasLeft) this.#fail(now, token, "left");
+    else if (count === 0 && this.#mayGo(now, waiting)) this.#go(now, waiting);
+    else if (count === 0 && this.#io.neighbors.length === 0 && this.#parts.isAlone()) {
+      this.#fail(now, token, "alone");
+    } else if (count >= waitingMax || this.#waitingBytes + bytes > Math.max(waitingMaxBytes, bytes)) {
+      this.#fail(now, token, "busy", `${count} ${texts.busy}`);
+    } else {
+      this.#waiting.push(waiting);
+      this.#waitingCount += contents.length;
+      this.#waitingBytes += bytes;
+      this.#deadlineTimer.setBy(waiting.deadline);
+    }
+  }
+
+  /** A neighbor has received everything that was sent before this mark was requested. */
+  taken(now: number, neighbor: Neighbor, mark: number): void {
+    this.#lastTaker = neighbor;
+    for (const sent of this.#sent.values()) {
+      if (sent.mark > mark) break;
+      if (sent.holders.includes(neighbor)) this.#acked(now, sent);
+    }
+    // While other batches are open, the timer may be too early, which does no harm.
+    if (this.#sent.size === 0) this.#clearIdleTimer();
+    this.onCapacity(now);
+  }
+
+  /** A peer has a batch that went straight to `readers` peers. */
+  confirmed(now: number, batch: Batch, readers: number): void {
+    const sent = this.#sent.get(batch.seq) ?? this.#unretained.get(batch.seq);
+    if (sent === undefined) return;
+    this.#settle(sent);
+    if (sent.token !== undefined)
+      this.#io.emit(now, { type: "published", token: sent.token, batch, neighbors: readers });
+  }
+
+  /**
+   * A neighbor's inventory acknowledges the batches that it retains. Probes are not enough: they wait behind the
+   * backlog and are lost with their channel, so each change of neighbors would resend the whole window.
+   */
+  told(now: number, { epochs }: InventoryList): void {
+    const kept = epochs.find((one) => this.#parts.own.has(one))?.kept;
+    if (kept === undefined || this.#sent.size === 0) return;
+    for (const sent of this.#sent.values())
+      if (sent.holders.length > 0 && includes(kept, sent.batch.seq)) this.#acked(now, sent);
+    this.onCapacity(now);
+  }
+
+  /**
+   * A neighbor was sent a batch that it had asked for. If the batch is this peer's own, this neighbor may acknowledge
+   * it, too: the first one may have gone to sleep.
+   */
+  served(now: number, neighbor: Neighbor, batch: Batch): void {
+    // A new peer is sent thousands of batches that were acknowledged long ago.
+    if (this.#sent.size === 0 || !this.#parts.own.has(batch)) return;
+    const sent = this.#sent.get(batch.seq);
+    if (sent === undefined || sent.holders.includes(neighbor)) return;
+    sent.neighbors++;
+    this.#markAnew(now, sent, neighbor);
+  }
+
+  /** A new neighbor gets the batches that no other neighbor may have. */
+  neighborUp(now: number): void {
+    this.#resendOrphans(now);
+    this.onCapacity(now);
+  }
+
+  /** A neighbor is gone. Batches that only it may have are sent again. */
+  neighborDown(now: number, neighbor: Neighbor): void {
+    for (const sent of this.#sent.values()) {
+      // Ask the other holders instead.
+      if (sent.asked.length === 1 && sent.asked[0] === neighbor) this.#askTimer.set(now);
+      sent.holders = sent.holders.filter((other) => other !== neighbor);
+      sent.asked = sent.asked.filter((other) => other !== neighbor);
+    }
+    if (this.#lastTaker === neighbor) this.#lastTaker = undefined;
+    this.#resendOrphans(now);
+  }
+
+  /** There may be room for waiting messages. */
+  onCapacity(now: number): void {
+    while (this.#waiting.first !== undefined && this.#mayGo(now, this.#waiting.first)) this.#go(now, this.#takeFirst());
+  }
+
+  /** There is no other peer. Waiting requests fail, unless they allow that. Those that do need no ack any more. */
+  alone(now: number): void {
+    for (const sent of this.#unconfirmed()) if (sent.allowAlone) this.#giveUp(now, sent);
+    while (this.#waiting.size > 0) this.#endWait(now, "alone");
+    this.#clearIdleTimer();
+  }
+
+  /** The last other member has ended, so no ack will come. Unretained batches end with the sessions of their readers. */
+  lastPeerEnded(now: number): void {
+    for (const sent of this.#sent.values()) this.#giveUp(now, sent);
+    this.#clearIdleTimer();
+  }
+
+  /** All open requests fail. */
+  leave(now: number): void {
+    this.#hasLeft = true;
+    while (this.#waiting.size > 0) this.#fail(now, this.#takeFirst().request.token, "left");
+    for (const { token } of this.#unconfirmed()) this.#fail(now, token, "left");
+    this.#sent.clear();
+    this.#unretained.clear();
+  }
+
+  /** Fails overdue requests. */
+  timeout(now: number): void {
+    const code = this.#io.neighbors.length === 0 && !this.#parts.listsOthers() ? "alone" : "timeout";
+    while (this.#waiting.first !== undefined && this.#dueAt(this.#waiting.first) <= now) this.#endWait(now, code);
+    if (this.#waiting.first !== undefined) this.#deadlineTimer.setBy(this.#dueAt(this.#waiting.first));
+    for (const sent of this.#unconfirmed()) {
+      const unretained = this.#unretained.get(sent.batch.seq);
+      let dueAt = Math.max(this.#dueAt(sent), unretained?.extendedTo ?? -never);
+      if (dueAt <= now && unretained !== undefined) {
+        const { publishTimeoutMs } = this.#config;
+        const since = sent.deadline - publishTimeoutMs;
+        dueAt = this.#parts.fanout.dispatch.readersDeadline(sent.batch, since, publishTimeoutMs);
+        unretained.extendedTo = dueAt;
+      }
+      if (dueAt <= now) this.#giveUp(now, sent);
+      else this.#deadlineTimer.setBy(this.#io.load.coalesce(dueAt));
+    }
+    this.onCapacity(now);
+  }
+
+  /** If a neighbor has not acknowledged a batch in time, asks the other holders. */
+  askAll(now: number): void {
+    const neighbors = new Set<Neighbor>();
+    let next = never;
+    for (const sent of this.#sent.values()) {
+      const { holders, asked, askAllAt } = sent;
+      if (asked.length === holders.length) continue;
+      if (askAllAt > now && asked.length > 0) next = Math.min(next, askAllAt);
+      else {
+        for (const neighbor of holders) if (!asked.includes(neighbor)) neighbors.add(neighbor);
+        sent.asked = holders;
+      }
+    }
+    this.#askTimer.set(next);
+    // The newest mark covers everything sent so far.
+    for (const neighbor of [...neighbors].sort((a, b) => a.slot - b.slot)) {
+      this.#parts.keepalive.request(now, neighbor, this.#lastMark);
+    }
+  }
+
+  /** When a request fails. An early error would make the application publish again, and add to the delay. */
+  #dueAt({ deadline }: Pick<Waiting, "deadline">): number {
+    const { publishTimeoutMs } = this.#config;
+    const { load } = this.#io;
+    // On a narrow uplink a large batch takes longer than any fixed limit. So the limit runs only while nothing moves.
+    const since = Math.max(deadline - publishTimeoutMs, this.#parts.links.progressAt);
+    return load.afterTurns(since, load.scale(publishTimeoutMs, since));
+  }
+
+  #unconfirmed(): Pick<Sent, "token" | "allowAlone" | "batch" | "deadline">[] {
+    return [...this.#sent.values(), ...this.#unretained.values()];
+  }
+
+  #clearIdleTimer(): void {
+    if (this.#waiting.size + this.#sent.size + this.#unretained.size === 0) this.#deadlineTimer.clear();
+  }
+
+  /** Ends the wait for an ack. The code is never `alone`, which tells the caller that nothing was sent. */
+  #giveUp(now: number, sent: Pick<Sent, "token" | "allowAlone" | "batch">): void {
+    this.#settle(sent);
+    const { token, allowAlone, batch } = sent;
+    if (!allowAlone) this.#fail(now, token, "timeout");
+    else if (token !== undefined) this.#io.emit(now, { type: "published", token, batch, neighbors: 0 });
+  }
+
+  /**
+   * The link to a paused peer is given up long before that peer is declared dead. Until then it counts like a neighbor
+   * that is slow to acknowledge: batches enter the window, and the next neighbor gets them. Without such a peer,
+   * requests wait for a neighbor or for the end of the last peer, so that `alone` can still say that nothing was sent.
+   */
+  #mayGo(now: number, { request, bytes }: Waiting): boolean {
+    const { windowMax, windowMaxBytes } = this.#config;
+    const { neighbors } = this.#io;
+    if (neighbors.length === 0 && (request.allowAlone || !this.#parts.hasSilentSuspect())) return request.allowAlone;
+    if (!this.#parts.fanout.dispatch.hasRoom(now)) return false;
+    if (request.retain === false) return true;
+    const { size } = this.#sent;
+    if (neighbors.length > 0 && !neighbors.some(hasRoom)) return false;
+    return size < windowMax && (size === 0 || this.#sentBytes + bytes <= windowMaxBytes);
+  }
+
+  #takeFirst(): Waiting {
+    const waiting = this.#waiting.shift()!;
+    this.#waitingCount -= waiting.request.contents.length;
+    this.#waitingBytes -= waiting.bytes;
+    return waiting;
+  }
+
+  /** The first waiting request fails, unless it may go without a neighbor. */
+  #endWait(now: number, code: "alone" | "timeout"): void {
+    const waiting = this.#takeFirst();
+    if (waiting.request.allowAlone) this.#go(now, waiting);
+    else this.#fail(now, waiting.request.token, code, code === "timeout" ? texts.slow : undefined);
+  }
+
+  #go(now: number, { request, deadline }: Waiting): void {
+    const { own, plumtree, fanout } = this.#parts;
+    const { contents, allowAlone, retain = true, publishedAt = now } = request;
+    // Without a neighbor, only an ack can show that the batch has left. This peer may be the one that is cut off.
+    const ack = request.ack !== false || (!allowAlone && this.#io.neighbors.length === 0);
+    const batch = own.next(publishedAt, contents, retain);
+    if (!retain) {
+      this.#goUnretained(now, { token: request.token, allowAlone, batch, deadline }, ack);
+      return;
+    }
+    this.#io.admission.published(now, batch.count);
+    const { windowMax, windowMaxBytes } = this.#config;
+    const isHalfFull =
+      2 * (this.#sent.size + 1) > windowMax || 2 * (this.#sentBytes + batch.payloadBytes) > windowMaxBytes;
+    const readers = fanout.publish(now, batch, ack || isHalfFull);
+    if (readers !== undefined) plumtree.keep(now, batch);
+    const holders = readers === undefined ? this.#gossip(now, batch) : [];
+    const isAlone = allowAlone && this.#io.neighbors.length === 0;
+    if (isAlone || !ack) {
+      const neighbors = isAlone ? 0 : Math.max(1, readers ?? holders.length);
+      this.#io.emit(now, { type: "published", token: request.token, batch, neighbors });
+      if (isAlone) return;
+    }
+    const token = ack ? request.token : undefined;
+    const askAllAt = now + this.#io.load.scale(askAllAfterMs);
+    const resendAt = readers === undefined ? now : ack ? askAllAt : now + lazyReceiptMs;
+    const mark = ++this.#lastMark;
+    const neighbors = readers ?? holders.length;
+    const sent: Sent = {
+      token,
+      allowAlone,
+      batch,
+      sentAt: now,
+      deadline,
+      holders,
+      asked: [],
+      askAllAt,
+      resendAt,
+      neighbors,
+      mark,
+    };
+    batch.hold?.();
+    this.#sent.set(batch.seq, sent);
+    this.#sentBytes += batch.payloadBytes;
+    this.#deadlineTimer.setBy(deadline);
+    if (holders.length > 0) this.#askOne(now, sent);
+    else if (readers === undefined && this.#io.neighbors.length > 0) this.#resend(now, sent);
+  }
+
+  /** Sends a batch on a tree. Over a narrow uplink only one neighbor gets it, and announces it. @returns its holders */
+  #gossip(now: number, batch: Batch): readonly Neighbor[] {
+    const { plumtree, fanout } = this.#parts;
+    const neighbor = this.#lastTaker ?? this.#io.neighbors[0];
+    if (neighbor === undefined || !fanout.uplink.isNarrow(now)) return plumtree.publish(now, batch);
+    plumtree.keep(now, batch);
+    plumtree.resend(now, neighbor, batch);
+    return [neighbor];
+  }
+
+  #goUnretained(now: number, unretained: Unretained & { readonly token: number }, ack: boolean): void {
+    const { token, batch, deadline } = unretained;
+    const neighbors = this.#parts.fanout.publishUnretained(now, batch, ack);
+    if (neighbors === 0 || !ack) this.#io.emit(now, { type: "published", token, batch, neighbors });
+    else {
+      this.#unretained.set(batch.seq, unretained);
+      this.#deadlineTimer.setBy(deadline);
+    }
+  }
+
+  /** One acknowledgement is enough. Asks the neighbor that sent the last one, if it has this batch. */
+  #askOne(now: number, sent: Sent): void {
+    const { holders } = sent;
+    const neighbor = this.#lastTaker !== undefined && holders.includes(this.#lastTaker) ? this.#lastTaker : holders[0]!;
+    sent.asked = [neighbor];
+    this.#parts.keepalive.request(now, neighbor, sent.mark);
+    this.#askTimer.setBy(sent.askAllAt);
+  }
+
+  #resendOrphans(now: number): void {
+    if (this.#io.neighbors.length === 0) return;
+    const orphans = [...this.#sent.values()].filter(({ holders, resendAt }) => holders.length === 0 && now >= resendAt);
+    if (orphans.length === 0) return;
+    // These wait for a full uplink, and second copies would keep it full.
+    const inTransfer = this.#parts.fanout.dispatch.inTransfer(now);
+    // Readers deliver in order, and hold only so much behind a missing batch.
+    orphans.sort((a, b) => a.batch.seq - b.batch.seq);
+    for (const sent of orphans) if (!inTransfer.has(sent.batch)) this.#resend(now, sent);
+  }
+
+  /** Sends a batch to any neighbor: the tree has no link to send on, or it broke. */
+  #resend(now: number, sent: Sent): void {
+    const neighbor = this.#io.neighbors[0]!;
+    sent.neighbors = 1;
+    this.#parts.plumtree.resend(now, neighbor, sent.batch);
+    this.#markAnew(now, sent, neighbor);
+  }
+
+  /** A neighbor was sent the batch only now, so acks that are under way do not cover it. */
+  #markAnew(now: number, sent: Sent, neighbor: Neighbor): void {
+    sent.holders = [...sent.holders, neighbor];
+    // The new mark also voids what the other holders were asked, so they are asked again if this one fails.
+    sent.asked = [neighbor];
+    if (sent.holders.length > 1) this.#askTimer.setBy(now + this.#io.load.scale(askAllAfterMs));
+    sent.mark = ++this.#lastMark;
+    this.#sent.delete(sent.batch.seq);
+    this.#sent.set(sent.batch.seq, sent);
+    this.#parts.keepalive.request(now, neighbor, sent.mark);
+  }
+
+  /** A batch that was sent to neighbors has reached one. */
+  #acked(now: number, sent: Sent): void {
+    const { token, batch, neighbors, sentAt } = sent;
+    this.#settle(sent);
+    const upload = { bytes: batch.payloadBytes, readers: sent.holders.length, publishedAt: sentAt, isAwaited: true };
+    const { links, fanout } = this.#parts;
+    const isBusy = sent.holders.every(({ link }) => links.standingOf(link)?.queue.isWaitingForProcess);
+    fanout.uplink.carried(now, { ...upload, uplinkPlace: 0, underWayBytes: 0 }, this.#sentBytes, isBusy);
+    if (token !== undefined) this.#io.emit(now, { type: "published", token, batch, neighbors });
+  }
+
+  /** Removes a batch that was acknowledged, or has failed. */
+  #settle({ batch }: Pick<Sent, "batch">): void {
+    if (this.#unretained.delete(batch.seq)) return;
+    this.#sent.delete(batch.seq);
+    this.#sentBytes -= batch.payloadBytes;
+    batch.release?.();
+  }
+
+  #fail(now: number, token: number | undefined, code: PublishFailure, message = texts[code]): void {
+    if (token !== undefined) this.#io.emit(now, { type: "publish-failed", token, code, message });
+  }
+}
+
+const hasRoom = (neighbor: Neighbor): boolean => !neighbor.isCongested;
+
+const texts = {
+  left: "the peer has left the network",
+  alone: "no other Hearsay peer was found: start one, or check the addresses of seeds and peers",
+  busy: "messages are already waiting to be published: publish more slowly, or await each one",
+  slow: "the neighbors are too slow to take another message",
+  timeout: "no neighbor has acknowledged the message; it may still spread",
+  "too-large": "the payload is too large",
+};
+
+/** The most numbers skipped for one forged batch. Otherwise a batch with a huge number could use up all of them. */
+const skippedMax = 1_000;
+
+/** Numbers this process's messages, and notices forged ones: without signatures, members can use another's name. */
+export class OwnEpoch {
+  readonly #self: ComponentSelf;
+  readonly #history: History;
+  #seq = 0;
+  #unretainedSeq = unretainedSeqMin;
+
+  constructor(self: ComponentSelf, history: History) {
+    this.#self = self;
+    this.#history = history;
+  }
+
+  next(publishedAt: number, contents: readonly Content[], isRetained = true): Batch {
+    const { epoch, contact } = this.#self;
+    const { id: origin, address } = contact;
+    const seq = isRetained ? this.#seq + 1 : this.#unretainedSeq;
+    const batch = new NewBatch({ origin, epoch, seq, publishedAt, address }, contents);
+    if (isRetained) this.#seq += batch.count;
+    else this.#unretainedSeq += batch.count;
+    return isRetained ? this.#self.signatures.sign(batch) : batch;
+  }
+
+  /** Whether this process published the message, as far as its id tells. */
+  has({ origin, epoch }: EpochId): boolean {
+    return epoch === this.#self.epoch && origin === this.#self.contact.id;
+  }
+
+  /** Whether a batch claims to be from this process, but is not. Its numbers are skipped, unless they are far ahead. */
+  isImpersonated(now: number, batch: Batch): boolean {
+    if (!this.has(batch)) return false;
+    const last = lastOfBatch(batch);
+    if (last <= this.#seq) return false;
+    if (last - this.#seq <= skippedMax) {
+      this.#history.skip(now, batch.origin, batch.epoch, [this.#seq + 1, last]);
+      this.#seq = last;
+    }
+    return true;
+  }
+}

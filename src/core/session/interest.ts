@@ -1,0 +1,67 @@
+/**
+ * A peer's interest: its subscriptions in the table of topics, as pages of release 0.3.
+ *
+ * That release tells it on the link to each publisher. While such a peer is in the network, all do: see `core/topics/`.
+ */
+
+import { type InterestPage, interestPageMax, type TopicEntry } from "../model/message.js";
+import { type OwnTopics, toldMax } from "../topics/own-topics.js";
+import { exact, type TopicSet } from "../topics/topic-set.js";
+import type { Writable } from "../writable.js";
+
+/** Applies a page of another peer. One that tells far more topics than any release does counts as reading all. */
+export function applyPage(interest: TopicSet, { added, removed }: InterestPage): void {
+  const entryOf = (topic: string, value: number): TopicEntry => ({ role: "subscribes", topic, value });
+  const taken = interest.sizeOf("subscribes") < 2 * toldMax ? added : ["*"];
+  interest.change([...removed.map((topic) => entryOf(topic, 0)), ...taken.map((topic) => entryOf(topic, exact))]);
+}
+
+/** The interest of this peer. */
+export class OwnInterest {
+  /** Grows with each {@link takeChanges}. */
+  readonly version: number = 1;
+  readonly #writable: Writable<OwnInterest> = this;
+  /** The entries of the table that have changed since then. */
+  readonly #changed = new Set<string>();
+  readonly changed: ReadonlySet<string> = this.#changed;
+  readonly #own: OwnTopics;
+  #refits = 0;
+
+  constructor(own: OwnTopics) {
+    this.#own = own;
+  }
+
+  markChanged(topic: string): void {
+    this.#changed.add(topic);
+  }
+
+  /** Begins the next version. @returns its pages for peers that have the version before */
+  takeChanges(): InterestPage[] {
+    const changes = this.#own.entriesOf("subscribes", this.#changed);
+    const isWhole = this.#refits !== this.#own.refits;
+    this.#refits = this.#own.refits;
+    this.#changed.clear();
+    this.#writable.version++;
+    return isWhole ? this.whole() : this.#pagesOf(changes, false);
+  }
+
+  whole(): InterestPage[] {
+    return this.#pagesOf(this.#own.entries(["subscribes"]), true);
+  }
+
+  #pagesOf(entries: readonly TopicEntry[], isWhole: boolean): InterestPage[] {
+    const pages: InterestPage[] = [];
+    for (let at = 0; at === 0 || at < entries.length; at += interestPageMax) {
+      const some = entries.slice(at, at + interestPageMax);
+      pages.push({
+        type: "interest",
+        version: this.version,
+        isNew: isWhole && at === 0,
+        isLast: at + interestPageMax >= entries.length,
+        added: some.flatMap(({ topic, value }) => (value > 0 ? topic : [])),
+        removed: some.flatMap(({ topic, value }) => (value > 0 ? [] : topic)),
+      });
+    }
+    return pages;
+  }
+}
