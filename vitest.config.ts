@@ -40,10 +40,10 @@ const slow = [
   // Other runtimes, machines of their own, and the installed package.
   ...under("environments/", "deploy/image", "net/namespaces", "declarations"),
   // Every adapter beside its rival on Redis, and with other versions of its library.
-  ...under("adapters/suite", "adapters/versions"),
+  ...under("adapters/suite", "adapters/versions", "bullmq/differential", "queue/older-replicas"),
   // A browser.
   ...under("web/dashboard", "web/incident-page", "web/large-network", "web/playground", "web/story", "web/topics-page"),
-  ...under("web/queues-page"),
+  ...under("bullmq/integrations", "web/queues-page"),
   // Experiments, long simulations and planted bugs.
   ...under("lab/experiments", "lab/fleet-promises", "lab/run", "lab/stalls", "released/experiment"),
   ...under("sim/scenario-faults", "sim/swarm", "tools/fingerprint", "checker/"),

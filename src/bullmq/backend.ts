@@ -141,7 +141,8 @@ export function createBackend(queues: Queues, name: string, options: Options, wo
   const { backend, connection } = assemble(queues, name, options, work);
   const worker = work?.worker;
   if (worker !== undefined) {
-    connection.onClose(peer.onDrain(() => worker.close()));
+    // A close that waits for jobs can't be forced later, when the drain times out. A pause can.
+    connection.onClose(peer.onDrain(() => worker.pause().then(() => worker.close())));
     // Its timers would keep the process alive, and the results of its jobs can no longer be stored.
     connection.onClose(
       hooks.schedule.whenEnded(() =>

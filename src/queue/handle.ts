@@ -141,7 +141,11 @@ export class QueueHandle<Value> implements Queue<Value> {
     let cursor: Cursor | undefined;
     do {
       const { value, records } = await this.#sender(options)("list", { state, cursor });
-      for (const view of viewsOf(records)) yield new JobSnapshot<Value>(view, state, value!.skewMs);
+      for (const view of viewsOf(records)) {
+        // A test network would take a long loop for an idle one, and let its time run out.
+        this.#endpoint.group.schedule.slices.markActive();
+        yield new JobSnapshot<Value>(view, state, value!.skewMs);
+      }
       cursor = value!.cursor;
     } while (cursor !== undefined);
   }

@@ -5,6 +5,7 @@ import { createTestNetwork, type Peer, type StorageEvent, type TestNetworkOption
 import {
   type AddOptions,
   type FailedOptions,
+  type JobListState,
   localQueues,
   openQueue,
   type Queue,
@@ -23,6 +24,13 @@ export async function failedOf(queue: Queue, options?: FailedOptions) {
   const jobs = [];
   for await (const job of queue.failed(options)) jobs.push(job);
   return jobs;
+}
+
+/** The payloads of the jobs in a state. */
+export async function listed(queue: Queue, state: JobListState) {
+  const payloads = [];
+  for await (const job of queue.list(state)) payloads.push(job.text());
+  return payloads;
 }
 
 /** A disk that a test can fill, stall and damage. */

@@ -3,7 +3,7 @@
  * partition does not undo a new payload from the other. Log lines are attributes too, and a merge keeps all of them.
  */
 import { type AttributeRecord, contentBytes } from "../records.js";
-import { partitionPoint } from "./sorted-list.js";
+import { firstReaching } from "./sorted-list.js";
 
 /** The attributes that callers can set. `trace` holds the stack traces of failed attempts. */
 export type AttributeName = "payload" | "progress" | "result" | "error" | "trace";
@@ -76,7 +76,7 @@ export class Attributes {
     this.#named = this.#named.filter((one) => one !== old).concat(record);
     this.#bytes += bytesOf(record) - (old === undefined ? 0 : bytesOf(old));
     if (record.name === logFloor) {
-      const dropped = partitionPoint(this.lines, ({ version }) => version > record.version);
+      const dropped = firstReaching(this.lines, ({ version }) => version > record.version);
       for (const line of this.#lines?.splice(0, dropped) ?? []) this.#bytes -= bytesOf(line);
     }
     return true;
@@ -85,7 +85,7 @@ export class Attributes {
   #addLine(line: AttributeRecord): boolean {
     if (line.version <= (this.get(logFloor)?.version ?? 0)) return false;
     this.#lines ??= [];
-    const place = partitionPoint(this.#lines, ({ version, name }) =>
+    const place = firstReaching(this.#lines, ({ version, name }) =>
       version === line.version ? name >= line.name : version > line.version,
     );
     if (this.#lines[place]?.name === line.name) return false;

@@ -7,7 +7,7 @@
 export const blockMax = 512;
 
 /** The index of the first item that has reached a point. All later items must have reached it too. */
-export function partitionPoint<Item>(items: readonly Item[], hasReached: (item: Item) => boolean): number {
+export function firstReaching<Item>(items: readonly Item[], hasReached: (item: Item) => boolean): number {
   let low = 0;
   for (let high = items.length; low < high; ) {
     const middle = (low + high) >> 1;
@@ -63,7 +63,7 @@ export class SortedList<Item> {
   /** The first item that has reached a point in the order. */
   find(hasReached: (item: Item) => boolean): Item | undefined {
     const block = this.#blocks[this.#blockOf(hasReached)];
-    return block?.[partitionPoint(block, hasReached)];
+    return block?.[firstReaching(block, hasReached)];
   }
 
   /** The items from that one on. The list must not change during the iteration. */
@@ -71,14 +71,14 @@ export class SortedList<Item> {
     const blocks = this.#blocks;
     for (let index = this.#blockOf(hasReached); index < blocks.length; index++) {
       const block = blocks[index]!;
-      for (let place = partitionPoint(block, hasReached); place < block.length; place++) yield block[place]!;
+      for (let place = firstReaching(block, hasReached); place < block.length; place++) yield block[place]!;
     }
   }
 
   /** The number of items before the first one that has reached a point. */
   countBefore(hasReached: (item: Item) => boolean): number {
     const end = this.#blockOf(hasReached);
-    let count = partitionPoint(this.#blocks[end] ?? [], hasReached);
+    let count = firstReaching(this.#blocks[end] ?? [], hasReached);
     for (let index = 0; index < end; index++) count += this.#blocks[index]!.length;
     return count;
   }
@@ -103,7 +103,7 @@ export class SortedList<Item> {
     const isLater = (other: Item): boolean => this.#compare(other, item) > 0;
     const index = this.#blockOf(isLater);
     const block = this.#blocks[index]!;
-    block.splice(partitionPoint(block, isLater), 0, item);
+    block.splice(firstReaching(block, isLater), 0, item);
     if (block.length > blockMax) this.#blocks.splice(index + 1, 0, block.splice(blockMax / 2));
   }
 
@@ -112,14 +112,14 @@ export class SortedList<Item> {
     const index = this.#blockOf(hasReached);
     const block = this.#blocks[index]!;
     if (block.length === 1) this.#blocks.splice(index, 1);
-    else block.splice(partitionPoint(block, hasReached), 1);
+    else block.splice(firstReaching(block, hasReached), 1);
   }
 
   /** The block with the first item that has reached a point, or else the last one. */
   #blockOf(hasReached: (item: Item) => boolean): number {
     const blocks = this.#blocks;
     if (blocks.length <= 1) return 0;
-    const index = partitionPoint(blocks, (block) => hasReached(block.at(-1)!));
+    const index = firstReaching(blocks, (block) => hasReached(block.at(-1)!));
     return Math.min(index, blocks.length - 1);
   }
 }

@@ -1,0 +1,134 @@
+import { readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { FlowProducer } from "bullmq";
+import { expect, test } from "vitest";
+import { createBackendFactory } from "../../src/bullmq/index.js";
+import { tempFolder } from "../support/cleanup.js";
+import { alone, bullPeers } from "./world.js";
+
+const never = () => new Promise(() => {});
+
+test("a drain finishes the running jobs, takes no more, and closes the workers", async () => {
+  const [store, leaving] = await bullPeers(alone, {});
+  const queue = store.queue();
+  const [first] = await queue.addBulk([
+    { name: "a", data: 1 },
+    { name: "b", data: 2 },
+  ]);
+  let finish: ((value: string) => void) | undefined;
+  const workers = [
+    leaving.worker(
+      () =>
+        new Promise((resolve) => {
+          finish = resolve;
+        }),
+    ),
+    leaving.worker(never, {}, "without replicas"),
+  ];
+  leaving.events("without replicas");
+  leaving.queue("without replicas");
+  await expect.poll(() => finish).toBeDefined();
+  const drained = leaving.peer.drain();
+  await expect.poll(() => workers[0].isPaused()).toBe(true);
+  finish!("done");
+  await drained;
+  expect(workers.map((worker) => worker.closed)).toEqual([true, true]);
+  expect((await queue.getJob(first.id))?.returnvalue).toBe("done");
+  expect(await queue.getWaiting()).toMatchObject([{ name: "b", attemptsStarted: 0 }]);
+  expect(leaving.errors).toEqual([]);
+});
+
+test.each([
+  ["a drain that times out hands its job back", (peer) => peer.drain({ timeoutMs: 100 }), 0],
+  ["a close without a drain counts as a stall", (peer) => peer.close(), 1],
+])("%s, and uses no attempt", async (_, stop, stalledCounter) => {
+  const [store, leaving] = await bullPeers(alone, {});
+  const queue = store.queue();
+  await queue.add("a", 1);
+  await new Promise((resolve) => leaving.worker(never).once("active", resolve));
+  await Promise.allSettled([stop(leaving.peer)]);
+  await expect.poll(() => queue.getWaiting()).toMatchObject([{ attemptsMade: 0, stalledCounter }]);
+});
+
+test("an abandoned job stalls, fails beyond maxStalledCount, and its late result is refused", async () => {
+  const [one] = await bullPeers(alone);
+  const queue = one.queue();
+  await queue.add("a", 1, { attempts: 5 });
+  const job = await one.worker(null, { lockDuration: 1 }).getNextJob("token");
+  one.worker(never, { stalledInterval: 10, maxStalledCount: 0 });
+  await expect.poll(() => queue.getFailed()).toMatchObject([{ failedReason: "job stalled more than allowable limit" }]);
+  await expect(job.moveToCompleted("late", "token", false)).rejects.toThrow("Missing lock");
+});
+
+test("another process can finish a job with its token, and the process that fetched it can then drain", async () => {
+  const [store, fetcher] = await bullPeers(alone, {});
+  const queue = store.queue();
+  const { id } = await queue.add("a", 1);
+  await fetcher.worker(null).getNextJob("token");
+  await (await queue.getJob(id))!.moveToCompleted("done", "token", false);
+  await fetcher.peer.drain();
+  expect(await queue.getJobState(id)).toBe("completed");
+});
+
+test("jobs and schedulers outlive a restart, and an upsert keeps the run that fell into it", async () => {
+  const options = { copies: 1, dataDir: tempFolder() };
+  const [before] = await bullPeers(options);
+  const run = await before.queue().upsertJobScheduler("yearly", { pattern: "0 0 1 1 *", immediately: true });
+  const other = before.queue("mail", { prefix: "../{staging}" });
+  await other.add("other prefix", 1);
+  await other.close();
+  await before.peer.drain();
+  expect(readdirSync(options.dataDir).sort()).toEqual(["..%2F%7Bstaging%7D%3Amail.queue", "bull%3Amail.queue"]);
+  const [after] = await bullPeers(options);
+  const queue = after.queue();
+  await queue.upsertJobScheduler("yearly", { pattern: "0 0 1 1 *" });
+  after.worker(async () => {});
+  await expect.poll(() => queue.getCompleted()).toMatchObject([{ id: run.id }]);
+  expect(await queue.getJobCounts("delayed", "waiting")).toEqual({ delayed: 1, waiting: 0 });
+  expect(await after.queue("mail", { prefix: "../{staging}" }).count()).toBe(1);
+});
+
+test("a sandboxed processor reports progress and its result to another process", async () => {
+  const [store, client] = await bullPeers(alone, {});
+  const file = join(tempFolder(), "processor.cjs");
+  writeFileSync(file, "module.exports = async (job) => { await job.updateProgress(7); return job.data * 2; };");
+  store.worker(file, { name: "sandbox", metrics: { maxDataPoints: 10 } });
+  const queue = client.queue();
+  const job = await queue.add("double", 21);
+  expect(await job.waitUntilFinished(client.events())).toBe(42);
+  await expect.poll(() => queue.getJob(job.id)).toMatchObject({ progress: 7, processedBy: "sandbox" });
+  await expect.poll(() => queue.getWorkersCount()).toBe(1);
+  expect((await queue.getMetrics("completed")).meta.count).toBe(1);
+});
+
+test("a huge result or error fails its job, and a full queue drops completed jobs first", async () => {
+  const [store, client] = await bullPeers({ ...alone, maxJobs: 3 }, {});
+  const [queue, events] = [store.queue(), client.events()];
+  const huge = "é".repeat(2_000_000);
+  client.worker(async ({ name }) => (name === "error" ? Promise.reject(new Error(huge)) : name === "result" && huge));
+  const run = async (name) => (await queue.add(name, {})).waitUntilFinished(events);
+  await expect(run("result")).rejects.toThrow("the limit is");
+  await expect(run("error")).rejects.toThrow("ééé");
+  for (let count = 0; count < 3; count++) await run("small");
+  expect(store.warnings).toEqual([expect.stringContaining("removeOnComplete")]);
+  await expect(run("error")).rejects.toThrow("ééé");
+  await expect(run("small")).rejects.toMatchObject({ code: "busy" });
+  await expect(queue.add("large", huge)).rejects.toMatchObject({ code: "too-large" });
+});
+
+test("flows and bad options fail at once, and add nothing", async () => {
+  const [{ peer, factory, queue: open }] = await bullPeers(alone);
+  const queue = open();
+  const flows = new FlowProducer({ connection: {} }, factory);
+  const child = { name: "child", queueName: "mail", data: {} };
+  await expect(flows.add({ name: "parent", queueName: "mail", children: [child] })).rejects.toThrow(
+    "does not support BullMQ's flows",
+  );
+  await expect(queue.addBulk([child, { ...child, opts: { parent: { id: "p", queue: "bull:mail" } } }])).rejects.toThrow(
+    "flows",
+  );
+  await flows.close();
+  expect(await queue.count()).toBe(0);
+  expect(() => createBackendFactory(peer, { file: "x" })).toThrow("there is no option file");
+  expect(() => createBackendFactory(Promise.resolve(peer))).toThrow("await createPeer()");
+});
