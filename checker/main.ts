@@ -1,4 +1,4 @@
-/** `npm run checker`: runs random plans in the simulator. See `docs/checker.md`. */
+/** `npm run checker`: runs random plans in the simulator. See `docs/internals/checker.md`. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";

@@ -33,7 +33,7 @@ for (const path of wanted) {
   else cpSync(path, page);
 }
 // Pages link to this file by its address, so it keeps its name.
-cpSync("docs/protocol-vectors.json", join(pages, "public/protocol-vectors.json"));
+cpSync("docs/internals/protocol-vectors.json", join(pages, "public/internals/protocol-vectors.json"));
 cpSync("lib/playground", join(pages, "public/playground"), {
   recursive: true,
   filter: (path) => !path.endsWith(".br"),

@@ -44,7 +44,7 @@ describe("docs/api", () => {
   });
 
   test("names everything that hearsay/sim exports, every fault, promise and misdeed", () => {
-    const text = page("api/scenarios");
+    const text = page("internals/scenarios");
     const faults = namesIn("src/sim/scenario/model.ts", /do: "([a-z]+)"/g);
     const promises = namesIn("src/sim/scenario/promises.ts", /^ {2}\| "([a-z ,]+)"/gm);
     expect(faults.length).toBeGreaterThan(18);
@@ -102,11 +102,11 @@ describe("docs/api", () => {
   });
 });
 
-test("docs/failure-detection.md has the times that follow from each preset", () => {
+test("docs/operate/failure-detection.md has the times that follow from each preset", () => {
   for (const [name, tuning] of Object.entries(api.presets)) {
     const { links, directory } = peerConfig(tuning);
     const frozenMs = links.probeIntervalMs + links.probeTimeoutMs + directory.checkTimeoutMs + directory.silentGraceMs;
-    const row = page("failure-detection")
+    const row = page("operate/failure-detection")
       .split("\n")
       .find((line) => line.startsWith(`| \`${name}\``));
     expect(row).toContain(`| ${directory.refusedGraceMs / 1_000} s | ${frozenMs / 1_000} s |`);
@@ -131,9 +131,9 @@ test("docs/cli has each flag of a command in that command's reference, or among 
     secret: section("cli/README", "hearsay secret"),
     peers: section("cli/peers", "hearsay peers"),
     top: section("cli/peers", "hearsay top"),
-    sim: section("cli/sim", "hearsay sim\n"),
-    replay: section("cli/sim", "hearsay sim replay"),
-    playground: section("cli/sim", "hearsay playground"),
+    sim: section("internals/simulator", "hearsay sim\n"),
+    replay: section("internals/simulator", "hearsay sim replay"),
+    playground: page("cli/playground"),
   };
   const commands = makeProgram()
     .commands.flatMap((command) => [command, ...command.createHelp().visibleCommands(command)])

@@ -44,6 +44,7 @@ test("links in the package lead to files of the package", async () => {
   const isPacked = (file: string) => packed.some((path) => path === file || path.startsWith(join(file, "/")));
   const packedPages = packed.filter((path) => path.endsWith(".md"));
   expect(packedPages).toEqual(expect.arrayContaining(["README.md", "docs/README.md"]));
+  expect(packed.filter((path) => path.startsWith("docs/internals/"))).toEqual([]);
   expect(deadLinks(packedPages, isPacked)).toEqual([]);
 });
 
@@ -55,10 +56,11 @@ test("the sources and tests that pages name by their paths exist", () => {
   expect(named.filter(({ path }) => !existsSync(path) && !existsSync(`${path}.test.ts`))).toEqual([]);
 });
 
-test("the index of the documentation, and the site's sidebar with it, has every page", () => {
-  const index = readFileSync("docs/README.md", "utf8");
-  const missing = pages
-    .filter((path) => path.startsWith("docs/") && path !== "docs/README.md")
-    .filter((path) => !index.includes(`](${path.slice("docs/".length)})`));
-  expect(missing).toEqual([]);
+test("the indexes of the manual and the internals, and the site's sidebar with them, have every page", () => {
+  const isListed = (path: string) => {
+    const folder = path.startsWith("docs/internals/") ? "docs/internals/" : "docs/";
+    const index = `${folder}README.md`;
+    return path === index || readFileSync(index, "utf8").includes(`](${path.slice(folder.length)})`);
+  };
+  expect(pages.filter((path) => path.startsWith("docs/") && !isListed(path))).toEqual([]);
 });

@@ -1,4 +1,4 @@
-/** `npm run soak`: runs the checker's plans in real processes, from the packed package. See `docs/checker.md`. */
+/** `npm run soak`: runs the checker's plans in real processes, from the packed package. See `docs/internals/checker.md`. */
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -18,13 +18,14 @@ export default defineConfig({
       { text: "Guides", link: "/guides/publish-subscribe" },
       { text: "API", link: "/api/" },
       { text: "Command line", link: "/cli/" },
+      { text: "Internals", link: "/internals/" },
       // A page of its own, with its state in its address.
       { text: "Playground", link: "/playground/index.html", target: "_self" },
     ],
-    sidebar: [
-      ...sidebarOf(readFileSync(new URL("../../docs/README.md", import.meta.url), "utf8")),
-      { text: "Types", items: [{ text: "Type reference", link: "/reference/" }] },
-    ],
+    sidebar: {
+      "/internals/": sidebarOf("/internals/"),
+      "/": [...sidebarOf("/"), { text: "Types", items: [{ text: "Type reference", link: "/reference/" }] }],
+    },
     outline: [2, 3],
     search: {
       provider: "local",
@@ -38,9 +39,9 @@ export default defineConfig({
   },
 });
 
-/** The sidebar has the sections and links of the index in docs/README.md, in the same order. */
-function sidebarOf(index) {
-  return index
+/** The sidebar has the sections and links of the README.md in a folder of docs/, in the same order. */
+function sidebarOf(folder) {
+  return readFileSync(new URL(`../../docs${folder}README.md`, import.meta.url), "utf8")
     .split(/^## /m)
     .slice(1)
     .map((section) => ({
@@ -49,7 +50,7 @@ function sidebarOf(index) {
       collapsed: true,
       items: [...section.matchAll(/^- \[([^\]]+)\]\(([^)]+)\.md\)/gm)].map(([, text, path]) => ({
         text,
-        link: `/${path.replace(/README$/, "")}`,
+        link: `${folder}${path.replace(/README$/, "")}`,
       })),
     }));
 }

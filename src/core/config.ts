@@ -176,7 +176,7 @@ export const peerDefaults: PeerConfig = {
     unresponsiveMaxMs: 6_000,
     slowMaxMs: 10_000,
   },
-  /** For machines near each other. `docs/failure-detection.md` has the times until a peer is dead. */
+  /** For machines near each other. `docs/operate/failure-detection.md` has the times until a peer is dead. */
   directory: {
     directory: "full",
     entriesMax: 100_000,
@@ -264,7 +264,7 @@ export type PresetName = keyof typeof presets;
 
 /** Settings for kinds of networks, as changes to the defaults. They differ mainly in how long an answer may take. */
 export const presets = {
-  /** Machines near each other: the defaults. `docs/failure-detection.md` has the times of all presets. */
+  /** Machines near each other: the defaults. `docs/operate/failure-detection.md` has the times of all presets. */
   lan: {},
   /** Machines anywhere on Earth, or behind lossy links. */
   wan: {

@@ -1,5 +1,5 @@
 /**
- * All messages of Hearsay's own protocol. `docs/protocol/` describes their bytes.
+ * All messages of Hearsay's own protocol. `docs/internals/protocol/` describes their bytes.
  *
  * The first message on a link, from each side, is a {@link Hello}. Then the link carries messages of the overlay
  * (neighbor-request, shuffle, …). Once the two peers are neighbors, it also carries broadcasts, repairs, and news. A

@@ -1,5 +1,5 @@
 /**
- * Hearsay's own protocol: bytes ⇄ {@link Message}. docs/protocol/ describes the format.
+ * Hearsay's own protocol: bytes ⇄ {@link Message}. docs/internals/protocol/ describes the format.
  *
  * Each side of a connection sends a preamble of four bytes, then frames: the length of the body in four bytes, a type
  * in one, the body. The length has a fixed place and size. So a writer can fill it in last, and a reader knows after

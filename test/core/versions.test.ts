@@ -12,8 +12,8 @@ interface HashVector {
   readonly upper: number;
 }
 
-/** Made by a program of its own, in another language, from the text of docs/protocol/. */
-const { hashes, sums } = JSON.parse(readFileSync("docs/protocol-vectors.json", "utf8")) as {
+/** Made by a program of its own, in another language, from the text of docs/internals/protocol/. */
+const { hashes, sums } = JSON.parse(readFileSync("docs/internals/protocol-vectors.json", "utf8")) as {
   readonly hashes: readonly HashVector[];
   readonly sums: {
     readonly hashes: readonly number[];

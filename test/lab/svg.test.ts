@@ -132,14 +132,14 @@ describe("a picture as SVG", () => {
 });
 
 test("the pictures of the experiments' page are there, and well-formed", () => {
-  const page = readFileSync("docs/experiments.md", "utf8");
+  const page = readFileSync("docs/internals/experiments.md", "utf8");
   const paths = [...page.matchAll(/!\[[^\]]+\]\((experiments\/[a-z]+\.svg)\)/g)].map(([, path]) => path!);
   expect(paths.length).toBeGreaterThan(3);
-  for (const path of paths) expect(textsOf(readFileSync(`docs/${path}`, "utf8")).length, path).toBeGreaterThan(10);
+  for (const path of paths) expect(textsOf(readFileSync(`docs/internals/${path}`, "utf8")).length, path).toBeGreaterThan(10);
 });
 
 test.each(experiments.map(({ name }) => name))("%s has its place on the page of experiments", (name) => {
-  expect(readFileSync("docs/experiments.md", "utf8")).toContain(`npm run lab -- ${name}`);
+  expect(readFileSync("docs/internals/experiments.md", "utf8")).toContain(`npm run lab -- ${name}`);
 });
 
 describe("texts of a picture", () => {

@@ -10,7 +10,7 @@ interface PreambleVector {
   readonly reason: string;
 }
 
-const vectors = JSON.parse(readFileSync("docs/protocol-vectors.json", "utf8")) as {
+const vectors = JSON.parse(readFileSync("docs/internals/protocol-vectors.json", "utf8")) as {
   preamble: string;
   preambles: PreambleVector[];
 };

@@ -19,11 +19,11 @@ interface Vectors {
   readonly refused: readonly { name: string; hex: string; reason: string }[];
 }
 
-const vectors = JSON.parse(readFileSync("docs/protocol-vectors.json", "utf8")) as Vectors;
+const vectors = JSON.parse(readFileSync("docs/internals/protocol-vectors.json", "utf8")) as Vectors;
 const one = parsePeerId("000102030405060708090a0b0c0d0e0f")!;
 const two = parsePeerId("101112131415161718191a1b1c1d1e1f")!;
 
-describe("the vectors of docs/protocol-vectors.json", () => {
+describe("the vectors of docs/internals/protocol-vectors.json", () => {
   test.each(vectors.frames)("$name, written and read", ({ message, hex }) => {
     expect(hexOf(encodeNative(fromJson(message)))).toBe(hex);
     const { messages, refusal } = read([bytesOf(hex)]);
@@ -32,8 +32,8 @@ describe("the vectors of docs/protocol-vectors.json", () => {
   });
 
   test("there is one for each type", () => {
-    const documented = readdirSync("docs/protocol")
-      .map((name) => readFileSync(`docs/protocol/${name}`, "utf8"))
+    const documented = readdirSync("docs/internals/protocol")
+      .map((name) => readFileSync(`docs/internals/protocol/${name}`, "utf8"))
       .join("\n");
     const types = new Set(vectors.frames.map(({ message }) => message.type));
     const sections = [...documented.matchAll(/^### (\d+) `([a-z-]+)`/gm)].map(([, code, type]) => [type, Number(code)]);

@@ -124,7 +124,7 @@ test("a hello that is sent back to its maker proves nothing", async () => {
 });
 
 test("the proof is that of the protocol's vectors", () => {
-  const { frames, proofs } = JSON.parse(readFileSync("docs/protocol-vectors.json", "utf8"));
+  const { frames, proofs } = JSON.parse(readFileSync("docs/internals/protocol-vectors.json", "utf8"));
   const [{ hello: name, privateKey, keyingMaterial }] = proofs;
   const { message } = frames.find((frame: { readonly name: string }) => frame.name === name);
   const identity = identityOf(ed25519KeyOf(Buffer.from(privateKey, "hex")));

@@ -142,7 +142,7 @@ test("a key with which anybody could sign proves nothing, and bytes that are no 
 });
 
 test("signatures are those of the protocol's vectors, and hold for nothing else", () => {
-  const { frames, signed } = JSON.parse(readFileSync("docs/protocol-vectors.json", "utf8"));
+  const { frames, signed } = JSON.parse(readFileSync("docs/internals/protocol-vectors.json", "utf8"));
   const [{ privateKey, frames: names }] = signed;
   const signatures = signaturesOf(identityOf(ed25519KeyOf(Buffer.from(privateKey, "hex"))), false);
   const messages = names.map(

@@ -1,7 +1,7 @@
 /** What a check reports. */
 import type { History, LineOf } from "../history.js";
 
-/** The guarantees that the checker knows. `docs/checker.md` explains each. */
+/** The guarantees that the checker knows. `docs/internals/checker.md` explains each. */
 export const guarantees = [
   "host keeps running",
   "intact",
