@@ -1,4 +1,4 @@
-# Alerts for the figures of the admin endpoint. Each one is explained in docs/operate/alerts.md.
+# Alerts for the figures of the admin endpoint. Each one is explained in docs/operate/monitoring.md.
 groups:
   - name: hearsay
     rules:

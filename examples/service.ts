@@ -5,7 +5,7 @@
  * Copy it into your project as `service.mts`, and start three replicas, each in its own terminal:
  *
  *     npm install tsx @opentelemetry/api
- *     (umask 077; npx hearsay secret > secret.txt)
+ *     (umask 077; npx --no hearsay secret > secret.txt)
  *     export HEARSAY_SECRET="$(cat secret.txt)" HEARSAY_PEERS=127.0.0.1:7946,127.0.0.1:7947
  *     NAME=one PORT=3001 HEARSAY_LISTEN=127.0.0.1:7946 node --import tsx service.mts
  *     NAME=two PORT=3002 HEARSAY_LISTEN=127.0.0.1:7947 node --import tsx service.mts
@@ -91,7 +91,7 @@ async function takeOrder(user: string, item: string): Promise<Result> {
   // After a minute it is no news any more, also for a replica that was cut off.
   const options = { headers: { replica: name }, expiresInMs: 60_000, allowAlone: true };
   await peer.publish(`user:${user}:ordered`, json(order), options);
-  // The customer need not wait for a receipt of this. `npx hearsay subscribe audit` prints these lines.
+  // The customer need not wait for an acknowledgement. `npx --no hearsay subscribe audit` prints these lines.
   await peer.enqueue("audit", `${user} has ordered ${item}`);
   return [201, order.id];
 }
@@ -140,4 +140,4 @@ console.log(`shop at http://127.0.0.1:${(server.address() as AddressInfo).port}/
 await stopped;
 // First this replica's own orders end. Then it finishes its work for the others, hands the queue over, and leaves.
 await new Promise((resolve) => server.close(resolve));
-await peer.drain({ timeoutMs: 10_000 });
+await peer.drain({ timeoutMs: 10_000 }).catch(console.error);

@@ -61,7 +61,10 @@ describe("docs/api", () => {
     expect(states).toContain("left");
     expect(fields).toContain("isSelf");
     expect(traits).toContain("tags");
-    const who = page("guides/membership");
+    const who =
+      section("guides/membership", "Status") +
+      section("api/peer", "Listing peers") +
+      section("api/peer", "`PeerState`");
     expect([...states, ...fields, ...traits].filter((name) => !who.includes(`\`${name}\``))).toEqual([]);
     const classes = page("api/errors");
     const codes = namesIn("src/net/errors.ts", /^ {3}\* - `([a-z-]+)`:/gm, "export class IdentityError");
@@ -98,7 +101,7 @@ describe("docs/api", () => {
     }
     expect(wrong(page("api/tunables"), { maxPayloadBytes })).toEqual([]);
     expect(wrong(section("api/seed", "Tunables"), api.seedDefaults)).toEqual([]);
-    expect(wrong(section("api/classic-peer", "Tunables"), api.classicPeerDefaults)).toEqual([]);
+    expect(wrong(section("classic", "`ClassicPeer`"), api.classicPeerDefaults)).toEqual([]);
   });
 });
 
@@ -125,7 +128,7 @@ test("docs/cli has each flag of a command in that command's reference, or among 
     topics: messaging("topics"),
     get: messaging("get and set"),
     set: messaging("get and set"),
-    peer: page("cli/peer") + page("cli/classic-peer") + shared,
+    peer: page("cli/peer") + section("classic", "hearsay peer") + shared,
     queue: page("cli/queue") + shared,
     doctor: page("cli/doctor") + shared,
     secret: section("cli/README", "hearsay secret"),

@@ -38,8 +38,8 @@ describe("the programs on each page run, and print what the page says", () => {
     .filter((name) => name.endsWith(".md"))
     .sort()
     .map((name) => `docs/${name}`)
-    // Its programs need each other: readme.test.ts runs them.
-    .filter((path) => path !== "docs/start.md")
+    // Their programs run until they are stopped, or need each other: readme.test.ts runs them.
+    .filter((path) => path !== "docs/start.md" && path !== "docs/operate/network.md")
     .map((path) => ({ path, programs: programsOf(readFileSync(path, "utf8")) }))
     // Its second program runs until SIGTERM, which readme.test.ts sends.
     .map(({ path, programs }) => ({

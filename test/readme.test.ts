@@ -25,7 +25,8 @@ function blocksOf(page: string, language: string): string[] {
 const gettingStarted = readFileSync("docs/start.md", "utf8");
 const redisGuide = readFileSync("docs/guides/migrating-from-redis.md", "utf8");
 const [glance] = blocksOf(readme, "js");
-const [listen, tell] = blocksOf(gettingStarted, "js");
+const [shop] = blocksOf(gettingStarted, "js");
+const [listen, tell] = blocksOf(readFileSync("docs/operate/network.md", "utf8"), "js");
 const [, service] = blocksOf(redisGuide, "js");
 const [calls] = blocksOf(readFileSync("docs/guides/choosing.md", "utf8"), "js");
 
@@ -63,7 +64,7 @@ describe("in the project that the first lines make", () => {
   /** Saves the programs, with a free port in place of the reader's. */
   async function savePrograms(): Promise<number> {
     const port = (await freePorts(1))[0]!;
-    for (const [name, program] of Object.entries({ glance, listen, tell, calls, service })) {
+    for (const [name, program] of Object.entries({ glance, shop, listen, tell, calls, service })) {
       writeFileSync(join(cwd, `${name}.mjs`), program!.replace("7946", String(port)));
     }
     return port;
@@ -87,6 +88,52 @@ describe("in the project that the first lines make", () => {
     await savePrograms();
     expect(await outputOf("glance.mjs")).toBe("new order: tea\n");
     expect(await outputOf("calls.mjs")).toBe("tea\ntea costs 3\nmail sent to ann\n");
+  });
+
+  async function openShop(variables: NodeJS.ProcessEnv) {
+    const { child, printed } = start("shop.mjs", variables);
+    await expect.poll(printed).toContain("open on port");
+    return {
+      printed,
+      async order(item: string): Promise<string> {
+        return (await fetch(`http://127.0.0.1:${variables.PORT}/${item}`, { method: "POST" })).text();
+      },
+      async stop(): Promise<void> {
+        child.kill("SIGTERM");
+        expect(await once(child, "close")).toEqual([0, null]);
+      },
+    };
+  }
+
+  test("the quick start's shop runs as one process, and prints what the page says", async () => {
+    const port = String(await savePrograms());
+    const { order, printed, stop } = await openShop({ PORT: port });
+    expect(await order("tea")).toBe("tea for 3\n");
+    await expect.poll(printed).toBe(blocksOf(gettingStarted, "text")[0]!.replace("3000", port));
+    await stop();
+  });
+
+  test("three shops take orders during a rolling restart, and send each receipt once", async () => {
+    await savePrograms();
+    const shown = ["3000", "3001", "3002", "7946", "7947", "7948"];
+    const ports = await freePorts(shown.length);
+    const [shared, ...own] = blocksOf(gettingStarted, "sh")
+      .find((block) => block.includes("PORT=3002"))!
+      .replace(/\d{4}/g, (port) => String(ports[shown.indexOf(port)]))
+      .trim()
+      .split("\n")
+      .map((line) => Object.fromEntries([...line.matchAll(/(\w+)=(\S+)/g)].map(([, name, value]) => [name, value])));
+    const shops = await Promise.all(own.map((variables) => openShop({ ...shared, ...variables })));
+    await shops[0]!.order("tea");
+    for (const { printed } of shops) await expect.poll(printed).toContain("ordered: tea for 3\n");
+
+    for (const [index, variables] of own.entries()) {
+      await shops[index]!.stop();
+      expect(await shops[index + 1]!.order(`cake${index}`)).toBe(`cake${index} for 5\n`);
+      shops.push(await openShop({ ...shared, ...variables }));
+    }
+    const receipts = () => shops.flatMap(({ printed }) => printed().match(/(?<=^receipt: )\w+/gm) ?? []).sort();
+    await expect.poll(receipts).toEqual(["cake0", "cake1", "cake2", "tea"]);
   });
 
   test("two programs hear each other", async () => {

@@ -6,7 +6,7 @@ body:
     attributes:
       value: |
         Can somebody use it to attack a network? Then please report it in private, as [SECURITY.md](../blob/main/SECURITY.md) says.
-        [The runbook](../blob/main/docs/operate/runbook.md) explains common messages.
+        [Troubleshooting](../blob/main/docs/operate/troubleshooting.md) explains common messages.
   - type: textarea
     id: what
     attributes:

@@ -16,6 +16,7 @@ export default defineConfig({
     nav: [
       { text: "Getting started", link: "/start" },
       { text: "Guides", link: "/guides/publish-subscribe" },
+      { text: "Production", link: "/operate/checklist" },
       { text: "API", link: "/api/" },
       { text: "Command line", link: "/cli/" },
       { text: "Internals", link: "/internals/" },
@@ -48,9 +49,9 @@ function sidebarOf(folder) {
       text: section.slice(0, section.indexOf("\n")),
       // The section of the current page opens by itself.
       collapsed: true,
-      items: [...section.matchAll(/^- \[([^\]]+)\]\(([^)]+)\.md\)/gm)].map(([, text, path]) => ({
+      items: [...section.matchAll(/^- \[([^\]]+)\]\(([^)]+)\.md(#[^)]+)?\)/gm)].map(([, text, path, anchor = ""]) => ({
         text,
-        link: `${folder}${path.replace(/README$/, "")}`,
+        link: `${folder}${path.replace(/README$/, "")}${anchor}`,
       })),
     }));
 }

@@ -70,7 +70,7 @@ test("each mistake has its own message and exit code", async () => {
   const { run, workshop } = await service();
   const unknown = await run(["status", "mail"]);
   expect(unknown.code).toBe(7);
-  expect(readFileSync("docs/operate/runbook.md", "utf8")).toContain(/^error: .*/m.exec(unknown.stderr)![0]);
+  expect(readFileSync("docs/operate/troubleshooting.md", "utf8")).toContain(/^error: .*/m.exec(unknown.stderr)![0]);
   expect(await run(["remove", "mail"])).toMatchObject({ code: 2, stderr: expect.stringContaining("--all-failed") });
   writeFileSync(join(workshop.folder, "taken"), "");
   expect(await run(["replica", "mail", "--data-dir", "taken"])).toMatchObject({

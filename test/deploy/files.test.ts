@@ -30,7 +30,7 @@ describe("deploy/kubernetes", () => {
 
   test("the application's memory limit has room for a full dispatch backlog and full retention", () => {
     const [, limitMiB] = /limits:.*memory: (\d+)Mi/.exec(readFileSync("deploy/kubernetes/app.yaml", "utf8"))!;
-    // The overheads are those of docs/api/work.md.
+    // The overheads are those of docs/api/requests.md.
     const backlog = jobsMaxBytes + jobsMax * 2_500;
     expect(Number(limitMiB) * 2 ** 20).toBeGreaterThan(100 * 2 ** 20 + backlog + peerDefaults.history.retainedMaxBytes);
   });

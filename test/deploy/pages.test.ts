@@ -11,7 +11,7 @@ const folder = "docs/operate";
 
 test("every alert is explained", () => {
   const alerts = readFileSync("deploy/prometheus-rules.yaml", "utf8").matchAll(/alert: (\w+)/g);
-  const page = readFileSync(join(folder, "alerts.md"), "utf8");
+  const page = readFileSync(join(folder, "monitoring.md"), "utf8");
   expect([...alerts].filter(([, alert]) => !page.includes(`| \`${alert}\` |`))).toEqual([]);
 });
 
@@ -25,7 +25,7 @@ test("alerts use figures that there are", () => {
 
 test("the runbook quotes what programs print when they are alone, refused, or want a port that is taken", async () => {
   const withoutAddresses = (text: string) => text.replaceAll(/127\.0\.0\.1:\d+/g, "<address>");
-  const runbook = withoutAddresses(readFileSync(join(folder, "runbook.md"), "utf8"));
+  const runbook = withoutAddresses(readFileSync(join(folder, "troubleshooting.md"), "utf8"));
   const seed = await workshop.listening(["seed", "--port", "0"]);
   const keeper = workshop.run(["seed", "--port", "0"], "", { HEARSAY_SECRET: createSecret() });
   const portOf = () => /listening on port (\d+)/.exec(keeper.stdout())?.[1];

@@ -89,12 +89,12 @@ describe.skipIf(!node)("under Wine", () => {
     );
   });
 
-  test("the two processes of the quick start reach each other", async () => {
+  test("the two processes of the page on service discovery reach each other", async () => {
     const [port] = await freePorts(1);
-    const listener = start(programOf("docs/start.md", "port: 7946", port));
+    const listener = start(programOf("docs/operate/network.md", "port: 7946", port));
     const probe = await createPeer({ peers: [`127.0.0.1:${port}`] });
     await probe.ready({ atLeast: 2 }).finally(() => probe.close());
-    expect(await outputOf(programOf("docs/start.md", "127.0.0.1:7946", port))).toBe("alive: 2\n");
+    expect(await outputOf(programOf("docs/operate/network.md", "127.0.0.1:7946", port))).toBe("alive: 2\n");
     await expect.poll(listener.printed).toBe("forget user:42\n");
   });
 

@@ -135,7 +135,8 @@ test("the pictures of the experiments' page are there, and well-formed", () => {
   const page = readFileSync("docs/internals/experiments.md", "utf8");
   const paths = [...page.matchAll(/!\[[^\]]+\]\((experiments\/[a-z]+\.svg)\)/g)].map(([, path]) => path!);
   expect(paths.length).toBeGreaterThan(3);
-  for (const path of paths) expect(textsOf(readFileSync(`docs/internals/${path}`, "utf8")).length, path).toBeGreaterThan(10);
+  for (const path of paths)
+    expect(textsOf(readFileSync(`docs/internals/${path}`, "utf8")).length, path).toBeGreaterThan(10);
 });
 
 test.each(experiments.map(({ name }) => name))("%s has its place on the page of experiments", (name) => {
