@@ -11,6 +11,7 @@ import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, extname, join, relative } from "node:path/posix";
 import { fileURLToPath } from "node:url";
+import { checkSearch } from "./check-search.mjs";
 
 // All paths below are relative, with forward slashes, as in links.
 process.chdir(fileURLToPath(new URL("..", import.meta.url)));
@@ -45,6 +46,7 @@ const run = (program, ...args) =>
   execFileSync(process.execPath, [join("site/node_modules", program), ...args], { stdio: "inherit" });
 run("typedoc/bin/typedoc", "--options", "site/typedoc.json");
 run("vitepress/bin/vitepress.js", "build", "site", ...process.argv.slice(2));
+await checkSearch();
 
 /** Where the site has a file of the repository. */
 function placeOf(path) {

@@ -1,10 +1,11 @@
 import { readFileSync } from "node:fs";
 import { defineConfig } from "vitepress";
 import { anchorOf } from "../../build/anchors.ts";
+import { searchOptions } from "../search-options.mjs";
 
 export default defineConfig({
   title: "Hearsay",
-  description: "Pub/sub, request-reply, work queues and membership for Node.js, without a broker.",
+  description: "Pub/sub, request-reply, job queues and membership for Node.js, without a broker.",
   srcDir: "pages",
   outDir: "dist",
   transformHead: (page) => [["link", { rel: "icon", href: `${page.siteData.base}icon.svg`, type: "image/svg+xml" }]],
@@ -30,12 +31,7 @@ export default defineConfig({
     outline: [2, 3],
     search: {
       provider: "local",
-      // Guides first, and the pages of single types last.
-      options: {
-        miniSearch: {
-          searchOptions: { boostDocument: (id) => (/\/guides\//.test(id) ? 2 : /\/reference\//.test(id) ? 0.3 : 1) },
-        },
-      },
+      options: { miniSearch: { searchOptions } },
     },
   },
 });
