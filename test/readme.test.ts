@@ -86,7 +86,7 @@ describe("in the project that the first lines make", () => {
 
   test("the first program, and that with requests and jobs, run alone", async () => {
     await savePrograms();
-    expect(await outputOf("glance.mjs")).toBe("new order: tea\n");
+    expect(await outputOf("glance.mjs")).toBe("new order: tea\nreceipt: tea costs 3\n");
     expect(await outputOf("calls.mjs")).toBe("tea\ntea costs 3\nmail sent to ann\n");
   });
 

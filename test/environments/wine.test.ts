@@ -83,7 +83,7 @@ describe.skipIf(!node)("under Wine", () => {
   }
 
   test("the README's example runs, and so do requests and jobs", async () => {
-    expect(await outputOf(programOf("README.md", "new order:"))).toBe("new order: tea\n");
+    expect(await outputOf(programOf("README.md", "new order:"))).toBe("new order: tea\nreceipt: tea costs 3\n");
     expect(await outputOf(programOf("docs/guides/choosing.md", '"price"'))).toBe(
       "tea\ntea costs 3\nmail sent to ann\n",
     );
