@@ -1,12 +1,13 @@
 import { signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
-import type { QueueAnswer, QueueStatusAnswer, QueuesAnswer } from "../../src/http/schemas.js";
+import type { QueueAnswer, QueueStatusAnswer, QueuesAnswer, Someone } from "../../src/http/schemas.js";
 import { keyOf } from "../graph/picture.js";
+import { Deed } from "./actions-view.js";
 import { Deeds, open } from "./deeds.js";
 import type { Endpoint } from "./endpoint.js";
 import { FailedJobs } from "./failed-jobs.js";
 import { Reading } from "./reading.js";
-import { connection, nameOf } from "./state.js";
+import { connection, nameOf, network } from "./state.js";
 import { visibleText } from "./visible.js";
 import { lasting, many, rate, some } from "./words.js";
 
@@ -104,6 +105,7 @@ function Queue({ queue: { name, status, error }, endpoint, deeds }: QueueProps) 
         </ul>
         {status === null ? null : (
           <div class="queue-buttons">
+            <KillLeader status={status} deeds={deeds} />
             <button
               type="button"
               aria-expanded={isExpanded}
@@ -129,6 +131,26 @@ function Queue({ queue: { name, status, error }, endpoint, deeds }: QueueProps) 
       )}
     </article>
   );
+}
+
+/** Only the peers of `hearsay up` can be killed, so other leaders get no button. */
+function KillLeader({ status, deeds }: { readonly status: QueueStatusAnswer; readonly deeds: Deeds }) {
+  const leader = status.replicas.find(({ role }) => role === "leader");
+  const name = leader === undefined ? undefined : localNameOf(leader.peer);
+  if (name === undefined) return null;
+  return (
+    <Deed
+      action="kill"
+      words="Kill the leader"
+      title={`Terminate ${name} immediately, like SIGKILL`}
+      run={() => deeds.peer("kill", name)}
+    />
+  );
+}
+
+/** A queue knows its replicas by id, but the panels and actions of `hearsay up` go by name. */
+function localNameOf({ id }: Someone): string | undefined {
+  return network.value?.peers.find((peer) => peer.id === id)?.name;
 }
 
 function warningsOf({ missingCopies, isPaused, workers, usage }: QueueStatusAnswer): string[] {
@@ -173,7 +195,7 @@ function Replicas({ status: { replicas, copies } }: { readonly status: QueueStat
       </li>
       {replicas.map(({ peer, role, hasFile, isSynced, isDraining }) => (
         <li key={keyOf(peer)}>
-          <button type="button" class="link" onClick={() => open(keyOf(peer))}>
+          <button type="button" class="link" onClick={() => open(localNameOf(peer) ?? keyOf(peer))}>
             {visibleText(nameOf(peer))}
           </button>{" "}
           {role}, {hasFile ? "file" : "memory"}
