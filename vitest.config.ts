@@ -43,7 +43,7 @@ const slow = [
   ...under("adapters/suite", "adapters/versions"),
   // A browser.
   ...under("web/dashboard", "web/incident-page", "web/large-network", "web/playground", "web/story", "web/topics-page"),
-  ...under("web/queues-page"),
+  ...under("web/queues-page", "web/demo-page"),
   // Experiments, long simulations and planted bugs.
   ...under("lab/experiments", "lab/fleet-promises", "lab/run", "lab/stalls", "released/experiment"),
   ...under("sim/scenario-faults", "sim/swarm", "sim/mutations", "checker/"),

@@ -71,6 +71,8 @@ export type NetworkEvent =
   | { readonly type: "partitioned"; readonly groups: readonly (readonly string[])[] }
   /** All paths work again. */
   | { readonly type: "healed" }
+  /** What the application of `--demo` does on a peer. */
+  | { readonly type: "demo"; readonly peer: string; readonly line: string }
   /** A warning of a peer or seed. */
   | { readonly type: "warning"; readonly source: string; readonly line: string };
 
@@ -122,6 +124,8 @@ export function eventLine(event: NetworkEvent): string | undefined {
     case "linked":
     case "published":
       return undefined;
+    case "demo":
+      return `demo: ${event.line}`;
     case "warning":
       return `${event.source}: ${event.line}`;
   }

@@ -46,6 +46,8 @@ export interface LocalNetworkOptions {
   readonly logDir?: string | undefined;
   /** Repeats all random choices, but not the timing of sockets. */
   readonly randomSeed?: number | undefined;
+  /** Chooses warnings that are not reported, because they would hide the real ones. Default: none. */
+  readonly isExpectedWarning?: ((line: string) => boolean) | undefined;
   readonly onEvent?: (event: NetworkEvent) => void;
 }
 
@@ -245,6 +247,11 @@ export class LocalNetwork {
   listen(listener: (event: NetworkEvent) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
+  }
+
+  /** Tells all listeners what the application of `--demo` does on a peer. */
+  announce(peer: string, line: string): void {
+    this.#tell({ type: "demo", peer, line });
   }
 
   /** Lets a peer publish its next message. Returns false if no running peer has this name, or it has not joined yet. */
@@ -493,7 +500,7 @@ export class LocalNetwork {
 
   /** Replaces addresses by names. Warnings about ended peers are dropped. */
   #warning(source: string, text: string): void {
-    if (this.#closed) return;
+    if (this.#closed || this.#options.isExpectedWarning?.(text)) return;
     let line = text;
     for (const { name, address, hasEnded } of this.#peers.values()) {
       const whole = new RegExp(`${address.replaceAll(".", "\\.")}(?!\\d)`, "g");

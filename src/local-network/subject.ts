@@ -341,7 +341,8 @@ export class EventStream {
           text: eventLine(event) ?? "",
         };
       case "redis":
-        return { type: "notice", at, observer: this.#who(event.peer), code: "redis", text: eventLine(event) ?? "" };
+      case "demo":
+        return { type: "notice", at, observer: this.#who(event.peer), code: event.type, text: eventLine(event) ?? "" };
       case "warning":
         return { type: "notice", at, observer: this.#who(event.source), code: "warning", text: event.line };
     }

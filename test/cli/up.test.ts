@@ -18,6 +18,7 @@ describe("hearsay up", () => {
     const count = (name: string) => events.filter(({ event }) => event === name).length;
     expect([count("seed-started"), count("peer-started"), count("joined"), count("ready")]).toEqual([3, 8, 8, 1]);
     expect([count("published"), count("delivered")]).toEqual([messages, all]);
+    expect(count("demo")).toBe(0);
     const ready = events.findIndex(({ event }) => event === "ready");
     expect(events.findIndex(({ event }) => event === "published")).toBeGreaterThan(ready);
   });
@@ -61,5 +62,20 @@ describe("hearsay up", () => {
     expect(await up.exit()).toBe(0);
     expect(up.stderr()).toBe("warning: --for is too short for --every: 1 of 10 messages of each peer will fit\n");
     expect(up.stdout()).toMatch(/\n2 peers · [34] messages · ([34]) of \1 deliveries · 0 missing\n$/);
+  });
+});
+
+describe("hearsay up --demo", () => {
+  // `npm start` passes --demo, so it has to work with every other flag.
+  test.each(["native", "mixed", "classic"])("leaves the summary of a %s network as it is", async (dialect) => {
+    const args = ["--peers", "3", "--messages", "2", "--every", "100ms", "--dialect", dialect, "--json"];
+    const up = workshop.run(["up", "--demo", ...args]);
+    const count = (name: string) => up.events().filter(({ event }) => event === name).length;
+    await until(() => count("published") === 6 && (dialect === "classic" || count("demo") > 0), "it runs", up);
+    up.child.kill("SIGINT");
+    expect(await up.exit()).toBe(0);
+    expect(up.events().at(-1)).toEqual({
+      summary: { seeds: 3, peers: 3, messages: 6, expected: 12, delivered: 12, missing: 0, duplicates: 0 },
+    });
   });
 });

@@ -10,6 +10,7 @@ export function upCommand(): Command {
   return new Command("up")
     .summary("run a whole network on this machine, and watch it")
     .description("Runs seeds and peers in one process, which only this machine can reach. A terminal shows them live.")
+    .option("--demo", "also run requests, and a queue with running, delayed and failed jobs, on the native peers")
     .option("--seeds <count>", "number of seeds", countValue(1, 50), 3)
     .option("--peers <count>", "number of peers", countValue(1, 500), 8)
     .option(
@@ -54,6 +55,7 @@ export function upCommand(): Command {
 const upExamples = `
 Examples:
   hearsay up
+  hearsay up --demo                             kill the leader in the dashboard's Queues tab
   hearsay up --peers 20 --for 60s
   hearsay up --for 10s --json
   hearsay up --dialect classic --liveness 2s    press k to kill a peer, and see how the others notice`;

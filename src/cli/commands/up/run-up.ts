@@ -4,6 +4,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { classicPeerDefaults } from "../../../core/classic.js";
 import type { Endpoint } from "../../../http/server.js";
 import type { Counts } from "../../../local-network/deliveries.js";
+import type { Demo } from "../../../local-network/demo/demo.js";
+import { isPlannedFailure } from "../../../local-network/demo/shop.js";
 import type { NetworkEvent } from "../../../local-network/events.js";
 import { LocalNetwork, type NetworkDialect } from "../../../local-network/local-network.js";
 import { Publisher } from "../../../local-network/publisher.js";
@@ -19,6 +21,7 @@ import { JsonShow, PlainShow, type Show } from "./show.js";
 
 /** The options of `hearsay up`. Times are in milliseconds. */
 export interface UpCommandOptions extends OutputOptions, HttpOptions {
+  readonly demo?: boolean;
   readonly seeds: number;
   readonly peers: number;
   readonly basePort?: number;
@@ -89,8 +92,10 @@ async function runNetwork(
     randomSeed,
     dialect,
     livenessMs: options.liveness,
+    isExpectedWarning: options.demo ? isPlannedFailure : undefined,
     onEvent: (event: NetworkEvent) => show.event(event),
   });
+  let demo: Demo | undefined;
   let endpoint: Endpoint | undefined;
   try {
     const intervalMs = publishInterval({
@@ -112,9 +117,11 @@ async function runNetwork(
         output.warning(`--for is too short for --every: ${fitting} of ${messages} messages of each peer will fit`);
       }
       show.linked(intervalMs);
+      if (options.demo) demo = await startDemo(network);
       publisher.start();
       await Promise.race([departure.requested, ...(options.for === undefined ? [] : [waitFor(options.for)])]);
       publisher.stop();
+      demo?.stop();
       if (network.counts().missing > 0) show.settling();
       await allDelivered(network, settleQuietMs[dialect]);
     }
@@ -124,10 +131,17 @@ async function runNetwork(
     output.jsonLine({ summary });
     return summary.missing === 0 ? exitFine : exitFailed;
   } finally {
+    demo?.stop();
     show.close();
     await endpoint?.close();
     await network.close();
   }
+}
+
+/** Only the demo needs the code of queues, so it is loaded here. */
+async function startDemo(network: LocalNetwork): Promise<Demo> {
+  const { Demo } = await import("../../../local-network/demo/demo.js");
+  return new Demo(network);
 }
 
 function showFor(options: UpCommandOptions, output: Output, departure: Departure): Show {

@@ -1,0 +1,104 @@
+/** `hearsay up --demo`: keeps the shop running on a local network whose peers come and go. */
+import { HearsayError } from "../../api/errors.js";
+import type { Peer } from "../../api/peer.js";
+import { localQueues, openQueue, type Queue } from "../../queue/index.js";
+import type { LocalNetwork, RunningPeer } from "../local-network.js";
+import { mailQueue, placeOrder, priceTopic, serveShop } from "./shop.js";
+
+/** All peers share one process, so in a large network only the oldest ones run the shop. */
+const instancesMax = 16;
+/** One more than the two copies of a job, so that the queue stays available through a crash. */
+const replicaCount = 3;
+const orderIntervalMs = 250;
+
+/** The shop on one peer. */
+interface Instance {
+  readonly running: RunningPeer;
+  readonly peer: Peer;
+  readonly mail: Promise<Queue>;
+  isReplica: boolean;
+  isLeader: boolean;
+  /** The timeouts of a frozen peer never fire, so orders would pile up if it could have more than one. */
+  isOrdering: boolean;
+}
+
+/** Gives the native peers their roles in the shop, and lets them place orders in turn. */
+export class Demo {
+  readonly #network: LocalNetwork;
+  readonly #copies: number;
+  readonly #timer: NodeJS.Timeout;
+  #instances: readonly Instance[] = [];
+  #orders = 0;
+  #hadLeader = false;
+
+  /** Runs until {@link stop}. */
+  constructor(network: LocalNetwork) {
+    this.#network = network;
+    this.#copies = this.#nativePeers().length > 1 ? 2 : 1;
+    this.#timer = setInterval(() => {
+      this.#assignRoles();
+      this.#announceLeader();
+      this.#order();
+    }, orderIntervalMs);
+  }
+
+  /** Places no more orders. Responders, workers and replicas end with their peers. */
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+
+  #nativePeers(): RunningPeer[] {
+    return this.#network.running.peers.filter(({ peer }) => peer.native !== undefined && peer.isJoined);
+  }
+
+  /** The queue would stop after the second kill, so the next peer replaces each replica that has ended. */
+  #assignRoles(): void {
+    const staying = this.#instances.filter(({ running }) => !running.hasEnded);
+    const idle = this.#nativePeers().filter((one) => !staying.some(({ running }) => running === one));
+    this.#instances = [...staying, ...idle.slice(0, instancesMax - staying.length).map(startInstance)];
+    for (const instance of this.#instances.slice(0, replicaCount)) {
+      if (instance.isReplica) continue;
+      instance.isReplica = true;
+      openQueue(instance.peer, mailQueue, { store: true, copies: this.#copies }).catch(ignoreFault);
+    }
+  }
+
+  #announceLeader(): void {
+    for (const instance of this.#instances) {
+      const wasLeader = instance.isLeader;
+      instance.isLeader = localQueues(instance.peer).some(({ name, role }) => name === mailQueue && role === "leader");
+      if (wasLeader || !instance.isLeader) continue;
+      const { name } = instance.running;
+      if (!this.#hadLeader) this.#network.announce(name, `peers send requests to "${priceTopic}", and add jobs`);
+      const hint = this.#hadLeader ? "" : "; kill it, and watch the jobs continue";
+      this.#network.announce(name, `${name} leads the queue "${mailQueue}"${hint}`);
+      this.#hadLeader = true;
+    }
+  }
+
+  #order(): void {
+    const free = this.#instances.filter(({ running, isOrdering }) => !running.isFrozen && !isOrdering);
+    if (free.length === 0) return;
+    const order = ++this.#orders;
+    const instance = free[order % free.length]!;
+    instance.isOrdering = true;
+    void instance.mail
+      .then((mail) => placeOrder(instance.peer, mail, order))
+      .catch(ignoreFault)
+      .finally(() => {
+        instance.isOrdering = false;
+      });
+  }
+}
+
+function startInstance(running: RunningPeer): Instance {
+  const { peer } = running.peer.native!;
+  const mail = openQueue(peer, mailQueue);
+  mail.then((queue) => serveShop(peer, queue)).catch(ignoreFault);
+  return { running, peer, mail, isReplica: false, isLeader: false, isOrdering: false };
+}
+
+/** Calls fail when the user kills or cuts off peers. The network already reports that, and the next order follows. */
+function ignoreFault(error: unknown): void {
+  if (!(error instanceof HearsayError)) throw error;
+}

@@ -1,0 +1,64 @@
+/** The dashboard of `npm start`. */
+import { readFileSync } from "node:fs";
+import type { Browser, Page } from "playwright-core";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { type Running, until, Workshop } from "../cli/running.js";
+import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
+
+const workshop = new Workshop();
+
+describe.skipIf(!hasBrowser())("the demo", () => {
+  let browser: Browser;
+  let page: Page;
+  let up: Running;
+  const textOf = async (selector: string) => (await page.locator(selector).innerText()).replace(/\s+/g, " ");
+  const shows = (selector: string, pattern: RegExp) =>
+    expect.poll(() => textOf(selector), { timeout: 30_000 }).toMatch(pattern);
+  const leader = async () => /(p\d+) leader/.exec(await textOf(".queues"))![1]!;
+
+  beforeAll(async () => {
+    const start: string = JSON.parse(readFileSync("package.json", "utf8")).scripts.start;
+    up = workshop.run(start.split(" ").slice(2));
+    await until(() => up.stdout().includes("leads the queue"), "the demo runs", up);
+    browser = await launchBrowser();
+    ({ page } = await watchedPage(browser));
+    await page.goto(/dashboard: (\S+)/.exec(up.stdout())![1]!);
+    await page.waitForSelector(".connection.live");
+  });
+  afterAll(() => browser?.close());
+
+  test("shows requests", async () => {
+    await page.getByRole("tab", { name: "Topics" }).click();
+    await shows(".topics", /price .*called by .*answered by/);
+  });
+
+  test("shows running, delayed and failed jobs, and does not warn of the planned failures", async () => {
+    await page.getByRole("tab", { name: "Queues" }).click();
+    await shows(".queues", /Delayed [1-9]\d* Running [1-9]\d* Failed [1-9]/);
+    await page.getByRole("button", { name: "Failed jobs" }).click();
+    await shows(".queues", /on purpose.*customer-1@/);
+    expect(up.stderr()).not.toContain("mail");
+  });
+
+  test.each([1, 2, 3])("completes jobs after leader %i is killed", async () => {
+    const killed = await leader();
+    await page.getByRole("button", { name: "Kill the leader" }).click();
+    await shows(
+      ".queues",
+      new RegExp(`Completed [1-9].* 3 replicas, 2 required:(?!.*(${killed} |not synced)).* leader`),
+    );
+    expect(up.stdout()).toContain(`${killed} was killed`);
+    expect(up.stdout()).toContain(`${await leader()} leads the queue`);
+  });
+
+  test("opens the panel of a replica", async () => {
+    await page.locator(".replicas button").first().click();
+    await page.locator(".panel").getByRole("button", { name: "Freeze" }).waitFor();
+  });
+
+  test("fits a phone", async () => {
+    await page.setViewportSize({ width: 360, height: 740 });
+    await page.locator(".views button", { hasText: "Queues" }).click();
+    expect(await page.evaluate('document.querySelector(".queue-list").scrollWidth')).toBe(360);
+  });
+});
