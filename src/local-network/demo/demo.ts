@@ -17,7 +17,6 @@ interface Instance {
   readonly peer: Peer;
   readonly mail: Promise<Queue>;
   isReplica: boolean;
-  isLeader: boolean;
   /** The timeouts of a frozen peer never fire, so orders would pile up if it could have more than one. */
   isOrdering: boolean;
 }
@@ -29,7 +28,7 @@ export class Demo {
   readonly #timer: NodeJS.Timeout;
   #instances: readonly Instance[] = [];
   #orders = 0;
-  #hadLeader = false;
+  #leader: string | undefined;
 
   /** Runs until {@link stop}. */
   constructor(network: LocalNetwork) {
@@ -64,16 +63,16 @@ export class Demo {
   }
 
   #announceLeader(): void {
-    for (const instance of this.#instances) {
-      const wasLeader = instance.isLeader;
-      instance.isLeader = localQueues(instance.peer).some(({ name, role }) => name === mailQueue && role === "leader");
-      if (wasLeader || !instance.isLeader) continue;
-      const { name } = instance.running;
-      if (!this.#hadLeader) this.#network.announce(name, `peers send requests to "${priceTopic}", and add jobs`);
-      const hint = this.#hadLeader ? "" : "; kill it, and watch the jobs continue";
-      this.#network.announce(name, `${name} leads the queue "${mailQueue}"${hint}`);
-      this.#hadLeader = true;
-    }
+    const leaders = this.#instances.filter(isLeading);
+    // Each side of a partition may have a leader, so only an undisputed one is named.
+    if (leaders.length !== 1) return;
+    const { name } = leaders[0]!.running;
+    if (name === this.#leader) return;
+    const isFirst = this.#leader === undefined;
+    this.#leader = name;
+    if (isFirst) this.#network.announce(name, `peers send requests to "${priceTopic}", and add jobs`);
+    const hint = isFirst ? "; kill it, and watch the jobs continue" : "";
+    this.#network.announce(name, `${name} leads the queue "${mailQueue}"${hint}`);
   }
 
   #order(): void {
@@ -95,7 +94,11 @@ function startInstance(running: RunningPeer): Instance {
   const { peer } = running.peer.native!;
   const mail = openQueue(peer, mailQueue);
   mail.then((queue) => serveShop(peer, queue)).catch(ignoreFault);
-  return { running, peer, mail, isReplica: false, isLeader: false, isOrdering: false };
+  return { running, peer, mail, isReplica: false, isOrdering: false };
+}
+
+function isLeading({ running, peer }: Instance): boolean {
+  return !running.isFrozen && localQueues(peer).some(({ name, role }) => name === mailQueue && role === "leader");
 }
 
 /** Calls fail when the user kills or cuts off peers. The network already reports that, and the next order follows. */
