@@ -1,17 +1,22 @@
 /**
- * Reads the file that names the seeds: one `ip:port`, `ip,port` or `ip port` on each line. Blank lines, comments (`#`)
- * and a header such as `IP,Port` are fine. Anything else is refused with its line number: if a peer ignored a seed, it
- * would compute a wrong majority.
+ * Reads the file that names the seeds: one `ip:port`, `ip,port` or `ip port` on each line. Blank lines, comments (`#`),
+ * a header such as `IP,Port,Node ID` and extra columns are fine. Anything else is refused with its line number: if a
+ * peer ignored a seed, it would compute a wrong majority.
  */
-import { type Address, isWildcard, parseAddress, splitAddress } from "../core/address.js";
+import { type Address, isWildcard } from "../core/address.js";
 import { SeedsFileError } from "../net/errors.js";
 import { quotedUnlessKey, withoutKeys } from "../net/security/key-text.js";
 import { normalizeText, readTextFile, type TextFileError } from "../net/text-file.js";
+import { addressInLine, addressInRow, type Columns, columnsOf } from "./seed-columns.js";
 
 const maxFileBytes = 1_048_576;
 
-/** A header has only these words, and one of them is `port`. Any other line may be a seed with a typing error. */
-const headerWords = /^(?:seeds?|nodes?|peers?|servers?|ip|host|name|addr(?:ess)?|port|number|num|no|[\s_,;:"<>-])+$/i;
+/** A line may be a seed with a typing error, so a header without clear columns may have only these words. */
+const headerWords =
+  /^(?:seeds?|nodes?|peers?|servers?|ip|host|name|addr(?:ess)?|port|number|num|no|id|[\s_,;:"<>-])+$/i;
+
+/** A spreadsheet's sum of the ports looks like a port of the machine "total". A real one can be written `total:5001`. */
+const totalRow = /^"?(?:total|sum)"?[\s,;]+"?\d+"?(?:[\s,;]|$)/i;
 
 /**
  * The seeds in a file, in its order, without repetitions.
@@ -33,17 +38,21 @@ export async function readSeedsFile(path: string): Promise<Address[]> {
  */
 export function parseSeeds(text: string, name: string): Address[] {
   const seeds = new Set<Address>();
+  let columns: Columns | undefined;
   let isFirst = true;
   for (const [index, line] of normalizeText(text).split("\n").entries()) {
-    const content = line.replace(/#.*$/, "").trim();
-    // Spreadsheets write an empty row as its separators.
-    if (/^[,;]*$/.test(content)) continue;
+    // A leading tab is an empty cell, so the row keeps its white space.
+    const row = withoutComment(line);
+    const content = row.trim();
+    // Spreadsheets write an empty row as its separators, and may name the separator in a line of its own.
+    if (/^(?:sep=)?[\s,;"]*$/.test(content)) continue;
     const mayBeHeader = isFirst;
     isFirst = false;
-    if (mayBeHeader && isHeader(content)) continue;
-    const address = parseAddress(content) ?? addressInColumns(content);
-    if (address === undefined || isWildcard(address)) {
-      const advice = mayBeHeader ? ". If it is a title, put # before it" : "";
+    if (mayBeHeader) columns = columnsOf(row);
+    if (mayBeHeader && (columns !== undefined || isHeader(content))) continue;
+    const address = columns === undefined ? addressInLine(row) : addressInRow(row, columns);
+    if (address === undefined || isWildcard(address) || totalRow.test(content)) {
+      const advice = adviceFor(content, mayBeHeader, columns);
       throw new SeedsFileError(
         "bad-line",
         `${name}:${index + 1}: ${quotedUnlessKey(content, 60)} is not a seed address; expected ip:port, [ipv6]:port or name:port${advice}`,
@@ -55,18 +64,22 @@ export function parseSeeds(text: string, name: string): Address[] {
   return [...seeds];
 }
 
+/** A `#` in a quoted cell starts no comment. */
+function withoutComment(line: string): string {
+  return line.replace(/("[^"]*")|#.*$/g, "$1");
+}
+
+function adviceFor(line: string, isFirst: boolean, columns: Columns | undefined): string {
+  if (columns?.port !== undefined) {
+    return `. The header has ${columns.count} columns, with the host in column ${columns.host + 1} and the port in column ${columns.port + 1}`;
+  }
+  if (!isFirst) return "";
+  const header =
+    line.split(/[,;\t]/).length > 2 ? ". To name the columns, start with a header such as IP,Port,Node ID" : "";
+  return `. If it is a title, put # before it${header}`;
+}
+
 function isHeader(line: string): boolean {
   // `seed:port` is not one: `seed` may be the name of a machine.
   return line.length <= 80 && headerWords.test(line) && /(?:(?:ip|host|addr).*[ :]|[,;\t]).*port/i.test(line);
-}
-
-/** Reads a host and a port with a comma, a semicolon or white space between them, each with or without quotes. */
-function addressInColumns(line: string): Address | undefined {
-  const fields = line.split(/[\s,;]+/).filter((field) => field !== "");
-  if (fields.length !== 2) return undefined;
-  const address = parseAddress(fields.map((field) => field.replace(/^"(.*)"$/, "$1")).join(":"));
-  if (address === undefined) return undefined;
-  // "Seeds 3" is more likely a title than port 3 of the machine "seeds".
-  const { ip, port } = splitAddress(address);
-  return port >= 1_024 || /[.:]|^localhost$/.test(ip) ? address : undefined;
 }

@@ -65,6 +65,7 @@ test.each([
   ["a name with a blank", "seed one:5001"],
   ["a letter in the port", "127.0.0.1:50O1"],
   ["a header that is not the first line", "ip,port"],
+  ["the sum of a spreadsheet", "Total,10003"],
   ["two ports", "127.0.0.1,5001,5002"],
   ["a port after an address", "127.0.0.1:5001 5002"],
 ])("a line with %s is refused, and the message says which line and what stands there", (_what, line) => {
@@ -73,6 +74,39 @@ test.each([
     "bad-line",
     `config.txt:4: ${JSON.stringify(line)} is not a seed address; expected ip:port, [ipv6]:port or name:port`,
   ]);
+});
+
+test.each([
+  "IP,Port,Node ID\n127.0.0.1,5001,1\n127.0.0.1,5002,7002",
+  "IP,Port,Node ID\n127.0.0.1,5001\n127.0.0.1:5002",
+  "sep=;\nNode ID;Port;IP Address\n7001;5001;127.0.0.1\n;5002;127.0.0.1",
+  "Name\tIP\tPort\nthe first\t127.0.0.1\t5001\n\t127.0.0.1\t5002",
+  'Note,Host,Admin Port,Port\n"rack #1, ""top""",127.0.0.1,8080,5001\n"","","",""\n,127.0.0.1,8080,5002 # new',
+  "Node,IP,Port\nalpha,127.0.0.1,5001\nbeta,127.0.0.1,5002",
+  "Address,Node ID\n127.0.0.1:5001,1\n127.0.0.1:5002,2",
+  "IP Address Port Node ID\n127.0.0.1 5001 1\n127.0.0.1 5002 2",
+  "127.0.0.1,5001,1\n127.0.0.1:5002,seed-2",
+])("extra columns are ignored in %j", (text) => {
+  expect(parseSeeds(text, "x")).toEqual(two);
+});
+
+test("tabs may align the two columns of a header", () => {
+  expect(parseSeeds("IP\t\tPort\n127.0.0.1\t5001\n127.0.0.1\t\t\t5002", "x")).toEqual(two);
+});
+
+test.each([
+  ["IP,Port,Node ID\n127.0.0.1,,7001", /^x:2: .* the port in column 2$/],
+  ["Name,IP,Port\nalpha,,5001", /^x:2: .* the host in column 2 /],
+  ["IP,Port,Node ID\n127.0.0.1,5,001,1", /^x:2: .* has 3 columns/],
+  ["IP,Port\n127.0.0.1,5001,127.0.0.1,5002", /^x:2: .* has 2 columns/],
+  ["IP,Port,IP,Port\n127.0.0.1,5001,127.0.0.1,5002", /^x:2: /],
+  ["127.0.0.1,1,5001", /^x:1: .* start with a header/],
+  ["127.0.0.1,,7", /^x:1: /],
+  ["127.0.0.1:5 001", /^x:1: /],
+  ["127.0.0.1,5001,alpha,5002", /^x:1: /],
+  ["Seeds 2024 draft\n127.0.0.1:5001", /^x:1: .* put # before it$/],
+])("no other column is taken for the host or the port, and no seed is dropped, in %j", (text, message) => {
+  expect(failureOf(() => parseSeeds(text, "x"))).toEqual(["bad-line", expect.stringMatching(message)]);
 });
 
 test("IPv6 and names may have their port in a second column", () => {
