@@ -54,6 +54,11 @@ test("an export that is cut off at any byte is rejected", async () => {
   }
 });
 
+test("an escaped U+FFFD in an error is not damage", async () => {
+  const jobs = await read(stored.replace("ECONNREFUSED", "\\ufffd"));
+  expect(jobs[3]!.state!.detail).toBe("\ufffd smtp.example.org");
+});
+
 test("missing jobs or a missing last line are accepted only on request", async () => {
   const edited = stored.replace(jobLines[1]!, "");
   await expect(read(edited)).rejects.toThrow("line 7: the export had 6 jobs, but this copy has 5");
@@ -69,6 +74,8 @@ test.each<[string, string | Buffer]>([
   ["line 2: dueAt must be an integer", stored.replace('"dueAt":1700000000000', '"dueAt":"2023-11-14"')],
   ["line 2: id must be", stored.replace("-1.1", "")],
   ["line 2: the job has 1010 bytes", stored.replace("Zo", "x".repeat(997))],
+  ["line 3: it has damaged characters", Buffer.from(stored.replace("\\u00e9", "é"), "latin1")],
+  ["line 3: it has damaged characters", Buffer.from(stored.replace('"tenant":"a"', '"tenant":"ä"'), "latin1")],
   ["line 3: base64 is not valid", stored.replace("/wCA", "/w CA")],
   ["line 3: priority must be", stored.replace("-5", "0.5")],
   ['line 3: options has no field "delayMs"', stored.replace("timeoutMs", "delayMs")],

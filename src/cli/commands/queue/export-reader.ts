@@ -73,6 +73,11 @@ export class ExportReader {
     const expected = trailerOf(fields);
     if (expected === undefined) {
       const job = wholeJobOf(fields, jobMaxBytes);
+      // A wrong encoding also changes keys and headers. An export escapes U+FFFD, so a bare one shows the damage.
+      if (text.includes("\ufffd"))
+        throw new Error(
+          "it has damaged characters. Save the file as UTF-8, or write U+FFFD as \\ufffd if it is intended",
+        );
       this.jobs++;
       return job;
     }
