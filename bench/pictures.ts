@@ -1,6 +1,6 @@
 /**
  * `npm run pictures`: takes the pictures of the README and writes them to docs/pictures. They show the dashboard of a
- * network that `hearsay up` runs.
+ * network that `hearsay up --demo` runs.
  */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, statSync } from "node:fs";
@@ -17,7 +17,7 @@ const browser = await launchBrowser();
 try {
   mkdirSync(folder, { recursive: true });
   const args = ["--peers", "16", "--seeds", "3", "--every", "1h", "--random-seed", "7", "--http", "0"];
-  const network = workshop.run(["up", ...args]);
+  const network = workshop.run(["up", "--demo", ...args]);
   const output = () => network.stdout() + network.stderr();
   await until(() => /all \d+ peers are linked/.test(output()), "the network is there", network);
   const url = /dashboard: (\S+)/.exec(output())![1]!;
@@ -27,6 +27,14 @@ try {
   await page.locator(".message").first().click();
   await shoot(page, "dashboard-dark.png");
   await page.locator(".message").first().click();
+
+  const queues = await opened(url, 1280, 800, "dark");
+  await queues.getByRole("tab", { name: "Queues" }).click();
+  await queues.getByRole("button", { name: "Failed jobs" }).click();
+  // A rate needs two readings.
+  await queues.locator(".queue dl div", { hasText: /^Completed[1-9]/ }).waitFor();
+  await shoot(queues, "queues-dark.png");
+  await queues.close();
 
   const light = await opened(url, 1280, 800, "light");
   await page.click('.directory [data-peer="p6"] button');
