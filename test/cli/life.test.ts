@@ -43,12 +43,16 @@ describe("seeds and classic peers as processes", () => {
     expect(() => workshop.read(`seedlog_${seed.port}.txt`)).toThrow("ENOENT");
   });
 
-  test.each(["seed", "peer"])("a %s with a secret names it by the first digits of its mark", async (command) => {
+  test.each(["seed", "peer"])("a %s with a secret names it by the first digits of its fingerprint", async (command) => {
     const made = workshop.run(["secret"]);
     expect(await made.exit()).toBe(0);
-    const [, mark] = /^Its mark is ([0-9a-f]{8})/.exec(made.stderr())!;
+    const [, mark] = /^Its fingerprint is ([0-9a-f]{8})/.exec(made.stderr())!;
     const running = workshop.run([command, "--port", "0"], undefined, { HEARSAY_SECRET: made.stdout() });
-    await until(() => running.stderr().includes(`Links are encrypted; secrets: ${mark}\n`), "it is named", running);
+    await until(
+      () => running.stderr().includes(`Links are encrypted; fingerprints: ${mark}\n`),
+      "it is named",
+      running,
+    );
   });
 
   test("a seed and a peer warn of a secret's file that every user can read, and name the remedy", async () => {

@@ -29,12 +29,12 @@ test("a network without a secret has no lines about secrets", () => {
 });
 
 test("one line says that all have the same; others name who differs, but not all of many", () => {
-  expect(linesOf(peers(1, [old]))).toEqual(["secrets: 3f9c1a2b at the only peer"]);
-  expect(linesOf(peers(40, [next, old]))).toEqual(["secrets: 77aa01ff, 3f9c1a2b at all 40 peers"]);
+  expect(linesOf(peers(1, [old]))).toEqual(["fingerprints: 3f9c1a2b at the only peer"]);
+  expect(linesOf(peers(40, [next, old]))).toEqual(["fingerprints: 77aa01ff, 3f9c1a2b at all 40 peers"]);
   expect(linesOf([...peers(1, []), ...peers(7, [old]), ...peers(32, [old, next])])).toEqual([
-    "secrets: 3f9c1a2b, 77aa01ff at 32 of 40 peers",
-    "secrets: 3f9c1a2b at 7 of 40 peers: 10.0.0.1:5000, 10.0.0.2:5000, 10.0.0.3:5000, 10.0.0.4:5000, 10.0.0.5:5000 and 2 more",
-    "secrets: none at 1 of 40 peers: 10.0.0.1:5000",
+    "fingerprints: 3f9c1a2b, 77aa01ff at 32 of 40 peers",
+    "fingerprints: 3f9c1a2b at 7 of 40 peers: 10.0.0.1:5000, 10.0.0.2:5000, 10.0.0.3:5000, 10.0.0.4:5000, 10.0.0.5:5000 and 2 more",
+    "fingerprints: none at 1 of 40 peers: 10.0.0.1:5000",
   ]);
 });
 

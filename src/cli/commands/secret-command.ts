@@ -15,7 +15,7 @@ export function secretCommand(): Command {
     .action(action(runSecret));
 }
 
-/** Prints a new secret on stdout, and its mark on stderr. Logs name the secret by its mark. */
+/** Prints a new secret on stdout, and on stderr its fingerprint, by which logs name it. */
 async function runSecret(options: OutputOptions): Promise<number> {
   const { authorityOf, createSecret } = await import("../../net/security/secret.js");
   const output = new Output(options);
@@ -24,7 +24,7 @@ async function runSecret(options: OutputOptions): Promise<number> {
   output.line(secret);
   output.jsonLine({ secret, mark });
   output.note(
-    `Its mark is ${mark}. Logs and hearsay peers show the first digits of the mark. Keep the secret in a file that only you can read, and give this file with --secret-file`,
+    `Its fingerprint is ${mark}. Logs and hearsay peers show the first digits of the fingerprint. Keep the secret in a file that only you can read, and give this file with --secret-file`,
   );
   return exitFine;
 }

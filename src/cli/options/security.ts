@@ -48,7 +48,7 @@ export function tellSecurity(
   host: string | undefined,
   secrets: readonly string[],
 ): void {
-  if (secrets.length > 0) output.note(`Links are encrypted; secrets: ${secrets.join(", ")}`);
+  if (secrets.length > 0) output.note(`Links are encrypted; fingerprints: ${secrets.join(", ")}`);
   if (host !== undefined || !isConfined(secretOf(options))) return;
   output.note(
     "Only this machine can reach it. To let other machines in, start all seeds and peers with the same --secret-file, or with --insecure",

@@ -6,8 +6,8 @@
 import { isVisibleFile } from "../permissions.js";
 import { hasKey, isPathLike, pemIn } from "./key-text.js";
 
-/** The note that `hearsay secret` prints on stderr. */
-const note = /^Its\smark\sis\s[0-9a-f]{16}\.\s/;
+/** The note that `hearsay secret` prints on stderr. Files that were written up to release 0.5 say "mark". */
+const note = /^Its\s(?:fingerprint|mark)\sis\s[0-9a-f]{16}\.\s/;
 
 /** References that a shell, a template or a secret manager should have replaced. */
 const placeholders: readonly RegExp[] = [
@@ -30,7 +30,8 @@ const messages: readonly RegExp[] = [
   /^\(node:\d+\) |^\(Use `node |^(?:error|warning): \S+ /i,
   /^Unable to find image |: (?:command )?not found$/,
   // Pieces of our note, which a terminal has wrapped or colored.
-  /Its mark is [0-9a-f]{16}|digits of the mark|Keep the secret in a|only you can read, and|--secret-file/,
+  /Its (?:fingerprint|mark) is [0-9a-f]{16}|digits of the (?:fingerprint|mark)/,
+  /Keep the secret in a|only you can read, and|--secret-file/,
   /^At line:\d+ char:\d+|^\+ (?:CategoryInfo|FullyQualifiedErrorId) /,
 ];
 

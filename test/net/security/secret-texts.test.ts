@@ -162,7 +162,8 @@ test("the note of hearsay secret is skipped, before or after the secret, and is 
   const [secret, note] = [made.stdout(), made.stderr()];
   const { mark } = await authorityOf(secret);
   expect(note).toContain(mark);
-  for (const text of [secret + note, note + secret, secret + note.replaceAll(" ", "\u00A0")]) {
+  const releasedNote = note.replaceAll("fingerprint", "mark");
+  for (const text of [secret + note, secret + releasedNote, note + secret, secret + note.replaceAll(" ", "\u00A0")]) {
     const file = fileWith(Buffer.from(`\uFEFF${text.replaceAll("\n", "\r\n")}`, "utf16le"));
     expect([await marksOf({ secret: text }), await marksOf({ secret: { file } })]).toEqual([[mark], [mark]]);
     expect(await readTokenFile(file)).toBe(secret.trim());

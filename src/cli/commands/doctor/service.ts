@@ -159,7 +159,7 @@ function tellSecurity(security: Security | undefined, isOneMachine: boolean, fin
       "security",
       isOneMachine ? "no secret: the service stays on this machine" : "no secret: links are not encrypted",
     );
-  } else if (expiresAt === undefined) findings.ok("security", `secrets: ${security.secrets.join(", ")}`);
+  } else if (expiresAt === undefined) findings.ok("security", `fingerprints: ${security.secrets.join(", ")}`);
   else if (expiresAt - Date.now() > expiringMs) {
     findings.ok("security", `the certificate is valid until ${new Date(expiresAt).toISOString()}`);
   } else {

@@ -42,10 +42,10 @@ export function secretsHeld(entries: readonly DirectoryEntry[]): SecretsHeld[] {
     }));
 }
 
-/** The text of a group, such as `secrets: 3f9c1a2b, 77aa01ff at 38 of 40 peers`. */
+/** The text of a group, such as `fingerprints: 3f9c1a2b, 77aa01ff at 38 of 40 peers`. */
 export function secretsLine({ secrets, peers, of, addresses }: SecretsHeld): string {
   const where = peers < of ? `${peers} of ${of} peers` : of === 1 ? "the only peer" : `all ${of} peers`;
   const more = peers > addresses.length ? ` and ${peers - addresses.length} more` : "";
   const names = addresses.length === 0 ? "" : `: ${addresses.join(", ")}${more}`;
-  return `secrets: ${secrets.join(", ") || "none"} at ${where}${names}`;
+  return `fingerprints: ${secrets.join(", ") || "none"} at ${where}${names}`;
 }
