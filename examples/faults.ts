@@ -21,5 +21,5 @@ const storm = scenario({
 const report = runScenario(storm);
 console.log(`${report.coverage.length} messages, ${report.delivered} deliveries, ${report.peers} peers at the end`);
 for (const { promise, message } of report.violations) console.log(`broken: ${promise}: ${message}`);
-if (report.violations.length === 0) console.log("all promises kept");
+if (report.violations.length === 0) console.log("all guarantees held");
 console.log(`the same again: ${runScenario(storm).hash === report.hash}`);

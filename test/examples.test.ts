@@ -32,7 +32,7 @@ describe("the examples", () => {
 
   test("a simulated network is broken on purpose, keeps its promises, and does the same again", async () => {
     expect(await runExample("faults")).toMatch(
-      /^\d+ messages, \d+ deliveries, 18 peers at the end\nall promises kept\nthe same again: true\n$/,
+      /^\d+ messages, \d+ deliveries, 18 peers at the end\nall guarantees held\nthe same again: true\n$/,
     );
   });
 

@@ -191,15 +191,15 @@ export class Metrics {
     const topics = new TopicMetrics(() => new Map(this.#subject.peers().map((peer) => [peer.who.id!, peer.topics()])));
     for (const [name, help, total] of [
       ["hearsay_requests_sent_total", "Calls of ask, request and dispatch.", "requested"],
-      ["hearsay_requests_handled_total", "Questions and jobs that handlers have finished.", "handled"],
-      ["hearsay_requests_failed_total", "Questions and jobs whose handler ended in an error.", "failed"],
+      ["hearsay_requests_handled_total", "Requests and jobs that handlers have finished.", "handled"],
+      ["hearsay_requests_failed_total", "Requests and jobs whose handler ended in an error.", "failed"],
       ["hearsay_jobs_completed_total", "Dispatched jobs that succeeded.", "completedJobs"],
       ["hearsay_jobs_failed_total", "Dispatched jobs that failed permanently, timed out or expired.", "failedJobs"],
     ] as const) {
       this.#counterBy("topic", name, help, () => topics.byLabel(total));
     }
     for (const [name, help, state] of [
-      ["hearsay_requests_running", "Questions and jobs that handlers work on.", "running"],
+      ["hearsay_requests_running", "Requests and jobs that handlers work on.", "running"],
       ["hearsay_jobs_waiting", "Dispatched jobs that wait for a worker.", "waitingJobs"],
     ] as const) {
       this.#gaugeBy("topic", name, help, () => topics.byLabel(state));

@@ -120,7 +120,7 @@ function readPages(
           if (message.isLast || pageAfter !== undefined || entries.length >= entriesMax) settle(undefined, true);
           else ask();
         }
-      } else settle(new HearsayError("alone", `${address} does not answer questions about its directory`));
+      } else settle(new HearsayError("alone", `${address} does not answer requests for its directory`));
     };
     socket.once(security === undefined ? "connect" : "secureConnect", () => {
       const judged = security?.judge(socket as TLSSocket, false, marks);

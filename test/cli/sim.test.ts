@@ -16,7 +16,7 @@ describe("hearsay sim", () => {
     expect(run.stdout()).toMatch(/^messages that had arrived/);
     expect(run.stdout()).toMatch(/peers +10 at the beginning, 8 at the end/);
     expect(run.stdout()).toMatch(/repeat +hearsay sim --peers 10 .* --kill 20%@5s --random-seed 3\n/);
-    expect(run.stdout()).toMatch(/all promises kept\n$/);
+    expect(run.stdout()).toMatch(/all guarantees held\n$/);
   });
 
   test("--json: a summary with the run's hash, the same for the same number", async () => {

@@ -216,7 +216,7 @@ describe("whoever answers badly", () => {
     const one = await liar(() => [{ type: "disconnect" }]);
     await expect(ask(one.address)).rejects.toMatchObject({
       code: "alone",
-      message: `${one.address} does not answer questions about its directory`,
+      message: `${one.address} does not answer requests for its directory`,
     });
     const torn = await liar((_count, _after, socket) => {
       socket.write(Buffer.from("0000000139", "hex"));

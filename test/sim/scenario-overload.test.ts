@@ -67,7 +67,7 @@ describe("the judge of a run with processors", () => {
 
   test.each<[string, ScenarioParts, RegExp]>([
     ["keeps talking", { peers: 3, config: { links: { probeIntervalMs: 20 } } }, /still makes [\d.]+ frames/],
-    ["keeps its core full", { processors: { cores: 1, costs: { frameMs: 300 } } }, /wait for the processor/],
+    ["keeps its core full", { processors: { cores: 1, costs: { frameMs: 300 } } }, /wait for a CPU/],
   ])("finds a network that %s", (_what, parts, message) => {
     const { violations } = runScenario(scenario({ ...small, forMs: 2_000, ...parts }), { promises: ["calm again"] });
     expect(violations).toMatchObject([{ promise: "calm again", message: expect.stringMatching(message) }]);

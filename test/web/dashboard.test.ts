@@ -137,7 +137,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of a network", () => {
 
   test("nothing is cut off or too small to read, on a phone neither", async () => {
     await page.setViewportSize({ width: 390, height: 844 });
-    for (const part of ["Incidents", "Overlay", "Topics", "Queues", "Directory", "Timeline", "Values", "Messages"]) {
+    for (const part of ["Incidents", "Overlay", "Topics", "Queues", "Directory", "Timeline", "Maps", "Messages"]) {
       await page.getByRole("navigation").getByRole("button", { name: part }).click();
       expect(await page.evaluate(misfits), part).toEqual([]);
     }
@@ -264,7 +264,7 @@ describe.skipIf(browserPath === undefined)("the dashboard of one peer, opened af
     const config = first!.latest("config");
     config.set("color", "green");
     second!.presence("room").track("ann");
-    await page.getByRole("tab", { name: "Shared values" }).click();
+    await page.getByRole("tab", { name: "Shared maps" }).click();
     const row = (key: string, text: string) => page.locator(`.values tr[data-key="${key}"]`, { hasText: text });
     await row("color", "green").waitFor();
     await row("ann", `at ${second!.address}`).waitFor();

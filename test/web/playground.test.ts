@@ -154,7 +154,7 @@ describe.skipIf(!hasBrowser())("the page, in a browser", () => {
 
   const counted = (page: Page, name: string) => page.locator(`[data-count="${name}"]`).textContent();
   const moment = async (page: Page) => Number(await page.locator(".at").getAttribute("data-at"));
-  const untilEnd = (page: Page) => page.getByText("All promises were kept.").waitFor();
+  const untilEnd = (page: Page) => page.getByText("All guarantees held.").waitFor();
 
   test("plays a scenario to the hash that the simulator gives it, and its address tells what is done by click", async () => {
     const fragment = `#${scenarioFragment({ ...small, steps: [] })}`;

@@ -60,7 +60,7 @@ const views: readonly (readonly [view: View, words: string, path: string])[] = [
   ["timeline", "Timeline", "M8 2.500a5.500 5.500 0 1 1 0 11 5.500 5.500 0 1 1 0-11M8 5v3.200l2.200 1.300"],
   [
     "values",
-    "Values",
+    "Maps",
     "M6.500 3q-2.500 0-2.500 2v1.500q0 1.500-1.500 1.500q1.500 0 1.500 1.500v1.500q0 2 2.500 2M9.500 3q2.500 0 2.500 2v1.500q0 1.500 1.500 1.500q-1.500 0-1.500 1.500v1.500q0 2-2.500 2",
   ],
   ["actions", "Actions", "M9 2L4 9h4l-1 5 5-7H8Z"],
@@ -192,7 +192,7 @@ function Stage({ endpoint }: Pick<AppProps, "endpoint">) {
 
 function tabWords(tab: typeof dock.value): string {
   if (tab === "timeline") return "Timeline";
-  if (tab === "values") return "Shared values";
+  if (tab === "values") return "Shared maps";
   return self.value?.kind === "seed" ? "Registrations" : "Directory";
 }
 

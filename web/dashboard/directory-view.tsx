@@ -49,7 +49,7 @@ export function DirectoryView() {
 
 function emptyWords(): string {
   return directory.value === undefined
-    ? "Peers of the classic dialect keep no directory. They know only their neighbors."
+    ? "Classic peers keep no directory. They know only their neighbors."
     : "No peer is known yet.";
 }
 

@@ -10,7 +10,7 @@ export const keys: readonly (readonly [key: string, does: string])[] = [
   ["q", "queues"],
   ["d", "directory"],
   ["l", "timeline"],
-  ["v", "shared values"],
+  ["v", "shared maps"],
   ["m", "messages"],
   ["p", "publish a message"],
   ["/", "search the directory"],

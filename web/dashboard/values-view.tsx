@@ -36,10 +36,10 @@ export function ValuesView({ endpoint }: { readonly endpoint: Endpoint }) {
   useEffect(() => (isRead ? follow(endpoint) : undefined), [endpoint, isRead]);
   const entries = (answer.value?.entries ?? []).filter(({ kind }) => shown.value.has(kind));
   return (
-    <section class="values" aria-label="Shared values">
+    <section class="values" aria-label="Shared maps">
       <Filter />
       <Rows
-        label="Shared values"
+        label="Shared maps"
         columns={4}
         rowHeight={rowHeight}
         rows={entries}
@@ -80,8 +80,8 @@ function follow(endpoint: Endpoint): () => void {
 }
 
 function emptyWords(): string {
-  if (self.value?.kind === "seed") return "Seeds hold no shared values.";
-  if (self.value?.dialect === "classic") return "Peers of the classic dialect have no shared values.";
+  if (self.value?.kind === "seed") return "Seeds hold no shared maps.";
+  if (self.value?.dialect === "classic") return "Classic peers have no shared maps.";
   if (answer.value === undefined) return "Connecting to the endpoint …";
   const { latest, presence } = answer.value.counts;
   return latest + presence === 0
@@ -96,7 +96,7 @@ function Filter() {
       <input
         type="search"
         id="search-values"
-        aria-label="Search the shared values"
+        aria-label="Search the shared maps"
         placeholder="map or key"
         value={search.value}
         onInput={({ currentTarget }) => {

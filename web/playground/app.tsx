@@ -322,7 +322,7 @@ function fitted(drawing: Drawing, canvas: HTMLCanvasElement | null): Drawing {
 
 function hintOf(isLive: boolean, isCalm: boolean, tool: Tool, chosen: number | undefined): string {
   if (!isLive) return "This is a recorded run. You can't change it.";
-  if (isCalm) return "All faults have ended, and the promises are checked. To change the network, go back in time.";
+  if (isCalm) return "All faults have ended, and the guarantees are checked. To change the network, go back in time.";
   return chosen === undefined ? `${tool.hint}.` : `You chose peer ${chosen}. Now click the other one.`;
 }
 

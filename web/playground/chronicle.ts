@@ -245,7 +245,7 @@ export class Chronicle {
       if (this.#falsely.has(subject.number) || subject.side !== by.side) return;
       this.#falsely.add(subject.number);
       this.falseDeaths++;
-      this.#remark(`peer ${by.number} wrongly takes peer ${subject.number} for dead`);
+      this.#remark(`peer ${by.number} wrongly declares peer ${subject.number} dead`);
     } else if (2 * subject.deadFor.size > this.up && !this.#known.has(subject.number)) {
       this.#known.add(subject.number);
       this.#remark(`most peers know that peer ${subject.number} is dead`);
@@ -399,7 +399,7 @@ function wordsOf(line: TraceLine, numbers: readonly number[]): string {
     case "slow":
       return `${who} slow${lasting}: each message takes ${line.msPerInput} ms`;
     case "overload":
-      return `${line.programs} other programs take the processors${lasting}`;
+      return `${line.programs} other programs compete for CPU${lasting}`;
     case "partition":
       return numbers.length === 0 ? "the network is whole again" : `${who} cut off from the others`;
     case "cut":

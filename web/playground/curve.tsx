@@ -49,7 +49,7 @@ export function Curve({ frame, latencyMs }: { readonly frame: Frame; readonly la
       </svg>
       <figcaption>
         {wordsOf(last, reached)}
-        {last.isStraight ? ". It was sent straight to each peer" : ""}
+        {last.isStraight ? ". It was sent directly to each peer" : ""}
         {latencyMs === undefined ? "" : ". Dashed: what theory expects of gossip"}
       </figcaption>
     </figure>

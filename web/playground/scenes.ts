@@ -54,11 +54,11 @@ export const scenes: readonly Scene[] = [
   },
   {
     name: "straight",
-    title: "Straight to the reader",
+    title: "Direct fan-out",
     story:
       "A publisher sends its message itself to every peer that it has a link to: one hop, and one copy for each. The " +
       "thin lines join neighbors, which repair what gets lost. At 15 s forty more peers start. Messages take a tree " +
-      "to them, while publishers build links. At 35 s forty peers leave, and messages go straight again.",
+      "to them, while publishers build links. At 35 s forty peers leave, and direct fan-out resumes.",
     parts: {
       peers: 12,
       workload: { everyMs: 2_000 },
@@ -81,7 +81,7 @@ export const scenes: readonly Scene[] = [
     title: "Cut in two, then repaired",
     story:
       "At 8 s the network is cut into two halves. Messages reach only the half that they come from, and each half soon " +
-      "takes the other for dead. At 20 s the connection is repaired. The halves find each other again, and each gets the " +
+      "declares the other dead. At 20 s the connection is repaired. The halves find each other again, and each gets the " +
       "messages that it missed.",
     parts: {
       peers: 40,
@@ -104,7 +104,7 @@ export const scenes: readonly Scene[] = [
     story:
       "At 8 s and at 13 s, three peers stop for two seconds. Others suspect some of them to be dead. When these go on, they " +
       "hear of it, and answer that they are alive. At 20 s three peers become so slow that for ten seconds all their " +
-      "answers come too late. The others take them for dead, but correct this afterwards.",
+      "answers come too late. The others declare them dead, but correct this afterwards.",
     parts: {
       peers: 30,
       steps: [
@@ -118,7 +118,7 @@ export const scenes: readonly Scene[] = [
   },
   {
     name: besideClassic,
-    title: "Beside the classic network",
+    title: "Compared with the classic network",
     story:
       "The same happens to two networks of twenty peers. One runs Hearsay, the other a model of the classic programs " +
       "that Hearsay replaces. There, some links work in one direction only, so some peers miss messages from the " +

@@ -28,7 +28,7 @@ export function Side({ session, onTrace }: { readonly session: Session; onTrace(
             <h2>Numbers{frame.beside === undefined ? "" : " (Hearsay)"}</h2>
             <Counters frame={frame} />
           </section>
-          <Promises frame={frame} isLive={scenario !== undefined} />
+          <Guarantees frame={frame} isLive={scenario !== undefined} />
         </>
       )}
       <Sliders session={session} />
@@ -169,8 +169,8 @@ function Counters({ frame }: { readonly frame: Frame }) {
       redundancy === undefined ? "–" : redundancy.toFixed(2),
       "Duplicates for each delivery. 0 is best",
     ],
-    ["known deaths", many(counts.deaths), "Killed or frozen peers that most others take for dead"],
-    ["wrongly taken for dead", many(counts.falseDeaths), "Running peers that others could reach, and took for dead"],
+    ["known deaths", many(counts.deaths), "Killed or frozen peers that most others have declared dead"],
+    ["wrongly declared dead", many(counts.falseDeaths), "Running peers that others could reach, but declared dead"],
   ];
   return (
     <>
@@ -213,17 +213,17 @@ function Counters({ frame }: { readonly frame: Frame }) {
   );
 }
 
-function Promises({ frame, isLive }: { readonly frame: Frame; readonly isLive: boolean }) {
+function Guarantees({ frame, isLive }: { readonly frame: Frame; readonly isLive: boolean }) {
   if (!isLive) return null;
   const { broken } = frame;
   return (
     <section>
-      <h2>Promises</h2>
+      <h2>Guarantees</h2>
       {broken.length === 0 ? (
         <p class="kept">
           {frame.isOver
-            ? "All promises were kept."
-            : "All kept so far. For example: each message arrives once, and in order."}
+            ? "All guarantees held."
+            : "All have held so far. For example: each message arrives once, and in order."}
         </p>
       ) : (
         <ul class="broken">

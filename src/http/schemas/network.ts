@@ -93,7 +93,7 @@ export const networkSchema = z
     isPartitioned: z.boolean(),
     sendsStraight: z
       .boolean()
-      .describe("true: all native peers send straight to each other, so hops need not follow the links"),
+      .describe("true: all native peers send directly to each other, so hops need not follow the links"),
     messages: z.array(messagePathSchema).describe("the latest messages, newest first"),
   })
   .meta({ id: "Network" });

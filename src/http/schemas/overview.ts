@@ -31,7 +31,7 @@ export const overviewReportSchema = z
     processorWaitShare: z
       .number()
       .nullable()
-      .describe("share of the time since its last report that it waited for a processor; null if unknown"),
+      .describe("share of the time since its last report that it waited for a CPU; null if unknown"),
     queuedBytes: count.describe("number of bytes that wait to be sent on its links"),
     links: z.array(overviewLinkSchema),
   })

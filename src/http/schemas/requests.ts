@@ -27,7 +27,7 @@ export const publishedSchema = z
 export const askRequestSchema = z
   .strictObject({
     topic: z.string().min(1).max(255),
-    text: z.string().default("").describe("the question"),
+    text: z.string().default("").describe("the request"),
     timeoutMs: z.int().min(1).max(30_000).default(5_000).describe("longest time for an answer"),
     peer: z.string().optional().describe("name of the peer that asks; only in a network of one process"),
   })

@@ -112,7 +112,7 @@ export class Strain {
     const message =
       `${Math.round((busy.at - forMs) / 1_000)} s after the last fault and message, each peer still makes ` +
       `${busy.framesPerS} frames and ${busy.dialsPerS} dials a second (calm: ${framesPerSMax} and ${dialsPerSMax})` +
-      (busy.isLagging ? ", and processes wait for the processor" : "");
+      (busy.isLagging ? ", and processes wait for a CPU" : "");
     return { message, lines: [{ at: forMs, peer: 0, event: "faults-ended" }, busy] };
   }
 

@@ -23,7 +23,7 @@ const questions: readonly (readonly [question: string, answer: string])[] = [
 ];
 
 const invitations: Readonly<Record<string, string>> = {
-  straight: "See a small network tell everybody straight",
+  straight: "See a small network tell everybody directly",
   "mass-crash": "Kill 60 of 120 peers at once",
   "slow-peer": "Stop peers for a while, and see them come back",
   "join-storm": "Start 200 peers within a second",

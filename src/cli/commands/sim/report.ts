@@ -96,13 +96,13 @@ export function printReport(report: ScenarioReport, output: Output, command: str
     const { busyMs, handshakes, worstLagMs } = report.work;
     rows.push([
       "work",
-      `${seconds(busyMs)} s of processor time, ${number(handshakes)} handshakes, waits of up to ${number(worstLagMs)} ms`,
+      `${seconds(busyMs)} s of CPU time, ${number(handshakes)} handshakes, waits of up to ${number(worstLagMs)} ms`,
     ]);
   }
   rows.push(["hash", hash], ["repeat", command], ["playground", fragment]);
   for (const [name, value] of rows) output.line(`${name.padEnd(11)}${value}`);
   output.line("");
-  if (report.violations.length === 0) output.line("all promises kept");
+  if (report.violations.length === 0) output.line("all guarantees held");
   else printViolations(report, output, command);
 }
 

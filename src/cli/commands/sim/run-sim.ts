@@ -138,9 +138,9 @@ async function runSwarm(options: SimCommandOptions, output: Output, isStopped: (
       output.note(`to shrink this run, use a clone: npm run checker -- --runs 1 --random-seed ${number} --shrink`);
     else if (!(await shrink(report, output, isStopped))) break;
   }
-  if (overloaded > 0) output.line(`in ${overloaded} of ${runs} runs, work took processor time`);
+  if (overloaded > 0) output.line(`in ${overloaded} of ${runs} runs, work took CPU time`);
   if (withCalls > 0) output.line(`in ${withCalls} of ${runs} runs, peers made requests and jobs`);
-  output.line(`${runs - failed} runs kept all promises, ${failed} did not`);
+  output.line(`${runs - failed} runs met all guarantees, ${failed} did not`);
   output.event("swarm", { runs, failed, overloaded, withCalls });
   if (isStopped()) return exitInterrupted;
   return failed > 0 ? exitFailed : exitFine;
@@ -244,7 +244,7 @@ async function shrink(report: ScenarioReport, output: Output, isStopped: () => b
     output.note(`after ${runs} runs: ${smaller.peers} peers, ${smaller.steps.length} steps`);
   const smallest = await shrinkScenario(report.scenario, fails, { runsMax: shrinkRunsMax, progress });
   if (isStopped()) return false;
-  output.line("the smallest scenario found that breaks this promise, for hearsay sim --scenario FILE:");
+  output.line("the smallest scenario found that violates this guarantee, for hearsay sim --scenario FILE:");
   output.line(JSON.stringify(smallest, undefined, 2));
   output.event("shrunk", { scenario: smallest });
   return true;
