@@ -1,5 +1,6 @@
 # An example application: peers that print what is published on `news`.
 # Replace the image and `args` with your program. The variables and the secret's file are the same for it.
+# This manifest has never run on a cluster. Try it in staging first.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

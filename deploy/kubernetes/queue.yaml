@@ -1,5 +1,6 @@
 # Three replicas of the queue `mail`, each with its own volume. They store jobs and run none.
 # Your application opens the queue without `store`, so it needs no volume. See docs/operate/queues.md.
+# This manifest has never run on a cluster. Try it in staging first.
 apiVersion: v1
 kind: Service
 metadata:

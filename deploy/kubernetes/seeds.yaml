@@ -1,5 +1,6 @@
 # Three seeds, each with a name that stays: hearsay-seed-0.hearsay-seed:5001, and so on.
 # They need the secret `hearsay` and an image: see docs/operate/deploy.md.
+# This manifest has never run on a cluster. Try it in staging first.
 apiVersion: v1
 kind: Service
 metadata:
