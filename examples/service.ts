@@ -140,4 +140,8 @@ console.log(`shop at http://127.0.0.1:${(server.address() as AddressInfo).port}/
 await stopped;
 // First this replica's own orders end. Then it finishes its work for the others, hands the queue over, and leaves.
 await new Promise((resolve) => server.close(resolve));
-await peer.drain({ timeoutMs: 10_000 }).catch(console.error);
+await peer.drain({ timeoutMs: 10_000 }).catch((error: Error) => {
+  // Work is unfinished, or this was the last replica and had no QUEUE_FILE for its jobs.
+  console.error(error.message);
+  process.exitCode = 1;
+});
