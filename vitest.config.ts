@@ -43,7 +43,7 @@ const slow = [
   ...under("adapters/suite", "adapters/versions", "bullmq/differential", "queue/older-replicas"),
   // A browser.
   ...under("web/dashboard", "web/incident-page", "web/large-network", "web/playground", "web/story", "web/topics-page"),
-  ...under("bullmq/integrations", "web/queues-page"),
+  ...under("bullmq/integrations", "web/queues-page", "web/demo-page"),
   // Experiments, long simulations and planted bugs.
   ...under("lab/experiments", "lab/fleet-promises", "lab/run", "lab/stalls", "released/experiment"),
   ...under("sim/scenario-faults", "sim/swarm", "tools/fingerprint", "checker/"),
