@@ -7,8 +7,8 @@ const expected = {
   "service discovery": "operate/network",
   backup: "operate/queues",
   StatefulSet: "operate/queues",
-  "rate limit": "api/limits",
-  cron: "adapters/node-cron",
+  "rate limit": "guides/queues",
+  cron: "guides/schedules",
 };
 
 /** Searches the built site's index as a browser would. @throws if another page comes first */

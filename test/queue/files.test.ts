@@ -317,3 +317,18 @@ test.each([
   await network.advance(5_000);
   expect([runs, await doubtful()]).toEqual([ran, ran.length === 0 ? ["old"] : []]);
 });
+
+test("a file of format 2 opens whole, also after it has been rewritten", async () => {
+  const { network, client, replica } = await queueWorld();
+  const file = diskWith(readFileSync(new URL("format-2.queue", import.meta.url)));
+  network.crash((await replica({ copies: 1, file })).peer);
+  await replica({ copies: 1, file });
+  const reads = [client.get("a"), client.logs("a"), client.get("b"), client.settings(), client.schedules()];
+  expect(await network.until(Promise.all(reads))).toMatchObject([
+    { state: "completed", progress: 50, result: { sent: true } },
+    ["one"],
+    { state: "delayed", priority: -2, payload: Buffer.from("new") },
+    { concurrency: 3, keepCompleted: { count: 5 } },
+    [{ name: "yearly", cron: "0 0 1 7 *", timeZone: "Asia/Tokyo" }],
+  ]);
+});
