@@ -40,7 +40,7 @@ export class Fetcher {
   readonly #connection: Connection;
   readonly #options: Partial<WorkerOptions>;
   readonly #worker: BullWorker | undefined;
-  /** The count of wake-ups before the last claim, if that found no job. Only then will the leader send another. */
+  /** Of the last claim. The leader sends a wake-up only after one that has found no job. */
   #emptyAt: number | undefined;
   #isInterrupted = false;
 
@@ -63,10 +63,9 @@ export class Fetcher {
     }
   }
 
-  async claim(claims: Claims, token: string): Promise<Grant> {
-    const { wakeUps } = claims;
-    const grant = await claims.claim(this, this.#termsOf(token), this.#wantsJobs);
-    this.#emptyAt = grant.job === undefined && grant.limitedMs === undefined && this.#wantsJobs() ? wakeUps : undefined;
+  async claim(claims: Claims, token: string, followsFinish = false): Promise<Grant> {
+    const grant = await claims.claim(this, this.#termsOf(token, followsFinish), this.#wantsJobs);
+    this.#emptyAt = grant.emptyAt;
     return grant;
   }
 
@@ -81,8 +80,10 @@ export class Fetcher {
   }
 
   /** A worker interrupts its waits while it pauses or closes. */
-  setInterrupted(isInterrupted: boolean): void {
+  async setInterrupted(isInterrupted: boolean): Promise<void> {
     this.#isInterrupted = isInterrupted;
+    // A worker that closes calls this just before it sets its own `closing`.
+    await undefined;
     this.#claims?.changes.notify();
   }
 
@@ -97,12 +98,13 @@ export class Fetcher {
     return worker === undefined ? !this.#isInterrupted : !worker.closing && !worker.isPaused();
   };
 
-  #termsOf(token: string): ClaimTerms {
+  #termsOf(token: string, followsFinish: boolean): ClaimTerms {
     const { name, lockDuration = 30_000, limiter, maxStalledCount = 1 } = this.#options;
     return {
       token: checkedKey("the token", String(token), tokenMaxBytes),
       claimer: name ? checkedKey("the name of a worker", name, tokenMaxBytes) : "",
       leaseMs: token === anyToken ? 1 : durationOf("lockDuration", lockDuration, 1),
+      followsFinish,
       at: Date.now(),
       rateLimit: limiter
         ? {

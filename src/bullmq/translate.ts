@@ -87,6 +87,10 @@ export function recordOf(
   return jobOf(self, data, options, jobMaxBytes, {
     label: name,
     createdAt: timestamp,
+    dueAt:
+      delayMs > 0 && opts.timestamp && !repeatJobKey
+        ? integerOf("timestamp", Number(timestamp) + Number(delay), 0, Date.now() + durationMaxMs)
+        : undefined,
     schedule: repeatJobKey,
     isFirst: (lifo && !priority) || undefined,
     dedupe: deduplication ? dedupeModeOf(deduplication) : undefined,

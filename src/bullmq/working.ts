@@ -87,7 +87,7 @@ export function working(
       // Both travel in one request.
       const [finished, claimed] = await Promise.allSettled([
         claims.finish(String(jobId), token === anyToken ? undefined : String(token), destination, attributes),
-        fetchesNext ? fetcher.claim(claims, token) : undefined,
+        fetchesNext ? fetcher.claim(claims, token, true) : undefined,
       ]);
       // A failed claim must not fail the finished job. The worker's next claim gets the same error.
       const grant = claimed.status === "fulfilled" ? claimed.value : undefined;
@@ -122,8 +122,8 @@ export function working(
   return {
     moveToActive: (token) => fetcher.fetch(token),
     waitForJob: async (seconds) => ((await fetcher.wait(1_000 * seconds)) ? { member: "0", score: 0 } : null),
-    disconnectBlocking: async () => fetcher.setInterrupted(true),
-    reconnectBlocking: async () => fetcher.setInterrupted(false),
+    disconnectBlocking: () => fetcher.setInterrupted(true),
+    reconnectBlocking: () => fetcher.setInterrupted(false),
 
     async moveToCompleted({ id }, value, removal, token, fetchesNext) {
       const destination = finished("completed", removal ?? options.removeOnComplete);

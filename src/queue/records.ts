@@ -57,6 +57,8 @@ export interface JobSettings {
   readonly label?: string | undefined;
   /** By its producer's clock. */
   readonly createdAt?: number | undefined;
+  /** In milliseconds since 1970. It replaces the delay. */
+  readonly dueAt?: number | undefined;
   /** Whatever else an adapter must remember. */
   readonly adapter?: unknown;
 }

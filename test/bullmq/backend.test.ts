@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FlowProducer } from "bullmq";
@@ -131,4 +132,28 @@ test("flows and bad options fail at once, and add nothing", async () => {
   expect(await queue.count()).toBe(0);
   expect(() => createBackendFactory(peer, { file: "x" })).toThrow("there is no option file");
   expect(() => createBackendFactory(Promise.resolve(peer))).toThrow("await createPeer()");
+});
+
+test("a worker whose result comes too late runs the job again, instead of failing it", async () => {
+  const [one] = await bullPeers(alone);
+  const queue = one.queue();
+  await queue.add("a", 1);
+  const worker = one.worker(
+    async (job, token) => {
+      if (job.stalledCounter > 0) return;
+      await Promise.all([once(worker, "stalled"), job.extendLock(token, 1)]);
+    },
+    { stalledInterval: 10 },
+  );
+  await expect.poll(() => queue.getCompleted()).toMatchObject([{ attemptsMade: 1, attemptsStarted: 2 }]);
+});
+
+test("an idle worker is woken by a job and by its close, without polling", async () => {
+  const [store, other] = await bullPeers(alone, {});
+  const queue = store.queue();
+  const worker = other.worker(async () => {}, { drainDelay: 3_600 });
+  await once(worker, "drained");
+  await Promise.all([once(worker, "drained"), queue.add("a", 1)]);
+  expect(await queue.getCompletedCount()).toBe(1);
+  await worker.close();
 });

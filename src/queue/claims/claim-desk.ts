@@ -4,6 +4,7 @@
  * A claim is an attempt like an assigned one, so failover, drains and crashes treat both alike. It also has a token,
  * which fences a late result, and a lease, which frees a job that a running process has abandoned.
  */
+import { lruSet } from "../../core/collections/lru.js";
 import type { ArgsOf, CommandContext, Destination, Handlers, Refusal, ResultOf } from "../commands/commands.js";
 import { nameBytes } from "../commands/selections.js";
 import type { StoredJob } from "../jobs/job-index.js";
@@ -35,14 +36,25 @@ import {
 } from "../records.js";
 import { countInHistory } from "./history.js";
 
+const refusedTokensMax = 10_000;
+
 /** The claims of one term. */
 export class ClaimDesk {
   readonly handlers: Handlers<"claim" | "finish" | "renew" | "reclaim"> = {
     claim: (args, context) => this.#claim(args, context),
-    finish: (args, context) => this.#finish(args, context),
+    finish: (args, context) => {
+      const result = this.#finish(args, context);
+      if (result.refusal !== undefined) lruSet(this.#refusedTokens, args.token, true, refusedTokensMax);
+      return result;
+    },
     renew: (args, context) => this.#renew(args, context),
     reclaim: () => this.#reclaim(),
   };
+  /**
+   * A worker whose result is refused tries to fail the job next, with the same token. So the claim that has come with
+   * that result gets no job: it could be that very job, for which the token would then be valid again.
+   */
+  readonly #refusedTokens = new Map<string | undefined, true>();
   readonly #writer: JobWriter;
   readonly #scheduler: Scheduler;
   readonly #limits: Limits;
@@ -75,6 +87,7 @@ export class ClaimDesk {
     if (!link?.isReconciled || link.session !== session || !link.claims || link.member.worker !== "active")
       return { refusal: "unattached" };
     const { token, claimer, leaseMs, at, rateLimit, maxCrashes } = terms;
+    if (this.#refusedTokens.delete(token) && terms.followsFinish) return { value: {} };
     const limitedMs = this.#limits.waitMs(now, rateLimit);
     if (limitedMs > 0) return { value: { limitedMs } };
     const job = this.#scheduler.nextFor(link, now);
@@ -171,7 +184,7 @@ export class ClaimDesk {
       { type, state: keep.count === 0 ? undefined : retained(), data, attempts: isExhausted ? attempts : undefined },
       now,
     );
-    if (keep.count !== 0) this.#retainer.trim(type, keep, now, keep.expiredMax);
+    if (keep.count !== 0) this.#retainer.trim(type, keep, at, finishedAtOf, keep.expiredMax);
     this.#retainer.evict();
     if (historyMinutes !== undefined) countInHistory(writer, type, at, historyMinutes);
   }
@@ -188,7 +201,8 @@ export class ClaimDesk {
 
   #reclaim(): ResultOf<"reclaim"> {
     const { copy, group } = this.#writer.term;
-    for (const job of [...copy.store.index.running]) {
+    // Each goes to the front, so the oldest must go last.
+    for (const job of [...copy.store.index.running].reverse()) {
       if (this.isLeased(job)) continue;
       this.#scheduler.links.get(workerOf(job)!)!.revoke(job.record);
       this.#scheduler.outcomes.stall(job, { endedVersion: versionOf(job) });
@@ -201,6 +215,12 @@ export class ClaimDesk {
       }),
     };
   }
+}
+
+/** By its worker's clock, which is the one that BullMQ's applications see. */
+function finishedAtOf(job: StoredJob): number {
+  const { finishedAt } = extensionOf(job);
+  return finishedAt < 0 ? job.state!.at : finishedAt;
 }
 
 /** Why the sender of a token may not act for a job's worker. */

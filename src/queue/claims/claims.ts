@@ -25,11 +25,13 @@ export interface ClaimHost {
   record(result: ResultRecord): void;
 }
 
-/** The answer to a claim. Without a job or `limitedMs`, wait for {@link Claims.wakeUps} to change. */
+/** The answer to a claim. */
 export interface Grant {
   readonly job?: JobView;
   readonly isOverCrashLimit?: boolean | undefined;
   readonly limitedMs?: number | undefined;
+  /** Set if no job was there: ask again when {@link Claims.wakeUps} has another value. */
+  readonly emptyAt?: number;
 }
 
 interface Claim {
@@ -73,7 +75,7 @@ export class Claims {
     return this.#byId.size;
   }
 
-  /** How often the leader has said that a job may be there. Read it before a claim, whose reply a wake-up can overtake. */
+  /** How often the leader has said that a job may be there. */
   get wakeUps(): number {
     return this.#wakeUps;
   }
@@ -188,12 +190,15 @@ export class Claims {
 
   /** @returns undefined if it must ask again */
   #ask(claimer: object, session: string, terms: ClaimTerms): Promise<Grant | undefined> {
+    // A wake-up can overtake the reply.
+    const emptyAt = this.#wakeUps;
     return new Promise((resolve, reject) => {
       const onResult = (result: ResultOf<"claim">): void => {
         const error = errorOf(this.#group.queue, result);
         if (error !== undefined) reject(error);
         // A later session has not listed this job, so the leader takes it back.
         else if (result.refusal !== undefined || this.#host.session() !== session) resolve(undefined);
+        else if (result.value === undefined && !result.records?.length) resolve({ emptyAt });
         else resolve(this.#accept(claimer, terms.token, result));
       };
       const onFailure = (isInDoubt: boolean): void => {

@@ -41,6 +41,8 @@ export interface RangePage {
 export interface ClaimTerms {
   /** Whoever finishes the job must name it. */
   readonly token: string;
+  /** Whether it is sent together with a `finish` that has the same token. */
+  readonly followsFinish?: boolean;
   readonly claimer: string;
   /** After this time without a renewal, `reclaim` takes the job away. */
   readonly leaseMs: number;

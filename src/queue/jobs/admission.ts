@@ -55,7 +55,10 @@ export class Admission {
         outdated = term.whyOutdated;
         continue;
       }
-      const verdict = this.#admit({ ...record, addedAt: now, dueAt: now + record.dueAt }, resent.has(record.seq));
+      const settings = record.key === undefined ? noSettings : settingsOf(record);
+      const dueAt =
+        settings.dueAt === undefined ? now + record.dueAt : Math.max(now, settings.dueAt + this.#writer.skewMs);
+      const verdict = this.#admit({ ...record, addedAt: now, dueAt }, settings, resent.has(record.seq));
       if (verdict === "full") {
         refused[record.seq] = "";
         reason ??= this.#retainer.whyFull;
@@ -93,10 +96,10 @@ export class Admission {
     return true;
   }
 
-  #admit(record: JobRecord, isResent: boolean): Verdict {
+  #admit(record: JobRecord, settings: JobSettings, isResent: boolean): Verdict {
     const writer = this.#writer;
     const { store } = writer.term.copy;
-    const { replace, isFirst, dedupe = plainMode } = record.key === undefined ? noSettings : settingsOf(record);
+    const { replace, isFirst, dedupe = plainMode } = settings;
     let replaced = record.key ? store.find(record.key) : undefined;
     if (replaced !== undefined && !replace) {
       writer.events.emit({ type: "duplicated" }, replaced.record);

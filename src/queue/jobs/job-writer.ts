@@ -13,6 +13,9 @@ import type { JobListState } from "../types.js";
 import { priorityOf, type StoredJob } from "./job-index.js";
 import { amended, done, extensionOf, next, requeued } from "./transitions.js";
 
+/** Two clocks are never read at the same instant, and equal times must stay equal when they are converted. */
+const skewJitterMs = 20;
+
 /** The value of a `dedupe` entry: the job that has opened the window. It may be gone. */
 export interface DedupeWindow {
   readonly id: string;
@@ -42,6 +45,7 @@ export class JobWriter {
   readonly term: Term;
   readonly events: EventSource;
   readonly #observer: JobObserver;
+  #skewMs = 0;
 
   constructor(term: Term, events: EventSource, observer: JobObserver) {
     this.term = term;
@@ -51,7 +55,9 @@ export class JobWriter {
 
   /** How far the queue's clock is ahead of this machine's. */
   get skewMs(): number {
-    return Math.round(this.term.copy.now - this.term.group.schedule.clockMs());
+    const skewMs = Math.round(this.term.copy.now - this.term.group.schedule.clockMs());
+    if (Math.abs(skewMs - this.#skewMs) > skewJitterMs) this.#skewMs = skewMs;
+    return this.#skewMs;
   }
 
   /** Stores a job that the queue does not know. */

@@ -1,5 +1,6 @@
 /** Deletes finished jobs: by age, by count, and when the queue needs their space. */
 import type { Retention } from "../types.js";
+import type { StoredJob } from "./job-index.js";
 import type { JobWriter } from "./job-writer.js";
 
 /** Jobs that one call deletes, so that a lower limit does not block the event loop. */
@@ -33,14 +34,21 @@ export class Retainer {
   /**
    * Deletes the oldest jobs that a rule does not keep.
    *
+   * @param finishedAtOf - by the same clock as `now`. Default: by the queue's
    * @param expiredMax - limit for those that go because of their age
    * @returns when the next one must go
    */
-  trim(state: "completed" | "failed", rule: Retention, now: number, expiredMax: number = deletionsMax): number {
+  trim(
+    state: "completed" | "failed",
+    rule: Retention,
+    now: number,
+    finishedAtOf: (job: StoredJob) => number = ({ state }) => state!.at,
+    expiredMax: number = deletionsMax,
+  ): number {
     const { count = Number.POSITIVE_INFINITY, ageMs = Number.POSITIVE_INFINITY } = rule;
     const list = this.#writer.term.copy.store.index[state];
     for (let deleted = 0; list.size > 0; deleted++) {
-      const expiresAt = list.first!.state!.at + ageMs;
+      const expiresAt = finishedAtOf(list.first!) + ageMs;
       if (list.size <= count && (expiresAt > now || deleted >= expiredMax)) return expiresAt;
       if (deleted >= deletionsMax) return now;
       this.#writer.discard(list.first!);
