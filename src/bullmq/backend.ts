@@ -133,6 +133,17 @@ function assemble(
   return { backend, connection };
 }
 
+/**
+ * The worker's own close would not wait for jobs that were fetched by hand, and could not be forced when the drain times
+ * out. So it comes only after the claims have ended.
+ */
+async function closeGracefully(worker: BullWorker, connection: Connection): Promise<void> {
+  await worker.pause(true);
+  await connection.queue?.endpoint.worker.finished();
+  const { schedule, drainDeadline } = connection.queues.hooks;
+  await worker.close(schedule.isEnded || schedule.now >= drainDeadline);
+}
+
 /** Makes a backend, and begins to open its queue. @throws HearsayError `bad-option` for a worker on an observer */
 export function createBackend(queues: Queues, name: string, options: Options, work: Work | undefined): IQueueBackend {
   const { peer, hooks } = queues;
@@ -141,8 +152,7 @@ export function createBackend(queues: Queues, name: string, options: Options, wo
   const { backend, connection } = assemble(queues, name, options, work);
   const worker = work?.worker;
   if (worker !== undefined) {
-    // A close that waits for jobs can't be forced later, when the drain times out. A pause can.
-    connection.onClose(peer.onDrain(() => worker.pause().then(() => worker.close())));
+    connection.onClose(peer.onDrain(() => closeGracefully(worker, connection)));
     // Its timers would keep the process alive, and the results of its jobs can no longer be stored.
     connection.onClose(
       hooks.schedule.whenEnded(() =>

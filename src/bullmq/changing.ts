@@ -5,6 +5,7 @@ import type { ArgsOf } from "../queue/commands/commands.js";
 import { sweep } from "../queue/commands/paging.js";
 import { attributeRecords } from "../queue/jobs/attributes.js";
 import { checkedPriority } from "../queue/options.js";
+import { CallOrder } from "./call-order.js";
 import type { Connection } from "./connection.js";
 import { mustSucceed } from "./errors.js";
 import { emitEvent } from "./events.js";
@@ -43,7 +44,7 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
     return all;
   }
 
-  return {
+  const methods: Pick<IQueueBackend, Methods> = {
     addJob: (job: JobJson, jobId) =>
       connection.use(({ endpoint: { client, group } }) =>
         client.add(connection, recordOf(job, jobId, group), {}, "name"),
@@ -171,5 +172,17 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
     removeDeduplicationKey: async (id, holder) =>
       Number((await send("releaseDedupeKey", { dedupeKey: String(id), holder })).value),
     deleteDeduplicationKey: async (id) => Number((await send("releaseDedupeKey", { dedupeKey: String(id) })).value),
+  };
+
+  const order = new CallOrder(connection);
+  return {
+    ...methods,
+    addJob: order.of("add", methods.addJob),
+    addJobs: order.of("add", methods.addJobs),
+    remove: order.of("remove", methods.remove),
+    drain: order.of("remove", methods.drain),
+    cleanJobsByState: order.of("remove", methods.cleanJobsByState),
+    removeDeduplicationKey: order.of("remove", methods.removeDeduplicationKey),
+    deleteDeduplicationKey: order.of("remove", methods.deleteDeduplicationKey),
   };
 }

@@ -30,6 +30,7 @@ export class Connection {
   #opening: Promise<OpenQueue> | undefined;
   #open: OpenQueue | undefined;
   #calls = 0;
+  #isEnded = false;
   #onIdle: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
@@ -52,19 +53,25 @@ export class Connection {
     return this.#background.signal.aborted || this.queues.peer.isDraining;
   }
 
-  /** Opens the queue, once. */
+  /** Opens the queue, once. After an error, such as a locked file, the next call tries again. */
   ready(): Promise<OpenQueue> {
-    this.#opening ??= this.queues.open(this.name).then((open) => {
-      this.#open = open;
-      this.onClose(this.queues.peer.onDrain(() => this.#background.abort()));
-      return open;
-    });
+    this.#opening ??= this.queues.open(this.name).then(
+      (open) => {
+        this.#open = open;
+        this.onClose(this.queues.peer.onDrain(() => this.#background.abort()));
+        return open;
+      },
+      (error) => {
+        this.#opening = undefined;
+        throw error;
+      },
+    );
     return this.#opening;
   }
 
-  /** Runs a call that {@link close} waits for. */
+  /** Runs a call that {@link close} waits for. Such a call may need further ones. */
   async use<Value>(call: (queue: OpenQueue) => Promise<Value>): Promise<Value> {
-    if (this.#closing !== undefined) throw connectionClosedError();
+    if (this.#isEnded || (this.#closing !== undefined && this.#calls === 0)) throw connectionClosedError();
     this.#calls++;
     try {
       // Always awaited, so that no call overtakes one from before the queue was open.
@@ -119,6 +126,7 @@ export class Connection {
       await new Promise<void>((resolve) => {
         this.#onIdle = resolve;
       });
+    this.#isEnded = true;
     this.#open?.endpoint.client.abort(this);
     await this.#open?.handle.close();
   }

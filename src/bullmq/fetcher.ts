@@ -10,7 +10,7 @@ import { durationOf, integerOf, jobJsonOf } from "./translate.js";
 export interface BullWorker {
   readonly closing: Promise<void> | undefined;
   isPaused(): boolean;
-  pause(): Promise<void>;
+  pause(isImmediate: boolean): Promise<void>;
   close(isForced?: boolean): Promise<void>;
 }
 

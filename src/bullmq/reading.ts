@@ -22,10 +22,17 @@ type Methods =
 const listTypes: ReadonlySet<string> = new Set(["wait", "waiting", "active"]);
 
 /** Those methods for one connection. */
-export function reading({ send, name }: Connection): Pick<IQueueBackend, Methods> {
+export function reading(connection: Connection): Pick<IQueueBackend, Methods> {
+  const { send, name } = connection;
+
   async function read(jobId: string): Promise<{ job: JobJson; state: string } | undefined> {
     const { value, records } = await send("get", { job: String(jobId) });
     return value && { job: jobJsonOf(viewsOf(records)[0]!, value.state), state: value.state };
+  }
+
+  /** `waitUntilFinished` would turn an error into an unhandled rejection, and has a timeout of its own. */
+  function readOrError(jobId: string): Promise<Awaited<ReturnType<typeof read>> | Error> {
+    return read(jobId).catch((error) => (error.code === "timeout" && !connection.isEnding ? readOrError(jobId) : error));
   }
 
   async function getState(jobId: string): Promise<JobState | "unknown"> {
@@ -50,9 +57,10 @@ export function reading({ send, name }: Connection): Pick<IQueueBackend, Methods
     },
 
     async isFinished(jobId, withValue = false) {
-      const found = await read(jobId);
+      const found = await readOrError(jobId);
       let answer: [number, string] = [0, ""];
-      if (found === undefined) answer = [-1, `Missing key for job ${name}:${jobId}. isFinished`];
+      if (found instanceof Error) answer = [-1, found.message];
+      else if (found === undefined) answer = [-1, `Missing key for job ${name}:${jobId}. isFinished`];
       else if (found.state === "completed") answer = [1, found.job.returnvalue];
       else if (found.state === "failed") answer = [2, found.job.failedReason];
       return withValue ? answer : answer[0];

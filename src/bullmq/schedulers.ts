@@ -34,6 +34,8 @@ interface Scheduler {
 
 interface StoredScheduler extends Scheduler {
   readonly runId: string;
+  /** The two sides of a partition can give one run different times, so this may not agree with `nextAt`. */
+  readonly runKey: string | undefined;
   /** Whether the next run has yet to start. */
   readonly isPending: boolean;
 }
@@ -52,7 +54,7 @@ async function read(send: Send, name: string): Promise<StoredScheduler | undefin
     data: Buffer.from(template.base64, "base64").toString(),
     nextAt,
     runId: idOf(run),
-    isPending: value.isPending,
+    ...value,
   };
 }
 
@@ -129,7 +131,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
     return (
       await (isAdvance ? sendForJob : send)(
         "planRun",
-        { name, ifRun: old?.runId, nextAt, adapter: fields, isAdvance },
+        { name, ifRun: old?.runId, ifPending: old?.isPending === true, nextAt, adapter: fields, isAdvance },
         [job],
       )
     ).value;
@@ -146,8 +148,8 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
       };
       const { every = 0 } = repeat;
       const now = Date.now();
+      let old = await read(send, name);
       for (let takenSlots = 0; ; ) {
-        const old = await read(send, name);
         const nextAt = dueAfterUpsert(repeat, byPattern, old, now) + takenSlots * every;
         const offset = repeat.offset || (old?.isPending ? (old.fields.offset ?? 0) : every && nextAt % every);
         const fields = { ...repeat, offset, ic: old?.fields.ic ?? 1, opts: JSON.stringify(templateOptions) };
@@ -156,6 +158,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
         if (outcome === "taken" && !every)
           throw codedError(-10, "Cannot create job scheduler iteration - job ID already exists. addJobScheduler");
         takenSlots = outcome === "taken" ? takenSlots + 1 : 0;
+        if (outcome === "changed") old = await read(send, name);
       }
     },
 
@@ -163,7 +166,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
       const now = Date.now();
       const old = await read(sendForJob, name);
       // A retry or a stalled run starts again, and has advanced the scheduler before.
-      if (old === undefined || runKeyOf(name, old.nextAt) !== startedId) return null;
+      if (old === undefined || (old.runKey !== startedId && runKeyOf(name, old.nextAt) !== startedId)) return null;
       const { every, offset = 0, ic } = old.fields;
       const nextAt = every ? afterRun(old.nextAt, every, offset, now) : integerOf("the next time", byPattern);
       const outcome = await plan(

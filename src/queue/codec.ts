@@ -3,6 +3,7 @@ import { ByteReader } from "../wire/native/byte-reader.js";
 import { putVarint } from "../wire/native/byte-writer.js";
 import {
   dedupeRoles,
+  encodingOf,
   type JobRecord,
   outcomes,
   phases,
@@ -140,7 +141,7 @@ function writeFields(to: PageWriter, record: QueueRecord): PageWriter {
       to.uint(record.seq).uint(record.version).uint(record.attempts);
       return to.uint(outcomes.indexOf(record.outcome)).string(record.error);
     case "attribute":
-      return to.uint(record.seq).string(record.name).uint(record.version).string(record.value);
+      return to.uint(record.seq).string(record.name).uint(record.version).string(record.value, encodingOf(record.name));
     case "entry":
       return to.string(record.name).int(record.at).uint(record.step).int(record.expiresAt).string(record.value);
     case "event":
@@ -251,15 +252,10 @@ function readFields(from: PageReader, code: number, producer: string): QueueReco
       return Object.assign(readFields(from, codes.job, producer) as JobRecord, { key: from.string() });
     case codes.extendedState:
       return Object.assign(readFields(from, codes.state, producer) as StateRecord, { extension: readExtension(from) });
-    case codes.attribute:
-      return {
-        type: "attribute",
-        producer,
-        seq: from.varint(),
-        name: from.string(),
-        version: from.varint(),
-        value: from.string(),
-      };
+    case codes.attribute: {
+      const [seq, name] = [from.varint(), from.string()];
+      return { type: "attribute", producer, seq, name, version: from.varint(), value: from.string(encodingOf(name)) };
+    }
     case codes.entry:
       return {
         type: "entry",

@@ -9,7 +9,7 @@ import { readLog, readSchedules, type Send, sweep } from "./commands/paging.js";
 import type { Endpoint } from "./endpoint.js";
 import { deliverTo } from "./events/queue-events.js";
 import { attributeRecords } from "./jobs/attributes.js";
-import { queueClosedError } from "./jobs/client.js";
+import { errorOf, queueClosedError } from "./jobs/client.js";
 import { DeadLetter, JobSnapshot } from "./jobs/jobs.js";
 import { viewsOf } from "./jobs/views.js";
 import type { FailedCursor, LeaderRequest, Reply } from "./messages.js";
@@ -281,7 +281,9 @@ export class QueueHandle<Value> implements Queue<Value> {
   }
 
   async #changeJob(op: "retry" | "remove", id: string, options: QueueCallOptions): Promise<boolean> {
-    return (await this.#call({ op, name: checkedJob(id), key: keyOf(id) }, options)).isApplied === true;
+    const { isApplied, reason } = await this.#call({ op, name: checkedJob(id), key: keyOf(id) }, options);
+    if (reason !== undefined) throw errorOf(this.name, { refusal: "failed", reason });
+    return isApplied === true;
   }
 
   #sender(options: QueueCallOptions): Send {

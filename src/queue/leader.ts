@@ -78,7 +78,7 @@ export class Leader implements Term {
         resolveKeyConflicts(writer);
       },
     });
-    this.#operations = new Operations(writer);
+    this.#operations = new Operations(writer, schedules);
     this.#admission = new Admission(writer, retainer);
     const desk = new ClaimDesk(writer, this.#scheduler, limits, retainer);
     const parts = {

@@ -225,6 +225,11 @@ const extensionBytes = 64;
 /** The newest format of records and files. Release 0.5 knows only format 1. */
 export const latestFormat = 2;
 
+/** The encoding of an attribute's value. A payload has one character per byte, as in its job. */
+export function encodingOf(attribute: string): "latin1" | "utf8" {
+  return attribute === "payload" ? "latin1" : "utf8";
+}
+
 /** Whether a record needs format 2. */
 export function isExtended(record: QueueRecord): boolean {
   if (record.type === "job") return record.key !== undefined;
@@ -247,6 +252,7 @@ export function contentBytes(record: QueueRecord): number {
     case "result":
       return utf8Bytes(record.error);
     case "attribute":
+      return utf8Bytes(record.name) + Buffer.byteLength(record.value, encodingOf(record.name));
     case "entry":
       return utf8Bytes(record.name) + utf8Bytes(record.value);
     case "event":

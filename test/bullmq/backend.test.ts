@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { FlowProducer } from "bullmq";
 import { expect, test } from "vitest";
 import { createBackendFactory } from "../../src/bullmq/index.js";
+import { openQueue } from "../../src/queue/index.js";
 import { tempFolder } from "../support/cleanup.js";
 import { alone, bullPeers } from "./world.js";
 
@@ -156,4 +157,46 @@ test("an idle worker is woken by a job and by its close, without polling", async
   await Promise.all([once(worker, "drained"), queue.add("a", 1)]);
   expect(await queue.getCompletedCount()).toBe(1);
   await worker.close();
+});
+
+test("an upsert that races with the start of an overdue run neither fails nor skips the next run", async () => {
+  const [one] = await bullPeers(alone);
+  const queue = one.queue();
+  const worker = one.worker(null);
+  for (const repeat of [{ every: 3_600_000 }, { pattern: "0 0 1 1 *" }]) {
+    await queue.upsertJobScheduler("s", { ...repeat, immediately: "pattern" in repeat });
+    const { next: first } = await queue.getJobScheduler("s");
+    await Promise.all([queue.upsertJobScheduler("s", repeat), worker.getNextJob("token")]);
+    const { next } = await queue.getJobScheduler("s");
+    expect(next).toBe(repeat.every ? first + repeat.every : new Date(new Date(first).getFullYear() + 1, 0).getTime());
+  }
+  const [run] = await queue.getDelayed();
+  await expect((await openQueue(one.peer, "bull:mail")).remove(run.id)).rejects.toThrow("remove the scheduler instead");
+});
+
+test("a drain waits for a job that was fetched by hand, but not for a rate limit", async () => {
+  const [store, leaving] = await bullPeers(alone, {});
+  const queue = store.queue();
+  await queue.addBulk([
+    { name: "a", data: 1 },
+    { name: "b", data: 2 },
+  ]);
+  const limiter = { max: 1, duration: 3_600_000 };
+  const job = await leaving.worker(null, { limiter }).getNextJob("token");
+  await once(leaving.worker(never, { limiter }), "drained");
+  const drained = leaving.peer.drain();
+  await job.updateProgress(50);
+  await job.moveToCompleted("done", "token");
+  await drained;
+  expect(await queue.getJobCounts("completed", "waiting")).toEqual({ completed: 1, waiting: 1 });
+});
+
+test("adds and removals that are not awaited keep their order, also across a close", async () => {
+  const [one] = await bullPeers(alone);
+  const queue = one.queue();
+  const add = (data) => queue.add("job", data, { jobId: "own" });
+  await Promise.all([add(1), queue.remove("own"), add(2), queue.drain(true), add(3), queue.close()]);
+  const job = await one.queue().getJob("own");
+  expect(job.data).toBe(3);
+  await job.updateData("語".repeat(300_000));
 });

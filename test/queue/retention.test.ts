@@ -95,3 +95,19 @@ test("a listener that was frozen catches up, and one that has stopped hears noth
   await network.advance(1_000);
   expect(heard).toEqual(["missed"]);
 });
+
+test("a leader that listens, and was frozen, hears what its successor has done", async () => {
+  const { network, replica, add } = await queueWorld();
+  const { peer, queue } = await replica({ copies: 1 });
+  (await replica({ copies: 1 })).work();
+  const heard: string[] = [];
+  await network.until(queue.listen(({ type }) => heard.push(type)));
+  await network.advance(120_000);
+  await add(["job"], { delayMs: 15_000 });
+  await network.advance(1_000);
+  network.freeze(peer);
+  await network.advance(30_000);
+  network.thaw(peer);
+  await network.advance(30_000);
+  expect(heard).toContain("completed");
+});

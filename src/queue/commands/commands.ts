@@ -101,7 +101,7 @@ interface Signatures {
     },
   ];
   /** Both reply with entries. */
-  schedule: [Named, { isPending: boolean }];
+  schedule: [Named, { isPending: boolean; runKey: string | undefined }];
   schedules: [{ after: string | undefined }, { hasMore: boolean; skewMs: number }];
   dedupeHolder: [{ dedupeKey: string }, string];
   /** `minutes` begins with the latest full one. */
@@ -140,10 +140,10 @@ interface Signatures {
   configure: [{ settings?: Record<string, unknown>; labels?: Record<string, string | null> }, { existed: string[] }];
   /** Deletes a page of everything in a paused queue, and resumes it after the last. The value: whether more is left. */
   erase: [{ evenRunning: boolean }, boolean];
-  /** Both carry a job as the template. `ifRun`: the ID of the next run as the caller has read it. */
+  /** Both carry a job as the template. `ifRun`, `ifPending`: what the caller has read of the next run. */
   setSchedule: [Named & { timing: Timing }, never];
   planRun: [
-    Named & { ifRun: string | undefined; nextAt: number; adapter: unknown; isAdvance: boolean },
+    Named & { ifRun: string | undefined; ifPending: boolean; nextAt: number; adapter: unknown; isAdvance: boolean },
     "planned" | "changed" | "taken",
   ];
   removeSchedule: [Named, boolean];

@@ -77,7 +77,10 @@ export function queueCommands({
       const schedule = schedules.get(name);
       if (schedule === undefined) return { refusal: "missing" };
       return {
-        value: { isPending: schedules.pendingRunOf(schedule) !== undefined },
+        value: {
+          isPending: schedules.pendingRunOf(schedule) !== undefined,
+          runKey: store.get(schedule.run)?.record.key,
+        },
         records: [entries.record("schedule", name)!],
       };
     },

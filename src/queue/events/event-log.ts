@@ -62,10 +62,16 @@ export class EventLog {
     return this.#events.from((event) => event.id > id);
   }
 
-  /** @returns false if it has a later event, which listeners may already have passed */
+  get(id: number): EventRecord | undefined {
+    const event = this.#events.find((one) => one.id >= id);
+    return event?.id === id ? event : undefined;
+  }
+
+  /** @returns false if it has the event, or if that is older than all that it has */
   apply(event: EventRecord): boolean {
-    if (event.id <= this.#lastId) return false;
-    this.#lastId = event.id;
+    const { id } = event;
+    if (id > this.#lastId) this.#lastId = id;
+    else if (id <= (this.#events.first?.id ?? id) || this.get(id) !== undefined) return false;
     this.#events.add(event);
     this.#bytes += recordBytes(event);
     while (this.#bytes > logMaxBytes && this.#events.size > 1) this.#dropFirst();

@@ -6,8 +6,10 @@ import { fits } from "../replication/members.js";
 import type { Term } from "../replication/term.js";
 import { type EventHead, idsPerMs } from "./event-log.js";
 
-/** Events are logged for this long for a listener that is not announced: a new one, or one that was taken for dead. */
-const absenceMs = 60_000;
+/** A new listener's first request may overtake its announcement by this much. */
+const announcementMs = 60_000;
+/** A listener that was taken for dead may come back, and must then find what it has missed. */
+const absenceMs = 600_000;
 
 class ListenerLink extends Link {
   protected reset(): void {}
@@ -32,8 +34,8 @@ export class EventSource {
   readonly #term: Term;
   /** By member name. */
   readonly #links = new Map<string, ListenerLink>();
-  /** Set while a listener is expected. */
-  #cancelExpectation: (() => void) | undefined;
+  /** Set while a listener is expected that is not announced. */
+  #expectation: { readonly until: number; cancel(): void } | undefined;
 
   constructor(term: Term) {
     this.#term = term;
@@ -41,15 +43,12 @@ export class EventSource {
 
   /** Whether anybody listens. */
   get isOn(): boolean {
-    return this.#links.size > 0 || this.#cancelExpectation !== undefined;
+    return this.#links.size > 0 || this.#expectation !== undefined;
   }
 
   /** Logs events from now on. @returns the ID that they follow */
   subscribe(): number {
-    this.#cancelExpectation?.();
-    this.#cancelExpectation = this.#term.group.schedule.after(absenceMs, () => {
-      this.#cancelExpectation = undefined;
-    });
+    this.#expect(this.#term.group.schedule.now + announcementMs);
     return this.#term.copy.store.events.lastId;
   }
 
@@ -72,19 +71,29 @@ export class EventSource {
   }
 
   membersChanged(): void {
+    this.#expect(this.#term.group.listenerLostAt + absenceMs);
     const listeners = this.#term.group.members.filter(({ listens }) => listens);
     for (const [name, link] of this.#links) {
       if (listeners.some((member) => member.name === name)) continue;
       link.close();
       this.#links.delete(name);
-      if (this.#term.group.isDead(name)) this.subscribe();
     }
     for (const member of listeners)
       if (!this.#links.has(member.name)) this.#links.set(member.name, new ListenerLink(this.#term, member));
   }
 
   end(): void {
-    this.#cancelExpectation?.();
+    this.#expectation?.cancel();
     for (const link of this.#links.values()) link.close();
+  }
+
+  #expect(until: number): void {
+    const { schedule } = this.#term.group;
+    if (until <= (this.#expectation?.until ?? schedule.now)) return;
+    this.#expectation?.cancel();
+    const cancel = schedule.after(until - schedule.now, () => {
+      this.#expectation = undefined;
+    });
+    this.#expectation = { until, cancel };
   }
 }

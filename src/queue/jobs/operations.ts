@@ -3,6 +3,7 @@ import type { Change, FailedCursor } from "../messages.js";
 import { sourceOf, takePage } from "../pages.js";
 import type { QueueRecord } from "../records.js";
 import type { Term } from "../replication/term.js";
+import type { Schedules } from "../schedules/schedules.js";
 import { compareFailures } from "./job-index.js";
 import type { JobWriter } from "./job-writer.js";
 import { isRetriedSince, retried } from "./transitions.js";
@@ -11,9 +12,11 @@ import { format1RecordsOf } from "./views.js";
 /** The operations of one term. `name` is a job's key or ID. */
 export class Operations {
   readonly #term: Term;
+  readonly #schedules: Schedules;
   readonly #writer: JobWriter;
 
-  constructor(writer: JobWriter) {
+  constructor(writer: JobWriter, schedules: Schedules) {
+    this.#schedules = schedules;
     this.#term = writer.term;
     this.#writer = writer;
   }
@@ -30,6 +33,8 @@ export class Operations {
 
   remove(name: string): Change {
     const job = this.#term.copy.store.find(name);
+    const reason = this.#schedules.whyNeeded(job);
+    if (reason !== undefined) return { isApplied: false, reason };
     if (job !== undefined) this.#writer.remove(job);
     return { isApplied: job !== undefined };
   }

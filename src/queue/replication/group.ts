@@ -44,6 +44,8 @@ export class Group {
   jobMaxBytes: number;
   /** Whether the members from before this peer's start are known. */
   isReady = false;
+  /** When a member that listens for events was last declared dead, by `schedule.now`. */
+  listenerLostAt: number = Number.NEGATIVE_INFINITY;
   members: readonly Member[] = [];
   replicas: readonly ReplicaMember[] = [];
   readonly #peer: Peer;
@@ -221,6 +223,7 @@ export class Group {
   #refresh(): void {
     if (!this.isReady || this.changes.isEnded) return;
     const before = this.leader?.name;
+    if (this.members.some(({ name, listens }) => listens && this.isDead(name))) this.listenerLostAt = this.schedule.now;
     this.members = this.#presence.list().flatMap((entry) => memberOf(entry) ?? []);
     this.replicas = replicasOf(this.members);
     const limits = this.members.flatMap(({ maxPayloadBytes }) => maxPayloadBytes ?? []);

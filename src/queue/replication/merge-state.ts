@@ -1,7 +1,7 @@
 /** Merges two states of one job, whether the other one comes from a replica or from a file. */
 import type { StoredJob } from "../jobs/job-index.js";
 import { doubted, versionOf, wouldRevive } from "../jobs/transitions.js";
-import type { StateRecord } from "../records.js";
+import type { QueueRecord, StateRecord } from "../records.js";
 
 /**
  * The higher version wins. But a state from before a doubt of release 0.5 can outrank that doubt and
@@ -18,4 +18,14 @@ export function mergeState(
   const staysDoubtful = wouldRevive(other, job.state) || wouldRevive(job.state, other);
   if (other.version > versionOf(job)) write(other);
   if (staysDoubtful) write(doubted(job, clock.now));
+}
+
+/** The job's own completed state or attribute, if it says the same as another replica's. */
+export function equalRecordOf({ state, attributes }: StoredJob, other: QueueRecord): QueueRecord | undefined {
+  if (other.type === "attribute") {
+    const own = attributes?.get(other.name);
+    return own?.version === other.version && own.value === other.value ? own : undefined;
+  }
+  if (other.type !== "state" || other.phase !== "completed") return undefined;
+  return state?.phase === "completed" && state.version === other.version && state.at === other.at ? state : undefined;
 }

@@ -5,11 +5,18 @@ import { stateOf } from "../jobs/life-cycle.js";
 import { quarantined } from "../jobs/transitions.js";
 import type { Reply } from "../messages.js";
 import { sourceOf, takeBulkPage, takePage } from "../pages.js";
-import { type JobKey, type JobRecord, type QueueRecord, recordBytes, recordOverheadBytes } from "../records.js";
+import {
+  type EventRecord,
+  type JobKey,
+  type JobRecord,
+  type QueueRecord,
+  recordBytes,
+  recordOverheadBytes,
+} from "../records.js";
 import type { Holding } from "./custody.js";
 import { Link, SessionEnded } from "./link.js";
 import { fits, isOutdated, type ReplicaMember, whyOutdated, whyTooLarge } from "./members.js";
-import { mergeState } from "./merge-state.js";
+import { equalRecordOf, mergeState } from "./merge-state.js";
 import { recordsOf } from "./store.js";
 import type { Term } from "./term.js";
 
@@ -31,6 +38,10 @@ interface Log {
 type Summary = Extract<QueueRecord, JobKey>;
 
 const keyOf = ({ producer, seq }: JobKey): JobKey => ({ producer, seq });
+
+function* without(omitted: WeakSet<QueueRecord>, records: Iterable<QueueRecord>): Iterable<QueueRecord> {
+  for (const record of records) if (!omitted.has(record)) yield record;
+}
 
 /** What the leader learns while it merges. */
 interface Merge {
@@ -64,6 +75,11 @@ export class ReplicaLink extends Link<ReplicaMember> {
   /** When a page of its snapshot was last sent. */
   #pageSentAt = Number.NEGATIVE_INFINITY;
   #hasJoinedBacklog: boolean | undefined;
+  /**
+   * The leader's records of format 2 that the replica has listed too. Retained jobs often fill a queue, and sending them
+   * back would double the pause of a failover.
+   */
+  #shared = new WeakSet<QueueRecord>();
   readonly #log: Log;
   readonly #holding: Holding;
 
@@ -112,6 +128,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
     this.position = -1;
     this.#backlog = undefined;
     this.#backlogBytes = 0;
+    this.#shared = new WeakSet();
   }
 
   protected async serve(): Promise<never> {
@@ -222,6 +239,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
   #compare(record: QueueRecord, merge: Merge): void {
     const { store } = this.term.copy;
     if (record.type === "horizon") merge.horizon = record.at;
+    else if (record.type === "event") this.#mergeEvent(record);
     else if (record.type !== "key" && record.type !== "state" && record.type !== "attribute") this.term.write(record);
     else if (!store.knows(record)) merge.wanted.push(record);
     else {
@@ -230,7 +248,17 @@ export class ReplicaLink extends Link<ReplicaMember> {
       merge.held.add(job);
       if (record.type === "state") mergeState(job, record, this.term.copy, (state) => this.term.write(state));
       else if (record.type === "attribute") this.term.write(record);
+      const own = equalRecordOf(job, record);
+      if (own !== undefined) this.#shared.add(own);
     }
+  }
+
+  /** Listeners may have passed the ID of an event that another leader has logged meanwhile. So that one is repeated. */
+  #mergeEvent(event: EventRecord): void {
+    const { events } = this.term.copy.store;
+    const { lastId } = events;
+    if (this.term.write(event) && event.id < lastId) this.term.write({ ...event, id: lastId + 1, previousId: lastId });
+    this.#shared.add(events.get(event.id) ?? event);
   }
 
   #restore(page: readonly QueueRecord[], merge: Merge): void {
@@ -295,7 +323,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
   #snapshot(held: ReadonlySet<StoredJob>): Iterable<QueueRecord> {
     const { store } = this.term.copy;
     const records = store.snapshot((job) => recordsOf(job).slice(held.has(job) ? 1 : 0), true);
-    if (!store.isCleared) return records;
+    if (!store.isCleared) return store.isExtended ? without(this.#shared, records) : records;
     return [store.pause, { type: "clear" }, ...[...records].filter(({ type }) => type !== "horizon")];
   }
 

@@ -53,6 +53,15 @@ export class Schedules {
     return schedule !== undefined && idOf(schedule.run) === idOf(job);
   }
 
+  /** For people: why a job must not be removed. The leader can't skip a run whose successor only its worker can time. */
+  whyNeeded(job: StoredJob | undefined): string | undefined {
+    const name = job && scheduleOf(job.record);
+    const schedule = name === undefined ? undefined : this.get(name);
+    if (schedule === undefined || schedule.timing !== undefined || this.pendingRunOf(schedule) !== job)
+      return undefined;
+    return `the job is the next run of BullMQ's scheduler ${JSON.stringify(name)}, which would end with it: remove the scheduler instead`;
+  }
+
   /** Every process sets its schedules when it starts. That must neither drop an overdue run nor restart an interval. */
   set(name: string, timing: Timing, job: JobRecord): ResultOf<"setSchedule"> {
     const old = this.get(name);
@@ -66,15 +75,16 @@ export class Schedules {
   }
 
   /** Sets or advances a schedule whose caller computes the times, unless it has changed since the caller read it. */
-  plan({ name, ifRun, nextAt, adapter, isAdvance }: ArgsOf<"planRun">, job: JobRecord): ResultOf<"planRun"> {
+  plan({ name, ifRun, ifPending, nextAt, adapter, isAdvance }: ArgsOf<"planRun">, job: JobRecord): ResultOf<"planRun"> {
     const old = this.get(name);
     if ((old && idOf(old.run)) !== ifRun) return { value: "changed" };
+    if (!isAdvance && ifPending !== (this.pendingRunOf(old) !== undefined)) return { value: "changed" };
     const rival = this.#writer.term.copy.store.find(runKeyOf(name, nextAt));
     if (rival !== undefined && (isAdvance || rival !== this.pendingRunOf(old))) {
       if (isAdvance) this.#writer.events.emit({ type: "duplicated" }, rival.record);
       return { value: "taken" };
     }
-    const key = isAdvance ? { ...old!.run, seq: old!.run.seq + 1 } : this.#firstRun();
+    const key = isAdvance ? this.#runAfter(old!.run) : this.#firstRun();
     const schedule = { template: templateOf(job), nextAt, adapter, run: this.#runOf(key, job.dueAt) };
     if (!isAdvance) return { ...this.#define(name, schedule), value: "planned" };
     this.#step(name, schedule);
@@ -147,11 +157,15 @@ export class Schedules {
       this.#writer.deleteEntry("schedule", name);
       return;
     }
-    // A damaged file can lose the latest entry and keep the runs that followed it.
-    const key = { producer: old.run.producer, seq: old.run.seq + 1 };
+    this.#step(name, { ...old, nextAt, run: this.#runOf(this.#runAfter(old.run), nextAt - now) });
+  }
+
+  /** A damaged file can lose the latest entry and keep the runs that followed it, so those that have started are skipped. */
+  #runAfter({ producer, seq }: JobKey): JobKey {
+    const key = { producer, seq: seq + 1 };
     const { store } = this.#writer.term.copy;
     while (store.knows(key) && (store.get(key) === undefined || versionOf(store.get(key)!) > 0)) key.seq++;
-    this.#step(name, { ...old, nextAt, run: this.#runOf(key, nextAt - now) });
+    return key;
   }
 
   #step(name: string, schedule: ScheduleEntry): void {
