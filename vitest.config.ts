@@ -24,7 +24,7 @@ function under(...beginnings: string[]): string[] {
 
 /** Many peers, or many enemies, in real time. They mostly wait, and must not run beside tests that compute. */
 const patient = [
-  ...under("net/hostile.", "net/hostile-bounds", "net/promises-", "net/twenty-peers", "net/nat."),
+  ...under("net/hostile.", "net/hostile-bounds", "net/promises-", "net/twenty-peers", "net/nat.", "bullmq/processes"),
   // Their programs have time limits, and need the processor to keep them.
   ...under("environments/upgrade", "environments/installed"),
 ];

@@ -32,7 +32,9 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> {
 
   /** `waitUntilFinished` would turn an error into an unhandled rejection, and has a timeout of its own. */
   function readOrError(jobId: string): Promise<Awaited<ReturnType<typeof read>> | Error> {
-    return read(jobId).catch((error) => (error.code === "timeout" && !connection.isEnding ? readOrError(jobId) : error));
+    return read(jobId).catch((error) =>
+      error.code === "timeout" && !connection.isEnding ? readOrError(jobId) : error,
+    );
   }
 
   async function getState(jobId: string): Promise<JobState | "unknown"> {

@@ -150,12 +150,13 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
       const now = Date.now();
       let old = await read(send, name);
       for (let takenSlots = 0; ; ) {
-        const nextAt = dueAfterUpsert(repeat, byPattern, old, now) + takenSlots * every;
+        // A promoted run has the ID of a future time. Redis would overwrite that job, so here a millisecond is added.
+        const nextAt = dueAfterUpsert(repeat, byPattern, old, now) + takenSlots * (every || 1);
         const offset = repeat.offset || (old?.isPending ? (old.fields.offset ?? 0) : every && nextAt % every);
         const fields = { ...repeat, offset, ic: old?.fields.ic ?? 1, opts: JSON.stringify(templateOptions) };
         const outcome = await plan(name, { fields, data, nextAt }, runOptions, old, now, false);
         if (outcome === "planned") return [runKeyOf(name, nextAt), Math.max(0, nextAt - now)];
-        if (outcome === "taken" && !every)
+        if (outcome === "taken" && !every && !old?.isPending)
           throw codedError(-10, "Cannot create job scheduler iteration - job ID already exists. addJobScheduler");
         takenSlots = outcome === "taken" ? takenSlots + 1 : 0;
         if (outcome === "changed") old = await read(send, name);

@@ -121,8 +121,9 @@ export class Schedules {
   #isSurplus(job: StoredJob): boolean {
     const { entries, index } = this.#writer.term.copy.store;
     const name = scheduleOf(job.record);
-    // A run that waits again after a start has at least version 2, and must be finished.
-    if (name === undefined || versionOf(job) > 1 || entries.record("schedule", name) === undefined) return false;
+    // A run that has started before, or that somebody has promoted, must be finished.
+    const isUntouched = versionOf(job) <= Number(job.turn < 0);
+    if (name === undefined || !isUntouched || entries.record("schedule", name) === undefined) return false;
     const schedule = this.get(name);
     return schedule === undefined ? job.list === index.delayed : schedule.run.producer !== job.record.producer;
   }
