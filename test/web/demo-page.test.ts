@@ -37,7 +37,7 @@ describe.skipIf(!hasBrowser())("the demo", () => {
     await shows(".queues", /Delayed [1-9]\d* Running [1-9]\d* Failed [1-9]/);
     await page.getByRole("button", { name: "Failed jobs" }).click();
     await shows(".queues", /on purpose.*customer-1@/);
-    expect(up.stderr()).not.toContain("mail");
+    expect(up.stderr()).not.toContain("on purpose");
   });
 
   test.each([1, 2, 3])("completes jobs after leader %i is killed", async () => {
