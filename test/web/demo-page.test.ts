@@ -12,8 +12,7 @@ describe.skipIf(!hasBrowser())("the demo", () => {
   let page: Page;
   let up: Running;
   const textOf = async (selector: string) => (await page.locator(selector).innerText()).replace(/\s+/g, " ");
-  const shows = (selector: string, pattern: RegExp) =>
-    expect.poll(() => textOf(selector), { timeout: 30_000 }).toMatch(pattern);
+  const shows = (selector: string, pattern: RegExp) => expect.poll(() => textOf(selector)).toMatch(pattern);
   const leader = async () => /(p\d+) leader/.exec(await textOf(".queues"))![1]!;
 
   beforeAll(async () => {
@@ -36,7 +35,7 @@ describe.skipIf(!hasBrowser())("the demo", () => {
     await page.getByRole("tab", { name: "Queues" }).click();
     await shows(".queues", /Delayed [1-9]\d* Running [1-9]\d* Failed [1-9]/);
     await page.getByRole("button", { name: "Failed jobs" }).click();
-    await shows(".queues", /on purpose.*customer-1@/);
+    await shows(".queues", /on purpose.*@example\.invalid/);
     expect(up.stderr()).not.toContain("on purpose");
   });
 
