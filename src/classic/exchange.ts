@@ -2,7 +2,7 @@
  * Exchanges of the classic network: one connection carries one message. Classic peers use them. Seeds use them to test
  * peers.
  *
- * A question opens a connection, sends one message, and waits for one answer. The original waits forever; here each
+ * A request opens a connection, sends one message, and waits for one answer. The original waits forever; here each
  * exchange has a deadline. If a deadline is noticed late, this process was stopped, and the answer may wait unread.
  * Then the exchange gets a little more time (local health: Lifeguard, Dadgar et al. 2018).
  *
@@ -41,7 +41,7 @@ export type Outcome =
 export interface ExchangeOrder {
   readonly to: Address;
   readonly message: ClassicMessage;
-  /** Time limit from the dial to the answer. Default: 3 s. */
+  /** Timeout from the dial to the answer. Default: 3 s. */
   readonly limitMs?: number;
   /** Called once. */
   readonly onOutcome: (now: number, outcome: Outcome) => void;
@@ -239,7 +239,7 @@ function hasRoom({ waiting, underWay, failures }: Queue): boolean {
   return waiting.length > 0 && underWay < (failures > 0 ? 1 : parallelMax);
 }
 
-/** Whether `answer` belongs to the question `asked`. */
+/** Whether `answer` belongs to the request `asked`. */
 function answers(answer: ClassicMessage, asked: ClassicMessage): boolean {
   if (answer.type === "liveness-reply" && asked.type === "liveness-request") {
     return answer.timestamp === asked.timestamp;
@@ -250,7 +250,7 @@ function answers(answer: ClassicMessage, asked: ClassicMessage): boolean {
 function failureOf(reason: DownReason, wasUp: boolean): Failure {
   if (reason === "refused" || reason === "unreachable") return reason;
   if (reason === "local" || reason === "untrusted") return "not-tried";
-  // A reset is no refusal: a process that dies before it has read the question causes one too.
+  // A reset is not a refusal: a process that dies before it has read the request causes one too.
   if (reason === "timeout" || reason === "reset" || !wasUp) return "silent";
   return "closed";
 }

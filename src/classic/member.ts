@@ -26,14 +26,14 @@ export type MemberEvent =
   | { readonly type: "dropped"; readonly to: Address; readonly count: number }
   /** A message came that no peer answers. */
   | { readonly type: "refused"; readonly remote: Address; readonly what: ClassicMessage["type"] }
-  /** A seed knows this peer by another address than the one that it uses. Others will take it for two peers. */
+  /** A seed knows this peer by another address than the one that it uses. Others will treat it as two peers. */
   | { readonly type: "two-names"; readonly seed: Address; readonly own: Address; readonly also: Address }
   /** This process was stopped or blocked for that time, and checks its links and registrations. */
   | { readonly type: "was-away"; readonly lateMs: number };
 
 /**
- * A new neighbor also gets the messages of this last time. While a link is made, one side counts it before the other,
- * and a message published at that moment would be lost. This is no history: later neighbors don't get the message.
+ * One side of a new link counts it before the other, so a message published in between would be lost. A new neighbor
+ * therefore also gets the messages of this last interval. Older ones are never replayed.
  */
 const overlapMs = 2_000;
 
@@ -121,7 +121,7 @@ export abstract class ClassicMember implements Core<ClassicMessage>, Acquaintanc
     for (const [link, { answerAt }] of this.#requests) if (answerAt <= now) this.#answer(now, link, false);
   }
 
-  /** Ends everything. The classic protocol has no goodbye: neighbors find out by their liveness tests. */
+  /** Ends everything. The classic protocol has no leave message: neighbors find out by their liveness tests. */
   leave(): void {
     this.hasLeft = true;
     this.#exchanges.leave();

@@ -4,8 +4,9 @@
  * In the original, a refused peer believes that it is linked. So in nearly every network of 20 peers, some can't hear
  * all others. Here a link exists when both sides say so, and four rules connect all peers, with classic messages only:
  * 1. Ladder: every peer has a link to one with a lower address, and the lowest has one to the second lowest.
- * 2. Room for new peers: a peer looks for {@link neighborsWanted} neighbors, and accepts {@link neighborsMax}.
- * 3. Need: a peer that asks again after a refusal found no room elsewhere, and is accepted, up to {@link inNeedMax}.
+ * 2. Capacity for new peers: a peer looks for {@link neighborsWanted} neighbors, and accepts {@link neighborsMax}.
+ * 3. Need: a peer that asks again after a refusal found no capacity elsewhere, and is accepted, up to {@link
+ * inNeedMax}.
  * 4. Renewal: the other side may have restarted or dropped the link, so Hearsay programs keep asking their neighbors.
  */
 
@@ -37,7 +38,7 @@ const allMax = 16;
 const refusalMemoryMs = 30_000;
 /** Pause before a peer that could not be reached is asked again. Seeds list an original before it listens. */
 const absenceMemoryMs = 8_000;
-/** Maximum number of questions to a peer that may believe in a link, until it gives a clear answer. */
+/** Maximum number of connect requests to a peer that may have a half-open link, until it gives a clear answer. */
 const questionsMax = 9;
 /** Refused peers that are remembered. A forgotten one has to ask once more. */
 const refusedMax = 1_000;
@@ -102,8 +103,8 @@ interface Mark {
   /** Number of refusals. After the first one, it may be asked once more. 0: it could not be reached, or is dead. */
   readonly refusals: number;
   /**
-   * Number of questions that are still to be asked, even if no neighbor is missing. The peer may believe in a link that
-   * this side does not have: a request got no answer in time, or the peer seemed dead and was only cut off.
+   * Number of connect requests that are still to be sent, even if no neighbor is missing. The peer may believe in a
+   * link that this side does not have: a request got no answer in time, or the peer seemed dead and was only cut off.
    */
   readonly questions: number;
 }

@@ -171,7 +171,7 @@ export class Registrations {
     this.#emit(now, { type: "seed-failed", seed: address, failure, answering, majority: this.#majority, retryInMs });
   }
 
-  /** Pauses differ, so that peers that started together don't ask together. */
+  /** Adds jitter, so that peers that started together don't retry together. */
   #pause(longestMs: number): number {
     return nearly(this.#random, 0.8 * longestMs);
   }

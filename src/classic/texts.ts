@@ -122,8 +122,8 @@ export function envelopeOf({ text, timestamp, origin: address }: Gossip, sha256:
 }
 
 /**
- * The classic text in a message of classic origin, byte for byte. Undefined if the message is forged: its payload is no
- * classic text, or its origin is not the hash of the text.
+ * The classic text in a message of classic origin, byte for byte. Undefined if the message is forged: its payload is
+ * not a classic text, or its origin is not the hash of the text.
  */
 export function gossipOf({ origin, epoch, seq, topic, payload }: Envelope, sha256: Sha256): Gossip | undefined {
   if (topic !== classicTopic || epoch !== 0 || seq !== 1 || payload.length > maxGossipBytes) return undefined;

@@ -3,7 +3,7 @@ import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
 import { type OptionNames, warnOfUnknown } from "../api/options/unknown-options.js";
 
-/** A number to show beside the peer's own. */
+/** A metric to show next to the peer's own. */
 export interface CustomMetric {
   /** Such as `redis_clients`. Prometheus sees it with `hearsay_` in front. The name of a counter ends with `_total`. */
   readonly name: string;

@@ -10,7 +10,7 @@ export function eventFields(event: ToldEvent): object {
     const { id, address, dialect, status, epoch, incarnation, tags, isObserver } = fields.peer;
     return { peer: address, id, dialect, status, epoch, incarnation, tags, isObserver };
   }
-  // JSON has nothing of an Error, and can't have every value that is thrown.
+  // An Error serializes as an empty object, and other thrown values may not serialize at all.
   if (event.type === "handler-error" || event.type === "attempt-failed") {
     // The error's own message may quote the payload. The event's message ends with a redacted copy.
     const reason = event.message.replace(/^.*?" has failed: /s, "");

@@ -102,7 +102,7 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
   unsent: { warning: ({ message }) => printable(message) },
   "attempt-failed": { warning: ({ message }) => printable(message) },
   "handler-error": {
-    // On one line, because users' text must not pass for lines of the log.
+    // Escape line breaks, so that an error message can't inject log lines.
     warning: ({ message, error }) => printable([message, ...framesOf(error)].join(" ")),
   },
   "no-worker": { warning: ({ message }) => printable(message), notice: ({ message }) => message },

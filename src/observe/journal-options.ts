@@ -1,4 +1,6 @@
-/** Who is told what happens at a seed or peer. Users see these types, so they need no types of Node.js. */
+/**
+ * Options for logging the events of a seed or peer. These types are public, so they must not depend on Node.js types.
+ */
 
 /** Importance of an event. `debug` events happen all the time. */
 export type LogLevel = "error" | "warning" | "info" | "debug";

@@ -54,7 +54,7 @@ export class Journal<Event> implements DriverOwner<Event> {
   }
 
   event(event: Event): void {
-    // Any line may have the text of another peer in it.
+    // Any line may contain text from another peer, so control characters are escaped.
     const lines = this.#words.linesOf(event).map(printable);
     const warning = this.#words.warningOf(event);
     this.#options.onEvent?.(event, warning !== undefined ? "warning" : lines.length > 0 ? "info" : "debug");

@@ -1,4 +1,4 @@
-/** The logger of an application. Users see this type, so it needs no types of Node.js. */
+/** The logger of an application. This type is public, so it must not depend on Node.js types. */
 
 /**
  * A logger of pino, `console`, or any object with these four methods. pino gets the fields of an event and a message.

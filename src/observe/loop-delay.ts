@@ -41,8 +41,8 @@ export class LoopDelay {
 }
 
 /**
- * How long the main thread has waited for a processor since its start, in milliseconds. Undefined if the system is not
- * Linux. See https://docs.kernel.org/scheduler/sched-stats.html.
+ * How long the main thread has waited for a CPU since its start, in milliseconds. Undefined if the system is not Linux.
+ * See https://docs.kernel.org/scheduler/sched-stats.html.
  */
 export function processorWaitMs(): number | undefined {
   try {

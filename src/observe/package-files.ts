@@ -1,8 +1,8 @@
 /**
  * Finds the files that come with Hearsay, such as the playground.
  *
- * In an application's bundle, `import.meta.url` is that of the bundle, and the folders beside it are the application's.
- * They must be neither served nor run.
+ * In an application's bundle, `import.meta.url` is that of the bundle, and the folders next to it are the
+ * application's. They must be neither served nor run.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";

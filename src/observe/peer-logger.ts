@@ -79,7 +79,7 @@ function isLoss(event: ToldEvent): boolean {
 
 function write(logger: Logger, level: Level, line: string, fields: object): void {
   try {
-    // Not `child`: winston has that too, and takes the message first.
+    // Detect pino by `bindings`. Testing for `child` would also match winston, which takes the message first.
     const isPino = "bindings" in logger;
     if (!isPino && level === "debug") return;
     const result = isPino

@@ -1,6 +1,6 @@
 /**
  * What a peer reports about itself and its view of the network. Another peer asks for it when somebody looks at the
- * whole network: see `src/http/overview.ts`. Before the first question, this costs only a short list of recent changes.
+ * whole network: see `src/http/overview.ts`. Before the first request, this costs only a short list of recent changes.
  */
 
 import { idOfText } from "../core/anti-entropy/digest-index.js";
@@ -12,7 +12,7 @@ import { now } from "../net/platform/clock.js";
 import { LoopDelay, processorWaitMs } from "./loop-delay.js";
 import { version } from "./version.js";
 
-/** Topic of the question. It begins with a control character, so that no application uses it by accident. */
+/** Topic of the request. It begins with a control character, so that no application uses it by accident. */
 export const reportTopic = "\u0001hearsay/report";
 
 /** The first 12 digits of an id. They are enough to tell the peers of a network apart. */
@@ -20,7 +20,7 @@ export function shortId(id: PeerId): string {
   return id.slice(0, 12);
 }
 
-/** The question, as JSON. */
+/** The request, as JSON. */
 export interface ReportQuestion {
   /** Only changes of the last `lastMs` milliseconds are wanted. */
   readonly lastMs: number;
@@ -68,7 +68,7 @@ export interface PeerReport {
   readonly links: readonly ReportedLink[];
   /** The longest delay of the event loop in the last five to ten seconds. */
   readonly loopDelayMs: number;
-  /** How long the process has waited for a processor since its start; null if unknown. */
+  /** How long the process has waited for a CPU since its start; null if unknown. */
   readonly processorWaitMs: number | null;
   /** Oldest first. */
   readonly changes: readonly ReportedChange[];
@@ -187,7 +187,7 @@ function keep(list: Change[], change: Change, most: number): void {
   if (list.length > most) list.shift();
 }
 
-/** Reads the question of another peer. Missing or invalid fields ask for everything. */
+/** Reads the request of another peer. Missing or invalid fields ask for everything. */
 export function parseQuestion(text: string): ReportQuestion {
   const { lastMs, viewSum } = JSON.parse(text || "{}") as Partial<Record<keyof ReportQuestion, unknown>>;
   return {

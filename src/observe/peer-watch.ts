@@ -19,7 +19,10 @@ export interface Arrival {
 
 /** The proof of identity on an encrypted link. */
 export interface LinkProof {
-  /** The mark of the secret. With certificates: the marks of all authorities that were accepted at the handshake. */
+  /**
+   * The fingerprint of the secret. With certificates: the fingerprints of all authorities that were accepted at the
+   * handshake.
+   */
   readonly marks: readonly string[];
   /** When the other side's certificate expires, in milliseconds since 1970; `Infinity` with a secret. */
   readonly expiresAt: number;

@@ -1,4 +1,4 @@
-/** Logs and pages show no incident for an observer: people stop and kill tools all the time. */
+/** Hides failures of observers from logs and pages. Observers are tools, which people stop and kill all the time. */
 
 import type { Peer } from "../api/peer.js";
 import type { PeerState, PeerStatus } from "../core/model/record.js";

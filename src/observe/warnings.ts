@@ -31,7 +31,7 @@ export class Warnings {
       this.flush();
     }
     if (this.#said >= perPeriodMax) {
-      // The flood may end in this period, and its size must not wait for the next warning.
+      // Report the count on a timer, because the flood may end and no later warning would trigger it.
       if (this.#unsaid++ === 0) this.#timer = setTimeout(() => this.flush(), this.#periodMs).unref();
       return false;
     }

@@ -67,7 +67,7 @@ export async function createPeer<Topics extends Record<string, AnyTopics> = AnyT
   return peer;
 }
 
-/** Making the parts of a peer takes some 20 ms of processor time. A process that needs longer than this lacks a core. */
+/** Constructing a peer takes about 20 ms of CPU time. A process that needs longer than this is starved of CPU. */
 const setupMaxMs = 400;
 
 /** A peer that listens, but has not contacted any other. */
@@ -138,7 +138,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
       },
       late(forMs) {
         reporter.late(identity.id, forMs);
-        // Peers on wires are frozen on purpose.
+        // A peer with `wires` is frozen deliberately by fault injection, so its stalls need no warning.
         if (watching.wires === undefined && driver.core.present > 1) warnOfPause(forMs);
       },
     },
@@ -203,7 +203,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     snapshot: (path, map) => new SnapshotFile(path, map),
     unref: () => driver.unref(),
     async close() {
-      // The peer is telling its seeds, and dials take a moment.
+      // Give the peer a moment to dial its seeds and unregister.
       await runner.settle(() => !driver.core.isParting, partingMaxMs);
       await driver.close();
     },

@@ -208,7 +208,7 @@ export class Seed {
     return this.#driver.core.size;
   }
 
-  /** The accepted secrets, its own first: the first eight digits of each mark. Empty without a secret. */
+  /** The accepted secrets, its own first: the first eight digits of each fingerprint. Empty without a secret. */
   get secrets(): readonly string[] {
     return this.#security?.secrets ?? [];
   }

@@ -63,7 +63,7 @@ export const environment = {
   },
   /** `HEARSAY_NETWORK`: the network's name. Without the variable, the default name. */
   get network(): string {
-    // Any text is a name, so nothing else would notice them.
+    // Any string is a valid name, so stray quotes would otherwise go unnoticed.
     warnOfQuotes(readVariable("HEARSAY_NETWORK") ?? "", "HEARSAY_NETWORK");
     const read = (text: string) => (Buffer.byteLength(text) <= maxNetworkBytes ? text : undefined);
     return variable("HEARSAY_NETWORK", read, `a name of at most ${maxNetworkBytes} bytes`) ?? defaultNetwork;

@@ -1,4 +1,4 @@
-/** The wait of `createPeer` for the network. */
+/** Lets `createPeer` wait until the peer has joined the network. */
 import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import { abortable } from "../api/scheduling/waiting.js";
 import { type Address, isLoopback, splitAddress } from "../core/model/address.js";
@@ -44,7 +44,7 @@ export class Joining {
     }
   }
 
-  /** One list often serves all processes, so it has this peer's own address. */
+  /** Excludes this peer's own address, which is often in the list because all processes share one configuration. */
   listensAt(port: number): void {
     for (const address of this.#dialed) {
       const other = splitAddress(address as Address);

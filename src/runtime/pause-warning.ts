@@ -1,4 +1,4 @@
-/** Tells an application once that its process has stood still for longer than other peers wait. */
+/** Warns the application once if its process has stalled for longer than other peers tolerate. */
 import type { PeerConfig } from "../core/config.js";
 
 /** @returns a function that takes the length of each pause */

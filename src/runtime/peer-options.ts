@@ -24,14 +24,14 @@ export interface PeerOptions extends SecurityOptions {
   /** Addresses of other peers, to join without seeds. With neither, this peer waits for others to connect. */
   readonly peers?: readonly string[];
   /**
-   * Where to listen: an object, or a text such as `"0.0.0.0:7946-7955"`. Of a range, the first free port is taken.
+   * Where to listen: an object, or a string such as `"0.0.0.0:7946-7955"`. Of a range, the first free port is taken.
    * Default: any free port, on all interfaces with a secret or `insecure`, otherwise on loopback.
    */
   readonly listen?: {
     readonly port?: number;
     readonly lastPort?: number;
     readonly host?: string;
-    /** @deprecated Not an option. It lets a text fit this type: a union with `string` could not be spread. */
+    /** @deprecated Not an option. It lets a string fit this type: a union with `string` could not be spread. */
     readonly charAt?: (index: number) => string;
   };
   /**
@@ -46,17 +46,18 @@ export interface PeerOptions extends SecurityOptions {
    * true without a secret or certificate, otherwise false.
    */
   readonly classic?: boolean;
-  /** Earlier messages to get: all that other peers still keep (default), or none. Overrides `config`. */
+  /** Earlier messages to get: all that other peers still retain (default), or none. Overrides `config`. */
   readonly history?: "retained" | "none";
-  /** Tags that all other peers see: short texts by name, at most 64, and 1,024 bytes in all. */
+  /** Tags that all other peers see: short strings by name, at most 64, and 1,024 bytes in all. */
   readonly tags?: Tags;
   /**
-   * For tools: this peer never owns a key, gets no questions that go to all, and its end is no incident. Default: false.
+   * For tools: this peer never owns a key, gets no requests that go to all peers, and its exit is not reported as an
+   * incident. Default: false.
    */
   readonly observer?: boolean;
   /**
-   * How long this process may stand still, as in a long computation: at most 120,000. While its port accepts
-   * connections, other peers wait that long before they declare it dead. Default: 0, so that only the preset counts.
+   * How long this process may stall, as in a long computation: at most 120,000. While its port accepts connections,
+   * other peers wait that long before they declare it dead. Default: 0, so that only the preset counts.
    */
   readonly maxPauseMs?: number;
   /**

@@ -1,8 +1,8 @@
 /**
- * A seed tests whether peers are alive: it asks them in the classic dialect, which peers of both dialects answer.
+ * A seed's liveness tests. They use the classic dialect, which peers of both dialects answer.
  *
- * A report alone removes no peer, but makes the seed test the accused one at once. A refused connection is proof.
- * Silence must be repeated.
+ * A death report may be wrong, so it removes no peer, but makes the seed test that peer at once. A refused connection
+ * proves the death. A timeout counts only if it repeats.
  */
 
 import { Exchanges, type Outcome } from "../classic/exchange.js";
@@ -22,9 +22,9 @@ export interface Finding {
   readonly roundTripMs: number;
 }
 
-/** Silent tests in a row that confirm a death report. */
+/** Consecutive timeouts that confirm a death report. */
 const reportedSilencesMax = 2;
-/** Silent tests in a row that end a lease without any report. There are pauses between them. */
+/** Consecutive timeouts that end a lease without any report. There are pauses between them. */
 const leaseSilencesMax = 3;
 /** Simultaneous test connections. */
 const triesMax = 64;

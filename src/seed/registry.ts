@@ -77,7 +77,7 @@ export class Registry {
     return this.#all.has(address) && this.#all.get(address)?.id === undefined;
   }
 
-  /** Whether this peer is registered, by its id or at this address. Then it needs no more room. */
+  /** Whether this peer is registered, by its id or at this address. If so, registering again needs no capacity. */
   knows({ id, address }: Contact): boolean {
     return this.#byId.has(id) || this.#all.has(address);
   }

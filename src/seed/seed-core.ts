@@ -28,15 +28,15 @@ export type { RegisteredView } from "./registry.js";
 export interface SeedConfig {
   /** How long a registration lasts without renewal. Then the seed tests the peer, since original peers never renew. */
   readonly leaseMs: number;
-  /** Time limit for one test of a peer. */
+  /** Timeout for one test of a peer. */
   readonly checkTimeoutMs: number;
   /** The pause between two tests of a silent peer at the end of its lease. */
   readonly recheckMs: number;
-  /** The most registrations. More are refused with an event. */
+  /** Maximum number of registrations. More are refused with an event. */
   readonly registrationsMax: number;
-  /** How long a conversation with a peer may take, from its first bytes to its end. */
+  /** How long an exchange with a peer may take, from its first bytes to its end. */
   readonly conversationTimeoutMs: number;
-  /** Simultaneous conversations with peers. More are closed. */
+  /** Simultaneous exchanges with peers. More are closed. */
   readonly conversationsMax: number;
 }
 
@@ -101,7 +101,7 @@ export type SeedEvent =
   | CredentialsEvent
   /**
    * A message was refused. `unexpected`: no seed answers such a message. `stale`: a later process of that peer is
-   * registered elsewhere. Otherwise there was no room.
+   * registered elsewhere. Otherwise the seed was at capacity.
    */
   | {
       readonly type: "refused";

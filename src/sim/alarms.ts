@@ -3,7 +3,7 @@
  *
  * Nearly every input of a process delays its next wake-up. Taking the event out of the queue each time costs more than
  * letting it come too early, and checking then whether it is due. The times of all processes lie side by side in
- * arrays, because a look into the process itself would often miss the processor's cache.
+ * arrays, because reading the process object would often miss the CPU cache.
  */
 import { never } from "../core/timing/timers.js";
 import { type Endpoint, SimEvent } from "./link-ends.js";

@@ -16,7 +16,7 @@ export type SimulationErrorCode =
   | "link-unknown"
   /** The condition of a test was not met in the virtual time allowed. */
   | "out-of-time"
-  /** The core wants wake-ups without end within one millisecond, or at a time that is not a number. */
+  /** The core requests wake-ups endlessly within one millisecond, or at a time that is not a number. */
   | "wake-loop";
 
 /** A mistake in a test or in a core. Simulated faults never cause it. */

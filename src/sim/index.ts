@@ -1,6 +1,6 @@
 /**
- * `hearsay/sim`: runs the real cores on a virtual network with faults, in virtual time, and checks the promises all the
- * time. `import "hearsay"` does not load it.
+ * `hearsay/sim`: runs the real cores on a virtual network with faults, in virtual time, and checks the guarantees
+ * throughout the run. `import "hearsay"` does not load it.
  */
 
 import type { Fault } from "./scenario/scenario.js";

@@ -39,7 +39,7 @@ export class SimEvent<Message> implements Queued<SimEvent<Message>> {
   next: SimEvent<Message> | undefined = undefined;
   /** Size of a `slice`, or of a `message` or `fragment` without the slices before it. Set only if bandwidth is limited. */
   bytes = 0;
-  /** The same, set only if work takes time. */
+  /** Like `bytes`, but set only if CPU time is simulated. */
   frameBytes = 0;
   /** Process number of a `wake`, or the number of a `machine`. */
   process = 0;
@@ -75,7 +75,7 @@ export interface Endpoint<Message> {
   readonly ip: string;
   /** All links whose end the core has not seen yet, oldest first. Only the kernel changes the list. */
   readonly links: LinkEnd<Message>[];
-  /** Whether the backlog has room for another connection. */
+  /** Whether the listen backlog has capacity for another connection. */
   readonly isAccepting: boolean;
   /** Whether the process can't send. Its output then goes to {@link postpone}. */
   readonly blocked: boolean;
@@ -119,7 +119,7 @@ export class LinkEnd<Message> {
   /** Arrival time of the last packet from here. Later packets may not overtake it. */
   lastArrival = 0;
   unacknowledged: Unacknowledged<Message> | undefined = undefined;
-  /** Number of events that are being sent again. They can't be lost by chance. */
+  /** Number of events in the current retransmission. They are exempt from random loss. */
   sureLeft = 0;
   /** Whether the FIN of the other side has arrived. */
   isEndedByOther = false;
@@ -129,7 +129,7 @@ export class LinkEnd<Message> {
   readonly remote: Address;
   /** Data that waits for bandwidth. Undefined if none has waited yet. */
   pipe: Pipe<LinkEnd<Message>, SimEvent<Message>> | undefined = undefined;
-  /** Its bytes in the queue of the peer's uplink, and the data that waits for room in that window. */
+  /** Its bytes in the queue of the peer's uplink, and the data that waits for capacity in that window. */
   uplinkBytes = 0;
   backlog: Parcel<LinkEnd<Message>, SimEvent<Message>>[] | undefined = undefined;
   /** Bytes that have arrived since the core was last told of its progress. Counted only if bandwidth is limited. */
@@ -141,10 +141,10 @@ export class LinkEnd<Message> {
   /** Time of the dial or of the accept. */
   readonly since: number;
   readonly dialect: Dialect;
-  /** The name of the meeting for which a relay is dialed. Both sides have it. */
+  /** For a link to a relay, the name by which the relay pairs it with another link. Both sides have it. */
   meeting: string | undefined = undefined;
   readonly isDialer: boolean;
-  /** Only if work takes time: the inputs that wait, and the last turn of the event loop that has written. */
+  /** Only if CPU time is simulated: the inputs that wait, and the last turn of the event loop that has written. */
   unread: SimEvent<Message>[] | undefined = undefined;
   writtenInTurn = 0;
   /** Whether the dial has sent its SYN. It may wait for another handshake with the same address instead. */

@@ -2,7 +2,7 @@
  * All links that cores know, by id.
  *
  * Ids are assigned in order and never reused. So the table consists of pages, and a page without links is freed. One
- * small table for all processes stays in the processor's cache. Thousands of tables would not.
+ * small table for all processes stays in the CPU cache. Thousands of tables would not.
  */
 import type { LinkEnd } from "./link-ends.js";
 
@@ -18,7 +18,7 @@ interface Page<Message> {
 export class LinkTable<Message> {
   readonly #pages: (Page<Message> | undefined)[] = [];
 
-  /** The side with this id. Undefined if it does not exist, or no more. */
+  /** The side with this id. Undefined if it never existed, or has been removed. */
   get(id: number): LinkEnd<Message> | undefined {
     return this.#pages[id >> pageBits]?.ends[id & pageMask];
   }

@@ -1,8 +1,11 @@
-/** The meetings at one virtual relay, as in `net/connections/relay-sockets.ts`: it joins two links, and copies what arrives on them. */
+/**
+ * Relayed connections at one virtual relay. Like `net/connections/relay-sockets.ts`, it pairs two links, and forwards
+ * data between them.
+ */
 import type { Endpoint, LinkEnd, SimEvent } from "./link-ends.js";
 import type { Tcp } from "./tcp.js";
 
-/** The links of a process that its core does not know. */
+/** The links that a process relays. Its core never sees them. */
 export class HostedMeetings<Message> {
   readonly #tcp: Tcp<Message>;
   readonly #relay: Endpoint<Message>;
@@ -21,7 +24,10 @@ export class HostedMeetings<Message> {
     this.#join(name);
   }
 
-  /** An input on the link of a guest. A guest that waits in vain closes its link by itself. */
+  /**
+   * Handles an input on a relayed link. No timeout is needed here: a client whose partner never arrives closes its
+   * link.
+   */
   input({ kind, message, bytes, timing }: SimEvent<Message>, end: LinkEnd<Message>): void {
     const other = this.#joined.get(end);
     if (kind === "up") {

@@ -1,8 +1,8 @@
 /**
  * A virtual network: processes, links and faults, in virtual time.
  *
- * It drives any {@link Core} like the real driver, as fast as the machine allows. One number determines the whole run.
- * `tcp.ts` describes links and their failures, `process.ts` processes, and `paths.ts` latency and loss.
+ * It drives any {@link Core} like the real driver, as fast as the machine allows. The random seed determines the whole
+ * run. `tcp.ts` describes links and their failures, `process.ts` processes, and `paths.ts` latency and loss.
  *
  * ```ts
  * const network = new VirtualNetwork<Message>({ randomSeed: 1 });
@@ -50,11 +50,14 @@ export interface VirtualNetworkOptions<Message> {
   readonly lossRate?: number;
   /** Called for each sent message, and returns the one to deliver. Lets tests cover the wire format. */
   readonly recheck?: ((message: Message) => Message) | undefined;
-  /** Size of a message on the wire. Called only if bandwidth is limited, or work takes time. Default: 0 bytes. */
+  /** Size of a message on the wire. Called only if bandwidth is limited, or CPU time is simulated. Default: 0 bytes. */
   readonly measure?: (message: Message) => number;
-  /** Makes work take time; see `processors/`. Default: it takes none. */
+  /** Simulates CPU time; see `processors/`. Default: work takes no time. */
   readonly processors?: ProcessorModel | undefined;
-  /** Whether a message carries one of the application. The work for all others counts as upkeep. Default: none does. */
+  /**
+   * Whether a frame carries application data. CPU time for other frames counts as protocol overhead. Default: none
+   * does.
+   */
   readonly isPayload?: (message: Message) => boolean;
   /** Called for each message that a core receives. */
   readonly travelled?: ((travel: Travel<Message>) => void) | undefined;
@@ -186,7 +189,7 @@ export class VirtualNetwork<Message> {
     this.#paths.partition(groups);
   }
 
-  /** Closes the path from one address to another. The way back stays open. */
+  /** Closes the path from one address to another. The reverse path stays open. */
   cut(from: Address, to: Address): void {
     this.#paths.cut(from, to);
   }
@@ -293,7 +296,7 @@ export class VirtualNetwork<Message> {
     this.#paths.setLatencyDraw(draw);
   }
 
-  /** Sets the number of other programs that compute without a pause on a machine. */
+  /** Sets the number of CPU-bound programs that compete with the peers on a machine. */
   setPrograms(machine: Machine, programs: number): void {
     machine.setPrograms(this.#tcp.queue.now, programs);
   }

@@ -81,7 +81,7 @@ export class Paths {
     this.#lookWhole();
   }
 
-  /** Closes the path from one address to another. The way back stays open. */
+  /** Closes the path from one address to another. The reverse path stays open. */
   cut(from: Address, to: Address): void {
     const targets = this.#cuts.get(from);
     if (targets === undefined) this.#cuts.set(from, new Set([to]));

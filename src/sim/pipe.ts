@@ -10,25 +10,25 @@ export interface Parcel<End, Event> {
 
 /** Tolerance for rounding errors, because the times are sums of fractions. In milliseconds. */
 const tiny = 1e-6;
-/** Empty places at the front of the list before it is copied. */
+/** Number of consumed slots at the front of the list at which it is compacted. */
 const gapMax = 1_024;
 
 /** Items leave in the order in which they were added. Times are milliseconds. */
 export class Pipe<End, Event extends { readonly bytes: number }> {
-  /** The event for the moment when the first item is through. Other events are stale. */
+  /** The event for the moment when the first item has been transmitted. Other events are stale. */
   timer: Event | undefined;
   #bytesPerMs = Number.POSITIVE_INFINITY;
   #parcels: Parcel<End, Event>[] = [];
   /** Index of the first item in the list. */
   #first = 0;
-  /** When the first item is through. */
+  /** When the first item will have been transmitted. */
   #throughAt = 0;
 
   get size(): number {
     return this.#parcels.length - this.#first;
   }
 
-  /** When the first item is through, rounded up to a whole millisecond. */
+  /** When the first item will have been transmitted, rounded up to a whole millisecond. */
   get dueAt(): number {
     return Math.ceil(this.#throughAt - tiny);
   }
@@ -55,7 +55,7 @@ export class Pipe<End, Event extends { readonly bytes: number }> {
     this.push(parcel, this.#throughAt);
   }
 
-  /** Takes the first item, if it is through. */
+  /** Takes the first item, if it has been transmitted. */
   shift(now: number): Parcel<End, Event> | undefined {
     if (this.size === 0 || this.dueAt > now) return undefined;
     const parcel = this.#parcels[this.#first++];

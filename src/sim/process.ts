@@ -22,11 +22,11 @@ import type { Work } from "./processors/work.js";
 import type { Tcp } from "./tcp.js";
 import type { Trace } from "./trace/trace.js";
 
-/** Connections that the kernel accepts for a process that does not. This is Node's default backlog. */
+/** Connections that the kernel queues while a process is not accepting. This is Node's default backlog. */
 export const backlogMax = 511;
 /** Datagrams that the kernel keeps for a process that does not read: as many as fit into Linux's default buffer. */
 export const datagramsMax = 256;
-/** The link of a datagram. */
+/** The link id with which datagrams are delivered. */
 const noLink: LinkId = 0;
 /** More wake-ups of one core within one millisecond are an endless loop. */
 export const wakesPerMsMax = 1_000;
@@ -45,7 +45,7 @@ export interface VirtualProcess<C> {
   readonly frozen: boolean;
   /** Whether all its sends and receives wait. */
   readonly blocked: boolean;
-  /** Its processor time, and its machine. Undefined if work takes no time. */
+  /** Its CPU usage and its machine. Undefined unless CPU time is simulated. */
   readonly work: (Work & { readonly machine: Machine }) | undefined;
   /** The skew of its clock. Set it before the core's first input. */
   clockAheadMs: number;
@@ -95,18 +95,25 @@ export interface World<Message> {
   readonly recheck: ((message: Message) => Message) | undefined;
   /** Called for each message that a core receives. */
   readonly travelled: ((event: SimEvent<Message>, sentAt: number) => void) | undefined;
-  /** Undefined if work takes no time. */
+  /** Undefined unless CPU time is simulated. */
   readonly processors: Processors<Message> | undefined;
 }
 
-/** Makes the core of a process. `work` is for its signatures, and undefined if work takes no time. */
+/**
+ * Creates the core of a process. `work` is charged for its signatures, and is undefined unless CPU time is simulated.
+ */
 export type MakeCore<Message, C, Event> = (
   effects: Effects<Message, Event>,
   random: Random,
   work: Work | undefined,
 ) => C;
 
-/** A {@link VirtualProcess} with the interface for the kernel. */
+/**
+ * A {@link VirtualProcess}, with the interface that the simulated kernel uses.
+ *
+ * Inputs normally reach the core at once. While the process is frozen, blocked or busy, they are queued in order,
+ * except that a due timer goes first. The core handles one input at a time, and none after a crash.
+ */
 export class Process<Message, C extends Core<Message>, Event> implements VirtualProcess<C>, LoopOwner<Message> {
   // Fields that each input needs come first, to be close together in memory.
   readonly core: C;
@@ -123,7 +130,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
   /** See {@link Effects.stalledMs}. */
   stalledMs = 0;
   #frozenAt = 0;
-  /** If work takes time, all inputs and outputs go through this loop. */
+  /** If CPU time is simulated, all inputs and outputs go through this loop. */
   readonly work: EventLoop<Message> | undefined;
   readonly address: Address;
   readonly ip: string;
@@ -207,8 +214,8 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
   }
 
   /**
-   * A real application runs only when its process does, but a test calls at any time. Such a call must not pass a timer
-   * that waits for the processor, or the core would not learn that it is late.
+   * A real application runs only when its process does, but a test calls at any time. Such a call must not overtake a
+   * timer that waits for the CPU, or the core would not learn that it is late.
    */
   #callTime({ timerDueAt }: EventLoop<Message>): number {
     return Math.min(this.now, this.#world.startMs + this.clockAheadMs + timerDueAt);
@@ -285,7 +292,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
     else if (this.alive) this.#take(event);
   }
 
-  /** Hands an input to the event loop, if the kernel has room for it. */
+  /** Hands an input to the event loop, if the kernel has capacity for it. */
   #queue(event: SimEvent<Message>, loop: EventLoop<Message>): void {
     if (event.kind === "up" && !event.end!.isDialer) this.#unaccepted++;
     else if (event.kind === "datagram") {
@@ -512,7 +519,7 @@ class ProcessEffects<Message, C extends Core<Message>, Event> implements Effects
   get meetings(): MeetingEffects {
     return {
       dial: (relay, name) => this.dial(relay, "native", name),
-      // The core does not know the id, so it takes the link for an incoming one.
+      // The core does not know the id, so it treats the link as inbound.
       accept: (relay, name) => void this.dial(relay, "native", name),
       host: (name) => {
         if (this.#process.alive) this.#process.meetings.host(name);

@@ -18,7 +18,7 @@ export interface Queued<E> {
   next: E | undefined;
 }
 
-/** An event in the heap. `order`: of scheduling. */
+/** An event in the heap. `order` breaks ties by the order of scheduling. */
 type Far<E> = { readonly event: E; readonly at: number; readonly order: number; place: number };
 
 /** Events ordered by due time, then by order of scheduling. An event can wait only once at a time. */

@@ -2,7 +2,7 @@
  * Simulates TCP for all processes of a network: what a program notices of it, not segments and windows.
  *
  * Data of one side arrives in order, including its end or reset. A link without traffic survives any partition, because
- * keep-alive is simulated only for the guests of a meeting. The methods below say what happens to dials, losses, ends and
+ * keep-alive is simulated only for relayed connections. The methods below say what happens to dials, losses, ends and
  * crashes. Bandwidth is in `uplink.ts`, closed and clogged paths are in `paths.ts`.
  */
 
@@ -40,7 +40,7 @@ export class Tcp<Message> {
   sentAt: WeakMap<SimEvent<Message>, number> | undefined;
   /** Called for each message that leaves, with its arrival time. */
   departed: ((event: SimEvent<Message>, arrivesAt: number) => void) | undefined;
-  /** Lets the machine of this number work. Set only if work takes time. */
+  /** Runs the due tasks of the machine with this number. Set only if CPU time is simulated. */
   runMachine: ((number: number) => void) | undefined;
   readonly #paths: Paths;
   readonly #measure: (message: Message) => number;
@@ -169,7 +169,7 @@ export class Tcp<Message> {
       const isOpen = other === undefined || this.#paths.isOpen(owner.address, other.owner.address);
       if (!isOpen) {
         this.#discard(end);
-        // A relay never sends by itself, so only its kernel can find out.
+        // A relay sends nothing of its own, so only a TCP keepalive can reveal the crash to it.
         if (other.meeting !== undefined)
           this.queue.schedule(new SimEvent("keep-alive", other.owner, other), this.queue.now + keepAliveMs);
       } else if (end.socket === "open" && farewell === "reset") {
@@ -427,7 +427,7 @@ export class Tcp<Message> {
     } else this.#awaitAcknowledgement(other);
   }
 
-  // Trying again
+  // Retransmission
 
   #awaitAcknowledgement(end: LinkEnd<Message>): Unacknowledged<Message> {
     if (end.unacknowledged !== undefined) return end.unacknowledged;
@@ -504,7 +504,7 @@ export class Tcp<Message> {
     if (end.lastSentAt === now) return end.lastArrival;
     end.lastSentAt = now;
     const paths = this.#paths;
-    // In most runs, this needs no access to the processes.
+    // Fast path: without faults on any path, the addresses need not be loaded from the processes.
     const arrival = paths.arePlain ? paths.plainArrival(now) : paths.arrival(now, end.owner.address, end.to);
     end.lastArrival = Math.max(arrival, end.lastArrival);
     return end.lastArrival;

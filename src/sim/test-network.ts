@@ -54,7 +54,7 @@ export interface TestNetworkOptions {
   readonly latencyMs?: LatencyRange | undefined;
   /** Probability, 0 to 1, that a packet is lost. TCP sends it again, so that it is late. Default: 0. */
   readonly lossRate?: number | undefined;
-  /** Makes handshakes, signatures and frames take processor time. Default: peers compute in no time. */
+  /** Makes handshakes, signatures and frames take CPU time. Default: peers compute in no time. */
   readonly processors?: ProcessorModel | undefined;
   /** Configuration of the peers. */
   readonly config?: PeerTuning | undefined;
@@ -86,7 +86,7 @@ interface Wait {
   resolve(): void;
 }
 
-/** Most peers or seeds at the start. One thread can't run more. */
+/** Maximum number of peers or seeds at the start. One thread can't run more. */
 const countMax = 10_000;
 /** Virtual milliseconds within which all peers must have a neighbor. */
 const joinLimitMs = 60_000;
@@ -94,7 +94,7 @@ const untilLimitMs = 60_000;
 const networkName = "test";
 /** Rounds of the microtask queue without a call to a peer. After them, the code under test counts as waiting. */
 const quietTurns = 64;
-/** Most rounds before time passes. Code that publishes in an endless loop needs this limit. */
+/** Maximum number of microtask rounds before time passes. Code that publishes in an endless loop needs this limit. */
 const turnsMax = 100_000;
 
 /**
@@ -277,7 +277,7 @@ export class TestNetwork implements AsyncDisposable {
     this.#network.partition(groups.map((group) => group.map(({ address }) => address)));
   }
 
-  /** Cuts the path from one peer to another until {@link heal}. The way back stays open. */
+  /** Cuts the path from one peer to another until {@link heal}. The reverse path stays open. */
   cut(one: Peer, other: Peer): void {
     this.#network.cut(one.address, other.address);
   }
@@ -287,7 +287,7 @@ export class TestNetwork implements AsyncDisposable {
     this.#network.heal();
   }
 
-  /** Kills a peer's process. The others get no goodbye. For the code under test, the peer is closed. */
+  /** Kills a peer's process. The others are not notified. For the code under test, the peer is closed. */
   crash(peer: Peer): void {
     this.#virtualOf(peer).crash();
   }
@@ -305,16 +305,14 @@ export class TestNetwork implements AsyncDisposable {
     this.#virtualOf(peer).process.thaw();
   }
 
-  /**
-   * The processor time that a peer has used since its start, in milliseconds. 0 without the option `processors`.
-   */
+  /** The CPU time that a peer has used since its start, in milliseconds. 0 without the option `processors`. */
   busyMs(peer: Peer): number {
     return this.#virtualOf(peer).process.work?.busyMs ?? 0;
   }
 
   /**
-   * Lets other programs compute without a pause on the machine of a peer. Each of them gets the same share of the cores
-   * as a busy peer. 0 ends that.
+   * Runs competing CPU-bound programs on the machine of a peer. Each of them gets the same share of the cores as a busy
+   * peer. 0 ends that.
    *
    * @throws RangeError without the option `processors`, or unless `programs` is an integer from 0
    */
@@ -350,7 +348,7 @@ export class TestNetwork implements AsyncDisposable {
   /** Lets a closing peer wait, if time passes. Otherwise a plain `await peer.close()` would never end. */
   async #settle(isSettled: () => boolean, limitMs: number, isFrozen: () => boolean): Promise<number> {
     const start = this.now;
-    // In `until(peer.close())`, the peer is called first.
+    // In `until(peer.close())`, `close` runs before `until`. Yield once, so that `until` can start.
     await undefined;
     if (this.#runs > 0 && limitMs > 0) {
       const endAt = start + Math.ceil(limitMs);
@@ -364,7 +362,7 @@ export class TestNetwork implements AsyncDisposable {
       if (wait.isFrozen()) continue;
       const activity = this.#activity;
       const isOver = wait.endAt <= this.now || wait.isSettled();
-      // The condition calls its peer, which is no sign that the code under test runs.
+      // Evaluating the condition calls the peer. That must not count as activity of the code under test.
       this.#activity = activity;
       if (!isOver) continue;
       this.#waits.delete(wait);
@@ -380,7 +378,7 @@ export class TestNetwork implements AsyncDisposable {
     let seen: number;
     do {
       seen = this.#activity;
-      // Without any call since the last time, the code has hardly anything to do.
+      // If nothing was called since the last time, few microtasks can be pending, so a short wait is enough.
       const count = seen === this.#settledActivity ? 2 : quietTurns;
       for (let turn = 0; turn < count; turn++) await undefined;
       this.#settledActivity = seen;

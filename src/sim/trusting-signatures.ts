@@ -4,10 +4,10 @@ import type { Signatures } from "../core/model/signatures.js";
 
 const emptyProof = new Uint8Array(proofBytes);
 
-/** Makes a core sign and check all that it would with a secret, and believes every statement. */
+/** Makes a core sign and verify everything that it would with a secret, but accepts every statement. */
 export const trustingSignatures: Signatures = {
   isSigning: true,
-  // Only an entry with a proof waits for its check.
+  // Map entries get a dummy proof, because an entry without one would skip the verification queue.
   sign: (statement) => ("key" in statement ? { ...statement, proof: emptyProof } : statement),
   verify: () => "believed",
 };

@@ -88,7 +88,8 @@ export class Uplinks<Message> {
     const { now } = this.#queue;
     for (const [pipe, end] of this.#busy) {
       pipe.setPace(now, pipe === end.pipe ? this.#linkPace(end) : this.#peerPace(end));
-      // The steps of a fast link would be seconds of silence on a slow one.
+      // Queued data was sliced for the old speed. On a slower link each slice would mean seconds of silence, so split
+      // them.
       for (const sender of pipe.split((parcel) => this.#inSteps(parcel)))
         sender.backlog = sender.backlog?.flatMap((parcel) => this.#inSteps(parcel));
       this.#await(pipe, end);
@@ -137,7 +138,7 @@ export class Uplinks<Message> {
     else this.#push(end.pipe, pace, end, event);
   }
 
-  /** The first item of a buffer is through. */
+  /** Handles the timer that fires when the first item of a buffer has been transmitted. */
   dispatch(timer: SimEvent<Message>): void {
     const end = timer.end!;
     const { now } = this.#queue;
@@ -227,7 +228,7 @@ export class Uplinks<Message> {
     return parcel;
   }
 
-  /** Schedules an event for the moment when the first item of a buffer is through. */
+  /** Schedules an event for the moment when the first item of a buffer has been transmitted. */
   #await(pipe: LinkPipe<Message>, end: LinkEnd<Message>): void {
     if (pipe.size === 0) {
       pipe.timer = undefined;

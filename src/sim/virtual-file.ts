@@ -27,7 +27,7 @@ export function virtualFile(files: VirtualFiles, path: string, map: SavedMap): S
       if (isForeign) throw new HearsayError("storage", trouble);
     },
     stop() {
-      // No write is ever under way.
+      // Writes are synchronous, so there is nothing to wait for.
     },
   };
 }

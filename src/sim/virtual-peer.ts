@@ -24,7 +24,7 @@ export type AnyMessage = Message | ClassicMessage;
 /** Options of a virtual peer. */
 export interface VirtualPeerOptions {
   readonly self: PeerSelf;
-  /** Where the network has it, if that is not the address that it tells others. */
+  /** Its actual address in the network, if that differs from the advertised one. */
   readonly machine?: Address;
   readonly config: PeerConfig;
   readonly makeClassic: MakeClassicSide;
@@ -91,7 +91,7 @@ export class VirtualPeer {
   }
 }
 
-/** If work takes time, a peer signs as in a network with a secret. */
+/** If CPU time is simulated, a peer signs as in a network with a secret. */
 function signing(self: PeerSelf, work: Work | undefined): PeerSelf {
   return work === undefined
     ? self

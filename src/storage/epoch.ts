@@ -1,6 +1,6 @@
 /**
- * The epoch of a peer that keeps its identity. Others tell the processes of one peer apart by their epochs, and take
- * the highest one for the current process. So the last epoch is stored beside the identity, and each start gets a
+ * The epoch of a peer that keeps its identity. Others tell the processes of one peer apart by their epochs, and treat
+ * the highest one as the current process. So the last epoch is stored next to the identity, and each start gets a
  * higher one, even if the machine's clock was set back.
  */
 import { readFile, rename } from "node:fs/promises";
@@ -13,7 +13,7 @@ import { whenUnlocked } from "../net/platform/file-locks.js";
 import type { Security } from "../net/security/security.js";
 import { writeWhole } from "./whole-file.js";
 
-/** Longest time for an answer. */
+/** Timeout for each query. */
 const askMs = 1_000;
 /** How many of the peers that a seed names are asked too. */
 const namedMax = 4;
@@ -54,7 +54,7 @@ function epochIn(text: string): number {
   return /^\d{1,16}\n?$/.test(text) ? credible(Number(text)) : 0;
 }
 
-/** Replaces an epoch by 0 if it is so high that other peers would not believe the next one. */
+/** Replaces an epoch by 0 if it is so high that other peers would not accept the next one. */
 function credible(epoch: number): number {
   return canBeOutdone(now(), epoch + 1) ? epoch : 0;
 }

@@ -1,4 +1,4 @@
-/** Errors of the file system, for people. */
+/** Readable messages for file system errors. */
 
 /** What is wrong with a file, in plain words. */
 export function fileTrouble(error: Error & { readonly code?: string }): string {

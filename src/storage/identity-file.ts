@@ -12,7 +12,7 @@ import { writeWhole } from "./whole-file.js";
 /**
  * Loads the identity from a file. If there is no file, creates a new identity and stores it there, in PEM (PKCS #8),
  * readable by the owner only. Two processes that create the file at the same time get the same identity. But they
- * should not run at the same time: the network takes them for two starts of one peer.
+ * should not run at the same time: the network treats them as two starts of one peer.
  *
  * @throws {@link IdentityError}
  */

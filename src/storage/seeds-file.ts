@@ -27,7 +27,7 @@ export async function readSeedsFile(path: string): Promise<Address[]> {
 }
 
 /**
- * The seeds in a text, without repetitions. Errors begin with `name` and the line number.
+ * The seeds in a string, without repetitions. Errors begin with `name` and the line number.
  *
  * @throws {@link SeedsFileError} `empty` or `bad-line`
  */

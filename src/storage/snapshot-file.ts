@@ -1,8 +1,8 @@
 /**
  * Keeps a shared map in a file, so that it survives a restart of all peers.
  *
- * Changes are appended. The file is written anew at the start, and when it has doubled. It is replaced only if this
- * process has written it, or has just taken in all that it holds.
+ * Changes are appended. The file is rewritten at the start, and when it has doubled. It is replaced only if this
+ * process has written it, or has just merged all its entries.
  */
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -21,14 +21,14 @@ import { removeDrafts, targetOf, writeWhole } from "./whole-file.js";
 const pauseMs = 1_000;
 /** Pause after a failed save. */
 const troublePauseMs = 10_000;
-/** A small file may grow by this much before it is written anew. */
+/** A small file may grow by this much before it is rewritten. */
 const growthMinBytes = 65_536;
 
 /** The file as this process has last written it. */
 interface Written {
   readonly head: Buffer;
   readonly body: Body;
-  /** The size of the body at which the file is written anew. */
+  /** The size of the body at which the file is rewritten. */
   readonly bodyMaxBytes: number;
 }
 
@@ -109,7 +109,7 @@ export class SnapshotFile implements Snapshot {
   }
 
   #saved(failure: HearsayError | undefined): HearsayError | undefined {
-    // The messages of the system name the draft, which differs each time.
+    // System error messages contain the temporary file's random name, so a repeated failure is recognized by its code.
     const trouble = (failure?.cause as NodeJS.ErrnoException | undefined)?.code ?? failure?.message;
     if (trouble !== this.#trouble) this.#map.report(failure?.message ?? `${this.#path} can be written again`);
     this.#trouble = trouble;
@@ -130,7 +130,7 @@ export class SnapshotFile implements Snapshot {
       if (appends) this.#written = await this.#append(file, written!, keys).finally(() => file.close());
       else {
         await file?.close();
-        // A peer that has ended has not taken in what was read.
+        // A stopped peer has not merged the entries that were read, so replacing the file would lose them.
         if (!this.#isStopped) this.#written = await this.#replace();
       }
     } catch (error) {
@@ -140,7 +140,7 @@ export class SnapshotFile implements Snapshot {
     }
   }
 
-  /** Opens the file if it is as this process has left it. Otherwise it must be read again, which names any trouble. */
+  /** Opens the file if it is as this process has left it. Otherwise it must be read again, which reports any error. */
   async #openOwn({ head, body }: Written): Promise<FileHandle | undefined> {
     let file: FileHandle | undefined;
     try {
@@ -148,13 +148,13 @@ export class SnapshotFile implements Snapshot {
       const { buffer } = await file.read(Buffer.alloc(head.length), 0, head.length, 0);
       if (buffer.equals(head) && (await file.stat()).size === head.length + body.bytes) return file;
     } catch {
-      // See above.
+      // The caller falls back to reading the file, which reports the error.
     }
     await file?.close();
     return undefined;
   }
 
-  /** Takes in what the file holds. @throws HearsayError if the file must not be replaced */
+  /** Merges the file's entries into the map. @throws HearsayError if the file must not be replaced */
   async #read(): Promise<void> {
     const bytes = await this.#bytes();
     const reading = bytes === undefined ? undefined : await readSnapshot(bytes, this.#map.name);
@@ -191,7 +191,7 @@ export class SnapshotFile implements Snapshot {
   async #append(file: FileHandle, before: Written, keys: Iterable<string>): Promise<Written> {
     const body = { ...before.body, hash: before.body.hash.copy() };
     const head = await this.#writePages(file, body, pagesOf(this.#entriesOf(keys)));
-    // The head must not name bytes that a power loss could take.
+    // Sync the body first, or after a power loss the header could refer to bytes that never reached the disk.
     await file.datasync();
     await writeAt(file, head, 0);
     await file.datasync();
@@ -210,7 +210,7 @@ export class SnapshotFile implements Snapshot {
     return { head, body, bodyMaxBytes: body.bytes + Math.max(body.bytes, growthMinBytes) };
   }
 
-  /** Writes pages behind the body. @returns the head that includes them */
+  /** Writes pages after the body. @returns the header that includes them */
   async #writePages(file: FileHandle, body: Body, pages: Iterable<Entry[]>): Promise<Buffer> {
     const bodyAt = headOf(this.#map.name, body, 0).length;
     for (const page of pages) {

@@ -15,17 +15,17 @@ import { encodeNative, NativeReader, nativePreamble } from "../wire/native.js";
 
 const formatVersion = 2;
 const headCode = 255;
-/** Places in the file. The map's name and the checksum end the head. */
+/** Offsets in the file. The header ends with the map's name and the checksum. */
 const at = { frame: 4, code: 8, version: 9, savedAt: 10, bodyBytes: 16, writer: 22, name: 30 } as const;
 const numberBytes = 6;
 const checksumBytes = 32;
 /** Size of {@link Body.writer}. */
 export const writerBytes = at.name - at.writer;
-/** So many bytes are read, and so many signatures checked, in one turn of the event loop. */
+/** Limits for the bytes read and the signatures verified in one turn of the event loop. */
 const sliceBytes = 65_536;
 const sliceChecks = 16;
 
-/** The frames behind a head. */
+/** The frames that follow the header. */
 export interface Body {
   /** Random bytes of the process that created the file. Only that process appends to it. */
   readonly writer: Uint8Array;
@@ -44,7 +44,10 @@ export function newBody(writer: Uint8Array): Body {
   return { writer, hash: createHash("sha256"), bytes: 0 };
 }
 
-/** The frame of a page, which is counted into the body. Each says `isAll`: release 0.2 demands that of the last. */
+/**
+ * Encodes a page, and adds it to the body's totals. Release 0.2 requires `isAll` on the last page, and any page may end
+ * up last, so all have it.
+ */
 export function frameOf(body: Body, entries: readonly Entry[]): Uint8Array {
   const frame = encodeNative({ type: "entries", isAll: true, entries });
   body.hash.update(frame);
@@ -52,7 +55,7 @@ export function frameOf(body: Body, entries: readonly Entry[]): Uint8Array {
   return frame;
 }
 
-/** The bytes before the body. Their number depends only on the map's name, and is below that of a disk's sector. */
+/** Encodes the header. Its size depends only on the map's name, and is less than a disk sector. */
 export function headOf(map: string, body: Body, savedAt: number): Buffer {
   const checksumAt = at.name + Buffer.byteLength(map);
   const head = Buffer.alloc(checksumAt + checksumBytes);

@@ -6,7 +6,10 @@ import { basename, dirname, join, resolve } from "node:path";
 import { whenUnlocked } from "../net/platform/file-locks.js";
 import { isDenial } from "../net/platform/permissions.js";
 
-/** Twelve digits without a letter are more likely the date and time of a backup. */
+/**
+ * The suffix of a temporary file. Twelve digits without a letter don't match: they are more likely a backup's
+ * timestamp.
+ */
 const draftSuffix = /^\.(?!\d+$)[0-9a-f]{12}$/;
 /** As many symbolic links as Linux follows. */
 const linksMax = 40;
@@ -16,8 +19,8 @@ const unsupported: readonly (string | undefined)[] = ["EISDIR", "EPERM", "EACCES
 /**
  * Writes a file that only its owner can read.
  *
- * @param content - a text, or a function that writes into the draft
- * @param place - moves the finished draft, which lies in the same folder, to the path
+ * @param content - a string, or a function that writes into the temporary file
+ * @param place - moves the finished file, which is in the same folder, to the path
  * @throws the errors of Node.js
  */
 export async function writeWhole(
@@ -49,10 +52,10 @@ export async function createFolder(path: string, mode?: number): Promise<void> {
   for (const folder of missing) await syncFolder(dirname(folder));
 }
 
-/** Removes the drafts that killed processes have left beside a file. */
+/** Removes the temporary files that killed processes have left next to a file. */
 export async function removeDrafts(path: string): Promise<void> {
   const [folder, name] = [dirname(path), basename(path)];
-  // If the folder is of no use, the write that follows says so.
+  // Errors are ignored here, because the write that follows reports them.
   for (const other of await readdir(folder).catch((): string[] => [])) {
     if (other.startsWith(name) && draftSuffix.test(other.slice(name.length)))
       await removeIfPossible(join(folder, other));
@@ -68,7 +71,7 @@ export function targetOf(path: string): string {
       target = resolve(dirname(target), readlinkSync(target));
     }
   } catch {
-    // It is no link, or there is nothing yet.
+    // The path is not a symbolic link, or does not exist yet.
   }
   return target;
 }
@@ -77,11 +80,11 @@ async function removeIfPossible(draft: string): Promise<void> {
   try {
     await unlink(draft);
   } catch {
-    // Mostly it was moved. A draft that stays does no harm.
+    // Usually the temporary file has been renamed. A leftover one is harmless.
   }
 }
 
-/** A new name is on the disk only when its folder is. */
+/** Syncs a folder, because a new file name is not durable until then. */
 async function syncFolder(path: string): Promise<void> {
   try {
     const folder = await open(path, "r");

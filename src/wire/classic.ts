@@ -2,9 +2,9 @@
  * The classic text protocol: bytes ⇄ {@link ClassicMessage}. Reading never throws, and never holds many bytes.
  *
  * Writing is exact, because other programs compare these texts and their hashes. Reading is tolerant. The texts have no
- * length and no end mark: the original takes each read as one message, but TCP can split and join them. So a
- * {@link ClassicReader} decides in three steps: at each piece, what no further byte can change; after a quiet moment,
- * what is complete; at the end of the connection, the rest. `classic/requests.ts` says how messages are told apart.
+ * length and no terminator: the original takes each read as one message, but TCP can split and join them. So a {@link
+ * ClassicReader} decides in three steps: at each chunk, what no further byte can change; after a quiet moment, what is
+ * complete; at the end of the connection, the rest. `classic/requests.ts` says how messages are told apart.
  */
 
 import { type ClassicMessage, ipField } from "../core/classic.js";
@@ -96,7 +96,7 @@ export interface ClassicReaderOptions {
 }
 
 /**
- * Reads one direction of one connection. Call {@link push} with each piece, {@link quiet} when it is {@link waiting}
+ * Reads one direction of one connection. Call {@link push} with each chunk, {@link quiet} when it is {@link waiting}
  * and nothing came for some 150 ms, and {@link end} when the other side has ended.
  *
  * After a refusal or the expected answer, it ignores all bytes. It holds 1,024 undecided bytes at most (a list: 1 MiB).
@@ -156,7 +156,7 @@ export class ClassicReader {
   }
 
   #decide(moment: Moment, messages: ClassicMessage[], unread: Uint8Array = new Uint8Array(0)): ClassicReading {
-    // A list is decided at its end only. Reading it again at each piece would take quadratic time.
+    // A list is decided at its end only. Reading it again at each chunk would take quadratic time.
     if (moment === "open" && this.#expects === "peer-list") return { messages };
     const { text, tail } = readUtf8(this.#held.view);
     const reading = this.#readText(text, tail === "ends" ? moment : "open");

@@ -18,7 +18,7 @@ export const dialectBytes: number = preambleMagic.length;
  *
  * - `native`: the preamble, of any version. The reader refuses other versions.
  * - `tls`: an encrypted connection. Its dialect is known after the handshake.
- * - `meeting`: a peer wants to be joined with another one.
+ * - `meeting`: a peer asks this one to relay a connection.
  * - `classic`: everything else. The reader refuses what is not text.
  * - `unknown-yet`: too few bytes. Call again with more, from the first byte on.
  */

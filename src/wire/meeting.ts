@@ -1,7 +1,10 @@
-/** The first bytes of a connection to a relay, for a meeting with another peer. All later bytes are for that peer. */
+/**
+ * The first bytes of a connection to a relay. The relay pairs the two connections that send the same name (a
+ * *meeting*), and forwards all later bytes.
+ */
 import { preambleMagic } from "./native/preamble.js";
 
-/** It begins like the preamble, so no other protocol is taken for it. */
+/** It begins like the native preamble, so it can't be confused with another protocol. */
 export const meetingMagic: readonly number[] = [...preambleMagic.slice(0, -1), 0x4d];
 
 const nameBytes = 16;

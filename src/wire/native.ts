@@ -76,7 +76,8 @@ export class FrameWriter {
   /**
    * Appends a message. A large batch is not copied, so the caller must hold it until its bytes are sent.
    *
-   * @throws RangeError for a message that every reader would refuse: a number that is no safe integer, a text of more
+   * @throws RangeError for a message that every reader would refuse: a number that is not a safe integer, a string of
+   * more
    *   than 255 bytes, or a list above its limit. Nothing of it is written. The size of payloads is not checked
    */
   add(message: Message): void {
@@ -95,7 +96,8 @@ export class FrameWriter {
     try {
       codec.write(to, message);
       if ("batch" in message) {
-        // Broadcasts and signed frames travel on as they are, maybe to an older release.
+        // Broadcasts and signed frames are forwarded unchanged, possibly to an older release, so they must use the old
+        // encoding.
         const isForReader = message.type === "direct" && message.proof === undefined;
         const bytes = encodeBatch(message.batch, isForReader && this.hasNoteFields);
         if (bytes.length >= referencedBytes) tail = bytes;
@@ -113,7 +115,7 @@ export class FrameWriter {
     lastFrame = to.lastFrame();
   }
 
-  /** Appends a frame that is no message. Its body is not copied, and must not change. */
+  /** Appends a frame that is not a message. Its body is not at copied, and must not change. */
   addRaw(code: number, body?: Uint8Array): void {
     this.#beginRaw(code);
     this.bytes += this.#to.endFrame(body);
@@ -151,7 +153,7 @@ export interface NativeReading {
 export interface NativeReaderOptions {
   /** Largest payload in bytes. Default: {@link defaultMaxPayloadBytes}. */
   readonly maxPayloadBytes?: number | undefined;
-  /** Is told of each whole fragment, and of each ack for one. Without it, both are skipped. */
+  /** Called for each complete fragment, and for each ack for one. Without it, both are skipped. */
   readonly fragments?: { received(): void; acked(timing: AckTiming | undefined): void };
 }
 
@@ -265,7 +267,7 @@ export class NativeReader {
     this.#fragments!.acked(this.#wanted === 0 ? undefined : fragmentAckBody.read(this.#from));
   }
 
-  /** Passes on as much of a fragment as has come. @returns the place behind that */
+  /** Consumes the available bytes of a fragment. @returns the offset after them */
   #readFragment(chunk: Uint8Array, at: number, messages: Message[]): number {
     if (this.#inner === undefined) {
       this.#inner = new NativeReader({ maxPayloadBytes: this.#from.maxPayloadBytes });
@@ -300,7 +302,7 @@ export class NativeReader {
 
   /**
    * Keeps the bytes of an incomplete part. The buffer grows fivefold as bytes arrive. So a false length costs little
-   * memory, and the first TLS record of 16 KiB makes room for a full batch.
+   * memory, and the first TLS record of 16 KiB allocates enough for a full batch.
    */
   #hold(bytes: Uint8Array, start: number, end: number): void {
     if (this.#part === "skip") {
@@ -326,7 +328,7 @@ export class NativeReader {
   }
 }
 
-/** Read as the head of a frame, the notice would announce 353 MB. No frame is so long. */
+/** Detects the TLS alert that rejects an untrusted peer. It can't be a frame header, which would announce 353 MB. */
 function checkDistrust(bytes: Uint8Array, start: number): void {
   if (!distrustAlert.slice(0, preamble.length).every((byte, index) => bytes[start + index] === byte)) return;
   throw new Malformed("untrusted", "this program has no secret that the other side accepts");

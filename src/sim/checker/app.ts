@@ -9,7 +9,7 @@ import type { ProcessName, Reader, Snapshot } from "./lines.js";
 import { encode, type Label, type Labelled } from "./payloads.js";
 import type { Slot } from "./plan.js";
 
-/** Receives in every way, and follows the script that each payload carries. */
+/** Receives messages, requests and jobs through every API, and follows the script that each payload carries. */
 export class App {
   readonly #peer: Peer;
   readonly #host: Host;
@@ -70,7 +70,7 @@ export class App {
     const handle = (message: ReceivedMessage): unknown => {
       const label = labelOf(this.#host, message);
       if (label.waitMs) return this.#handle("listener", message, label);
-      // Slices treat a handler that returns no promise differently.
+      // The scheduler treats synchronous handlers differently, so this one must not always return a promise.
       const run = this.#begin("listener", label);
       this.#host.compute(label.computeMs ?? 0);
       return void this.#finish(run, label, 1);

@@ -82,7 +82,7 @@ export function parallelDownloads(dice: Dice, slots: number): Step[] {
   ];
 }
 
-/** A process has a backlog of quick messages when slow questions arrive from another sender. */
+/** A process has a backlog of quick messages when slow requests arrive from another sender. */
 export function competingBacklogs(dice: Dice, slots: number): Step[] {
   const [atMs, slot] = [dice.between(3_000, 10_000), dice.between(0, slots - 1)];
   const messages: Call = { kind: "send", to: (slot + 1) % slots, times: 100, computeMs: 3 };

@@ -15,7 +15,9 @@ export interface Labelled {
 }
 
 const newline = 10;
-/** Only one byte in so many is set and compared, which is fast and still finds a slice that is missing or misplaced. */
+/**
+ * Only one byte in this many is set and compared, which is fast and still finds a slice that is missing or misplaced.
+ */
 const stride = 251;
 const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
 

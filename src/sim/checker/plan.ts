@@ -36,7 +36,7 @@ export interface Script {
   readonly refuses?: boolean;
   /** The length of a stream. Default: endless. */
   readonly pieces?: number;
-  /** The size of the result, or of each piece. */
+  /** The size of the result, or of each chunk. */
   readonly resultBytes?: number;
 }
 
@@ -49,7 +49,7 @@ export interface Call extends Script {
   readonly bytes?: number;
   /** The receiver's slot. */
   readonly to?: number;
-  /** The reader of a stream breaks after `reads` pieces, and waits `readMs` after each. */
+  /** The reader of a stream breaks after `reads` chunks, and waits `readMs` after each. */
   readonly reads?: number;
   readonly readMs?: number;
   readonly key?: string;

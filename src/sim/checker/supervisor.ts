@@ -20,7 +20,7 @@ export class Supervisor {
   readonly #starts: Map<number, number>;
   /** When the outages that are in effect end. */
   readonly #outages = new Map<Outage, number>();
-  /** Outages that wait for their relapse, and when they ended. */
+  /** Outages that will recur during their recovery, and when they ended. */
   readonly #remissions = new Map<Outage, number>();
   readonly #backups = new Map<number, Uint8Array>();
   /** The volume that each slot's next process mounts. */
@@ -127,7 +127,7 @@ export class Supervisor {
       const isBack = history.survivors.some(({ memberEvents }) =>
         memberEvents.some(({ event, at }) => event === "alive" && at >= sinceMs),
       );
-      // After a short outage nobody was suspected, so that event never comes.
+      // A short outage causes no suspicion, and so no `alive` event. Wait for it only as long as the outage lasted.
       if (!isBack && now < sinceMs + outage.forMs) continue;
       this.#remissions.delete(outage);
       this.#do({ ...outage, atMs: now, relapses: outage.relapses! - 1 });

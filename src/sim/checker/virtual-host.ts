@@ -33,7 +33,7 @@ export class VirtualHost implements Host {
   /** Set during an outage that stops the process. */
   isStopped = false;
   hasExited = false;
-  /** The error of its machine's clock. A change takes effect when the process runs. */
+  /** The skew of its machine's clock. A change takes effect when the process runs. */
   clockAheadMs: number;
   readonly #network: VirtualNetwork<AnyMessage>;
   readonly #options: VirtualHostOptions;

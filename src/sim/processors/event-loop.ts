@@ -1,9 +1,9 @@
 /**
- * The event loop of a process whose work takes time.
+ * The event loop of a process with simulated CPU time.
  *
- * It works in turns. As in `net/driver/driver.ts`, a turn runs the timer if that is due, and then reads all that one socket
- * has. The core handles these inputs at the beginning of the turn. What it sends leaves at the end, when the machine
- * has given the process the time for all of it. Later inputs wait.
+ * It works in turns. As in `net/driver/driver.ts`, a turn runs the timer if that is due, and then reads all that one
+ * socket has. The core handles these inputs at the beginning of the turn. What it sends leaves at the end, when the
+ * machine has given the process the time for all of it. Later inputs wait.
  */
 import type { LinkId } from "../../core/effects.js";
 import { never } from "../../core/timing/timers.js";
@@ -18,7 +18,7 @@ import type { Work } from "./work.js";
 export interface LoopOwner<Message> extends HandshakeOwner<Message> {
   readonly alive: boolean;
   readonly frozen: boolean;
-  /** An input no longer waits in the kernel. */
+  /** Called when an input has left the kernel's buffer. */
   wasRead(event: SimEvent<Message>): void;
 }
 
@@ -28,14 +28,14 @@ export interface LoopRules<Message> {
   readonly costs: WorkCosts;
   /** Size of a message in bytes. */
   readonly measure: (message: Message) => number;
-  /** Whether a message carries one of the application. */
+  /** Whether a frame carries application data. */
   readonly isPayload: (message: Message) => boolean;
 }
 
 /** libuv reads a socket into a buffer of this size. */
 const readMaxBytes = 65_536;
 
-/** The inputs, the outputs and the processor time of one process. Times are those of the queue. */
+/** The inputs, the outputs and the CPU time of one process. Times are those of the event queue. */
 export class EventLoop<Message> implements Task, Work {
   endsAtMs = 0;
   order = 0;
@@ -64,10 +64,10 @@ export class EventLoop<Message> implements Task, Work {
   #output: (() => void)[] = [];
   #since = never;
   #costMs = 0;
-  /** The part of the cost that is upkeep even if the turn has a message of the application. */
+  /** The part of the cost that counts as protocol overhead, even if the turn also handles application data. */
   #upkeepFramesMs = 0;
   #hasPayload = false;
-  /** The wake-up that has preceded the next turn. */
+  /** The cost of the wake-up that precedes the next turn. */
   #wokenMs = 0;
   #lagMs = 0;
 
@@ -135,13 +135,13 @@ export class EventLoop<Message> implements Task, Work {
     this.#output.push(() => tcp.send(this.#owner, link, message, bytes));
   }
 
-  /** Makes another call of the kernel at the end of the turn. */
+  /** Defers a system call other than a send to the end of the turn. */
   socketCall(call: () => void): void {
     this.#output.push(call);
     this.charge(this.#rules.costs.socketCallMs);
   }
 
-  /** Closes a link at the end of the turn. The core hears no more of it from now on. */
+  /** Closes a link at the end of the turn. The core gets no more events for it from now on. */
   close(link: LinkId): void {
     const { tcp } = this.#rules;
     const end = tcp.links.get(link);
@@ -152,7 +152,7 @@ export class EventLoop<Message> implements Task, Work {
     this.socketCall(() => tcp.close(this.#owner, link));
   }
 
-  /** Leaves the cores to the others, because the process is frozen or has ended. */
+  /** Releases the CPU, because the process is frozen or has ended. */
   pause(): void {
     if (this.#state !== "running") return;
     this.#state = "paused";
@@ -248,7 +248,7 @@ export class EventLoop<Message> implements Task, Work {
     this.charge(costMs);
   }
 
-  /** Asks the machine for the time of all that was collected. */
+  /** Requests CPU time from the machine for all the work collected for this turn. */
   #beginTurn(): void {
     const costMs = this.#costMs;
     this.busyMs += costMs;

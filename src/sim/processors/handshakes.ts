@@ -1,9 +1,9 @@
 /**
- * The TLS handshakes of a virtual process. After TCP's own, three flights go to and fro, as in TLS 1.3. The dialer has
+ * The TLS handshakes of a virtual process. After TCP's own, three flights are exchanged, as in TLS 1.3. The dialer has
  * its link after the second, and the acceptor after the third. Each of the four steps costs a quarter.
  *
- * As in `net/handshakes/tls-handshakes.ts`, a handshake goes on if the core gives its dial up. Further dials to that address wait
- * for it, and the first of them takes the connection over.
+ * As in `net/handshakes/tls-handshakes.ts`, a handshake continues if the core abandons its dial. Further dials to that
+ * address wait for it, and the first of them takes the connection over.
  */
 
 import type { DownReason, LinkId } from "../../core/effects.js";
@@ -12,7 +12,7 @@ import { LocalLoad } from "../../core/timing/local-load.js";
 import { type Endpoint, type LinkEnd, SimEvent } from "../link-ends.js";
 import type { Tcp } from "../tcp.js";
 
-/** The process that shakes hands. */
+/** The process that performs the handshakes. */
 export interface HandshakeOwner<Message> extends Endpoint<Message> {
   /** Gives the core an input. */
   feed(event: SimEvent<Message>): void;
@@ -67,7 +67,7 @@ export class Handshakes<Message> {
     else this.#connect(end);
   }
 
-  /** The timer of the process runs now, so many milliseconds after its time. */
+  /** Reports that the process's timer is running now, `lateByMs` after it was due. */
   timerFired(lateByMs: number): void {
     this.#load.timerFired(this.#tcp.queue.now, lateByMs);
   }
@@ -87,7 +87,8 @@ export class Handshakes<Message> {
   input(event: SimEvent<Message>, end: LinkEnd<Message>): void {
     if (this.#stepMs === 0 || end.dialect !== "native") this.#owner.feed(event);
     else if (end.meeting !== undefined) {
-      // A relay only copies. Each of its two guests pays for its own side at once.
+      // A relay only forwards bytes, and does no TLS. Each of its two clients is charged for its half of the handshake
+      // at once.
       if (event.kind === "up" && end.isDialer) this.#loop.charge(2 * this.#stepMs);
       this.#owner.feed(event);
     } else if (end.isDialer) this.#asDialer(event, end);

@@ -1,16 +1,16 @@
 /**
- * Cores that processes share, as under a fair scheduler with very short time slices (processor sharing). Each process
- * that has work gets the same share, and at most one core.
+ * CPU cores that processes share, as under a fair scheduler with very short time slices (processor sharing). Each
+ * process that has work gets the same share, and at most one core.
  *
  * All of them are served at the same rate, so one number says how much service each has had. A task ends when this
- * number reaches its mark, as in fair queuing (Demers, Keshav, Shenker, SIGCOMM 1989).
+ * number reaches its finish tag, as in fair queuing (Demers, Keshav, Shenker, SIGCOMM 1989).
  */
 import { Heap } from "../../core/collections/heap.js";
 import { never } from "../../core/timing/timers.js";
 
-/** The work of one process. The machine writes its numbers. */
+/** The pending work of one process. Only the machine writes its numeric fields. */
 export interface Task {
-  /** The service at which the task ends. */
+  /** The finish tag: the task ends when the machine's cumulative service reaches this value. */
   endsAtMs: number;
   /** Decides between tasks that end together. */
   order: number;
@@ -30,7 +30,7 @@ export class Machine {
   #programs = 0;
   /** Up to a millisecond ahead of the queue. */
   #clock = 0;
-  /** Processor time of a task that had always been here. */
+  /** Cumulative service: the CPU time that a task would have received if it had run since the start. */
   #serviceMs = 0;
   #started = 0;
   #scheduledAt = never;
@@ -58,7 +58,7 @@ export class Machine {
     return Math.max(0, task.endsAtMs - this.#serviceMs);
   }
 
-  /** Sets the number of other programs that compute without a pause. */
+  /** Sets the number of competing CPU-bound programs. */
   setPrograms(now: number, programs: number): void {
     this.#advance(now);
     this.#programs = programs;
@@ -81,7 +81,7 @@ export class Machine {
     }
   }
 
-  /** Milliseconds that pass for each one of service. */
+  /** The slowdown from contention: elapsed milliseconds per millisecond of CPU time. */
   get #stretch(): number {
     return Math.max(1, (this.#tasks.items.length + this.#programs) / this.#cores);
   }

@@ -1,7 +1,7 @@
-/** The processors of a virtual network, and what the work of a peer costs on them. */
+/** The CPUs of a virtual network, and what the work of a peer costs on them. */
 import { warnOfUnknown } from "../../api/options/unknown-options.js";
 
-/** Processor time of each kind of work, in milliseconds. */
+/** CPU time of each kind of work, in milliseconds. */
 export interface WorkCosts {
   /** A TLS handshake, of both sides together. With 0, links need none, as without a secret. */
   readonly handshakeMs: number;
@@ -19,7 +19,7 @@ export interface WorkCosts {
   readonly megabyteMs: number;
 }
 
-/** Makes the work of peers take time. */
+/** Simulates the CPU time that peers use. */
 export interface ProcessorModel {
   /** Cores that all peers and seeds share, from 1. `each` gives each of them a core of its own. */
   readonly cores: number | "each";
@@ -46,7 +46,7 @@ export const workCosts: WorkCosts = {
   megabyteMs: 2,
 };
 
-/** Most cores. No run has more peers. */
+/** Maximum number of cores. No run has more peers than this. */
 export const coresMax = 1_000_000;
 /** Highest cost, in milliseconds. No link would come up with more. */
 const costMaxMs = 10_000;

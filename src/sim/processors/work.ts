@@ -1,11 +1,11 @@
-/** What others can know of the work of a virtual process, and how signatures become part of it. */
+/** CPU accounting for a virtual process, including the cost of its signatures. */
 import type { Signatures } from "../../core/model/signatures.js";
 
 /** The work of one process since its start. */
 export interface Work {
-  /** Processor time, in milliseconds. */
+  /** CPU time, in milliseconds. */
   readonly busyMs: number;
-  /** The part of it that served no message of the application. */
+  /** The part of `busyMs` that was protocol overhead, rather than work on application data. */
   readonly upkeepMs: number;
   /** Handshakes that it has begun as the dialer. */
   readonly handshakes: number;
@@ -17,7 +17,7 @@ export interface Work {
   chargeSignature(cost: "signMs" | "verifyMs"): void;
 }
 
-/** The same signatures, at their cost. Without a processor model, there is no `work`, and they stay free. */
+/** Wraps signatures so that each operation is charged to `work`. Without a CPU model, they are free. */
 export function chargedSignatures(signatures: Signatures, work: Work | undefined): Signatures {
   if (work === undefined) return signatures;
   return {

@@ -1,4 +1,7 @@
-/** The questions of a run. Each has a payload of its own, and its answer names the question and the asked peer. */
+/**
+ * The request workload of a scenario. Each payload is unique, and the reply repeats it with the responder's id, so a
+ * mismatched reply is detected.
+ */
 
 import type { Direct } from "../../core/model/message.js";
 import type { PeerEvent } from "../../core/peer-events.js";
@@ -8,20 +11,20 @@ import { entryOf } from "./entry-of.js";
 import type { Life } from "./life.js";
 import { calmNeededMs, type JudgeWorld, type Violation } from "./promises.js";
 
-/** The state of the network, which tells whether a timeout has an excuse. */
+/** The state of the run that decides whether a fault explains a timeout. */
 export type AskingWorld = Pick<JudgeWorld, "at" | "now" | "calmSince" | "lives" | "write">;
 
 const answerWithinMs = 10_000;
-/** Longest delay of the end of a question, because peers check their deadlines only when they wake up. */
+/** How late a request may time out, because peers check their deadlines only when they wake up. */
 const lateMs = 1_000;
-/** The time that every fourth answer takes. So answers overtake each other, and some outlive their asker. */
+/** Every fourth reply is delayed this long, so that replies overtake each other, and some outlive their requester. */
 const slowMs = 2_000;
 const firstQuestionsMax = 16;
 
 interface Open {
   readonly other: Life;
   readonly line: TraceLine;
-  /** The error of the asker's clock. A jump of that clock ends the question early. */
+  /** The requester's clock skew when it sent the request. A later clock jump makes the request time out early. */
   readonly aheadMs: number;
 }
 
@@ -29,31 +32,31 @@ interface Arrived {
   readonly life: Life;
   readonly question: Direct;
   readonly text: string;
-  /** By the clock of the asked peer. Undefined until that peer has looked at the question. */
+  /** When to reply, by the responder's clock. Undefined until the responder has first handled the request. */
   dueAt?: number;
 }
 
-/** Asks, answers, and checks how each question ends. */
+/** Sends requests, replies to them, and checks each outcome. */
 export class Asking {
   readonly #world: AskingWorld | undefined;
-  /** Open questions of each life, by token. */
+  /** Pending requests of each peer, by token. */
   readonly #open = new Map<Life, Map<number, Open>>();
-  /** Questions that wait for an answer. A core can't be called while it reports an event. */
+  /** Received requests. Replies are deferred, because a core can't be called while it is emitting an event. */
   #arrived: Arrived[] = [];
-  /** Peers that have just joined, in a run with questions. */
+  /** Peers that have just joined, in a run with requests. */
   readonly #newcomers: Life[] = [];
   #lastToken = 0;
-  /** The first token of the final questions, which must be answered. */
+  /** The first token of the final requests. They are sent after all faults have ended, so they must succeed. */
   #firstCalm = Number.POSITIVE_INFINITY;
-  /** The first wrong end of a question at each life. */
+  /** The first wrong outcome of a request at each peer. */
   readonly #broken = new Map<Life, Violation>();
 
-  /** @param world - without it, only the final questions must not time out */
+  /** @param world - without it, only the final requests must not time out */
   constructor(world?: AskingWorld) {
     this.#world = world;
   }
 
-  /** A peer asks another one. Returns the trace line. */
+  /** Sends a request from one peer to another. Returns the trace line. */
   ask(at: number, life: Life, other: Life): TraceLine {
     const token = ++this.#lastToken;
     const line = { at, peer: life.number, event: "asked", subject: other.id, token };
@@ -66,13 +69,13 @@ export class Asking {
     return line;
   }
 
-  /** All further questions must be answered. Returns the time when the answers to those of this moment must be there. */
+  /** From now on, every request must succeed. Returns the deadline for requests that are sent now. */
   beginFinal(at: number): number {
     this.#firstCalm = this.#lastToken + 1;
     return at + answerWithinMs + lateMs;
   }
 
-  /** Answers the questions that are due, and lets newcomers ask. */
+  /** Sends the replies that are due, and the first requests of peers that have just joined. */
   answer(): void {
     for (const life of this.#newcomers.splice(0)) this.#askAtOnce(life);
     const arrived = this.#arrived;
@@ -112,7 +115,10 @@ export class Asking {
     this.#broken.set(life, violationOf(fault, line, this.#world?.at ?? line.at, event.type));
   }
 
-  /** A narrow uplink may end the calm after the last questions. Then a peer may be taken for dead. */
+  /**
+   * The first violation at this peer. A final request is excused if a congested uplink has disturbed the network since,
+   * because that can get a peer declared dead.
+   */
   violation(at: number, life: Life, calmSince: number): Violation | undefined {
     if (this.#broken.has(life)) return this.#broken.get(life);
     for (const [token, { line }] of this.#open.get(life) ?? []) {
@@ -124,7 +130,7 @@ export class Asking {
     return undefined;
   }
 
-  /** A newcomer asks before everybody has heard of it. */
+  /** Sends requests right after the join, to cover responders that don't know the requester yet. */
   #askAtOnce(life: Life): void {
     const world = this.#world;
     if (world === undefined || !life.isUp || life.process.frozen || Number.isFinite(this.#firstCalm)) return;
@@ -140,7 +146,7 @@ export class Asking {
     return one.dueAt <= now;
   }
 
-  /** Whether both peers and the network never had a fault, or none since long before the question. */
+  /** Whether both peers and the network never had a fault, or none since long before the request. */
   #wereHealthy(life: Life, { other, line, aheadMs }: Open): boolean {
     if (this.#world === undefined || life.process.core.aheadMs !== aheadMs) return false;
     const { at, now, calmSince } = this.#world;

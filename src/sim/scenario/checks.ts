@@ -3,23 +3,23 @@ import { checkProcessors } from "../processors/model.js";
 import type { Fault, LatencyModel, Scenario, Who } from "./model.js";
 import { warnOfUnknownFields } from "./unknown-fields.js";
 
-/** Most peers at the start, or of one step. */
+/** Maximum number of peers at the start, or in one step. */
 export const peersMax = 1_000_000;
 /** The random generator takes 32 bits. */
 export const randomSeedMax = 2 ** 32 - 1;
-/** Most seeds of a scenario. */
+/** Maximum number of seeds in a scenario. */
 export const seedsMax = 50;
-/** Longest time of anything: thirty days. */
+/** Upper limit for every duration: thirty days. */
 export const longestMs = 30 * 86_400_000;
 /** Longest clog. A real kernel would give up its links after this time. */
 export const clogMaxMs = 120_000;
 /** Longest time that an input of a slow process takes, in milliseconds. */
 export const inputCostMaxMs = 10_000;
-/** Most other programs on a machine. */
+/** Maximum number of competing programs on a machine. */
 export const programsMax = 1_000_000;
 /** Largest message. */
 export const messageMaxBytes = 1_048_576;
-/** Most messages of one step. */
+/** Maximum number of messages in one step. */
 export const burstMax = 1_000_000;
 
 /** Throws a RangeError for the first value out of its range. It names a step by its index. */

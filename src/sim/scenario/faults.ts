@@ -1,4 +1,6 @@
-/** Carries out the faults of a scenario, ends those with a duration, and knows since when the network has had none. */
+/**
+ * Injects the faults of a scenario, ends those with a duration, and tracks since when the network has been fault-free.
+ */
 import type { Address } from "../../core/model/address.js";
 import type { VirtualNetwork } from "../network.js";
 import type { Machine } from "../processors/machine.js";
@@ -14,7 +16,7 @@ import type { Bandwidth, Fault, LatencyModel, Scenario, Who } from "./scenario.j
 const deafeningRate = 0.2;
 /** Up to this bandwidth, answers wait for seconds behind other data. */
 const narrowBytesPerS = 100_000;
-/** Up to this loss rate, the network counts as calm. */
+/** Up to this loss rate, the network counts as fault-free. */
 const calmLossRate = 0.1;
 
 /** Parts of the run that faults need. */
@@ -61,7 +63,7 @@ const statesNeeded: Partial<Record<Fault["do"], State>> = {
 /** The faults of a run. */
 export class Faults {
   readonly #world: FaultsWorld;
-  /** Ends of the current faults. */
+  /** When and how each active fault ends. */
   #ends: { readonly at: number; readonly end: () => void }[] = [];
   /** Number of current faults of the whole network, or of paths in it. */
   #wrongs = 0;
@@ -141,7 +143,7 @@ export class Faults {
     const { who, from, to } = fault as { readonly [name in "who" | "from" | "to"]?: Who };
     const first = who ?? from ?? to;
     if (first === undefined) return { peers: undefined, to: undefined };
-    // Load disturbs a peer only if it starves it; see `strain.ts`.
+    // With simulated CPU time, load counts as a fault only once it starves the peer; see `overload-monitor.ts`.
     const isLoad = this.#world.scenario.processors !== undefined && (fault.do === "overload" || fault.do === "publish");
     const state = statesNeeded[fault.do];
     const peers = isLoad ? population.draw(first, state) : population.chosen(first, state);
@@ -270,7 +272,7 @@ export class Faults {
     });
   }
 
-  /** Resumes a suspended machine, so that the next process there can run. */
+  /** Kills a peer. If its machine was suspended, this also resumes it, so that the next process there can run. */
   #crash(life: Life): void {
     life.process.crash();
     this.#world.network.resume(life.address);

@@ -1,7 +1,7 @@
 /**
- * What hostile peers say in the names of others. Real signatures would take most of a run's time. So a forgery carries
- * a mark instead, and the check of a signature looks for that mark. A run then shows whether the core checks every
- * statement before it believes it.
+ * Frames that hostile peers forge. Real signatures would take most of a run's time, so a forgery carries a marker
+ * instead, and verification looks for that marker. A run then shows whether the core verifies every statement before it
+ * accepts it.
  */
 
 import { NewBatch, unretainedSeqMin } from "../../core/model/batch.js";
@@ -15,7 +15,7 @@ import { trustingSignatures } from "../trusting-signatures.js";
 /** The topic of a forged message or page, and the name of a tag in a forged record. */
 export const forgeryMark = "forged";
 
-/** Believes every statement without the mark. */
+/** Accepts every statement that lacks the forgery marker. */
 export const simulatedSignatures: Signatures = {
   ...trustingSignatures,
   verify(statement) {
@@ -28,7 +28,7 @@ export const simulatedSignatures: Signatures = {
   },
 };
 
-/** The peer in whose name a hostile one speaks. */
+/** The peer that a hostile one impersonates. */
 export interface Victim extends Contact {
   readonly epoch: number;
   /** Number of messages that it has published. */
@@ -38,7 +38,10 @@ export interface Victim extends Contact {
 /** Sequence numbers that a number-grabber claims. */
 const grabbed = 1_000;
 
-/** A message with one of the victim's next numbers, on its tree, as a repair, or straight. */
+/**
+ * A forged message with one of the victim's next sequence numbers, sent as tree gossip, as a repair, or by direct
+ * fan-out.
+ */
 export function forgedMessage({ id, epoch, address, published }: Victim, random: Random, ahead = 1): Message {
   const way = random.below(4);
   const isRetained = way < 3;
@@ -55,7 +58,9 @@ export function forgedMessage({ id, epoch, address, published }: Victim, random:
   return { type: "straight", number: 2 ** 30, heard: 0, ageMs: 0, audience: 0, isRetained, wantsReceipt: false, batch };
 }
 
-/** The victim's record with the impostor's address, as news, as a goodbye, or as the record of a peer that has ended. */
+/**
+ * The victim's record with the impostor's address, sent as an update, a leave notice, or the record of an ended peer.
+ */
 export function forgedRecord({ id, epoch }: Victim, { address }: Contact, random: Random): Message {
   const hasLeft = random.below(2) === 0;
   const record = {
@@ -76,7 +81,10 @@ export function forgedRecord({ id, epoch }: Victim, { address }: Contact, random
   };
 }
 
-/** A claim that the victim has used numbers that lie far ahead. Announcements and inventories have no signature. */
+/**
+ * A claim that the victim has used sequence numbers that lie far ahead. Announcements and inventories have no
+ * signature.
+ */
 export function grabbedNumbers(victim: Victim, random: Random): Message {
   const { id: origin, epoch, published } = victim;
   const seen = [1, published + grabbed];

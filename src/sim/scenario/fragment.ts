@@ -6,7 +6,9 @@
  */
 import { type Scenario, type ScenarioParts, scenario, scenarioDefaults } from "./scenario.js";
 
-/** Characters of JSON, and their replacements. A replacement character inside a text is written as `%` and its code. */
+/**
+ * Characters of JSON, and their replacements. A replacement character inside a string is written as `%` and its code.
+ */
 const stands: readonly (readonly [json: string, fragment: string])[] = [
   ['"', "'"],
   ["{", "("],

@@ -1,7 +1,4 @@
-/**
- * One process of a peer in a run, from its start to its end: what it has received, and which faults it has. A restarted
- * peer is a new life.
- */
+/** One process of a peer in a scenario. A restart creates a new instance, with the same `number`. */
 
 import type { PeerConfig } from "../../core/config.js";
 import type { Effects } from "../../core/effects.js";
@@ -22,7 +19,7 @@ import type { Misdeed } from "./scenario.js";
 import { SecondDials } from "./second-dials.js";
 import { ShiftedCore } from "./shifted-core.js";
 
-/** Id and epoch of a publisher. Sequence numbers count within one such life. */
+/** Id and epoch of a publisher. Sequence numbers are unique only within one such process. */
 export type LifeKey = string;
 
 /** How to start a peer. */
@@ -35,14 +32,14 @@ export interface LifeStart {
   readonly config: PeerConfig;
   readonly seeds: readonly Address[];
   readonly entrances: readonly Address[];
-  /** Error of its clock. Negative if it is behind. */
+  /** Its clock skew. Negative if it is behind. */
   readonly aheadMs: number;
   readonly random: Random;
   /** Whether it asks others if they can dial it. Default: false. */
   readonly testsAddress?: boolean;
 }
 
-/** Receives the events of a life. */
+/** Receives the events of a simulated peer. */
 export interface LifeOwner {
   /** Whether peers subscribe to the workload from their start. Otherwise publishers hold its batches for a while. */
   readsWorkload?(): boolean;
@@ -55,12 +52,17 @@ export interface LifeOwner {
 /** The topic of all retained messages. */
 export const workloadTopic = "t";
 
-/** Accusations of a false accuser in each turn. */
+/** Number of peers that a false accuser accuses each time it acts. */
 const falseAccusations = 3;
 /** Messages that a replayer remembers. */
 const recordedMax = 256;
 
-/** One process of a peer. */
+/**
+ * A real core in a virtual process, with a record of what it has delivered, against which the guarantees are checked.
+ *
+ * It is up until it crashes or leaves, and honest until it gets a `misdeed`. Faults may overlap: each `disturb` is
+ * paired with a `settle`, and `calmSince` is infinite while any fault is active.
+ */
 export class Life {
   readonly number: number;
   readonly id: PeerId;
@@ -71,7 +73,7 @@ export class Life {
   readonly startedAt: number;
   /** Since when it has had no fault. */
   calmSince: number;
-  /** Number of the last message that the application got from each publisher. */
+  /** Sequence number of the last message that the application got from each publisher. */
   readonly turns = new Map<LifeKey, number>();
   /** Messages that have arrived, in any order. */
   readonly had = new Map<LifeKey, Set<number>>();
@@ -79,7 +81,7 @@ export class Life {
   readonly gaps = new Map<LifeKey, [first: number, last: number][]>();
   /** Messages given to the core. Some may still wait there. */
   published = 0;
-  /** The core is caught up a moment earlier, before it has told its last gaps. */
+  /** Whether the `caught-up` event was emitted. The core's own flag is set earlier, before it reports its last gaps. */
   wasToldCaughtUp = false;
   /** How far its clock has jumped ahead. Messages seem that much older to it. */
   jumpedMs = 0;
@@ -87,7 +89,9 @@ export class Life {
   /** The first bug that its core has reported. */
   brokenInvariant: string | undefined;
   misdeed: Misdeed | undefined;
-  /** Whether it has received badly for some time. Other peers may need long until they trust it again. */
+  /**
+   * Whether a fault has made it unresponsive for a while. Flap damping may then delay its readmission by other peers.
+   */
   wasDeafened = false;
   /** Number of its current faults. */
   #wrongs = 0;
@@ -138,7 +142,8 @@ export class Life {
             if (this.misdeed === "replayer") this.#record(message);
             if (message.type === "channel") this.#follow(link, message);
             else if (isNeighborly(message)) {
-              // The latest come last: a connection outlives a channel that the other side closes.
+              // Injected frames go to the last links in the map, so move this one there. An older entry may be stale,
+              // because a connection outlives a channel that the other side closes.
               if (this.misdeed !== undefined) this.#links.delete(link);
               this.#links.set(link, this.#writing.get(link) ?? 0);
             }
@@ -182,12 +187,14 @@ export class Life {
     return this.process.alive && !this.hasLeft;
   }
 
-  /** Whether other peers may consider it unresponsive for a while, because it has received badly or answered late. */
+  /**
+   * Whether other peers may consider it unresponsive for a while, because it has lost inbound packets or answered late.
+   */
   get seemedDeaf(): boolean {
     return this.wasDeafened || this.#network.wasLate(this.address);
   }
 
-  /** Whether the promises apply to it: it runs, and is not corrupted. */
+  /** Whether the guarantees apply to it: it runs, and is not corrupted. */
   get isHonest(): boolean {
     return this.isUp && this.misdeed === undefined;
   }
@@ -286,7 +293,7 @@ export class Life {
     this.#writing.delete(link);
   }
 
-  /** Says something to the neighbors, behind the back of the core. */
+  /** Injects a frame on up to `most` neighbor links, bypassing the core. */
   #say(message: Message, most: number): void {
     const links = [...this.#links].slice(-most);
     this.process.call(() => {

@@ -34,11 +34,11 @@ export interface Workload {
   readonly bytes: number;
   /** `random`: each message comes from a random peer. `one`: all come from the first peer. */
   readonly from: "random" | "one";
-  /** Most messages of the run. Default: no limit. */
+  /** Maximum number of messages in the run. Default: no limit. */
   readonly messagesMax?: number;
-  /** Most messages that a peer publishes at once, which happens now and then. Default: 1. */
+  /** Maximum number of messages that a peer publishes at once, which happens now and then. Default: 1. */
   readonly atOnceMax?: number;
-  /** Time between two changes of a shared map, or questions, of all peers together. Default: none. */
+  /** Time between two changes of a shared map, or requests, of all peers together. Default: none. */
   readonly shareEveryMs?: number;
   /** Time between two changes of a subscription, or messages with `retain: false`, of all peers together. Default: none. */
   readonly unretainedEveryMs?: number;
@@ -59,7 +59,7 @@ export const misdeeds = [
   "flooder",
   /** Publishes messages in the names of others. */
   "forger",
-  /** Sends records and goodbyes in the names of others. */
+  /** Forges records and leave notices of other peers. */
   "impostor",
   /** Sends old messages, records, accusations and entries again. */
   "replayer",
@@ -97,8 +97,8 @@ export type Fault =
   /** Processes are slow: each input takes this long, and later inputs wait. */
   | { readonly do: "slow"; readonly who: Who; readonly msPerInput: number; readonly forMs: number }
   /**
-   * Other programs compute without a pause on the machines of these peers, or of all. Each gets the same share of the
-   * cores as a busy peer. Needs `processors`.
+   * CPU-bound programs run on the machines of these peers, or of all. Each gets the same share of the cores as a busy
+   * peer. Needs `processors`.
    */
   | { readonly do: "overload"; readonly who?: Who; readonly programs: number; readonly forMs: number }
   /** The clocks of these processes jump ahead. A clock never goes back while its process runs. */
@@ -127,13 +127,13 @@ export type Fault =
   | { readonly do: "redial"; readonly who: Who }
   /** More peers start. */
   | { readonly do: "join"; readonly count: number }
-  /** Peers say goodbye and end. */
+  /** Peers leave gracefully, and exit. */
   | { readonly do: "leave"; readonly who: Who }
   /** Peers publish several messages at once. */
   | { readonly do: "publish"; readonly who: Who; readonly messages: number; readonly bytes: number }
   /** Peers change their tags. */
   | { readonly do: "tag"; readonly who: Who }
-  /** Corrupts peers until the end of the run. The promises no longer apply to them, and they must not harm others. */
+  /** Corrupts peers until the end of the run. The guarantees no longer apply to them, and they must not harm others. */
   | { readonly do: "corrupt"; readonly who: Who; readonly misdeed: Misdeed };
 
 /** A fault or another action, with its time. */
@@ -154,7 +154,7 @@ export interface Scenario {
   /** Time without faults after `forMs`, before the final checks. */
   readonly calmMs: number;
   readonly network: NetworkModel;
-  /** Makes handshakes, signatures and frames take processor time. Default: peers compute in no time. */
+  /** Makes handshakes, signatures and frames take CPU time. Default: peers compute in no time. */
   readonly processors?: ProcessorModel | undefined;
   readonly workload: Workload;
   /** Configuration of the peers. */

@@ -14,7 +14,7 @@ interface Identity {
   readonly number: number;
   readonly id: PeerId;
   readonly address: Address;
-  /** Error of its clock. Negative if it is behind. */
+  /** Its clock skew. Negative if it is behind. */
   readonly aheadMs: number;
 }
 
@@ -66,7 +66,7 @@ export class Population {
     return chosen;
   }
 
-  /** The same, without the mark. */
+  /** Like {@link chosen}, but does not mark the peers as disturbed. */
   draw(who: Who, state?: State, except?: Life): Life[] {
     const possible = this.lives.filter((life) => {
       if (!life.isUp || life === except) return false;
@@ -119,7 +119,7 @@ export class Population {
     };
     if (this.#isUndialable(number)) network.setUndialable(address, number % 4 < 2 ? "drop" : "refuse");
     const life = new Life(start, this.#owner);
-    // The other peers still remember that it did not receive well before its restart.
+    // Flap damping at other peers survives this peer's restart, so the new process inherits the flag.
     life.wasDeafened = this.lives.some((earlier) => earlier.id === id && earlier.wasDeafened);
     this.lives.push(life);
   }
@@ -134,7 +134,7 @@ export class Population {
     return this.running().filter(({ number }) => !this.#isUndialable(number));
   }
 
-  /** Spreads these peers evenly over the numbers. */
+  /** Spreads the undialable peers evenly over the peer numbers. */
   #isUndialable(number: number): boolean {
     return Math.floor(number * this.undialableShare) > Math.floor((number - 1) * this.undialableShare);
   }

@@ -1,9 +1,9 @@
 /**
- * Checks the promises of the protocol against a run.
+ * Checks the guarantees of the protocol against a run.
  *
- * Some promises are checked all the time: no message comes twice or out of order, and no running peer is declared dead.
- * Others are checked at the end, some time after the last fault: all peers have all messages or know which are lost,
- * all agree on the directory and the shared maps, the overlay is connected, and no limit is exceeded.
+ * Some guarantees are checked all the time: no message comes twice or out of order, and no running peer is declared
+ * dead. Others are checked at the end, some time after the last fault: all peers have all messages or know which are
+ * lost, all agree on the directory and the shared maps, the overlay is connected, and no limit is exceeded.
  */
 
 import type { PeerConfig } from "../../core/config.js";
@@ -16,7 +16,7 @@ import { forgeryMark } from "./forgeries.js";
 import { type Life, type LifeKey, lifeKeyOf } from "./life.js";
 import { calmingGraceMs, type Strain } from "./strain.js";
 
-/** The promises, by name. */
+/** The guarantees, by name. */
 export type PromiseName =
   | "once"
   | "in order"
@@ -31,7 +31,7 @@ export type PromiseName =
   | "questions are answered"
   | "calm again";
 
-/** A promise that was not kept. */
+/** A violated guarantee. */
 export interface Violation {
   readonly promise: PromiseName;
   readonly message: string;
@@ -41,7 +41,7 @@ export interface Violation {
 
 /** Time without any fault after which no peer may be declared dead. */
 export const calmNeededMs = 30_000;
-/** Most violations that are kept. */
+/** Maximum number of violations that are kept. */
 const violationsMax = 20;
 
 /** Parts of the run that the judge needs. */
@@ -52,15 +52,15 @@ export interface JudgeWorld {
   readonly isLossy: boolean;
   /** Since when the network has had no fault, in milliseconds since 1970. */
   readonly calmSince: number;
-  /** The same, if overload is no fault. */
+  /** Like `calmSince`, but CPU overload does not count as a fault. */
   readonly faultlessSince?: number;
-  /** Undefined if work takes no time. */
+  /** Undefined unless CPU time is simulated. */
   readonly strain?: Strain | undefined;
   readonly now: number;
   /** All processes of peers so far. */
   readonly lives: readonly Life[];
   readonly sharing: {
-    /** The first broken promise about shared maps and questions. */
+    /** The first violated guarantee of shared maps or requests. */
     violation(at: number, honest: readonly Life[], calmSince: number): Violation | undefined;
   };
   /** The same about unretained messages, and the first thing that a subscriber still waits for. */
@@ -73,7 +73,7 @@ interface Disagreement {
   readonly life: Life;
   readonly other: Life;
   readonly message: string;
-  /** How long this is allowed after the calm, in milliseconds. */
+  /** How long this may persist after the recovery period, in milliseconds. */
   readonly graceMs: number;
 }
 
@@ -87,23 +87,28 @@ interface CutOff {
 
 /** A few random neighbors can form a closed group for a moment. The group detects this, and joins the rest. */
 const partsGraceMs = 60_000;
-/** Other peers wait longer and longer before they trust a peer again that has received badly. */
+/** Flap damping makes other peers wait longer each time before they readmit a peer that was unresponsive. */
 const deafenedGraceMs = 120_000;
 /** With packet loss, three unanswered probes in a row can happen. The suspect refutes when the news reaches it. */
 const suspectGraceMs = 20_000;
-/** A loss of unretained messages is told on a link, and the pause between two dials grows to half a minute. */
+/** Reporting a loss of unretained messages needs a connection, and the redial backoff grows to half a minute. */
 const redialGraceMs = 20_000;
 
 /** The time from the return of a peer until all have reported what only it knew to be lost. */
 const askingGraceMs = 10_000;
 
 /**
- * A newcomer knows earlier deaths by hearsay, which a replayed record overrules. It then needs a round of its sweep to
- * see for itself.
+ * A new peer knows of earlier deaths only second-hand, so a replayed record can revive a dead peer in its directory.
+ * Correcting that takes a round of its own health checks.
  */
 const replayedGraceMs = 30_000;
 
-/** Checks a run, and collects violations. */
+/**
+ * Checks a run, and collects violations.
+ *
+ * The final checks follow the recovery period, which is the scenario's `calmMs` without faults. Some backoffs in the
+ * protocol can outlast it, so {@link graceMs} extends the run while one of them explains what is still wrong.
+ */
 export class Judge {
   readonly violations: Violation[] = [];
   readonly #world: JudgeWorld;
@@ -112,12 +117,12 @@ export class Judge {
   /** Trace line of each publication, for later violations. */
   readonly #publishedAt = new Map<string, TraceLine>();
   readonly #backdatedMs = new Map<string, number>();
-  /** How long after the calm the judge first saw a running peer under suspicion. */
+  /** How long after the recovery period the judge first saw a running peer under suspicion. */
   #suspectAfterMs: number | undefined;
-  /** How long after the calm it last saw the peers disagree. */
+  /** How long after the recovery period it last saw the peers disagree. */
   #disagreedAfterMs = 0;
 
-  /** @param promises - the promises to check. Default: all */
+  /** @param promises - the guarantees to check. Default: all */
   constructor(world: JudgeWorld, config: PeerConfig, promises?: readonly PromiseName[]) {
     this.#promises = promises;
     this.#world = world;
@@ -129,7 +134,10 @@ export class Judge {
     this.#publishedAt.set(`${id}/${epoch}/${line.seq}`, line);
   }
 
-  /** A process that waits for a processor is called at the time of its overdue timer, and so dates its message earlier. */
+  /**
+   * Records that a message's timestamp precedes its publication. That happens in a process that waits for the CPU,
+   * because calls into it use the time of its overdue timer.
+   */
   backdated({ id, epoch }: Life, seq: number, byMs: number): void {
     this.#backdatedMs.set(`${id}/${epoch}/${seq}`, byMs);
   }
@@ -172,7 +180,8 @@ export class Judge {
       const key = lifeKeyOf(event);
       entryOf(life.gaps, key, (): [number, number][] => []).push([event.first, event.last]);
       const origin = this.#world.lives.find(({ id, epoch }) => id === event.origin && epoch === event.epoch);
-      // A newcomer reports what a neighbor has listed and never sends. It gives no number up.
+      // A hostile neighbor can advertise messages that don't exist. A peer that is catching up reports them as a gap,
+      // which is harmless, because it still accepts those sequence numbers later.
       const wasPromised = !life.wasToldCaughtUp && this.#hasMisdeed("number-grabber");
       if (origin !== undefined && event.last > origin.published && !wasPromised)
         this.#deceived(life, event, "gave up messages that were never published");
@@ -187,15 +196,15 @@ export class Judge {
   }
 
   /**
-   * How long after the calm the peers may take to agree and to connect, in milliseconds.
+   * How long after the recovery period the peers may take to agree and to connect, in milliseconds.
    *
-   * @param overdueMs - time since the end of the calm
+   * @param overdueMs - time since the end of the recovery period
    */
   graceMs(overdueMs: number, flowedMs = 0): number {
     const honest = this.#world.lives.filter((life) => life.isHonest);
     const isInParts = this.#cutOff(honest) !== undefined;
     let graceMs = this.#disagreement(honest)?.graceMs ?? 0;
-    // Packet loss goes on after the calm, so this grace starts when the judge first sees a suspect.
+    // Packet loss continues after the recovery period, so this grace starts when the judge first sees a suspect.
     if (graceMs === suspectGraceMs) {
       this.#suspectAfterMs ??= overdueMs;
       graceMs += this.#suspectAfterMs;
@@ -207,14 +216,14 @@ export class Judge {
     // A peer that returns late brings news of losses, and others first ask their neighbors for these messages.
     if (this.#disagreedAfterMs > 0)
       graceMs = Math.max(graceMs, Math.min(this.#disagreedAfterMs, deafenedGraceMs) + askingGraceMs);
-    // A newcomer waits for a message that nobody has until the hole is given up, which may outlast the calm.
-    // That wait begins with the last message that has come.
+    // A new peer waits for a message that nobody has until the hole times out, which may outlast the recovery period.
+    // That timeout starts at the last message received.
     const holeMs = flowedMs + this.#config.reconcile.holeAfterMs;
     if (this.#notCaughtUp(honest) !== undefined) graceMs = Math.max(graceMs, holeMs);
     return Math.max(graceMs, isInParts ? partsGraceMs : 0);
   }
 
-  /** Checks the promises about the end of a run. */
+  /** Checks the guarantees that must hold at the end of a run. */
   end(): void {
     const { lives } = this.#world;
     const honest = lives.filter((life) => life.isHonest);
@@ -247,7 +256,7 @@ export class Judge {
     if (subject === undefined || !subject.isHonest || !observer.isHonest) return;
     if (strain === undefined ? !this.#wereCalm(subject, observer) : !this.#wereHealthy(subject, observer, strain))
       return;
-    // While all peers consider it dead, they agree. This can happen to a peer that has received badly.
+    // Flap damping may keep a once unresponsive peer dead. That is allowed as long as all peers agree.
     if (subject.seemedDeaf && this.#isDeadToAll(subject)) return;
     const first = this.#line(subject, "running", { since: subject.startedAt });
     // The trace gets this line next.
@@ -264,9 +273,9 @@ export class Judge {
   }
 
   /**
-   * If work takes time, a start is what overloads peers, so it is no excuse. Neither is load, unless it starves one of
-   * the two. But a late peer can't be expected to refute a false accuser in time. And where peers can't be dialed,
-   * they are reachable only while their relays are healthy, too.
+   * Whether nothing excuses a false death in a run with simulated CPU time. Startup load is what these runs test, so it
+   * is no excuse, and other load counts only if it starves one of the two peers. Two cases are more lenient: a lagging
+   * peer can't refute a false accuser in time, and an undialable peer depends on the health of its relays.
    */
   #wereHealthy(subject: Life, observer: Life, strain: Strain): boolean {
     const { at, now, lives, calmSince, faultlessSince = calmSince } = this.#world;
@@ -303,7 +312,7 @@ export class Judge {
       for (const [id, other] of there) {
         // Any opinion about a corrupted peer is allowed.
         if (other.misdeed !== undefined || alive.has(id)) continue;
-        // A peer that has received badly may be dead to all others, but not to some of them only.
+        // A peer that was unresponsive may be dead to all others, but not to some of them only.
         if (other.seemedDeaf && this.#isDeadToAll(other)) continue;
         const status = life.core.peer(other.id)?.status ?? "unknown";
         // With `neighbors`, a peer does not know the other peers.
@@ -332,9 +341,9 @@ export class Judge {
   }
 
   /**
-   * Every peer must have all messages that the network still keeps, or know that they are lost. This applies to
-   * messages that a neighbor or half of the peers keep. If only one distant peer still has a message, nobody nearby can
-   * know of it.
+   * Every peer must have all messages that the network still retains, or know that they are lost. This applies to
+   * messages that a neighbor or half of the peers retain. If only one distant peer still has a message, nobody nearby
+   * can know of it.
    */
   #completeness(lives: readonly Life[], honest: readonly Life[]): void {
     const kept = new Map<LifeKey, Map<number, Life[]>>();
@@ -367,7 +376,9 @@ export class Judge {
     this.#silentLoss(honest, (key, seq) => !corrupt.has(key) && !kept.get(key)?.has(seq));
   }
 
-  /** A peer must know of each dropped message that was published in its time, if a running peer has had it. */
+  /**
+   * A peer must have a gap for each evicted message that it missed during its lifetime, if a running peer received it.
+   */
   #silentLoss(honest: readonly Life[], isDropped: (key: LifeKey, seq: number) => boolean): void {
     const { at, now, lives } = this.#world;
     const jumpedMs = lives.reduce((sum, life) => sum + life.jumpedMs, 0);
@@ -389,7 +400,10 @@ export class Judge {
     }
   }
 
-  /** Whether a message lies in a hole whose time is not over. If only a distant peer had it, that outlasts the calm. */
+  /**
+   * Whether a message lies in a hole that has not timed out yet. If only a distant peer had the message, that timeout
+   * can outlast the recovery period.
+   */
   #awaits({ core, process: { core: clock } }: Life, key: LifeKey, seq: number): boolean {
     const epoch = core.inspection.inventory().find((one) => lifeKeyOf(one) === key);
     if (epoch === undefined || seq <= epoch.contiguous || seq > epoch.last) return false;

@@ -66,7 +66,7 @@ export interface RunOptions {
   readonly travelled?: ((travel: Travel<AnyMessage>) => void) | undefined;
   /** Called for each message that leaves. `at` is its arrival. Times are virtual milliseconds since the start. */
   readonly departed?: ((travel: Travel<AnyMessage>) => void) | undefined;
-  /** The promises to check. Default: all. */
+  /** The guarantees to check. Default: all. */
   readonly promises?: readonly PromiseName[] | undefined;
   /** Called now and then with the virtual milliseconds since the start. */
   readonly progress?: ((at: number) => void) | undefined;
@@ -106,11 +106,11 @@ export class ScenarioRun implements JudgeWorld {
   readonly #random: Random;
   readonly #config: PeerConfig;
   readonly #judge: Judge;
-  /** Shared maps, and questions between peers. */
+  /** Shared maps, and requests between peers. */
   readonly sharing: Sharing;
   /** Subscriptions, and messages with `retain: false`. */
   readonly unretained: Unretained;
-  /** Undefined if work takes no time. */
+  /** Undefined unless CPU time is simulated. */
   readonly strain: Strain | undefined;
   readonly #population: Population;
   /** The spread of each message, in order of publication. */
@@ -149,7 +149,7 @@ export class ScenarioRun implements JudgeWorld {
   /** Deliveries at the last call of {@link #isFlowing}. */
   #delivered = 0;
   #endAt: number;
-  /** How long after the calm old messages have still come over narrow links. */
+  /** How long after the recovery period old messages were still arriving over slow links. */
   #flowedMs = 0;
   #isOver = false;
 
@@ -275,7 +275,7 @@ export class ScenarioRun implements JudgeWorld {
     return this.#delivered > before;
   }
 
-  /** Whether the run has ended, or a promise is broken. */
+  /** Whether the run has ended, or a guarantee is violated. */
   get isOver(): boolean {
     return this.#isOver || this.#judge.violations.length > 0;
   }
@@ -285,7 +285,7 @@ export class ScenarioRun implements JudgeWorld {
     this.to(this.at + stepMs);
   }
 
-  /** Runs to the end, or until a promise is broken. */
+  /** Runs to the end, or until a guarantee is violated. */
   toEnd(): void {
     while (!this.isOver) this.step();
   }
@@ -359,7 +359,7 @@ export class ScenarioRun implements JudgeWorld {
     this.#publishAt += everyMs;
     if (this.#talked >= messagesMax) return;
     const speakers = this.#population.running();
-    // No messages are published in the calm, so that earlier ones can arrive.
+    // No messages are published during the recovery period, so that earlier ones can arrive.
     if (speakers.length === 0 || this.at >= this.scenario.forMs) return;
     const speaker = from === "one" ? speakers[0]! : speakers[this.#random.below(speakers.length)]!;
     // Now and then, a peer publishes several messages at once.

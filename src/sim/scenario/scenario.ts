@@ -175,7 +175,7 @@ export function join(number: number): Fault {
   return { do: "join", count: number };
 }
 
-/** Peers leave in good order. */
+/** Peers leave gracefully. */
 export function leave(who: Who): Fault {
   return { do: "leave", who };
 }

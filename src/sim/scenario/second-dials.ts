@@ -43,7 +43,7 @@ export class SecondDials {
   }
 
   up(link: LinkId): void {
-    // Nothing here answers on channels.
+    // This class does not implement channels, so its hello must not advertise them.
     this.#effects.send(link, { ...this.hello!, capabilities: this.hello!.capabilities & ~straightCapability });
     this.#effects.send(link, { type: "neighbor-request", priority: "high" });
   }

@@ -10,14 +10,14 @@ import type { Violation } from "./promises.js";
 const keys = ["a", "b", "c", "d", "e", "f", "g", "h"] as const;
 const map = "shared";
 
-/** The shared maps and questions of a run. */
+/** The workload of shared maps and requests in a scenario, and its checks. */
 export class Sharing {
   readonly #random: Random;
-  /** The `presence` keys of each life. */
+  /** The `presence` keys of each process. */
   readonly #present = new Map<Life, Set<string>>();
-  /** The questions of the run. */
+  /** The requests of the run. */
   readonly asking: Asking;
-  /** The last value. Each number occurs once. */
+  /** The last value written. Values count up, so each write is distinguishable. */
   #last = 0;
 
   constructor(randomSeed: number, world?: AskingWorld) {
@@ -52,7 +52,7 @@ export class Sharing {
     return endAt;
   }
 
-  /** The first broken promise. */
+  /** The first violated guarantee. */
   violation(at: number, honest: readonly Life[], calmSince: number): Violation | undefined {
     const [first] = honest;
     for (const life of honest) {

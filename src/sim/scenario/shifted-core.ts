@@ -11,7 +11,7 @@ import type { AckTiming } from "../../core/timing/ack-delay.js";
 import type { AnyMessage } from "../virtual-peer.js";
 import type { SecondDials } from "./second-dials.js";
 
-/** A core with an error of its clock. */
+/** A core whose clock is skewed. */
 export class ShiftedCore implements Core<AnyMessage> {
   readonly core: PeerCore;
   /** Added to the time of the network. It may only grow. */

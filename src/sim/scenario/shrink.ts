@@ -1,5 +1,5 @@
 /**
- * Reduces a scenario that breaks a promise, as long as it still breaks it. This is delta debugging (Zeller,
+ * Reduces a scenario that violates a guarantee, while preserving the violation. This is delta debugging (Zeller,
  * Hildebrandt, *Simplifying and isolating failure-inducing input*, 2002).
  */
 
@@ -8,7 +8,7 @@ import type { Scenario } from "./scenario.js";
 
 /** Options of the search. */
 export interface ShrinkOptions {
-  /** Most runs. */
+  /** Maximum number of runs. */
   readonly runsMax: number;
   /** Called for each smaller scenario that still fails, with the number of runs so far. */
   readonly progress?: (smaller: Scenario, runs: number) => void;
@@ -17,7 +17,9 @@ export interface ShrinkOptions {
 /** Shortest time between the last step and the end of faults. */
 const tailMs = 1_000;
 
-/** Returns the smallest scenario found. `fails` runs a scenario, and returns whether it still breaks the promise. */
+/**
+ * Returns the smallest scenario found. `fails` runs a scenario, and returns whether it still violates the guarantee.
+ */
 export async function shrinkScenario(
   first: Scenario,
   fails: (scenario: Scenario) => boolean | Promise<boolean>,

@@ -1,8 +1,8 @@
 /**
- * Watches a run whose work takes time: which processes are starved, and whether the network becomes calm again.
+ * Monitors a run with simulated CPU time: which processes are starved, and whether the network recovers from overload.
  *
- * A process is *starved* when an input or a timer has waited for the processor longer than a peer may stay silent. It
- * is then as good as frozen. Any shorter wait is no excuse for a death.
+ * A process is *starved* when an input or a timer has waited for the CPU longer than a peer may stay silent. Others
+ * can't tell that from a freeze. A shorter wait does not excuse declaring it dead.
  */
 import type { PeerConfig } from "../../core/config.js";
 import type { NetworkCounters } from "../network.js";
@@ -10,7 +10,7 @@ import type { TraceLine } from "../trace/trace-lines.js";
 import type { Life } from "./life.js";
 import type { Scenario } from "./model.js";
 
-/** What a network that is not calm does, and the two lines that show it. */
+/** Describes a network that has not recovered from overload, with the two trace lines that show it. */
 export interface Unrest {
   readonly message: string;
   readonly lines: readonly [TraceLine, TraceLine];
@@ -29,62 +29,65 @@ export interface StrainWorld {
 
 /** The work of all peers of a run. */
 export interface WorkReport {
-  /** Processor time, in milliseconds. */
+  /** CPU time, in milliseconds. */
   readonly busyMs: number;
   readonly handshakes: number;
-  /** The longest that an input or a timer of an undisturbed process has waited for the processor, in milliseconds. */
+  /** The longest that an input or a timer of an undisturbed process has waited for the CPU, in milliseconds. */
   readonly worstLagMs: number;
 }
 
 /** From this lag on, answers may time out. It is the same as for packets that wait for bandwidth. */
 const laggingMs = 500;
-/** Calm is judged over this time, which has several rounds of probes and a shuffle of most peers. */
+/** Traffic is measured over this window, which covers several rounds of probes and a shuffle by most peers. */
 const windowMs = 10_000;
-/** Calm must come this long after the scenario's own calm. The pause between two dials grows to half of it. */
+/** Traffic must be back to idle this long after the scenario's `calmMs`. It is twice the longest redial backoff. */
 export const calmingGraceMs = 60_000;
 /**
- * Most frames and dials of a calm network, for each peer and second. Right after a load, a calm peer sends 10 to 15
- * frames, and dials every 2 to 20 s. In a collapse on two cores, each of 32 sends over 100, and dials 20 times a second.
- * Unlike a bound on processor time, counts hold for any costs.
+ * Maximum frames and dials in a recovered network, per peer and second. Right after a load, a healthy peer sends 10 to
+ * 15 frames, and dials every 2 to 20 s. In a collapse on two cores, each of 32 sends over 100, and dials 20 times a
+ * second. Unlike a bound on CPU time, counts hold for any costs.
  */
 const framesPerSMax = 30;
 const dialsPerSMax = 1;
 
-/** The starved processes and the calm of one run. */
+/** Tracks starvation throughout a run. After the last fault, it measures traffic until one window is back to idle. */
 export class Strain {
   /** When a process last lagged, in milliseconds since 1970. */
   laggedAt = Number.NEGATIVE_INFINITY;
   readonly #world: StrainWorld;
   readonly #starvedAfterMs: number;
   readonly #starved = new Set<Life>();
-  /** Processes whose lag is that of a freeze, until they have caught up. */
+  /** Processes that are catching up after a freeze. Their lag is ignored, because load did not cause it. */
   readonly #thawing = new Set<Life>();
   #worstLagMs = 0;
   /** The counts at the beginning of the current window. */
   #window: { readonly at: number; readonly counters: NetworkCounters } | undefined;
-  /** The last window that was not calm. */
+  /** The rates of the last window, as evidence if the network never recovers. */
   #busy: TraceLine | undefined;
   #hasCalmed = false;
 
   constructor(world: StrainWorld, { directory }: PeerConfig) {
     this.#world = world;
-    // A frozen peer is dead `probeTimeoutMs` + this after a probe has left for it. That timeout is what the failure
-    // detector allows for the way there and back, so only the rest is left for the wait.
+    // A frozen peer is declared dead `probeTimeoutMs` plus this long after a probe was sent to it. The probe timeout is
+    // meant for the round trip, so only the rest is available for waiting on the CPU.
     this.#starvedAfterMs = directory.checkTimeoutMs + directory.silentGraceMs;
   }
 
-  /** Whether the network has yet to become calm. A hostile peer is a fault that never ends. */
+  /**
+   * Whether the network has yet to recover. That is not required while a hostile peer runs, since that fault never
+   * ends.
+   */
   get isUnsettled(): boolean {
     return !this.#hasCalmed && this.#world.lives.every(({ isUp, isHonest }) => isHonest || !isUp);
   }
 
-  /** Looks at all processes, and at the counts. */
+  /** Samples the lag of all processes, and the network's counters. */
   watch(): void {
     for (const life of this.#world.lives) this.look(life);
     if (!this.#hasCalmed && this.#world.at >= this.#world.scenario.forMs) this.#count();
   }
 
-  /** Marks a process as disturbed if it is starved, or has been since the last look. */
+  /** Marks a process as disturbed if it is starved, or has been since the last call. */
   look(life: Life): void {
     if (!life.isUp) return;
     const { at, now } = this.#world;
@@ -104,7 +107,7 @@ export class Strain {
     this.#starved.add(life);
   }
 
-  /** Undefined if the network has become calm. */
+  /** Undefined if the network has recovered. */
   unrest(): Unrest | undefined {
     const busy = this.#busy;
     if (!this.isUnsettled || busy === undefined) return undefined;
@@ -137,7 +140,7 @@ export class Strain {
     const rate = (count: number) => Math.round((count * 100_000) / (at - before.at) / peers) / 100;
     const framesPerS = rate(counters.messages - before.counters.messages);
     const dialsPerS = rate(counters.dials - before.counters.dials);
-    // Full cores keep the counts low, too.
+    // Saturated CPUs also keep the rates low, so low rates alone don't prove recovery.
     const isLagging = this.laggedAt > now - windowMs;
     this.#hasCalmed = framesPerS <= framesPerSMax && dialsPerS <= dialsPerSMax && !isLagging;
     this.#busy = { at, peer: 0, event: "busy", framesPerS, dialsPerS, isLagging };

@@ -1,5 +1,5 @@
 /**
- * Draws random scenarios, each from one number: the network, its faults, and its messages.
+ * Draws random scenarios, each from one random seed: the network, its faults, and its messages.
  *
  * Each run leaves some kinds of faults out, because one fault can hide the effect of another. This is swarm testing
  * (Groce et al., ISSTA 2012).
@@ -42,7 +42,7 @@ import {
 
 /** Limits for random scenarios. */
 export interface SwarmLimits {
-  /** Most peers at the start. Default: 24. */
+  /** Maximum number of peers at the start. Default: 24. */
   readonly peersMax?: number;
   /** Names of faults to remove from the drawn scenario. The rest stays the same, but without `overload` work takes no time. Default: none. */
   readonly without?: readonly string[];
@@ -92,15 +92,15 @@ export const swarmNames: readonly string[] = [...faultNames.split(" "), ...misde
 /** At most one of this many peers is corrupted. */
 const corruptShare = 6;
 
-/** In one of this many scenarios, work takes time. These take longer to run. */
+/** One in this many scenarios simulates CPU time. These take longer to run. */
 const overloadShare = 5;
 
-/** The scenario of a number. The same number always gives the same scenario. */
+/** Draws a scenario. The same random seed always gives the same one. */
 export function swarmScenario(randomSeed: number, limits: SwarmLimits = {}): Scenario {
   warnOfUnknown("swarmScenario", limits, { peersMax: true, without: true });
   const { peersMax = 24, without = [] } = limits;
   const plain = drawScenario(randomSeed, peersMax);
-  // A generator of its own keeps the other scenarios as they are.
+  // A separate generator, so that these draws don't change the scenarios without overload.
   const random = seededRandom(randomSeed * 211 + 5);
   const drawn = random.below(overloadShare) === 0 && !without.includes("overload") ? overloaded(plain, random) : plain;
   const isLeftOut = (step: Step) =>
@@ -115,7 +115,7 @@ function overloaded(plain: Scenario, random: Random): Scenario {
   const isPure = random.below(2) === 0;
   // Each event takes the simulator longer, so these runs are shorter.
   const forMs = Math.min(plain.forMs, isPure ? 20_000 : 30_000);
-  // A hostile peer never stops, so the network would not have to become calm.
+  // Leave out hostile peers: they never stop, which would disable the check that the network recovers.
   const steps = isPure ? [] : plain.steps.filter((step) => step.do !== "corrupt" && step.atMs < forMs);
   for (let left = 1 + random.below(3); left > 0; left--) {
     const atMs = random.below(forMs - 2_000);
@@ -145,7 +145,8 @@ function drawScenario(randomSeed: number, peersMax: number): Scenario {
     for (const fault of kind(random)) if (fault.do !== "corrupt" || corruptLeft-- > 0) steps.push(at(atMs, fault));
   }
   const ways = seededRandom(randomSeed * 31 + 7);
-  // Near the size of the network, deaths and joins change the way, and peers disagree about it.
+  // With a threshold near the network's size, deaths and joins switch between direct fan-out and trees, and peers
+  // disagree about which to use.
   const straightPeersMax = oneOf(ways, [undefined, 0, peers - 1 + ways.below(3)]);
   if (peers > 2 && ways.below(3) === 0) steps.push(...deathInMidSend(ways, peers, forMs));
   return scenario({
@@ -161,7 +162,7 @@ function drawScenario(randomSeed: number, peersMax: number): Scenario {
       bytes: drawBytes(random),
       from: oneOf(random, ["random", "one"]),
       atOnceMax: 9,
-      // A generator of its own keeps the rest of the scenario as it was before this option existed.
+      // A separate generator, so that this draw does not shift the others.
       shareEveryMs: oneOf(seededRandom(randomSeed), [0, 50, 200, 1_000]),
       unretainedEveryMs: oneOf(ways, [0, 100, 500]),
     },
@@ -179,12 +180,12 @@ function drawScenario(randomSeed: number, peersMax: number): Scenario {
   });
 }
 
-/** A publisher dies when its readers have a burst, and it still holds that for the others. */
+/** A publisher crashes after it has sent a burst to its subscribers, but before it has sent it to the other peers. */
 function deathInMidSend(random: Random, peers: number, forMs: number): Step[] {
   const who = these(1 + random.below(peers));
   const atMs = 3_000 + random.below(forMs - 4_000);
   return [
-    // The first message makes it learn the interests.
+    // The first message makes the publisher learn who subscribes.
     at(atMs - 1_000, publish(who, 1, 64)),
     at(atMs, publish(who, 1 + random.below(10), drawBytes(random))),
     at(atMs + 1 + random.below(250), crash(who)),
@@ -199,7 +200,7 @@ function drawNetwork(random: Random): NetworkModel {
     : { latency, lossRate };
 }
 
-/** With a generator of its own, so that the other networks stay as they were before this existed. */
+/** Takes a separate generator, so that this draw does not shift the others. */
 function drawUndialable(random: Random): Pick<NetworkModel, "undialableShare"> {
   return random.below(4) === 0 ? { undialableShare: oneOf(random, [0.2, 0.4, 0.7]) } : {};
 }

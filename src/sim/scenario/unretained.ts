@@ -18,7 +18,9 @@ const patterns = [...topics, "a/*", workloadTopic, workloadTopic];
 const tokenMin = 2 ** 30;
 
 interface Subscription {
-  /** The processes that its peer took for alive, from the start until it was ready. Undefined before that. */
+  /**
+   * The processes that the subscriber saw as alive from subscribing until it was ready. Undefined until it is ready.
+   */
   knownTo: readonly Life[] | undefined;
   readonly owed: { readonly by: Life; readonly token: number; readonly seq: number }[];
 }
@@ -27,7 +29,7 @@ interface Subscription {
 interface Stream {
   last: number;
   readonly tokens: Set<number>;
-  /** Those that came with their numbers. Only they are certain not to be told as lost. */
+  /** How many arrived with their sequence numbers. Only those are certain not to be reported as lost as well. */
   numbered: number;
   readonly gaps: Gap[];
 }
@@ -84,7 +86,7 @@ export class Unretained {
     return true;
   }
 
-  /** The first broken promise. */
+  /** The first violated guarantee. */
   violation(honest: readonly Life[]): Violation | undefined {
     return honest.map((life) => this.#broken.get(life)).find((one) => one !== undefined) ?? this.unsettled(honest);
   }
@@ -93,7 +95,8 @@ export class Unretained {
   unsettled(honest: readonly Life[]): Violation | undefined {
     for (const life of honest) {
       for (const [pattern, { knownTo, owed }] of this.#subscriptions.get(life) ?? []) {
-        // Any member can hold its ack back, and a forger loses each link before its ack has passed.
+        // A hostile member can keep a subscription from becoming ready: a forger is disconnected before its ack gets
+        // through.
         if (knownTo === undefined && this.#world.lives.some(({ misdeed, process }) => misdeed && process.alive))
           continue;
         if (knownTo === undefined) return this.#violation(life, "all of it, or told", `is never ready for ${pattern}`);

@@ -7,11 +7,11 @@ const right = 28;
 const top = 76;
 const rowHeight = 34;
 const foot = 76;
-/** Most labels on the time axis. */
+/** Maximum number of labels on the time axis. */
 const ticksMax = 11;
 
 const ink = { text: "#1f2937", faint: "#6b7280", line: "#9ca3af", payload: "#64748b", word: "#c3cad6", hot: "#d9480f" };
-/** The color of each kind of spell, and its words in the legend. */
+/** The color and the legend's label for each kind of interval. */
 const spellLooks: Readonly<Record<string, { readonly fill: string; readonly words: string }>> = {
   freeze: { fill: "#93c5fd", words: "frozen" },
   suspend: { fill: "#a5b4fc", words: "suspended" },
@@ -189,7 +189,7 @@ function fixed(value: number): string {
 /** Characters that XML does not allow, even escaped: control characters, lone surrogates, U+FFFE and U+FFFF. */
 const impossible = /[^\t\n\r\u{20}-\u{d7ff}\u{e000}-\u{fffd}\u{10000}-\u{10ffff}]/gu;
 
-/** Escapes a text for an XML element or attribute. Characters that XML does not allow become U+FFFD. */
+/** Escapes a string for an XML element or attribute. Characters that XML does not allow become U+FFFD. */
 export function escaped(text: string): string {
   const possible = text.replaceAll(impossible, "\ufffd");
   return possible.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(">", "&gt;").replaceAll('"', "&quot;");

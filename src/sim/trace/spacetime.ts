@@ -85,10 +85,10 @@ export class SpacetimeRecorder {
   readonly #scenario: Scenario;
   readonly #wanted: SpacetimeWanted;
   readonly #names = new TraceNames();
-  /** Peers of the start that are running but have not joined yet. */
+  /** Initial peers that are running but have not joined yet. */
   readonly #awaited = new Set<number>();
   readonly #seen = new Set<number>();
-  /** Number of peers of the start that have not started yet. */
+  /** Number of initial peers that have not started yet. */
   #toStart: number;
   /** Number of expected starts that belong to a `join` step. */
   #toJoin = 0;

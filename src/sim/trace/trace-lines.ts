@@ -1,4 +1,4 @@
-/** Lines of a trace, for people and for checks of the promises. */
+/** Lines of a trace, for people and for checks of the guarantees. */
 import type { PeerEvent } from "../../core/peer-events.js";
 
 /** An event of a run. The further fields describe it, and all of them are JSON. */

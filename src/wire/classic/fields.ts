@@ -30,7 +30,7 @@ export function isSeparator(code: number): boolean {
   return code === 0 || code === 10 || code === 13 || code === 126;
 }
 
-/** Index of the first character from `at` on that is no separator, space or tab. */
+/** Index of the first character from `at` on that is not a separator, space or tab. */
 export function skipSeparators(text: string, at: number): number {
   let index = at;
   while (index < text.length && (isSeparator(text.charCodeAt(index)) || isBlank(text.charCodeAt(index)))) index++;
@@ -113,7 +113,9 @@ function isBlank(code: number): boolean {
   return code === 32 || code === 9;
 }
 
-/** Index after the brackets that open here, or of the next character if these are no brackets of an IPv6 address. */
+/**
+ * Index after the brackets that open here, or of the next character if these are not the brackets of an IPv6 address.
+ */
 function bracketEnd(text: string, open: number): number {
   for (let index = open + 1; index <= open + maxBracketLength; index++) {
     if (index >= text.length) return text.length;

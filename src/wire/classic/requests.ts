@@ -37,10 +37,10 @@ export interface TextReading {
   readonly refusal?: TextRefusal;
 }
 
-/** Why a text is no message. */
+/** Why a text is not a message. */
 export type TextRefusal = "not-a-message" | "ambiguous" | "incomplete";
 
-/** What decides how a text is read, beside the text itself. */
+/** What decides how a text is read, besides the text itself. */
 export interface RequestsContext {
   readonly moment: Moment;
   /** Source of the connection. Decides how registrations without a separator are split. */

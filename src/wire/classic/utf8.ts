@@ -35,7 +35,7 @@ export function readUtf8(bytes: Uint8Array): Utf8Reading {
   return { text: decoder.decode(bytes.subarray(0, at)), tail };
 }
 
-/** Number of bytes of a text in UTF-8. */
+/** Number of bytes of a string in UTF-8. */
 export function utf8Length(text: string): number {
   return encoder.encode(text).length;
 }

@@ -17,7 +17,10 @@ const recentIPv4 = new RecentTexts((bytes) => {
   return joinAddress(`${a}.${b}.${c}.${d}`, high! * 256 + low!) ?? "";
 });
 
-/** A publisher writes its own address into every batch, and taking it apart costs more than the rest of the head. */
+/**
+ * Caches the last encoded address. A publisher writes its own into every batch, and parsing it costs more than the rest
+ * of the header.
+ */
 let last: { readonly value: Address | undefined; readonly bytes: Uint8Array } = {
   value: undefined,
   bytes: new Uint8Array(0),

@@ -24,12 +24,13 @@ import { ByteWriter, putVarint } from "./byte-writer.js";
 import { seq as seqField } from "./fields.js";
 import { keptMemory, recycle, sharedMaxBytes } from "./memory.js";
 
-/**
- * Room in a batch beside its payloads: a head, up to 64 topics, an index and a length for each message, a signature.
- */
+/** Maximum overhead of a batch: a header, up to 64 topics, an index and a length for each message, a signature. */
 const batchRoomBytes = 40_960;
 
-/** Room in a frame beside its batch: an id, a signature, and numbers that may grow each time a peer passes it on. */
+/**
+ * Maximum overhead of a frame around its batch: an id, a signature, and numbers that may grow each time a peer passes
+ * it on.
+ */
 const frameRoomBytes = 160;
 
 /** Added to the number of topics if each message has a field for its note. */
@@ -73,7 +74,7 @@ export function sealedBatch(batch: Batch, proofOf?: Prover): Batch {
   return new ReceivedBatch(batch, bytes, layout, isSigned);
 }
 
-/** Where the messages are in the bytes of a batch, and which fields they have beside their payloads. */
+/** Where the messages are in the bytes of a batch, and which fields they have besides their payloads. */
 interface Layout {
   readonly messagesAt: number;
   readonly hasIndexes: boolean;
@@ -82,7 +83,7 @@ interface Layout {
 
 const heads = new ByteWriter();
 
-/** @param spareBytes - room after the messages */
+/** @param spareBytes - space to reserve after the messages */
 function encoded(batch: Batch, hasNoteFields: boolean, spareBytes = 0): { bytes: Uint8Array; layout: Layout } {
   const { notes } = batch;
   const messages = batch instanceof NewBatch ? batch.contents : batch.messages;
@@ -206,7 +207,7 @@ export class ReceivedBatch implements Batch {
   readonly hasNoteFields: boolean;
   readonly #hasIndexes: boolean;
   readonly #messagesAt: number;
-  /** Undefined after the memory was given back. */
+  /** Undefined after the memory was recycled. */
   #bytes: Uint8Array | undefined;
   #holds = 1;
 
@@ -239,7 +240,8 @@ export class ReceivedBatch implements Batch {
 
   release(): void {
     if (--this.#holds > 0 || this.bytes.length <= sharedMaxBytes) return;
-    // The history may drop a batch as it arrives. The same input still delivers it, and passes it on.
+    // The history may evict a batch as it arrives, while the same input still has to deliver and forward it. So its
+    // memory is recycled only in a microtask.
     void Promise.resolve().then(() => {
       if (this.#holds > 0 || this.#bytes === undefined) return;
       recycle(this.#bytes);
@@ -247,7 +249,7 @@ export class ReceivedBatch implements Batch {
     });
   }
 
-  /** Reads the messages again each time, so that a kept batch holds no objects for them. */
+  /** Reads the messages again each time, so that a retained batch holds no objects for them. */
   get messages(): readonly Envelope[] {
     const { origin, epoch, publishedAt, address } = this;
     // The payloads are views, and the caller may keep them.

@@ -1,10 +1,10 @@
-/** Reads numbers, texts and bytes from the body of a frame. Throws {@link Malformed} for bytes that it refuses. */
+/** Reads numbers, strings and bytes from the body of a frame. Throws {@link Malformed} for bytes that it refuses. */
 import { type PeerId, peerIdBytes } from "../../core/model/identity.js";
 import { Malformed, type NativeRefusal } from "../refusals.js";
 import { keptMemory } from "./memory.js";
 import { RecentTexts } from "./texts.js";
 
-/** Numbers of so many bits fit into four bytes, and JavaScript engines store them as small integers. */
+/** Numbers of this many bits fit into four bytes, and JavaScript engines store them as small integers. */
 const smallBits = 28;
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -17,7 +17,7 @@ const recentIds = new RecentTexts((bytes) => {
 });
 const recentTexts = new RecentTexts((bytes) => decoder.decode(bytes));
 
-/** Room for an address and some topics. */
+/** Enough for an address and a few topics. */
 const repeatedMaxBytes = 128;
 
 /** What was last read at one place of a frame. `length` is 0 if its bytes are not remembered. */
@@ -95,7 +95,7 @@ export class ByteReader {
     return recentIds.read(this.#bytes, this.skip(peerIdBytes), this.at) as PeerId;
   }
 
-  /** A text with its length in one byte. */
+  /** A string with its length in one byte. */
   text(): string {
     const length = this.u8();
     const start = this.skip(length);
@@ -106,7 +106,7 @@ export class ByteReader {
     }
   }
 
-  /** Reads bytes as a text of this table. An error of the table is passed on. */
+  /** Decodes a string through this cache. Errors of its decoder propagate. */
   known(table: RecentTexts, length: number): string {
     return table.read(this.#bytes, this.skip(length), this.at);
   }

@@ -15,13 +15,13 @@ const shortTextMax = 64;
 const idBytes = new Map<PeerId, Uint8Array>();
 const idBytesMax = 4_096;
 
-/** Size of a frame's head: four bytes for the length of the body, and one for its type. */
+/** Size of a frame's header: four bytes for the length of the body, and one for its type. */
 export const frameHeadBytes = 5;
 
-/** Maximum size of a text, whose length is one byte. */
+/** Maximum size of a string, whose length is one byte. */
 export const maxTextBytes = 255;
 
-/** Writes numbers, texts and bytes into frames. Throws a RangeError for a value that every reader would refuse. */
+/** Writes numbers, strings and bytes into frames. Throws a RangeError for a value that every reader would refuse. */
 export class ByteWriter {
   #pieces: Uint8Array[] = [];
   #block: Uint8Array = new Uint8Array(0);
@@ -96,7 +96,8 @@ export class ByteWriter {
     return this.lastFrame();
   }
 
-  // Each method checks its room itself: most of the time this code is not optimized, and a call costs more than a field.
+  // Each method checks the capacity inline, because this code mostly runs unoptimized, where a call costs more than
+  // writing a field.
 
   u8(value: number): void {
     if (value !== (value & 0xff)) throw outOfRange(value, 0xff);
@@ -132,12 +133,12 @@ export class ByteWriter {
     this.#at += peerIdBytes;
   }
 
-  /** A text with its length in one byte. */
+  /** A string with its length in one byte. */
   text(text: string): void {
     if (this.#at + 1 + maxTextBytes > this.#block.length) this.#nextBlock(1 + maxTextBytes);
     const block = this.#block;
     const start = this.#at + 1;
-    // Most texts are short and ASCII. For those, the encoder's call into native code costs more than this loop.
+    // Most strings are short and ASCII. For those, the encoder's call into native code costs more than this loop.
     let length = 0;
     if (text.length <= shortTextMax) {
       for (; length < text.length && text.charCodeAt(length) < 0x80; length++)

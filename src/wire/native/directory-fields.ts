@@ -44,7 +44,7 @@ const tags: Field<Tags> = {
 
 const noTags: Tags = Object.freeze({});
 
-/** The first digits of a secret's mark, in four bytes. */
+/** The first digits of a secret's fingerprint, in four bytes. */
 const secret: Field<string> = {
   write: (to, digits) => u32.write(to, Number.parseInt(digits, 16)),
   read: (from) => u32.read(from).toString(16).padStart(secretDigits, "0"),
@@ -91,7 +91,7 @@ export const unsignedAccusation: Field<Omit<Accusation, "proof">> = record<Omit<
 /** One peer says that another does not answer. */
 export const accusation: Field<Accusation> = record<Accusation>({ ...accusationFields, proof: optional(proof) });
 
-/** What the sender has of one id, as 32 bits. */
+/** The 32-bit digest of what the sender has for one id. */
 export const versionOf: Field<VersionOf> = record<VersionOf>({ id: peerId, version: u32 });
 
 /** One peer, as another peer or a seed sees it. */

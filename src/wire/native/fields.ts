@@ -310,10 +310,10 @@ export const prefix: Field<string> = {
   },
 };
 
-/** The name of a set that peers compare. */
+/** The name of a set that anti-entropy reconciles. */
 export const set: Field<SetName> = choice(...setNames);
 
-/** A prefix, and 16 sums. */
+/** A prefix, and 16 digests. */
 export const prefixSums: Field<PrefixSums> = record<PrefixSums>({ prefix, sums: exactly(u32, 16) });
 
 /** The messages that a peer has of one process of a publisher. */

@@ -1,6 +1,6 @@
 /**
- * A large broadcast crosses a link in fragments, so that other frames pass it. The bodies of all fragments are a second
- * sequence of frames.
+ * A large broadcast crosses a link in fragments, so that other frames can overtake it. The bodies of all fragments are
+ * a second sequence of frames.
  */
 import type { AckTiming } from "../../core/timing/ack-delay.js";
 import { type Field, record, varint } from "./fields.js";

@@ -2,8 +2,8 @@
  * Memory for batches. Small batches share a segment, because a buffer for each costs too much.
  *
  * A large batch has a buffer of its own, which is used again when the history has dropped the batch and nothing else
- * holds it: see `hold` in `core/model/batch.ts`. V8 runs a full garbage collection for every 64 MB of new buffers, and that
- * took a third of the processor time with large payloads. Applications never see this memory: they get copies.
+ * holds it: see `hold` in `core/model/batch.ts`. V8 runs a full garbage collection for every 64 MB of new buffers, and
+ * that took a third of the CPU time with large payloads. Applications never see this memory: they get copies.
  */
 
 /** Not larger, because one batch that is kept for long keeps its whole segment in memory. */
@@ -19,7 +19,7 @@ let used = 0;
 const spare = new Map<number, ArrayBufferLike[]>();
 let spareBytes = 0;
 
-/** Browsers have none. */
+/** `Buffer` does not exist in browsers. */
 declare const Buffer: { allocUnsafeSlow(length: number): Uint8Array } | undefined;
 
 /** Memory in a buffer of its own. It may hold old data, so each byte must be written before it is read. */
@@ -31,7 +31,7 @@ export function rawMemory(length: number): Uint8Array {
   return new Uint8Array(buffer, 0, length);
 }
 
-/** Room for bytes that are kept. The caller must write all of them. */
+/** Allocates memory for retained bytes. The caller must write all of them. */
 export function keptMemory(length: number): Uint8Array {
   if (length > sharedMaxBytes) return rawMemory(length);
   if (used + length > segmentBytes) {
@@ -47,7 +47,7 @@ export function recycle(bytes: Uint8Array): void {
   if (bytes.length <= sharedMaxBytes || bytes.length > spareMaxBytes) return;
   const size = bytes.buffer.byteLength;
   if (spareBytes + size > spareMaxBytes) {
-    // Otherwise sizes that are no longer needed would take up the room forever.
+    // Empty a full pool, or buffers of sizes that are no longer needed would occupy it forever.
     spare.clear();
     spareBytes = 0;
   }

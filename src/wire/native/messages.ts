@@ -210,7 +210,7 @@ function plain<Type extends Message["type"]>(
   { open = false }: { open?: boolean } = {},
 ): Codec<MessageOf<Type>> {
   const row = fields as unknown as Parameters<typeof record<MessageOf<Type>>>[0];
-  // The type takes no bytes here: it is in the head of the frame.
+  // The type takes no bytes here: it is in the header of the frame.
   return { code, carriesBatch: false, open, ...record<MessageOf<Type>>(row, type) };
 }
 
@@ -223,7 +223,7 @@ function withBatch<Type extends "gossip" | "repair" | "direct">(
   const head = plain(type, code, fields as FieldsOf<MessageOf<Type>>);
   const read = (from: ByteReader) => {
     const message = head.read(from);
-    // A copy of the message with one more field would take 3 % of the processor time with small batches.
+    // A copy of the message with one more field would take 3 % of the CPU time with small batches.
     (message as { batch: unknown }).batch = readBatch(from);
     return message;
   };

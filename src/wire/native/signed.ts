@@ -50,7 +50,8 @@ function signerOf(statement: Exclude<Statement, Batch>): PeerId {
 }
 
 /**
- * The text before the fields keeps one kind from passing for another. A batch needs none: its signer's id comes first.
+ * The bytes to sign. A prefix for each kind of statement provides domain separation, so that a signature is not valid
+ * for another kind. A batch needs none, because it starts with its signer's id.
  */
 function bytesOf(statement: Exclude<Statement, Batch>): Uint8Array {
   const to = new ByteWriter();

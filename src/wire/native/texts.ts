@@ -1,15 +1,15 @@
 /**
- * A cache for short texts that come again and again: ids of peers, names of topics.
+ * A cache for short strings that come again and again: ids of peers, names of topics.
  *
- * A peer reads some hundred ids and topics, each of them a million times. Finding a text by its bytes costs less than
- * decoding it. And a history of 100,000 messages should hold each text once, not 100,000 times.
+ * A peer reads some hundred ids and topics, each of them a million times. Finding a string by its bytes costs less than
+ * decoding it. And a history of 100,000 messages should hold each string once, not 100,000 times.
  */
 
 const slotCount = 1024;
-/** Longer texts are rarely repeated. With this limit, a table stays below some 200 kB. */
+/** Longer strings are rarely repeated. With this limit, a table stays below some 200 kB. */
 const maxBytes = 64;
 
-/** A table of fixed size. Each text has one possible slot, and replaces the text that was there. */
+/** A table of fixed size. Each string has one possible slot, and replaces the string that was there. */
 export class RecentTexts {
   readonly #spell: (bytes: Uint8Array) => string;
   readonly #bytes: Uint8Array[] = new Array<Uint8Array>(slotCount).fill(new Uint8Array(0));
@@ -20,7 +20,7 @@ export class RecentTexts {
     this.#spell = spell;
   }
 
-  /** The text of the bytes from `start` up to `end`. */
+  /** The string of the bytes from `start` up to `end`. */
   read(bytes: Uint8Array, start: number, end: number): string {
     const length = end - start;
     if (length === 0 || length > maxBytes) return this.#spell(bytes.subarray(start, end));

@@ -29,10 +29,10 @@ export const unsignedTopicPage: Field<Omit<TopicPage, "proof">> = record<Omit<To
 /** One step in the log of a process. */
 export const topicPage: Field<TopicPage> = record<TopicPage>({ ...pageFields, proof: optional(proof) });
 
-/** A place in the log of a process. */
+/** A position in the log of a process. */
 export const topicHead: Field<TopicHead> = record<TopicHead>(headFields);
 
-/** A question to all peers. */
+/** A request to all peers. */
 export const poll: Field<Poll> = record<Poll>({ nonce: varint, kind: choice(...pollKinds), ...headFields });
 
 /** The answer of one peer. */

@@ -90,7 +90,7 @@ function hasCause(history: History, call: CallRecord): boolean {
       if (plan.retry && hasFailedOverUntil(runs, settled.at)) return true;
       if (isQuestion || called.to !== undefined) return partners.some(isLate);
       if (partners.length > 0) return partners.every(isLate);
-      // Nobody confirms a message or a write that crosses the goodbye of the last other peer.
+      // A message or write is never acknowledged if the last other peer leaves while it is in flight.
       return hadEnding(history, called.at, settled.at);
     case "gone":
       if (isExcused(history, call)) return true;

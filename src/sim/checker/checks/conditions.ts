@@ -49,7 +49,7 @@ export function listedSince(observer: ProcessRecord, subject: ProcessRecord, lin
   return told?.event === "join" || told?.event === "alive" ? Math.max(told.at, started.at) : undefined;
 }
 
-/** The processes that an observer had known well at one line, and that were still running at another. */
+/** The processes that an observer had listed for some time at one line, and that were still running at another. */
 export function steadyMembers(history: History, observer: ProcessRecord, from: LineOf, to: LineOf): ProcessRecord[] {
   return history.processes.filter(
     (one) => (listedSince(observer, one, from) ?? from.at) + gossipMs <= from.at && isBefore(to, one.ending),
@@ -72,7 +72,10 @@ export function computedMs(processes: readonly ProcessRecord[], fromMs: number, 
   return runs.reduce((sum, run) => sum + costOf(run), 0);
 }
 
-/** Whether all of these processes run today's code. An earlier release can't keep a guarantee that was added later. */
+/**
+ * Whether all of these processes run the current release. An earlier release can't keep a guarantee that was added
+ * later.
+ */
 export function areCurrent(...processes: readonly ProcessRecord[]): boolean {
   return processes.every(({ spawned }) => spawned.release === undefined);
 }

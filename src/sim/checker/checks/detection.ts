@@ -11,7 +11,7 @@ import { type Violation, violation } from "./violation.js";
 const unconfirmedMs = 35_000;
 /** An observer that hears neither a peer nor a seed may be the one that is cut off, so it lists the others for about 130 s. */
 const unheardMs = 135_000;
-/** So many accusers decide at once, or all other peers if there are fewer. */
+/** The quorum of accusers that declares a peer dead at once. In a smaller network, all other peers form it. */
 const accusersMin = 3;
 
 /** A process fails, as one observer sees it. */
@@ -65,7 +65,7 @@ function deadlineOf(history: History, failure: Failure, endMs: number): number {
   );
   const limitMs = limitOf(history, failure, reachable, endMs);
   const blockingMs = blockedMs(history, reachable, cause.at, endMs);
-  // A refused connection is neither a pause nor a sign of load.
+  // A kill shows as a refused connection, so neither `maxPauseMs` nor overload extends its deadline.
   if (cause.event === "ending") return cause.at + limitMs + blockingMs;
   const isSlowed = history.plan.slots.length > smallNetworkMax || wasOverloaded(reachable, cause.at, endMs);
   const pauseMs = cause.outage.do === "freeze" ? (subject.slot.maxPauseMs ?? 0) : 0;

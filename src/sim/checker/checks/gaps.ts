@@ -39,7 +39,7 @@ function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap"
     knewLate(publisher, reader) ||
     reader.slot.bytesPerS !== undefined ||
     wasDisconnected(history, publisher, reader, called.at, gap.at);
-  // A process that ends takes with it what it has not sent yet.
+  // Messages that the publisher had not sent when it ended are lost for good.
   if (isBefore(publisher.ending, gap)) return true;
   if (gap.first >= unretainedSeqMin) return wasApart;
   // The publisher still runs, so a missed message can be fetched unless it is evicted, or the reader gives up waiting.

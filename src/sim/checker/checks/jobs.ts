@@ -48,7 +48,7 @@ export function* noIdleWorker(history: History): Iterable<Violation> {
   for (const job of jobsOf(history)) {
     for (const [from, to] of waitsOf(history, job)) {
       const allowedMs = idleMaxMs + (from.event === "threw" ? untriedWorkerMs : 0);
-      // The end of a long wait is enough to look at: a worker that stays idle is idle then.
+      // Checking the end of a long wait is enough, because a stuck worker is still idle then.
       const sinceMs = to.at - allowedMs - blockedMs(history, history.processes, to.at - allowedMs, to.at);
       if (sinceMs < from.at) continue;
       const isIdle = (worker: ProcessRecord): boolean =>

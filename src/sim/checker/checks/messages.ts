@@ -69,7 +69,7 @@ export function* arrivalOrder(history: History): Iterable<Violation> {
 export function* noStarvation(history: History): Iterable<Violation> {
   for (const process of history.processes.filter((one) => areCurrent(one))) {
     const questions = process.runs.filter((run) => run.began.reader !== "listener" && costOf(run) > 0);
-    // A listener or a group of questions is not interrupted, and there is one at each end of the wait.
+    // A listener or a group of requests is not interrupted, and there is one at each end of the wait.
     const slackMs = 2 * Math.max(0, ...process.runs.map(costOf), ...questions.map((run) => groupMax * costOf(run)));
     for (const { call: send, began } of process.runs) {
       if (began.reader !== "listener" || !isConfirmedSend(send) || !isBefore(send.settled, began)) continue;
@@ -147,7 +147,7 @@ function drainsAfter(history: History, { plan, caller, called, settled }: CallRe
   if (plan.kind !== "publish" || ending === undefined || closed === undefined || endedAbruptly(process)) return false;
   if (!isBefore(started, called) || !isBefore(settled, ending) || !isBefore(closed, caller.ending)) return false;
   if (closed.at - ending.at >= drainSyncMs || listedSince(process, caller, ending) === undefined) return false;
-  // Slow and lossy links are what makes a message late.
+  // Slow or lossy links don't excuse a loss: they cause the late messages that a drain must wait for.
   const counts = ({ outage }: LineOf<"outage">): boolean => outage.do !== "bandwidth" && outage.do !== "loss";
   if (!areCurrent(process) || !areAtLeast("0.5", ...history.processes)) return false;
   return !wasDisconnected(history, caller, process, called.at, closed.at, counts);
