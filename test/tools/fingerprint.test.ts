@@ -1,4 +1,5 @@
 /** Refactorings rely on `npm run fingerprint`, so it must notice small changes, and nothing else. */
+import { join } from "node:path";
 import { expect, test } from "vitest";
 import { bundleWorkingTree } from "../../tools/fingerprint/build.js";
 import { Build, type Difference, firstDifference } from "../../tools/fingerprint/compare.js";
@@ -10,7 +11,9 @@ import { silentChanges } from "./silent-changes.js";
 const firstSeeds = { scenarios: 34, peers: 2, queues: 2 };
 const runsMax = 10;
 
-const cache = tempFolder();
+/** Vitest leaves modules under node_modules to Node.js, instead of transforming each bundle. */
+const newCache = () => join(tempFolder(), "node_modules");
+const cache = newCache();
 const code = await bundleWorkingTree();
 const base = new Build(code, cache);
 
@@ -25,5 +28,5 @@ test.each(silentChanges)("the fingerprint shows $name as the first difference", 
 
 test.each(workloads)("the same sources have the same fingerprint of %s, without a shared cache", async (workload) => {
   const run = { workload, randomSeed: firstSeeds[workload] };
-  expect(await firstDifference(base, new Build(code, tempFolder()), run)).toBeUndefined();
+  expect(await firstDifference(base, new Build(code, newCache()), run)).toBeUndefined();
 });

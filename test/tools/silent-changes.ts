@@ -32,6 +32,7 @@ export const silentChanges: readonly SilentChange[] = [
     from: "attempt: this.#attempts + 1",
     to: "attempt: this.#attempts + 2",
     workload: "peers",
-    record: /"attempt":1/,
+    // A handler that fails only its first attempts now succeeds too early.
+    record: /"event":"threw"/,
   },
 ];
