@@ -46,7 +46,7 @@ describe("docs/api", () => {
   test("names everything that hearsay/sim exports, every fault, promise and misdeed", () => {
     const text = page("api/scenarios");
     const faults = namesIn("src/sim/scenario/model.ts", /do: "([a-z]+)"/g);
-    const promises = namesIn("src/sim/scenario/promises.ts", /^ {2}\| "([a-z ,]+)"/gm);
+    const promises = namesIn("src/sim/scenario/guarantees.ts", /^ {2}\| "([a-z ,]+)"/gm);
     expect(faults.length).toBeGreaterThan(18);
     expect(promises).toHaveLength(12);
     expect(misdeeds).toHaveLength(8);

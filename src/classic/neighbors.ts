@@ -5,8 +5,7 @@
  * all others. Here a link exists when both sides say so, and four rules connect all peers, with classic messages only:
  * 1. Ladder: every peer has a link to one with a lower address, and the lowest has one to the second lowest.
  * 2. Capacity for new peers: a peer looks for {@link neighborsWanted} neighbors, and accepts {@link neighborsMax}.
- * 3. Need: a peer that asks again after a refusal found no capacity elsewhere, and is accepted, up to {@link
- * inNeedMax}.
+ * 3. Need: a peer that asks again after a refusal found all others full, and is accepted, up to {@link inNeedMax}.
  * 4. Renewal: the other side may have restarted or dropped the link, so Hearsay programs keep asking their neighbors.
  */
 

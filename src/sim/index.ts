@@ -8,8 +8,9 @@ import type { Fault } from "./scenario/scenario.js";
 export type { PeerTuning } from "../core/config.js";
 export type { NetworkCounters, Travel } from "./network.js";
 export { type ProcessorModel, type WorkCosts, workCosts } from "./processors/model.js";
+export type { PromiseName, Violation } from "./scenario/guarantees.js";
 export { worldRegions } from "./scenario/latency.js";
-export type { PromiseName, Violation } from "./scenario/promises.js";
+export type { WorkReport } from "./scenario/overload-monitor.js";
 export { type Coverage, type RunOptions, runScenario, type ScenarioReport } from "./scenario/run.js";
 export {
   at,
@@ -51,7 +52,6 @@ export {
   type Workload,
 } from "./scenario/scenario.js";
 export { type ShrinkOptions, shrinkScenario } from "./scenario/shrink.js";
-export type { WorkReport } from "./scenario/strain.js";
 export { type SwarmLimits, swarmScenario } from "./scenario/swarm.js";
 export type { TraceLine, TraceWriter } from "./trace/trace-lines.js";
 

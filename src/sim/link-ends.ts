@@ -3,7 +3,7 @@
 import type { Dialect, DownReason, LinkId } from "../core/effects.js";
 import type { Address } from "../core/model/address.js";
 import type { AckTiming } from "../core/timing/ack-delay.js";
-import type { Parcel, Pipe } from "./pipe.js";
+import type { Pipe, PipeItem } from "./pipe.js";
 import type { Queued } from "./queue.js";
 
 /** Kinds of events. Those up to `eased` are inputs of a core. The others stay inside the kernel. */
@@ -31,7 +31,7 @@ export type EventKind =
   | "machine";
 
 /** What the kernel of a crashed process sends to the other sides: a reset, or a normal end. */
-export type Farewell = "reset" | "end";
+export type CloseMode = "reset" | "end";
 
 /** A scheduled event. All kinds have the same fields, so that the engine compiles one fast path. */
 export class SimEvent<Message> implements Queued<SimEvent<Message>> {
@@ -131,7 +131,7 @@ export class LinkEnd<Message> {
   pipe: Pipe<LinkEnd<Message>, SimEvent<Message>> | undefined = undefined;
   /** Its bytes in the queue of the peer's uplink, and the data that waits for capacity in that window. */
   uplinkBytes = 0;
-  backlog: Parcel<LinkEnd<Message>, SimEvent<Message>>[] | undefined = undefined;
+  backlog: PipeItem<LinkEnd<Message>, SimEvent<Message>>[] | undefined = undefined;
   /** Bytes that have arrived since the core was last told of its progress. Counted only if bandwidth is limited. */
   unreportedBytes = 0;
   /** Bytes that the core has sent and that have not left yet. Counted only if bandwidth is limited. */

@@ -1,7 +1,7 @@
 /** A link of limited bandwidth. Data goes through one item after the other, and each takes time by its size. */
 
 /** An item that waits. */
-export interface Parcel<End, Event> {
+export interface PipeItem<End, Event> {
   readonly event: Event;
   readonly end: End;
   /** When it was added. */
@@ -18,7 +18,7 @@ export class Pipe<End, Event extends { readonly bytes: number }> {
   /** The event for the moment when the first item has been transmitted. Other events are stale. */
   timer: Event | undefined;
   #bytesPerMs = Number.POSITIVE_INFINITY;
-  #parcels: Parcel<End, Event>[] = [];
+  #parcels: PipeItem<End, Event>[] = [];
   /** Index of the first item in the list. */
   #first = 0;
   /** When the first item will have been transmitted. */
@@ -45,20 +45,20 @@ export class Pipe<End, Event extends { readonly bytes: number }> {
   }
 
   /** Adds an item behind all others. */
-  push(parcel: Parcel<End, Event>, now: number): void {
-    this.#parcels.push(parcel);
+  push(item: PipeItem<End, Event>, now: number): void {
+    this.#parcels.push(item);
     if (this.size === 1) this.#begin(now);
   }
 
   /** Adds an item that was ready when the last one left, so that no part of a millisecond stays unused. */
-  follow(parcel: Parcel<End, Event>): void {
-    this.push(parcel, this.#throughAt);
+  follow(item: PipeItem<End, Event>): void {
+    this.push(item, this.#throughAt);
   }
 
   /** Takes the first item, if it has been transmitted. */
-  shift(now: number): Parcel<End, Event> | undefined {
+  shift(now: number): PipeItem<End, Event> | undefined {
     if (this.size === 0 || this.dueAt > now) return undefined;
-    const parcel = this.#parcels[this.#first++];
+    const item = this.#parcels[this.#first++];
     if (this.#first === this.#parcels.length) {
       this.#parcels = [];
       this.#first = 0;
@@ -69,23 +69,23 @@ export class Pipe<End, Event extends { readonly bytes: number }> {
       }
       this.#begin(this.#throughAt);
     }
-    return parcel;
+    return item;
   }
 
   /** Replaces each item with its parts. The first one has begun, and stays whole. @returns the ends that have items */
-  split(partsOf: (parcel: Parcel<End, Event>) => Parcel<End, Event>[]): Set<End> {
+  split(partsOf: (item: PipeItem<End, Event>) => PipeItem<End, Event>[]): Set<End> {
     this.#parcels = this.#parcels.slice(this.#first).flatMap((one, index) => (index === 0 ? one : partsOf(one)));
     this.#first = 0;
     return new Set(this.#parcels.map(({ end }) => end));
   }
 
   /** Removes all items of a connection, and returns them in order. */
-  remove(end: End, now: number): Parcel<End, Event>[] {
+  remove(end: End, now: number): PipeItem<End, Event>[] {
     const parcels = this.#parcels.slice(this.#first);
-    const removed = parcels.filter((parcel) => parcel.end === end);
+    const removed = parcels.filter((item) => item.end === end);
     if (removed.length === 0) return removed;
     const isFirst = parcels[0]!.end === end;
-    this.#parcels = parcels.filter((parcel) => parcel.end !== end);
+    this.#parcels = parcels.filter((item) => item.end !== end);
     this.#first = 0;
     if (isFirst && this.#parcels.length > 0) this.#begin(now);
     return removed;

@@ -13,7 +13,7 @@ import {
 import { type Address, splitAddress } from "../core/model/address.js";
 import type { Random } from "../core/random.js";
 import { SimulationError } from "./errors.js";
-import { type Farewell, type LinkEnd, SimEvent } from "./link-ends.js";
+import { type CloseMode, type LinkEnd, SimEvent } from "./link-ends.js";
 import { HostedMeetings } from "./meetings.js";
 import type { EventLoop, LoopOwner } from "./processors/event-loop.js";
 import type { Machine } from "./processors/machine.js";
@@ -62,10 +62,10 @@ export interface VirtualProcess<C> {
    * Does nothing if it has ended before. For a normal exit, close its links first. For a machine that loses power,
    * partition it from all others first.
    *
-   * @param farewell - what the other sides get: `linkDown` with `reset` (the default), or `linkEnded` as after a close.
+   * @param closeMode - what the other sides get: `linkDown` with `reset` (the default), or `linkEnded` as after a close.
    * A real kernel sends a reset if the process had unread input
    */
-  crash(farewell?: Farewell): void;
+  crash(closeMode?: CloseMode): void;
   /** Stops the process (SIGSTOP). Its kernel still accepts up to 511 connections, and receives data. */
   freeze(): void;
   /** Continues a frozen process. It first gets a due timer, like the real driver, and then all waiting inputs. */
@@ -221,9 +221,9 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
     return Math.min(this.now, this.#world.startMs + this.clockAheadMs + timerDueAt);
   }
 
-  crash(farewell: Farewell = "reset"): void {
+  crash(closeMode: CloseMode = "reset"): void {
     if (!this.alive) return;
-    this.work?.end(farewell === "end" && !this.frozen && !this.blocked);
+    this.work?.end(closeMode === "end" && !this.frozen && !this.blocked);
     this.alive = false;
     this.#isFree = false;
     this.frozen = false;
@@ -233,7 +233,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
     this.#unread = 0;
     this.#world.tcp.listeners.delete(this.address);
     this.#world.tcp.alarms.clear(this.#number);
-    this.#world.tcp.abort(this, farewell);
+    this.#world.tcp.abort(this, closeMode);
   }
 
   freeze(): void {

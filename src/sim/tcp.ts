@@ -12,7 +12,7 @@ import type { AckTiming } from "../core/timing/ack-delay.js";
 import { frameHeadBytes } from "../wire/native/byte-writer.js";
 import { Alarms } from "./alarms.js";
 import { SimulationError } from "./errors.js";
-import { type Endpoint, type Farewell, LinkEnd, SimEvent, type Unacknowledged } from "./link-ends.js";
+import { type CloseMode, type Endpoint, LinkEnd, SimEvent, type Unacknowledged } from "./link-ends.js";
 import { LinkTable } from "./link-table.js";
 import type { Paths } from "./paths.js";
 import { EventQueue } from "./queue.js";
@@ -163,7 +163,7 @@ export class Tcp<Message> {
    * its input. Earlier data still arrives first. If the path is closed, nothing more arrives, and the other side
    * notices the crash only when it sends.
    */
-  abort(owner: Endpoint<Message>, farewell: Farewell): void {
+  abort(owner: Endpoint<Message>, closeMode: CloseMode): void {
     for (const end of owner.links.slice()) {
       const { other } = end;
       const isOpen = other === undefined || this.#paths.isOpen(owner.address, other.owner.address);
@@ -172,7 +172,7 @@ export class Tcp<Message> {
         // A relay sends nothing of its own, so only a TCP keepalive can reveal the crash to it.
         if (other.meeting !== undefined)
           this.queue.schedule(new SimEvent("keep-alive", other.owner, other), this.queue.now + keepAliveMs);
-      } else if (end.socket === "open" && farewell === "reset") {
+      } else if (end.socket === "open" && closeMode === "reset") {
         this.#transmit(end, new SimEvent<Message>("down", other!.owner, other, undefined, "reset"));
         end.isSettled = true;
       } else if (end.socket === "open" && !end.hasEnded) this.#sendFin(end);

@@ -13,7 +13,7 @@
 import { progressBytes } from "../core/effects.js";
 import type { Address } from "../core/model/address.js";
 import { type LinkEnd, SimEvent } from "./link-ends.js";
-import { type Parcel, Pipe } from "./pipe.js";
+import { Pipe, type PipeItem } from "./pipe.js";
 import type { EventQueue } from "./queue.js";
 import { ReceiveBuffers } from "./receive-buffers.js";
 
@@ -36,7 +36,7 @@ const stepMs = 50;
 /** If packets wait longer than this, the network does not count as calm. */
 const lateMs = 500;
 
-type LinkParcel<Message> = Parcel<LinkEnd<Message>, SimEvent<Message>>;
+type LinkParcel<Message> = PipeItem<LinkEnd<Message>, SimEvent<Message>>;
 type LinkPipe<Message> = Pipe<LinkEnd<Message>, SimEvent<Message>>;
 
 /** All bandwidth limits of a network. */
@@ -90,8 +90,8 @@ export class Uplinks<Message> {
       pipe.setPace(now, pipe === end.pipe ? this.#linkPace(end) : this.#peerPace(end));
       // Queued data was sliced for the old speed. On a slower link each slice would mean seconds of silence, so split
       // them.
-      for (const sender of pipe.split((parcel) => this.#inSteps(parcel)))
-        sender.backlog = sender.backlog?.flatMap((parcel) => this.#inSteps(parcel));
+      for (const sender of pipe.split((item) => this.#inSteps(item)))
+        sender.backlog = sender.backlog?.flatMap((item) => this.#inSteps(item));
       this.#await(pipe, end);
     }
   }
@@ -101,11 +101,11 @@ export class Uplinks<Message> {
     this.#incoming.set(address, bytesPerS);
   }
 
-  #inSteps(parcel: LinkParcel<Message>): LinkParcel<Message>[] {
-    const { end } = parcel;
-    const slices = this.takeSlices(end, parcel.event);
+  #inSteps(item: LinkParcel<Message>): LinkParcel<Message>[] {
+    const { end } = item;
+    const slices = this.takeSlices(end, item.event);
     if (end.sureLeft > 0) end.sureLeft += slices.length;
-    return [...slices.map((event) => ({ ...parcel, event })), parcel];
+    return [...slices.map((event) => ({ ...item, event })), item];
   }
 
   /** Takes most of the bytes from a large event. They travel ahead of it, so that the other side sees them arrive. */
@@ -220,12 +220,12 @@ export class Uplinks<Message> {
   }
 
   #shift(pipe: LinkPipe<Message>, now: number): LinkParcel<Message> | undefined {
-    const parcel = pipe.shift(now);
-    if (parcel !== undefined && now - parcel.since > lateMs) {
+    const item = pipe.shift(now);
+    if (item !== undefined && now - item.since > lateMs) {
       this.lateAt = now;
-      this.late.add(parcel.end.owner.address);
+      this.late.add(item.end.owner.address);
     }
-    return parcel;
+    return item;
   }
 
   /** Schedules an event for the moment when the first item of a buffer has been transmitted. */

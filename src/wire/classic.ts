@@ -2,9 +2,9 @@
  * The classic text protocol: bytes ⇄ {@link ClassicMessage}. Reading never throws, and never holds many bytes.
  *
  * Writing is exact, because other programs compare these texts and their hashes. Reading is tolerant. The texts have no
- * length and no terminator: the original takes each read as one message, but TCP can split and join them. So a {@link
- * ClassicReader} decides in three steps: at each chunk, what no further byte can change; after a quiet moment, what is
- * complete; at the end of the connection, the rest. `classic/requests.ts` says how messages are told apart.
+ * length and no terminator: the original takes each read as one message, but TCP can split and join them. So a
+ * {@link ClassicReader} decides in three steps: at each chunk, what no further byte can change; after a quiet moment,
+ * what is complete; at the end of the connection, the rest. `classic/requests.ts` says how messages are told apart.
  */
 
 import { type ClassicMessage, ipField } from "../core/classic.js";

@@ -43,7 +43,7 @@ function deathsAmong(
   );
   run.toEnd();
   expect(run.report().violations).toEqual([]);
-  const harmful = new Set(run.lives.filter(({ misdeed }) => misdeed !== undefined).map(({ number }) => number));
+  const harmful = new Set(run.processes.filter(({ misdeed }) => misdeed !== undefined).map(({ number }) => number));
   expect(harmful.size).toBeGreaterThan(0);
   return { deaths: deaths.filter(({ peer }) => !harmful.has(peer)), suspicions };
 }

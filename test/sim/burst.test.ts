@@ -29,7 +29,7 @@ test.each([
     );
     run.toEnd();
     expect(run.report().violations).toEqual([]);
-    for (const { core } of run.lives.slice(1)) expect(core.counters).toMatchObject({ delivered: 300, gaps: 0 });
+    for (const { core } of run.processes.slice(1)) expect(core.counters).toMatchObject({ delivered: 300, gaps: 0 });
   },
 );
 

@@ -164,17 +164,19 @@ describe("faults", () => {
     });
     const run = new ScenarioRun(away, { trace: (line) => lines.push(line) });
     run.to(70_000);
-    const third = run.lives[2]!;
+    const third = run.processes[2]!;
     expect(third.process.frozen).toBe(true);
-    const before = third.had.get(`${run.lives[0]!.id}/${run.lives[0]!.epoch}`)!.size;
+    const before = third.received.get(`${run.processes[0]!.id}/${run.processes[0]!.epoch}`)!.size;
     expect(lines.some((line) => line.event === "dead" && line.subject === third.id)).toBe(true);
     run.toEnd();
     expect(run.report().violations).toEqual([]);
-    expect(run.lives).toHaveLength(6);
+    expect(run.processes).toHaveLength(6);
     // Nothing of what it had came again, and all of what it had missed came.
     expect(before).toBeLessThan(40);
-    expect(third.had.get(`${run.lives[0]!.id}/${run.lives[0]!.epoch}`)!.size).toBe(run.lives[0]!.published);
-    expect(run.lives[0]!.core.peer(third.id)?.status).toBe("alive");
+    expect(third.received.get(`${run.processes[0]!.id}/${run.processes[0]!.epoch}`)!.size).toBe(
+      run.processes[0]!.published,
+    );
+    expect(run.processes[0]!.core.peer(third.id)?.status).toBe("alive");
   });
 
   test("redial: whoever is dialed again has one neighbor of that name, not two", () => {
@@ -185,7 +187,7 @@ describe("faults", () => {
     for (const run of [plain, twice]) {
       while (!run.isOver) {
         run.step();
-        for (const life of run.lives) {
+        for (const life of run.processes) {
           const ids = life.core.neighbors().map(({ id }) => id);
           expect(new Set(ids).size).toBe(ids.length);
           most = Math.max(most, life.process.core.core.neighbors().length);

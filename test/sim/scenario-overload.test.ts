@@ -27,8 +27,8 @@ describe("the judge of a run with processors", () => {
   function afterDeath(parts: ScenarioParts): string[] {
     const run = new ScenarioRun(scenario({ ...small, ...parts }));
     run.to(10_000);
-    const [observer, subject] = run.lives;
-    run.owner.told(observer!, { type: "dead", peer: subject!.core.peer(subject!.id) } as never);
+    const [observer, subject] = run.processes;
+    run.owner.onEvent(observer!, { type: "dead", peer: subject!.core.peer(subject!.id) } as never);
     return run.violations.map(({ promise }) => promise);
   }
 

@@ -83,7 +83,7 @@ describe("a scenario", () => {
   test("names peers by their numbers", () => {
     const run = new ScenarioRun(scenario({ peers: 4, forMs: 5_000, steps: [at(2_000, crash(these(2, 3)))] }));
     run.to(3_000);
-    expect(run.lives.map(({ number, isUp }) => [number, isUp])).toEqual([
+    expect(run.processes.map(({ number, isUp }) => [number, isUp])).toEqual([
       [1, true],
       [2, false],
       [3, false],
@@ -96,7 +96,7 @@ describe("the judge", () => {
   test("finds that a message comes twice, and tells both lines", () => {
     const run = new ScenarioRun(scenario({ peers: 3, forMs: 5_000 }));
     run.to(3_000);
-    const life = run.lives[0]!;
+    const life = run.processes[0]!;
     const [envelope] = life.core.retained("any")[0]!.messages;
     run.owner.arrived(life, envelope!, 1);
     expect(run.report().violations).toMatchObject([

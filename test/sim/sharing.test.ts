@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { Life } from "../../src/sim/scenario/life.js";
+import type { MapWorkload } from "../../src/sim/scenario/map-workload.js";
 import { ScenarioRun } from "../../src/sim/scenario/run.js";
 import { scenario } from "../../src/sim/scenario/scenario.js";
-import type { Sharing } from "../../src/sim/scenario/sharing.js";
+import type { SimulatedPeer } from "../../src/sim/scenario/simulated-peer.js";
 import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 
 const shared = scenario({ peers: 5, forMs: 15_000, workload: { everyMs: 0, shareEveryMs: 50 } });
@@ -21,11 +21,11 @@ describe("shared maps and questions in a scenario", () => {
   });
 
   test("are found to be broken: a value that one peer alone holds, a ghost, a question without an end", () => {
-    const found = (spoil: (one: Life, sharing: Sharing) => void) => {
+    const found = (spoil: (one: SimulatedPeer, sharing: MapWorkload) => void) => {
       const run = new ScenarioRun({ ...shared, workload: { ...shared.workload, shareEveryMs: 0 } });
       run.to(5_000);
-      spoil(run.lives[0]!, run.sharing);
-      return run.sharing.violation(run.at + 20_000, run.lives, 0)?.promise;
+      spoil(run.processes[0]!, run.sharing);
+      return run.sharing.violation(run.at + 20_000, run.processes, 0)?.promise;
     };
     const entry = { map: "shared", key: "a", value: new Uint8Array(1) };
     expect(found(() => {})).toBeUndefined();
@@ -35,6 +35,6 @@ describe("shared maps and questions in a scenario", () => {
     expect(found((one) => one.call((core, now) => core.setEntry(now, { kind: "presence", ...entry })))).toBe(
       "presence is true",
     );
-    expect(found((one, sharing) => sharing.asking.ask(5_000, one, one))).toBe("questions are answered");
+    expect(found((one, sharing) => sharing.requests.ask(5_000, one, one))).toBe("questions are answered");
   });
 });

@@ -11,7 +11,7 @@ import type { PeerEvent } from "../../src/core/peer-events.js";
 import { sample } from "../../src/core/random.js";
 import type { PeerEffects } from "../../src/core/wiring/components.js";
 import { virtualClassicSide } from "../../src/sim/classic-side.js";
-import { ShiftedCore } from "../../src/sim/scenario/shifted-core.js";
+import { SkewedCore } from "../../src/sim/scenario/skewed-core.js";
 import { addressOf, randomId } from "./numbered.js";
 import { type Member, World, type WorldOptions } from "./world.js";
 
@@ -151,7 +151,7 @@ export class PeerWorld extends World<TestPeer> {
     const arrived: string[] = [];
     const ordered: string[] = [];
     let effects!: PeerEffects;
-    const shifted = this.launch<ShiftedCore, PeerEvent>(address, (given, random) => {
+    const shifted = this.launch<SkewedCore, PeerEvent>(address, (given, random) => {
       effects = {
         dial: (to, dialect) => given.dial(to, dialect),
         send: (link, message) => given.send(link, message),
@@ -162,7 +162,7 @@ export class PeerWorld extends World<TestPeer> {
         ordered: ({ messages }) => ordered.push(...messages.map(keyOf)),
       };
       const self = { contact: { id, address }, epoch, network };
-      return new ShiftedCore(new PeerCore(self, peerConfig(tuning), virtualClassicSide, random, effects), aheadMs);
+      return new SkewedCore(new PeerCore(self, peerConfig(tuning), virtualClassicSide, random, effects), aheadMs);
     });
     const clock = shifted.core;
     const call: TestPeer["call"] = (input) => shifted.call(({ core }, now) => input(core, now + clock.aheadMs));

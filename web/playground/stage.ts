@@ -99,7 +99,7 @@ export class LiveStage implements Stage {
 
   get duplicates(): number {
     let sum = 0;
-    for (const { core } of this.#run.lives) sum += core.counters.duplicates;
+    for (const { core } of this.#run.processes) sum += core.counters.duplicates;
     return sum;
   }
 

@@ -7,13 +7,13 @@ import type { Machine } from "../processors/machine.js";
 import type { AnyMessage } from "../virtual-peer.js";
 import { entryOf } from "./entry-of.js";
 import { latencyDraw } from "./latency.js";
-import type { Life } from "./life.js";
 import { Overrides } from "./overrides.js";
 import type { Population, State } from "./population.js";
 import type { Bandwidth, Fault, LatencyModel, Scenario, Who } from "./scenario.js";
+import type { SimulatedPeer } from "./simulated-peer.js";
 
 /** From this loss rate on, a peer may seem unresponsive to the others. */
-const deafeningRate = 0.2;
+const unresponsiveLossRate = 0.2;
 /** Up to this bandwidth, answers wait for seconds behind other data. */
 const narrowBytesPerS = 100_000;
 /** Up to this loss rate, the network counts as fault-free. */
@@ -28,7 +28,7 @@ export interface FaultsWorld {
   readonly at: number;
   /** A random number from 0 to `limit - 1`. */
   below(limit: number): number;
-  publish(life: Life, bytes: number): void;
+  publish(peer: SimulatedPeer, bytes: number): void;
   /** @param chosen - the affected peers. Empty for faults of the whole network */
   trace(fault: Fault, chosen: ChosenNumbers): void;
 }
@@ -42,9 +42,9 @@ export interface ChosenNumbers {
 
 /** The affected peers. Undefined for faults of the whole network. */
 interface Chosen {
-  readonly peers: readonly Life[] | undefined;
+  readonly peers: readonly SimulatedPeer[] | undefined;
   /** For faults in one direction: the peers at the other end. */
-  readonly to: readonly Life[] | undefined;
+  readonly to: readonly SimulatedPeer[] | undefined;
 }
 
 /** Conditions for the peers of a fault. For example, a frozen peer can't leave. */
@@ -66,17 +66,17 @@ export class Faults {
   /** When and how each active fault ends. */
   #ends: { readonly at: number; readonly end: () => void }[] = [];
   /** Number of current faults of the whole network, or of paths in it. */
-  #wrongs = 0;
+  #activeFaults = 0;
   readonly #latencies: Overrides<LatencyModel>;
   readonly #losses: Overrides<number>;
   /** By receiver. */
   readonly #incomingLosses = new Map<Address, Overrides<number>>();
   /** By sender. The key undefined is for all peers without limits of their own. */
   readonly #bandwidths = new Map<Address | undefined, Overrides<Bandwidth | undefined>>();
-  readonly #costs = new Map<Life, Overrides<number>>();
+  readonly #costs = new Map<SimulatedPeer, Overrides<number>>();
   readonly #programs = new Map<Machine, Overrides<number>>();
   /** One side of the partition. Empty without a partition. */
-  readonly #parts: Overrides<readonly Life[]>;
+  readonly #parts: Overrides<readonly SimulatedPeer[]>;
   #isCut = false;
   /** When the last fault ended, in milliseconds since 1970. */
   #disturbedAt: number;
@@ -88,7 +88,7 @@ export class Faults {
     const { latency, lossRate, bandwidth } = scenario.network;
     this.#latencies = new Overrides(latency, (model) => network.setLatencyDraw(latencyDraw(model)));
     this.#losses = new Overrides(lossRate, (rate) => network.setLoss(rate));
-    this.#parts = new Overrides<readonly Life[]>([], (part) => network.partition([addressesOf(part)]));
+    this.#parts = new Overrides<readonly SimulatedPeer[]>([], (part) => network.partition([addressesOf(part)]));
     network.setLatencyDraw(latencyDraw(latency));
     if (bandwidth !== undefined) network.setBandwidth(bandwidth);
   }
@@ -101,7 +101,7 @@ export class Faults {
   /** Since when the network has had no fault, in milliseconds since 1970. */
   get calmSince(): number {
     const { network, scenario } = this.#world;
-    if (this.#isSplit || this.#wrongs > 0 || scenario.network.lossRate > calmLossRate) return network.now;
+    if (this.#isSplit || this.#activeFaults > 0 || scenario.network.lossRate > calmLossRate) return network.now;
     return Math.max(this.#disturbedAt, network.lateAt);
   }
 
@@ -157,48 +157,48 @@ export class Faults {
     const chosen = peers ?? [];
     switch (fault.do) {
       case "crash":
-        for (const life of chosen) this.#crash(life);
+        for (const peer of chosen) this.#crash(peer);
         break;
       case "restart":
         population.restart(fault);
         break;
       case "freeze":
-        for (const life of chosen) {
-          life.process.freeze();
-          this.#disturb(life, fault.forMs, () => life.process.thaw());
+        for (const peer of chosen) {
+          peer.process.freeze();
+          this.#disturb(peer, fault.forMs, () => peer.process.thaw());
         }
         break;
       case "suspend":
-        for (const life of chosen) {
-          network.suspend(life.address);
+        for (const peer of chosen) {
+          network.suspend(peer.address);
           // Another process may listen at this address by then.
-          this.#disturb(life, fault.forMs, () => life.process.alive && network.resume(life.address));
+          this.#disturb(peer, fault.forMs, () => peer.process.alive && network.resume(peer.address));
         }
         break;
       case "slow":
-        for (const life of chosen) {
+        for (const peer of chosen) {
           // A peer that answers late seems unresponsive.
-          life.wasDeafened = true;
+          peer.wasUnresponsive = true;
           const costs = entryOf(
             this.#costs,
-            life,
-            () => new Overrides<number>(0, (cost) => life.process.setCost(cost)),
+            peer,
+            () => new Overrides<number>(0, (cost) => peer.process.setCost(cost)),
           );
-          this.#disturb(life, fault.forMs, costs.begin(fault.msPerInput));
+          this.#disturb(peer, fault.forMs, costs.begin(fault.msPerInput));
         }
         break;
       case "overload":
-        this.#overload(peers ?? population.lives, fault.programs, fault.forMs);
+        this.#overload(peers ?? population.processes, fault.programs, fault.forMs);
         break;
       case "jump":
-        for (const life of chosen) life.jump(fault.byMs);
+        for (const peer of chosen) peer.jump(fault.byMs);
         break;
       case "partition":
         this.#split(chosen, fault.forMs);
         break;
       case "cut":
         forEachWay(chosen, to ?? [], (one, other) => {
-          other.wasDeafened = true;
+          other.wasUnresponsive = true;
           network.cut(one.address, other.address);
         });
         this.#isCut = true;
@@ -222,29 +222,29 @@ export class Faults {
         this.#narrow(fault, peers);
         break;
       case "reset":
-        for (const life of chosen) network.resetLinks(life.address);
+        for (const peer of chosen) network.resetLinks(peer.address);
         break;
       case "redial":
-        for (const life of chosen) life.redial();
+        for (const peer of chosen) peer.redial();
         break;
       case "join":
         for (let i = 0; i < fault.count; i++) population.start();
         break;
       case "leave":
-        for (const life of chosen) this.#leave(life);
+        for (const peer of chosen) this.#leave(peer);
         break;
       case "publish":
-        for (const life of chosen) {
-          for (let i = 0; i < fault.messages; i++) this.#world.publish(life, fault.bytes);
+        for (const peer of chosen) {
+          for (let i = 0; i < fault.messages; i++) this.#world.publish(peer, fault.bytes);
         }
         break;
       case "tag":
-        for (const life of chosen) {
-          life.call((core, now) => core.setProfile(now, { tags: { turn: String(this.#world.below(1_000_000)) } }));
+        for (const peer of chosen) {
+          peer.call((core, now) => core.setProfile(now, { tags: { turn: String(this.#world.below(1_000_000)) } }));
         }
         break;
       case "corrupt":
-        for (const life of chosen) life.misdeed = fault.misdeed;
+        for (const peer of chosen) peer.misdeed = fault.misdeed;
         break;
     }
   }
@@ -254,38 +254,38 @@ export class Faults {
   }
 
   /** Marks one peer as disturbed for some time. */
-  #disturb(life: Life, forMs: number, end: () => void): void {
-    life.disturb();
+  #disturb(peer: SimulatedPeer, forMs: number, end: () => void): void {
+    peer.disturb();
     this.#later(forMs, () => {
       end();
-      life.settle(this.#world.network.now);
+      peer.settle(this.#world.network.now);
     });
   }
 
   /** Marks the network as disturbed for some time. */
   #disturbAll(forMs: number, end: () => void): void {
-    this.#wrongs++;
+    this.#activeFaults++;
     this.#later(forMs, () => {
-      this.#wrongs--;
+      this.#activeFaults--;
       this.#disturbedAt = this.#world.network.now;
       end();
     });
   }
 
   /** Kills a peer. If its machine was suspended, this also resumes it, so that the next process there can run. */
-  #crash(life: Life): void {
-    life.process.crash();
-    this.#world.network.resume(life.address);
+  #crash(peer: SimulatedPeer): void {
+    peer.process.crash();
+    this.#world.network.resume(peer.address);
   }
 
-  #overload(lives: readonly Life[], programs: number, forMs: number): void {
-    for (const machine of new Set(lives.map(({ process }) => process.work!.machine))) {
+  #overload(processes: readonly SimulatedPeer[], programs: number, forMs: number): void {
+    for (const machine of new Set(processes.map(({ process }) => process.work!.machine))) {
       const apply = (count: number) => this.#world.network.setPrograms(machine, count);
       this.#later(forMs, entryOf(this.#programs, machine, () => new Overrides<number>(0, apply)).begin(programs));
     }
   }
 
-  #split(part: readonly Life[], forMs: number | undefined): void {
+  #split(part: readonly SimulatedPeer[], forMs: number | undefined): void {
     if (forMs === undefined) {
       this.#parts.replace(part);
       return;
@@ -313,17 +313,17 @@ export class Faults {
     });
   }
 
-  #clog(peers: readonly Life[], to: readonly Life[] | undefined, forMs: number): void {
+  #clog(peers: readonly SimulatedPeer[], to: readonly SimulatedPeer[] | undefined, forMs: number): void {
     const { network } = this.#world;
-    for (const life of to ?? peers) life.wasDeafened = true;
+    for (const peer of to ?? peers) peer.wasUnresponsive = true;
     if (to === undefined) network.clog(addressesOf(peers), forMs);
     else forEachWay(peers, to, (one, other) => network.clogWay(one.address, other.address, forMs));
     this.#disturbAll(forMs, () => {});
   }
 
-  #lose(rate: number, victims: readonly Life[] | undefined, forMs: number): void {
+  #lose(rate: number, victims: readonly SimulatedPeer[] | undefined, forMs: number): void {
     const { network, population } = this.#world;
-    if (rate >= deafeningRate) for (const life of victims ?? population.lives) life.wasDeafened = true;
+    if (rate >= unresponsiveLossRate) for (const peer of victims ?? population.processes) peer.wasUnresponsive = true;
     if (victims === undefined) {
       this.#disturbAll(forMs, this.#losses.begin(rate));
       return;
@@ -339,11 +339,11 @@ export class Faults {
 
   #narrow(
     { forMs, linkBytesPerS, peerBytesPerS }: Extract<Fault, { do: "bandwidth" }>,
-    who: readonly Life[] | undefined,
+    who: readonly SimulatedPeer[] | undefined,
   ): void {
     const { network, scenario, population } = this.#world;
     const least = Math.min(linkBytesPerS ?? Number.POSITIVE_INFINITY, peerBytesPerS ?? Number.POSITIVE_INFINITY);
-    if (least <= narrowBytesPerS) for (const life of who ?? population.lives) life.wasDeafened = true;
+    if (least <= narrowBytesPerS) for (const peer of who ?? population.processes) peer.wasUnresponsive = true;
     const ends = (who === undefined ? [undefined] : addressesOf(who)).map((of) => {
       const otherwise = of === undefined ? scenario.network.bandwidth : undefined;
       const apply = (limits: Bandwidth | undefined) =>
@@ -356,21 +356,25 @@ export class Faults {
     });
   }
 
-  #leave(life: Life): void {
-    life.call((core, now) => core.leave(now));
-    life.hasLeft = true;
-    this.#later(1_000, () => life.process.crash("end"));
+  #leave(peer: SimulatedPeer): void {
+    peer.call((core, now) => core.leave(now));
+    peer.hasLeft = true;
+    this.#later(1_000, () => peer.process.crash("end"));
   }
 }
 
-function addressesOf(lives: readonly Life[]): Address[] {
-  return lives.map(({ address }) => address);
+function addressesOf(processes: readonly SimulatedPeer[]): Address[] {
+  return processes.map(({ address }) => address);
 }
 
-function numbersOf(lives: readonly Life[]): number[] {
-  return lives.map(({ number }) => number);
+function numbersOf(processes: readonly SimulatedPeer[]): number[] {
+  return processes.map(({ number }) => number);
 }
 
-function forEachWay(from: readonly Life[], to: readonly Life[], call: (one: Life, other: Life) => void): void {
+function forEachWay(
+  from: readonly SimulatedPeer[],
+  to: readonly SimulatedPeer[],
+  call: (one: SimulatedPeer, other: SimulatedPeer) => void,
+): void {
   for (const one of from) for (const other of to) if (one !== other) call(one, other);
 }

@@ -6,8 +6,8 @@ import { type PeerId, parsePeerId } from "../../core/model/identity.js";
 import { type Random, sample, seededRandom } from "../../core/random.js";
 import type { VirtualNetwork } from "../network.js";
 import type { AnyMessage } from "../virtual-peer.js";
-import { Life, type LifeOwner } from "./life.js";
 import type { Fault, Who } from "./scenario.js";
+import { type PeerListener, SimulatedPeer } from "./simulated-peer.js";
 
 /** A peer that starts again. */
 interface Identity {
@@ -27,12 +27,12 @@ const entrancesMax = 3;
 /** All peers of one run. */
 export class Population {
   /** All processes of peers so far, in order of their start. */
-  readonly lives: Life[] = [];
+  readonly processes: SimulatedPeer[] = [];
   readonly seeds: Address[] = [];
   readonly #network: VirtualNetwork<AnyMessage>;
   readonly #config: PeerConfig;
   readonly #random: Random;
-  readonly #owner: LifeOwner;
+  readonly #owner: PeerListener;
   readonly #started: (number: number, fields: object) => void;
   #numbers = 0;
   #addresses = 0;
@@ -44,7 +44,7 @@ export class Population {
     network: VirtualNetwork<AnyMessage>,
     config: PeerConfig,
     random: Random,
-    owner: LifeOwner,
+    owner: PeerListener,
     started: (number: number, fields: object) => void,
   ) {
     this.#network = network;
@@ -55,41 +55,41 @@ export class Population {
   }
 
   /** Peers that run, are not frozen, and are honest. */
-  running(): Life[] {
-    return this.lives.filter(({ isHonest, process }) => isHonest && !process.frozen);
+  running(): SimulatedPeer[] {
+    return this.processes.filter(({ isHonest, process }) => isHonest && !process.frozen);
   }
 
   /** Draws running peers for a fault, frozen or not, but not `except`. Marks them as disturbed now. */
-  chosen(who: Who, state?: State, except?: Life): Life[] {
+  chosen(who: Who, state?: State, except?: SimulatedPeer): SimulatedPeer[] {
     const chosen = this.draw(who, state, except);
-    for (const life of chosen) life.calmSince = Math.max(life.calmSince, this.#network.now);
+    for (const peer of chosen) peer.calmSince = Math.max(peer.calmSince, this.#network.now);
     return chosen;
   }
 
   /** Like {@link chosen}, but does not mark the peers as disturbed. */
-  draw(who: Who, state?: State, except?: Life): Life[] {
-    const possible = this.lives.filter((life) => {
-      if (!life.isUp || life === except) return false;
-      return state === "awake" ? !life.process.frozen : state === "honest" ? life.isHonest : true;
+  draw(who: Who, state?: State, except?: SimulatedPeer): SimulatedPeer[] {
+    const possible = this.processes.filter((peer) => {
+      if (!peer.isUp || peer === except) return false;
+      return state === "awake" ? !peer.process.frozen : state === "honest" ? peer.isHonest : true;
     });
     return this.#drawn(who, possible);
   }
 
-  #drawn(who: Who, possible: readonly Life[]): Life[] {
+  #drawn(who: Who, possible: readonly SimulatedPeer[]): SimulatedPeer[] {
     if ("peers" in who) return possible.filter(({ number }) => who.peers.includes(number));
     return sample(this.#random, possible, "count" in who ? who.count : Math.round(who.share * possible.length));
   }
 
   /** Starts ended peers again, up to `count`. */
   restart({ count, identity, address, clockBackMs }: Extract<Fault, { do: "restart" }>): void {
-    const last = new Map<number, Life>();
-    for (const life of this.lives) last.set(life.number, life);
+    const last = new Map<number, SimulatedPeer>();
+    for (const peer of this.processes) last.set(peer.number, peer);
     const ended = [...last.values()].filter(({ isUp, process }) => !isUp && !process.alive);
-    for (const life of sample(this.#random, ended, count)) {
+    for (const peer of sample(this.#random, ended, count)) {
       this.start({
-        number: life.number,
-        id: identity === "same" ? life.id : this.newId(),
-        address: address === "same" ? life.address : this.#newAddress(),
+        number: peer.number,
+        id: identity === "same" ? peer.id : this.newId(),
+        address: address === "same" ? peer.address : this.#newAddress(),
         aheadMs: -clockBackMs,
       });
     }
@@ -100,7 +100,7 @@ export class Population {
     const address = as?.address ?? this.#newAddress();
     const { number, id, aheadMs } = as ?? { number: ++this.#numbers, id: this.newId(), aheadMs: 0 };
     const others = this.seeds.length > 0 ? [] : sample(this.#random, this.#dialable(), entrancesMax);
-    const entrances = others.map((life) => life.address);
+    const entrances = others.map((peer) => peer.address);
     const random = seededRandom(this.#random.below(0x1_0000_0000));
     this.#started(number, { id, address });
     const { seeds } = this;
@@ -118,19 +118,19 @@ export class Population {
       testsAddress: this.undialableShare > 0,
     };
     if (this.#isUndialable(number)) network.setUndialable(address, number % 4 < 2 ? "drop" : "refuse");
-    const life = new Life(start, this.#owner);
+    const peer = new SimulatedPeer(start, this.#owner);
     // Flap damping at other peers survives this peer's restart, so the new process inherits the flag.
-    life.wasDeafened = this.lives.some((earlier) => earlier.id === id && earlier.wasDeafened);
-    this.lives.push(life);
+    peer.wasUnresponsive = this.processes.some((earlier) => earlier.id === id && earlier.wasUnresponsive);
+    this.processes.push(peer);
   }
 
   /** Peers that can't be dialed need one that can. If none is left, this starts one. */
   keepDialable(): void {
-    const isMissing = () => this.lives.every(({ isHonest, number }) => !isHonest || this.#isUndialable(number));
+    const isMissing = () => this.processes.every(({ isHonest, number }) => !isHonest || this.#isUndialable(number));
     while (this.undialableShare > 0 && isMissing()) this.start();
   }
 
-  #dialable(): Life[] {
+  #dialable(): SimulatedPeer[] {
     return this.running().filter(({ number }) => !this.#isUndialable(number));
   }
 

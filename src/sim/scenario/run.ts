@@ -14,14 +14,14 @@ import { fieldsOf, type TraceLine, type TraceWriter } from "../trace/trace-lines
 import type { AnyMessage } from "../virtual-peer.js";
 import { entryOf } from "./entry-of.js";
 import { Faults, type FaultsWorld } from "./faults.js";
-import { type Life, type LifeKey, type LifeOwner, lifeKeyOf } from "./life.js";
+import { Judge, type JudgeWorld, type PromiseName, type Violation } from "./guarantees.js";
+import { MapWorkload } from "./map-workload.js";
+import { OverloadMonitor, type WorkReport } from "./overload-monitor.js";
 import { Population } from "./population.js";
-import { Judge, type JudgeWorld, type PromiseName, type Violation } from "./promises.js";
 import { type Scenario, type Step, scenario } from "./scenario.js";
-import { Sharing } from "./sharing.js";
-import { Strain, type WorkReport } from "./strain.js";
+import { type PeerListener, type ProcessKey, processKeyOf, type SimulatedPeer } from "./simulated-peer.js";
 import { warnOfUnknownFields } from "./unknown-fields.js";
-import { Unretained } from "./unretained.js";
+import { UnretainedWorkload } from "./unretained-workload.js";
 
 /** The spread of a published message. */
 export interface Coverage {
@@ -107,32 +107,32 @@ export class ScenarioRun implements JudgeWorld {
   readonly #config: PeerConfig;
   readonly #judge: Judge;
   /** Shared maps, and requests between peers. */
-  readonly sharing: Sharing;
+  readonly sharing: MapWorkload;
   /** Subscriptions, and messages with `retain: false`. */
-  readonly unretained: Unretained;
+  readonly unretained: UnretainedWorkload;
   /** Undefined unless CPU time is simulated. */
-  readonly strain: Strain | undefined;
+  readonly overloadMonitor: OverloadMonitor | undefined;
   readonly #population: Population;
   /** The spread of each message, in order of publication. */
   readonly #coverage: Coverage[] = [];
   /** The same by publisher and sequence number. */
-  readonly #coverageOf = new Map<LifeKey, Map<number, Coverage>>();
+  readonly #coverageOf = new Map<ProcessKey, Map<number, Coverage>>();
   /** Receives the events of all peers. */
-  readonly owner: LifeOwner = {
-    arrived: (life, envelope, round) => {
-      this.#judge.arrived(life, envelope);
-      const coverage = this.#coverageOf.get(lifeKeyOf(envelope))?.get(envelope.seq);
+  readonly owner: PeerListener = {
+    arrived: (peer, envelope, round) => {
+      this.#judge.arrived(peer, envelope);
+      const coverage = this.#coverageOf.get(processKeyOf(envelope))?.get(envelope.seq);
       if (coverage !== undefined) {
-        if (life.startedAt - originMs <= coverage.publishedAt) coverage.reachedMs.push(this.at - coverage.publishedAt);
+        if (peer.startedAt - originMs <= coverage.publishedAt) coverage.reachedMs.push(this.at - coverage.publishedAt);
         coverage.lastHop = Math.max(coverage.lastHop, round);
       }
       if (this.#options.trace === undefined) return;
-      this.#trace(life.number, "arrived", { origin: envelope.origin, epoch: envelope.epoch, seq: envelope.seq, round });
+      this.#trace(peer.number, "arrived", { origin: envelope.origin, epoch: envelope.epoch, seq: envelope.seq, round });
     },
-    ordered: (life, envelope) => this.#judge.ordered(life, envelope),
+    ordered: (peer, envelope) => this.#judge.ordered(peer, envelope),
     readsWorkload: () => !this.scenario.workload.unretainedEveryMs,
-    unretained: (life, batch) => this.unretained.arrived(life, batch),
-    told: (life, event) => this.#told(life, event),
+    unretained: (peer, batch) => this.unretained.arrived(peer, batch),
+    onEvent: (peer, event) => this.#onEvent(peer, event),
   };
   readonly #faults: Faults;
   #steps: readonly Step[];
@@ -145,7 +145,7 @@ export class ScenarioRun implements JudgeWorld {
   #token = 0;
   #flooded = 0;
   /** Messages of the workload so far. */
-  #talked = 0;
+  #publishedCount = 0;
   /** Deliveries at the last call of {@link #isFlowing}. */
   #delivered = 0;
   #endAt: number;
@@ -173,10 +173,10 @@ export class ScenarioRun implements JudgeWorld {
       travelled: sinceStart(travelled),
       departed: sinceStart(departed),
     });
-    this.sharing = new Sharing(randomSeed, this);
-    this.unretained = new Unretained(randomSeed, this);
+    this.sharing = new MapWorkload(randomSeed, this);
+    this.unretained = new UnretainedWorkload(randomSeed, this);
     this.#unretainedAt = scenario.workload.unretainedEveryMs || Number.POSITIVE_INFINITY;
-    this.strain = scenario.processors && new Strain(this, this.#config);
+    this.overloadMonitor = scenario.processors && new OverloadMonitor(this, this.#config);
     this.#judge = new Judge(this, this.#config, options.promises);
     this.#steps = scenario.steps;
     this.#endAt = scenario.forMs + scenario.calmMs;
@@ -211,8 +211,8 @@ export class ScenarioRun implements JudgeWorld {
   }
 
   /** All processes of peers so far, in order of their start. */
-  get lives(): readonly Life[] {
-    return this.#population.lives;
+  get processes(): readonly SimulatedPeer[] {
+    return this.#population.processes;
   }
 
   /** Virtual milliseconds since the start of the run. */
@@ -230,7 +230,7 @@ export class ScenarioRun implements JudgeWorld {
   }
 
   get calmSince(): number {
-    return Math.max(this.#faults.calmSince, this.strain?.laggedAt ?? 0);
+    return Math.max(this.#faults.calmSince, this.overloadMonitor?.laggedAt ?? 0);
   }
 
   get faultlessSince(): number {
@@ -243,7 +243,7 @@ export class ScenarioRun implements JudgeWorld {
       this.#doDue();
       const next = Math.min(at, this.#endAt, this.#nextDue(), this.at + stepMs);
       this.network.run(Math.max(1, next - this.at));
-      this.strain?.watch();
+      this.overloadMonitor?.watch();
       this.#options.progress?.(this.at);
       if (this.at >= this.#endAt) this.#comeToEnd();
     }
@@ -258,7 +258,7 @@ export class ScenarioRun implements JudgeWorld {
     if (this.#endAt < latest) this.#endAt = Math.min(latest, this.#endAt + graceStepMs);
     else if (this.#shareAt < Number.POSITIVE_INFINITY) {
       this.#shareAt = Number.POSITIVE_INFINITY;
-      const honest = this.lives.filter(({ isHonest }) => isHonest);
+      const honest = this.processes.filter(({ isHonest }) => isHonest);
       this.#endAt = this.sharing.askAll(this.at, honest);
     } else {
       this.#isOver = true;
@@ -271,7 +271,7 @@ export class ScenarioRun implements JudgeWorld {
     if (this.scenario.network.bandwidth === undefined) return false;
     const before = this.#delivered;
     this.#delivered = 0;
-    for (const { core } of this.lives) this.#delivered += core.counters.delivered;
+    for (const { core } of this.processes) this.#delivered += core.counters.delivered;
     return this.#delivered > before;
   }
 
@@ -294,9 +294,9 @@ export class ScenarioRun implements JudgeWorld {
   report(): ScenarioReport {
     let delivered = 0;
     let duplicates = 0;
-    for (const life of this.lives) {
-      delivered += life.core.counters.delivered;
-      duplicates += life.core.counters.duplicates;
+    for (const peer of this.processes) {
+      delivered += peer.core.counters.delivered;
+      duplicates += peer.core.counters.duplicates;
     }
     const coverage = this.#coverage;
     for (const one of coverage) one.reachedMs.sort((a, b) => a - b);
@@ -310,8 +310,8 @@ export class ScenarioRun implements JudgeWorld {
       flooded: this.#flooded,
       delivered,
       duplicates,
-      peers: this.lives.filter(({ isUp }) => isUp).length,
-      ...(this.strain && { work: this.strain.report() }),
+      peers: this.processes.filter(({ isUp }) => isUp).length,
+      ...(this.overloadMonitor && { work: this.overloadMonitor.report() }),
     };
   }
 
@@ -343,36 +343,36 @@ export class ScenarioRun implements JudgeWorld {
       this.#faults.endAll(hadMore);
     }
     if (this.#publishAt <= this.at) this.#talk();
-    this.sharing.asking.answer();
+    this.sharing.requests.answer();
     if (this.#shareAt <= this.at) this.#share();
     if (this.#unretainedAt <= this.at) this.#actUnretained();
     if (this.#misdeedAt <= this.at) {
       this.#misdeedAt += misdeedEveryMs;
-      const others = this.lives.filter(({ isUp }) => isUp);
-      for (const life of others)
-        if (life.misdeed !== undefined) life.misbehave(others, (bytes) => this.#flood(life, bytes));
+      const others = this.processes.filter(({ isUp }) => isUp);
+      for (const peer of others)
+        if (peer.misdeed !== undefined) peer.misbehave(others, (bytes) => this.#flood(peer, bytes));
     }
   }
 
   #talk(): void {
     const { everyMs, bytes, from, atOnceMax = 1, messagesMax = Number.POSITIVE_INFINITY } = this.scenario.workload;
     this.#publishAt += everyMs;
-    if (this.#talked >= messagesMax) return;
-    const speakers = this.#population.running();
+    if (this.#publishedCount >= messagesMax) return;
+    const publishers = this.#population.running();
     // No messages are published during the recovery period, so that earlier ones can arrive.
-    if (speakers.length === 0 || this.at >= this.scenario.forMs) return;
-    const speaker = from === "one" ? speakers[0]! : speakers[this.#random.below(speakers.length)]!;
+    if (publishers.length === 0 || this.at >= this.scenario.forMs) return;
+    const speaker = from === "one" ? publishers[0]! : publishers[this.#random.below(publishers.length)]!;
     // Now and then, a peer publishes several messages at once.
     const wanted = atOnceMax > 1 && this.#random.below(4) === 0 ? 1 + this.#random.below(atOnceMax) : 1;
-    const count = Math.min(messagesMax - this.#talked, wanted);
-    this.#talked += count;
+    const count = Math.min(messagesMax - this.#publishedCount, wanted);
+    this.#publishedCount += count;
     this.#publish(speaker, bytes, count);
   }
 
   #share(): void {
     this.#shareAt += this.scenario.workload.shareEveryMs!;
     const running = this.#population.running();
-    if (running.length > 0 && this.at < this.scenario.forMs) this.write(this.sharing.speak(this.at, running));
+    if (running.length > 0 && this.at < this.scenario.forMs) this.write(this.sharing.act(this.at, running));
   }
 
   #actUnretained(): void {
@@ -381,34 +381,34 @@ export class ScenarioRun implements JudgeWorld {
     if (running.length > 0 && this.at < this.scenario.forMs) this.unretained.act(running);
   }
 
-  #publish(life: Life, bytes: number, count = 1): void {
-    const peers = this.lives.filter(({ isUp }) => isUp).length;
-    const key = lifeKeyOf({ origin: life.id, epoch: life.epoch });
+  #publish(peer: SimulatedPeer, bytes: number, count = 1): void {
+    const peers = this.processes.filter(({ isUp }) => isUp).length;
+    const key = processKeyOf({ origin: peer.id, epoch: peer.epoch });
     for (let i = 0; i < count; i++) {
-      const coverage = { publishedAt: this.at, by: life.number, peers, reachedMs: [], lastHop: 0 };
+      const coverage = { publishedAt: this.at, by: peer.number, peers, reachedMs: [], lastHop: 0 };
       this.#coverage.push(coverage);
-      const seq = life.published + 1 + i;
+      const seq = peer.published + 1 + i;
       entryOf(this.#coverageOf, key, () => new Map<number, Coverage>()).set(seq, coverage);
     }
-    this.#send(life, bytes, count);
+    this.#send(peer, bytes, count);
   }
 
-  #flood(life: Life, bytes: number): void {
+  #flood(peer: SimulatedPeer, bytes: number): void {
     this.#flooded++;
-    this.#send(life, bytes, 1);
+    this.#send(peer, bytes, 1);
   }
 
-  #send(life: Life, bytes: number, count: number): void {
-    const { number, id, epoch } = life;
+  #send(peer: SimulatedPeer, bytes: number, count: number): void {
+    const { number, id, epoch } = peer;
     for (let i = 1; i <= count; i++) {
-      const seq = life.published + i;
+      const seq = peer.published + i;
       const line = { at: this.at, peer: number, event: "published", id, epoch, seq, bytes };
-      this.#judge.published(life, line);
+      this.#judge.published(peer, line);
       this.write(line);
     }
-    life.published += count;
-    const lagMs = life.publish(++this.#token, new Array(count).fill(bytes));
-    for (let i = 0; lagMs > 0 && i < count; i++) this.#judge.backdated(life, life.published - i, lagMs);
+    peer.published += count;
+    const lagMs = peer.publish(++this.#token, new Array(count).fill(bytes));
+    for (let i = 0; lagMs > 0 && i < count; i++) this.#judge.backdated(peer, peer.published - i, lagMs);
   }
 
   #faultsWorld(): FaultsWorld {
@@ -421,7 +421,7 @@ export class ScenarioRun implements JudgeWorld {
         return run.at;
       },
       below: (limit) => this.#random.below(limit),
-      publish: (life, bytes) => this.#publish(life, bytes),
+      publish: (peer, bytes) => this.#publish(peer, bytes),
       trace: (fault, chosen) => this.#trace(0, fault.do, { ...fault, ...chosen }),
     };
   }
@@ -435,14 +435,14 @@ export class ScenarioRun implements JudgeWorld {
     this.#population.seeds.push(address);
   }
 
-  #told(life: Life, event: PeerEvent): void {
-    if (!this.unretained.told(life, event)) {
-      this.#judge.told(life, event);
-      this.sharing.asking.told(life, event);
+  #onEvent(peer: SimulatedPeer, event: PeerEvent): void {
+    if (!this.unretained.onEvent(peer, event)) {
+      this.#judge.onEvent(peer, event);
+      this.sharing.requests.onEvent(peer, event);
     }
     if (this.#options.trace === undefined) return;
     if (event.type === "published" || event.type === "publish-failed") return;
-    this.#trace(life.number, event.type, fieldsOf(event));
+    this.#trace(peer.number, event.type, fieldsOf(event));
   }
 
   #trace(peer: number, event: string, fields: object): void {

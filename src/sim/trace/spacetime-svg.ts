@@ -1,5 +1,5 @@
 /** Draws a spacetime diagram as SVG: a row for each peer, time from left to right, an arrow for each message. */
-import type { Arrow, Mark, Spacetime, Spell } from "./spacetime.js";
+import type { Arrow, Mark, Spacetime, StateInterval } from "./spacetime.js";
 
 const width = 1_280;
 const left = 84;
@@ -90,7 +90,7 @@ function axis(fromMs: number, toMs: number, x: (at: number) => number, bottom: n
 }
 
 function drawnSpell(
-  { peer, kind, from, to }: Spell,
+  { peer, kind, from, to }: StateInterval,
   x: (at: number) => number,
   y: (peer: number) => number,
   bottom: number,

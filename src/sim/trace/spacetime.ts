@@ -29,7 +29,7 @@ export interface Arrow {
 }
 
 /** A state of a peer for some time. Peer 0 means the whole network. */
-export interface Spell {
+export interface StateInterval {
   readonly peer: number;
   readonly kind: string;
   readonly from: number;
@@ -49,7 +49,7 @@ export interface Spacetime {
   readonly fromMs: number;
   readonly toMs: number;
   readonly arrows: readonly Arrow[];
-  readonly spells: readonly Spell[];
+  readonly spells: readonly StateInterval[];
   readonly marks: readonly Mark[];
   readonly lives: readonly { readonly peer: number; readonly from: number; readonly to: number }[];
   /** The highlighted message as text. */
@@ -95,7 +95,7 @@ export class SpacetimeRecorder {
   #sent: Sent[] = [];
   #sentMax = arrowsMax;
   #isTooMuch = false;
-  readonly #spells: Spell[] = [];
+  readonly #spells: StateInterval[] = [];
   readonly #marks: Mark[] = [];
   #delivered: Mark[] = [];
   readonly #lives: { peer: number; from: number; to: number }[] = [];

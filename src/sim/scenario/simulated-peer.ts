@@ -14,16 +14,16 @@ import type { VirtualNetwork } from "../network.js";
 import type { VirtualProcess } from "../process.js";
 import { chargedSignatures } from "../processors/work.js";
 import type { AnyMessage } from "../virtual-peer.js";
+import { DuplicateDials } from "./duplicate-dials.js";
 import { forgedMessage, forgedRecord, grabbedNumbers, simulatedSignatures } from "./forgeries.js";
 import type { Misdeed } from "./scenario.js";
-import { SecondDials } from "./second-dials.js";
-import { ShiftedCore } from "./shifted-core.js";
+import { SkewedCore } from "./skewed-core.js";
 
 /** Id and epoch of a publisher. Sequence numbers are unique only within one such process. */
-export type LifeKey = string;
+export type ProcessKey = string;
 
 /** How to start a peer. */
-export interface LifeStart {
+export interface SimulatedPeerOptions {
   /** Number of the peer. It is the same after a restart. */
   readonly number: number;
   readonly id: PeerId;
@@ -40,13 +40,13 @@ export interface LifeStart {
 }
 
 /** Receives the events of a simulated peer. */
-export interface LifeOwner {
+export interface PeerListener {
   /** Whether peers subscribe to the workload from their start. Otherwise publishers hold its batches for a while. */
   readsWorkload?(): boolean;
-  arrived(life: Life, envelope: Envelope, round: number): void;
-  ordered(life: Life, envelope: Envelope): void;
-  unretained?(life: Life, batch: Batch): void;
-  told(life: Life, event: PeerEvent): void;
+  arrived(peer: SimulatedPeer, envelope: Envelope, round: number): void;
+  ordered(peer: SimulatedPeer, envelope: Envelope): void;
+  unretained?(peer: SimulatedPeer, batch: Batch): void;
+  onEvent(peer: SimulatedPeer, event: PeerEvent): void;
 }
 
 /** The topic of all retained messages. */
@@ -63,26 +63,26 @@ const recordedMax = 256;
  * It is up until it crashes or leaves, and honest until it gets a `misdeed`. Faults may overlap: each `disturb` is
  * paired with a `settle`, and `calmSince` is infinite while any fault is active.
  */
-export class Life {
+export class SimulatedPeer {
   readonly number: number;
   readonly id: PeerId;
   readonly address: Address;
   readonly epoch: number;
-  readonly process: VirtualProcess<ShiftedCore>;
+  readonly process: VirtualProcess<SkewedCore>;
   /** Virtual time of the network, in milliseconds since 1970. */
   readonly startedAt: number;
   /** Since when it has had no fault. */
   calmSince: number;
   /** Sequence number of the last message that the application got from each publisher. */
-  readonly turns = new Map<LifeKey, number>();
+  readonly lastDeliveredSeq = new Map<ProcessKey, number>();
   /** Messages that have arrived, in any order. */
-  readonly had = new Map<LifeKey, Set<number>>();
+  readonly received = new Map<ProcessKey, Set<number>>();
   /** Ranges of messages that the application was told are lost. */
-  readonly gaps = new Map<LifeKey, [first: number, last: number][]>();
+  readonly gaps = new Map<ProcessKey, [first: number, last: number][]>();
   /** Messages given to the core. Some may still wait there. */
   published = 0;
   /** Whether the `caught-up` event was emitted. The core's own flag is set earlier, before it reports its last gaps. */
-  wasToldCaughtUp = false;
+  hasReportedCaughtUp = false;
   /** How far its clock has jumped ahead. Messages seem that much older to it. */
   jumpedMs = 0;
   hasLeft = false;
@@ -92,11 +92,11 @@ export class Life {
   /**
    * Whether a fault has made it unresponsive for a while. Flap damping may then delay its readmission by other peers.
    */
-  wasDeafened = false;
+  wasUnresponsive = false;
   /** Number of its current faults. */
-  #wrongs = 0;
+  #activeFaults = 0;
   readonly #network: VirtualNetwork<AnyMessage>;
-  readonly #secondDials: SecondDials;
+  readonly #duplicateDials: DuplicateDials;
   /** For each connection, the channel that leads to a neighbor, and the one that the core has last written on. */
   readonly #links = new Map<number, number>();
   readonly #writing = new Map<number, number>();
@@ -105,7 +105,7 @@ export class Life {
   readonly #random: Random;
   #effects: Effects<AnyMessage, PeerEvent> | undefined;
 
-  constructor(start: LifeStart, owner: LifeOwner) {
+  constructor(start: SimulatedPeerOptions, owner: PeerListener) {
     const { number, id, address, network, config, seeds, entrances, aheadMs, random } = start;
     this.number = number;
     this.id = id;
@@ -122,13 +122,13 @@ export class Life {
       network: "sim",
       testsAddress,
     };
-    const second = new SecondDials({
+    const second = new DuplicateDials({
       dial: (to) => this.process.call(() => this.#effects!.dial(to)),
       send: (link, message) => this.#effects!.send(link, message),
       close: (link) => this.#effects!.close(link),
     });
-    this.#secondDials = second;
-    this.process = network.start<ShiftedCore, PeerEvent>(
+    this.#duplicateDials = second;
+    this.process = network.start<SkewedCore, PeerEvent>(
       address,
       (effects, coreRandom, work) => {
         this.#effects = effects;
@@ -137,11 +137,11 @@ export class Life {
         const core = new PeerCore({ ...self, signatures }, config, virtualClassicSide, coreRandom, {
           dial: (to, dialect) => effects.dial(to, dialect),
           send: (link, message) => {
-            if (this.#isKept(message)) return;
+            if (this.#isDropped(message)) return;
             if (second.hello === undefined && message.type === "hello") second.hello = message;
             if (this.misdeed === "replayer") this.#record(message);
             if (message.type === "channel") this.#follow(link, message);
-            else if (isNeighborly(message)) {
+            else if (isForNeighborsOnly(message)) {
               // Injected frames go to the last links in the map, so move this one there. An older entry may be stale,
               // because a connection outlives a channel that the other side closes.
               if (this.misdeed !== undefined) this.#links.delete(link);
@@ -174,9 +174,9 @@ export class Life {
             for (const message of messages) owner.ordered(this, message);
           },
         });
-        return new ShiftedCore(core, aheadMs, (link) => this.#forget(link), second);
+        return new SkewedCore(core, aheadMs, (link) => this.#forget(link), second);
       },
-      (event) => owner.told(this, event),
+      (event) => owner.onEvent(this, event),
     );
     this.call((core, now) => core.start(now, { seeds, peers: entrances }));
     if (owner.readsWorkload?.()) this.call((core, now) => core.fanout.subscribed(now, workloadTopic));
@@ -190,8 +190,8 @@ export class Life {
   /**
    * Whether other peers may consider it unresponsive for a while, because it has lost inbound packets or answered late.
    */
-  get seemedDeaf(): boolean {
-    return this.wasDeafened || this.#network.wasLate(this.address);
+  get seemedUnresponsive(): boolean {
+    return this.wasUnresponsive || this.#network.wasLate(this.address);
   }
 
   /** Whether the guarantees apply to it: it runs, and is not corrupted. */
@@ -206,49 +206,49 @@ export class Life {
 
   /** Gives the core an input, with the time of its own clock. */
   call<T>(input: (core: PeerCore, now: number) => T): T {
-    return this.process.call((shifted, now) => input(shifted.core, now + shifted.aheadMs));
+    return this.process.call((skewed, now) => input(skewed.core, now + skewed.aheadMs));
   }
 
   /** Moves its clock ahead. */
   jump(byMs: number): void {
     this.jumpedMs += byMs;
-    this.process.call((shifted) => {
-      shifted.aheadMs += byMs;
+    this.process.call((skewed) => {
+      skewed.aheadMs += byMs;
     });
   }
 
   /** Dials all native neighbors again. */
   redial(): void {
     const neighbors = this.core.neighbors().filter(({ dialect }) => dialect === "native");
-    this.#secondDials.dial(neighbors.map(({ address }) => address));
+    this.#duplicateDials.dial(neighbors.map(({ address }) => address));
   }
 
   /** Begins a fault of this peer. */
   disturb(): void {
-    this.#wrongs++;
+    this.#activeFaults++;
     this.calmSince = Number.POSITIVE_INFINITY;
   }
 
   /** Ends a fault of this peer. */
   settle(now: number): void {
-    if (--this.#wrongs === 0) this.calmSince = now;
+    if (--this.#activeFaults === 0) this.calmSince = now;
   }
 
   /** Misbehaves once, if the peer is corrupted. `flood` publishes a message of this size. */
-  misbehave(others: readonly Life[], flood: (bytes: number) => void): void {
+  misbehave(others: readonly SimulatedPeer[], flood: (bytes: number) => void): void {
     if (!this.isUp || this.process.frozen) return;
     if (this.misdeed === "flooder") {
       for (let i = 0; i < 50; i++) flood(200);
-    } else if (this.misdeed === "garbage") this.#say({ type: "neighbor-reply", accepted: true }, 1);
+    } else if (this.misdeed === "garbage") this.#inject({ type: "neighbor-reply", accepted: true }, 1);
     else if (this.misdeed === "false-accuser") {
       for (let i = 0; i < falseAccusations; i++) this.#accuse(others);
     } else if (this.misdeed !== "silent-relay") {
       const lie = this.#lieAbout(others[this.#random.below(others.length)]!);
-      if (lie !== undefined) this.#say(lie, 8);
+      if (lie !== undefined) this.#inject(lie, 8);
     }
   }
 
-  #lieAbout(victim: Life): Message | undefined {
+  #lieAbout(victim: SimulatedPeer): Message | undefined {
     if (victim === this) return undefined;
     if (this.misdeed === "forger") return forgedMessage(victim, this.#random);
     if (this.misdeed === "impostor") return forgedRecord(victim, this, this.#random);
@@ -271,7 +271,7 @@ export class Life {
   }
 
   /** Accuses a random peer, in its own name and in the names of others. */
-  #accuse(others: readonly Life[]): void {
+  #accuse(others: readonly SimulatedPeer[]): void {
     const victim = others[this.#random.below(others.length)];
     if (victim === undefined || victim === this) return;
     const incarnation = this.core.peer(victim.id)?.incarnation;
@@ -280,7 +280,7 @@ export class Life {
     const accusations = accusers.map((accuser) => {
       return { subject: victim.id, incarnation, accuser, evidence: "refused" as const };
     });
-    this.#say({ type: "news", records: [], ended: [], accusations }, 8);
+    this.#inject({ type: "news", records: [], ended: [], accusations }, 8);
   }
 
   #follow(link: number, { action, number }: Channel): void {
@@ -294,7 +294,7 @@ export class Life {
   }
 
   /** Injects a frame on up to `most` neighbor links, bypassing the core. */
-  #say(message: Message, most: number): void {
+  #inject(message: Message, most: number): void {
     const links = [...this.#links].slice(-most);
     this.process.call(() => {
       for (const [link, number] of links) {
@@ -307,14 +307,14 @@ export class Life {
   }
 
   /** Whether a silent relay drops this message instead of passing it on. */
-  #isKept(message: AnyMessage): boolean {
+  #isDropped(message: AnyMessage): boolean {
     if (this.misdeed !== "silent-relay") return false;
     return "batch" in message && message.batch.origin !== this.id;
   }
 }
 
 /** Whether only neighbors get such a message. */
-function isNeighborly({ type }: AnyMessage): boolean {
+function isForNeighborsOnly({ type }: AnyMessage): boolean {
   return type === "probe" || type === "summary" || type === "news";
 }
 
@@ -322,7 +322,7 @@ function isNeighborly({ type }: AnyMessage): boolean {
 let last = { origin: "" as PeerId, epoch: 0, key: "" };
 
 /** The key of a message's publisher and epoch. */
-export function lifeKeyOf({ origin, epoch }: { readonly origin: PeerId; readonly epoch: number }): LifeKey {
+export function processKeyOf({ origin, epoch }: { readonly origin: PeerId; readonly epoch: number }): ProcessKey {
   if (origin !== last.origin || epoch !== last.epoch) last = { origin, epoch, key: `${origin}/${epoch}` };
   return last.key;
 }

@@ -13,8 +13,8 @@ import type { PeerEvent } from "../../core/peer-events.js";
 import { fieldsOf, type TraceLine } from "../trace/trace-lines.js";
 import { entryOf } from "./entry-of.js";
 import { forgeryMark } from "./forgeries.js";
-import { type Life, type LifeKey, lifeKeyOf } from "./life.js";
-import { calmingGraceMs, type Strain } from "./strain.js";
+import { type OverloadMonitor, recoveryGraceMs } from "./overload-monitor.js";
+import { type ProcessKey, processKeyOf, type SimulatedPeer } from "./simulated-peer.js";
 
 /** The guarantees, by name. */
 export type PromiseName =
@@ -55,23 +55,23 @@ export interface JudgeWorld {
   /** Like `calmSince`, but CPU overload does not count as a fault. */
   readonly faultlessSince?: number;
   /** Undefined unless CPU time is simulated. */
-  readonly strain?: Strain | undefined;
+  readonly overloadMonitor?: OverloadMonitor | undefined;
   readonly now: number;
   /** All processes of peers so far. */
-  readonly lives: readonly Life[];
+  readonly processes: readonly SimulatedPeer[];
   readonly sharing: {
     /** The first violated guarantee of shared maps or requests. */
-    violation(at: number, honest: readonly Life[], calmSince: number): Violation | undefined;
+    violation(at: number, honest: readonly SimulatedPeer[], calmSince: number): Violation | undefined;
   };
   /** The same about unretained messages, and the first thing that a subscriber still waits for. */
-  readonly unretained?: Record<"violation" | "unsettled", (honest: readonly Life[]) => Violation | undefined>;
+  readonly unretained?: Record<"violation" | "unsettled", (honest: readonly SimulatedPeer[]) => Violation | undefined>;
   write(line: TraceLine): void;
 }
 
 /** A peer whose directory is wrong about another peer. */
 interface Disagreement {
-  readonly life: Life;
-  readonly other: Life;
+  readonly peer: SimulatedPeer;
+  readonly other: SimulatedPeer;
   readonly message: string;
   /** How long this may persist after the recovery period, in milliseconds. */
   readonly graceMs: number;
@@ -79,23 +79,23 @@ interface Disagreement {
 
 /** Two peers without a connection over the overlay. */
 interface CutOff {
-  readonly one: Life;
-  readonly other: Life;
+  readonly one: SimulatedPeer;
+  readonly other: SimulatedPeer;
   readonly reached: number;
   readonly running: number;
 }
 
 /** A few random neighbors can form a closed group for a moment. The group detects this, and joins the rest. */
-const partsGraceMs = 60_000;
+const splitOverlayGraceMs = 60_000;
 /** Flap damping makes other peers wait longer each time before they readmit a peer that was unresponsive. */
-const deafenedGraceMs = 120_000;
+const flapDampingGraceMs = 120_000;
 /** With packet loss, three unanswered probes in a row can happen. The suspect refutes when the news reaches it. */
 const suspectGraceMs = 20_000;
 /** Reporting a loss of unretained messages needs a connection, and the redial backoff grows to half a minute. */
 const redialGraceMs = 20_000;
 
 /** The time from the return of a peer until all have reported what only it knew to be lost. */
-const askingGraceMs = 10_000;
+const lossReportGraceMs = 10_000;
 
 /**
  * A new peer knows of earlier deaths only second-hand, so a replayed record can revive a dead peer in its directory.
@@ -130,7 +130,7 @@ export class Judge {
   }
 
   /** A peer has published a message. */
-  published({ id, epoch }: Life, line: TraceLine): void {
+  published({ id, epoch }: SimulatedPeer, line: TraceLine): void {
     this.#publishedAt.set(`${id}/${epoch}/${line.seq}`, line);
   }
 
@@ -138,61 +138,61 @@ export class Judge {
    * Records that a message's timestamp precedes its publication. That happens in a process that waits for the CPU,
    * because calls into it use the time of its overdue timer.
    */
-  backdated({ id, epoch }: Life, seq: number, byMs: number): void {
+  backdated({ id, epoch }: SimulatedPeer, seq: number, byMs: number): void {
     this.#backdatedMs.set(`${id}/${epoch}/${seq}`, byMs);
   }
 
   /** A peer reports the first arrival of a message. */
-  arrived(life: Life, envelope: Envelope): void {
+  arrived(peer: SimulatedPeer, envelope: Envelope): void {
     if (envelope.topic === forgeryMark) {
-      this.#broken("own name only", `peer ${life.number} was given the forged ${nameOf(envelope)}`, life, envelope);
+      this.#broken("own name only", `peer ${peer.number} was given the forged ${nameOf(envelope)}`, peer, envelope);
     }
-    const had = entryOf(life.had, lifeKeyOf(envelope), () => new Set<number>());
-    if (had.has(envelope.seq))
-      this.#broken("once", `peer ${life.number} was given ${nameOf(envelope)} twice`, life, envelope);
-    had.add(envelope.seq);
+    const received = entryOf(peer.received, processKeyOf(envelope), () => new Set<number>());
+    if (received.has(envelope.seq))
+      this.#broken("once", `peer ${peer.number} was given ${nameOf(envelope)} twice`, peer, envelope);
+    received.add(envelope.seq);
   }
 
   /** An application gets a message in order. */
-  ordered(life: Life, envelope: Envelope): void {
-    const key = lifeKeyOf(envelope);
-    const before = life.turns.get(key);
+  ordered(peer: SimulatedPeer, envelope: Envelope): void {
+    const key = processKeyOf(envelope);
+    const before = peer.lastDeliveredSeq.get(key);
     const { seq } = envelope;
-    life.turns.set(key, seq);
+    peer.lastDeliveredSeq.set(key, seq);
     if (before !== undefined && seq <= before) {
-      this.#broken("in order", `peer ${life.number} was given ${nameOf(envelope)} after #${before}`, life, envelope);
+      this.#broken("in order", `peer ${peer.number} was given ${nameOf(envelope)} after #${before}`, peer, envelope);
     }
     for (let missing = (before ?? seq - 1) + 1; missing < seq; missing++) {
-      if (isGap(life, key, missing)) continue;
+      if (isGap(peer, key, missing)) continue;
       this.#broken(
         "all of it, or told",
-        `peer ${life.number} was given ${nameOf(envelope)}, and #${missing} not`,
-        life,
+        `peer ${peer.number} was given ${nameOf(envelope)}, and #${missing} not`,
+        peer,
         envelope,
       );
       break;
     }
   }
 
-  told(life: Life, event: PeerEvent): void {
-    if (event.type === "caught-up") life.wasToldCaughtUp = true;
+  onEvent(peer: SimulatedPeer, event: PeerEvent): void {
+    if (event.type === "caught-up") peer.hasReportedCaughtUp = true;
     else if (event.type === "gap") {
-      const key = lifeKeyOf(event);
-      entryOf(life.gaps, key, (): [number, number][] => []).push([event.first, event.last]);
-      const origin = this.#world.lives.find(({ id, epoch }) => id === event.origin && epoch === event.epoch);
+      const key = processKeyOf(event);
+      entryOf(peer.gaps, key, (): [number, number][] => []).push([event.first, event.last]);
+      const origin = this.#world.processes.find(({ id, epoch }) => id === event.origin && epoch === event.epoch);
       // A hostile neighbor can advertise messages that don't exist. A peer that is catching up reports them as a gap,
       // which is harmless, because it still accepts those sequence numbers later.
-      const wasPromised = !life.wasToldCaughtUp && this.#hasMisdeed("number-grabber");
-      if (origin !== undefined && event.last > origin.published && !wasPromised)
-        this.#deceived(life, event, "gave up messages that were never published");
-      if ([...(life.had.get(key) ?? [])].some((seq) => event.first <= seq && seq <= event.last)) {
-        const line = this.#line(life, "gap", fieldsOf(event));
-        const message = `peer ${life.number} reports messages as lost that it was given`;
+      const wasAdvertised = !peer.hasReportedCaughtUp && this.#hasMisdeed("number-grabber");
+      if (origin !== undefined && event.last > origin.published && !wasAdvertised)
+        this.#deceived(peer, event, "gave up messages that were never published");
+      if ([...(peer.received.get(key) ?? [])].some((seq) => event.first <= seq && seq <= event.last)) {
+        const line = this.#line(peer, "gap", fieldsOf(event));
+        const message = `peer ${peer.number} reports messages as lost that it was given`;
         this.#note({ promise: "all of it, or told", message, lines: [line, line] }, []);
       }
     } else if ("peer" in event && forgeryMark in event.peer.tags)
-      this.#deceived(life, event, "believes a forged record");
-    else if (event.type === "dead") this.#died(life, event.peer.id!, event.peer.epoch, fieldsOf(event));
+      this.#deceived(peer, event, "believes a forged record");
+    else if (event.type === "dead") this.#died(peer, event.peer.id!, event.peer.epoch, fieldsOf(event));
   }
 
   /**
@@ -201,36 +201,36 @@ export class Judge {
    * @param overdueMs - time since the end of the recovery period
    */
   graceMs(overdueMs: number, flowedMs = 0): number {
-    const honest = this.#world.lives.filter((life) => life.isHonest);
-    const isInParts = this.#cutOff(honest) !== undefined;
+    const honest = this.#world.processes.filter((peer) => peer.isHonest);
+    const isSplit = this.#cutOff(honest) !== undefined;
     let graceMs = this.#disagreement(honest)?.graceMs ?? 0;
     // Packet loss continues after the recovery period, so this grace starts when the judge first sees a suspect.
     if (graceMs === suspectGraceMs) {
       this.#suspectAfterMs ??= overdueMs;
       graceMs += this.#suspectAfterMs;
     }
-    if (this.#world.strain?.isUnsettled) graceMs = Math.max(graceMs, calmingGraceMs);
-    if (graceMs > 0 || isInParts) this.#disagreedAfterMs = overdueMs;
+    if (this.#world.overloadMonitor?.isUnsettled) graceMs = Math.max(graceMs, recoveryGraceMs);
+    if (graceMs > 0 || isSplit) this.#disagreedAfterMs = overdueMs;
     if (this.#world.unretained?.unsettled(honest) !== undefined)
-      graceMs = Math.max(graceMs, Math.min(this.#disagreedAfterMs, deafenedGraceMs) + redialGraceMs);
+      graceMs = Math.max(graceMs, Math.min(this.#disagreedAfterMs, flapDampingGraceMs) + redialGraceMs);
     // A peer that returns late brings news of losses, and others first ask their neighbors for these messages.
     if (this.#disagreedAfterMs > 0)
-      graceMs = Math.max(graceMs, Math.min(this.#disagreedAfterMs, deafenedGraceMs) + askingGraceMs);
+      graceMs = Math.max(graceMs, Math.min(this.#disagreedAfterMs, flapDampingGraceMs) + lossReportGraceMs);
     // A new peer waits for a message that nobody has until the hole times out, which may outlast the recovery period.
     // That timeout starts at the last message received.
     const holeMs = flowedMs + this.#config.reconcile.holeAfterMs;
     if (this.#notCaughtUp(honest) !== undefined) graceMs = Math.max(graceMs, holeMs);
-    return Math.max(graceMs, isInParts ? partsGraceMs : 0);
+    return Math.max(graceMs, isSplit ? splitOverlayGraceMs : 0);
   }
 
   /** Checks the guarantees that must hold at the end of a run. */
   end(): void {
-    const { lives } = this.#world;
-    const honest = lives.filter((life) => life.isHonest);
-    const unrest = this.#world.strain?.unrest();
-    if (unrest !== undefined) this.#note({ promise: "calm again", ...unrest });
+    const { processes } = this.#world;
+    const honest = processes.filter((peer) => peer.isHonest);
+    const failedRecovery = this.#world.overloadMonitor?.failedRecovery();
+    if (failedRecovery !== undefined) this.#note({ promise: "calm again", ...failedRecovery });
     this.#agreement(honest);
-    this.#completeness(lives, honest);
+    this.#completeness(processes, honest);
     this.#catchingUp(honest);
     this.#connection(honest);
     this.#bounds(honest);
@@ -241,33 +241,39 @@ export class Judge {
     if (unretained !== undefined) this.#note(unretained);
   }
 
-  #hasMisdeed(misdeed: Life["misdeed"]): boolean {
-    return this.#world.lives.some((life) => life.misdeed === misdeed);
+  #hasMisdeed(misdeed: SimulatedPeer["misdeed"]): boolean {
+    return this.#world.processes.some((peer) => peer.misdeed === misdeed);
   }
 
-  #deceived(life: Life, event: PeerEvent, what: string): void {
-    const line = this.#line(life, event.type, fieldsOf(event));
-    this.#note({ promise: "own name only", message: `peer ${life.number} ${what}`, lines: [line, line] }, []);
+  #deceived(peer: SimulatedPeer, event: PeerEvent, what: string): void {
+    const line = this.#line(peer, event.type, fieldsOf(event));
+    this.#note({ promise: "own name only", message: `peer ${peer.number} ${what}`, lines: [line, line] }, []);
   }
 
-  #died(observer: Life, id: string, epoch: number, fields: object): void {
-    const { lives, strain } = this.#world;
-    const subject = lives.find((life) => life.id === id && life.epoch === epoch);
+  #died(observer: SimulatedPeer, id: string, epoch: number, fields: object): void {
+    const { processes, overloadMonitor } = this.#world;
+    const subject = processes.find((peer) => peer.id === id && peer.epoch === epoch);
     if (subject === undefined || !subject.isHonest || !observer.isHonest) return;
-    if (strain === undefined ? !this.#wereCalm(subject, observer) : !this.#wereHealthy(subject, observer, strain))
+    if (
+      overloadMonitor === undefined
+        ? !this.#wereCalm(subject, observer)
+        : !this.#wereHealthy(subject, observer, overloadMonitor)
+    )
       return;
     // Flap damping may keep a once unresponsive peer dead. That is allowed as long as all peers agree.
-    if (subject.seemedDeaf && this.#isDeadToAll(subject)) return;
+    if (subject.seemedUnresponsive && this.#isDeadToAll(subject)) return;
     const first = this.#line(subject, "running", { since: subject.startedAt });
     // The trace gets this line next.
     const second = this.#line(observer, "dead", fields);
     const how =
-      strain === undefined ? `has run undisturbed for ${calmNeededMs / 1_000} s` : "is reachable, and not starved";
+      overloadMonitor === undefined
+        ? `has run undisturbed for ${calmNeededMs / 1_000} s`
+        : "is reachable, and not starved";
     const message = `peer ${observer.number} says that peer ${subject.number} is dead, which ${how}`;
     this.#note({ promise: "alive means alive", message, lines: [first, second] }, [first]);
   }
 
-  #wereCalm(subject: Life, observer: Life): boolean {
+  #wereCalm(subject: SimulatedPeer, observer: SimulatedPeer): boolean {
     const { now, calmSince } = this.#world;
     return now - Math.max(subject.calmSince, observer.calmSince, calmSince) >= calmNeededMs;
   }
@@ -277,64 +283,66 @@ export class Judge {
    * is no excuse, and other load counts only if it starves one of the two peers. Two cases are more lenient: a lagging
    * peer can't refute a false accuser in time, and an undialable peer depends on the health of its relays.
    */
-  #wereHealthy(subject: Life, observer: Life, strain: Strain): boolean {
-    const { at, now, lives, calmSince, faultlessSince = calmSince } = this.#world;
-    for (const life of lives) strain.look(life);
+  #wereHealthy(subject: SimulatedPeer, observer: SimulatedPeer, overloadMonitor: OverloadMonitor): boolean {
+    const { at, now, processes, calmSince, faultlessSince = calmSince } = this.#world;
+    for (const peer of processes) overloadMonitor.look(peer);
     const longAgo = now - calmNeededMs;
-    const isHealthy = (life: Life) => life.calmSince <= Math.max(life.startedAt, longAgo);
-    const needsRelays = subject.core.self.testsAddress === true && !lives.every(isHealthy);
+    const isHealthy = (peer: SimulatedPeer) => peer.calmSince <= Math.max(peer.startedAt, longAgo);
+    const needsRelays = subject.core.self.testsAddress === true && !processes.every(isHealthy);
     if (needsRelays || this.#hasMisdeed("false-accuser")) return this.#wereCalm(subject, observer);
     return faultlessSince <= Math.max(now - at, longAgo) && isHealthy(subject) && isHealthy(observer);
   }
 
-  #isDeadToAll(subject: Life): boolean {
-    const { lives } = this.#world;
-    return lives.every((life) => life === subject || !life.isHonest || life.core.peer(subject.id)?.status === "dead");
+  #isDeadToAll(subject: SimulatedPeer): boolean {
+    const { processes } = this.#world;
+    return processes.every(
+      (peer) => peer === subject || !peer.isHonest || peer.core.peer(subject.id)?.status === "dead",
+    );
   }
 
-  #agreement(honest: readonly Life[]): void {
+  #agreement(honest: readonly SimulatedPeer[]): void {
     const found = this.#disagreement(honest);
     if (found === undefined) return;
-    const { life, other, message } = found;
+    const { peer, other, message } = found;
     const running = this.#line(other, other.isUp ? "running" : "ended", {});
-    const status = life.core.peer(other.id)?.status ?? "unknown";
-    const believed = this.#line(life, "directory", { subject: other.id, address: other.address, status });
+    const status = peer.core.peer(other.id)?.status ?? "unknown";
+    const believed = this.#line(peer, "directory", { subject: other.id, address: other.address, status });
     this.#note({ promise: "everyone agrees", message, lines: [running, believed] });
   }
 
   /** The first wrong entry in a directory. One without a grace period comes first. */
-  #disagreement(honest: readonly Life[]): Disagreement | undefined {
-    const there = new Map(this.#world.lives.filter((life) => life.isUp).map((life) => [life.id as string, life]));
+  #disagreement(honest: readonly SimulatedPeer[]): Disagreement | undefined {
+    const there = new Map(this.#world.processes.filter((peer) => peer.isUp).map((peer) => [peer.id as string, peer]));
     let excusable: Disagreement | undefined;
-    for (const life of honest) {
+    for (const peer of honest) {
       const alive = new Set<string>();
-      for (const peer of life.core.peers()) if (peer.status === "alive" && peer.id !== undefined) alive.add(peer.id);
+      for (const { id, status } of peer.core.peers()) if (status === "alive" && id !== undefined) alive.add(id);
       for (const [id, other] of there) {
         // Any opinion about a corrupted peer is allowed.
         if (other.misdeed !== undefined || alive.has(id)) continue;
         // A peer that was unresponsive may be dead to all others, but not to some of them only.
-        if (other.seemedDeaf && this.#isDeadToAll(other)) continue;
-        const status = life.core.peer(other.id)?.status ?? "unknown";
+        if (other.seemedUnresponsive && this.#isDeadToAll(other)) continue;
+        const status = peer.core.peer(other.id)?.status ?? "unknown";
         // With `neighbors`, a peer does not know the other peers.
         if (status === "unknown" && this.#config.directory.directory === "neighbors") continue;
         // A false accuser makes peers suspect again and again.
         if (status === "suspect" && this.#hasMisdeed("false-accuser")) continue;
-        const message = `peer ${life.number} takes peer ${other.number}, which runs, for ${status}`;
-        const graceMs = other.seemedDeaf
-          ? deafenedGraceMs
+        const message = `peer ${peer.number} takes peer ${other.number}, which runs, for ${status}`;
+        const graceMs = other.seemedUnresponsive
+          ? flapDampingGraceMs
           : status === "suspect" && this.#world.isLossy
             ? suspectGraceMs
             : 0;
-        if (graceMs === 0) return { life, other, message, graceMs };
-        excusable ??= { life, other, message, graceMs };
+        if (graceMs === 0) return { peer, other, message, graceMs };
+        excusable ??= { peer, other, message, graceMs };
       }
       for (const id of alive) {
         if (there.has(id)) continue;
-        const gone = this.#world.lives.findLast((one) => one.id === id);
-        const message = `peer ${life.number} takes peer ${gone?.number ?? id}, which does not run, for alive`;
-        const isReplayed = this.#hasMisdeed("replayer") && life.startedAt > (gone?.startedAt ?? life.startedAt);
-        if (!isReplayed) return { life, other: gone ?? life, message, graceMs: 0 };
-        excusable ??= { life, other: gone ?? life, message, graceMs: replayedGraceMs };
+        const gone = this.#world.processes.findLast((one) => one.id === id);
+        const message = `peer ${peer.number} takes peer ${gone?.number ?? id}, which does not run, for alive`;
+        const isReplayed = this.#hasMisdeed("replayer") && peer.startedAt > (gone?.startedAt ?? peer.startedAt);
+        if (!isReplayed) return { peer, other: gone ?? peer, message, graceMs: 0 };
+        excusable ??= { peer, other: gone ?? peer, message, graceMs: replayedGraceMs };
       }
     }
     return excusable;
@@ -345,29 +353,29 @@ export class Judge {
    * messages that a neighbor or half of the peers retain. If only one distant peer still has a message, nobody nearby
    * can know of it.
    */
-  #completeness(lives: readonly Life[], honest: readonly Life[]): void {
-    const kept = new Map<LifeKey, Map<number, Life[]>>();
-    for (const life of honest) {
-      for (const batch of life.core.retained("any")) {
-        const seqs = entryOf(kept, lifeKeyOf(batch), () => new Map<number, Life[]>());
-        for (const { seq } of batch.messages) entryOf(seqs, seq, () => []).push(life);
+  #completeness(processes: readonly SimulatedPeer[], honest: readonly SimulatedPeer[]): void {
+    const kept = new Map<ProcessKey, Map<number, SimulatedPeer[]>>();
+    for (const peer of honest) {
+      for (const batch of peer.core.retained("any")) {
+        const seqs = entryOf(kept, processKeyOf(batch), () => new Map<number, SimulatedPeer[]>());
+        for (const { seq } of batch.messages) entryOf(seqs, seq, () => []).push(peer);
       }
     }
     const corrupt = new Set(
-      lives.filter(({ misdeed }) => misdeed !== undefined).map((life) => `${life.id}/${life.epoch}`),
+      processes.filter(({ misdeed }) => misdeed !== undefined).map((peer) => `${peer.id}/${peer.epoch}`),
     );
-    for (const life of honest) {
+    for (const peer of honest) {
       let neighbors: Set<PeerId | undefined> | undefined;
       for (const [key, seqs] of kept) {
         if (corrupt.has(key)) continue;
         for (const [seq, keepers] of seqs) {
-          if (life.had.get(key)?.has(seq) || isGap(life, key, seq)) continue;
-          neighbors ??= new Set(life.core.neighbors().map(({ id }) => id));
+          if (peer.received.get(key)?.has(seq) || isGap(peer, key, seq)) continue;
+          neighbors ??= new Set(peer.core.neighbors().map(({ id }) => id));
           const keeper = keepers.find(({ id }) => neighbors!.has(id)) ?? keepers[0]!;
           if (!neighbors.has(keeper.id) && 2 * keepers.length < honest.length) continue;
           const [origin, epoch] = key.split("/");
-          const lacking = this.#line(life, "lacks", { origin, epoch: Number(epoch), seq, keeper: keeper.number });
-          const message = `peer ${life.number} has neither #${seq} of ${key} nor a word of it, and peer ${keeper.number} keeps it`;
+          const lacking = this.#line(peer, "lacks", { origin, epoch: Number(epoch), seq, keeper: keeper.number });
+          const message = `peer ${peer.number} has neither #${seq} of ${key} nor a word of it, and peer ${keeper.number} keeps it`;
           this.#contradicted("all of it, or told", message, `${key}/${seq}`, lacking);
           return;
         }
@@ -379,22 +387,22 @@ export class Judge {
   /**
    * A peer must have a gap for each evicted message that it missed during its lifetime, if a running peer received it.
    */
-  #silentLoss(honest: readonly Life[], isDropped: (key: LifeKey, seq: number) => boolean): void {
-    const { at, now, lives } = this.#world;
-    const jumpedMs = lives.reduce((sum, life) => sum + life.jumpedMs, 0);
+  #silentLoss(honest: readonly SimulatedPeer[], isDropped: (key: ProcessKey, seq: number) => boolean): void {
+    const { at, now, processes } = this.#world;
+    const jumpedMs = processes.reduce((sum, peer) => sum + peer.jumpedMs, 0);
     for (const [name, published] of this.#publishedAt) {
       const [origin, epoch] = name.split("/");
       const key = `${origin}/${epoch}`;
       const seq = Number(published.seq);
-      const has = (life: Life) => life.had.get(key)?.has(seq);
+      const has = (peer: SimulatedPeer) => peer.received.get(key)?.has(seq);
       if (!isDropped(key, seq) || !honest.some(has)) continue;
       const publishedAt = now - at + published.at - jumpedMs - (this.#backdatedMs.get(name) ?? 0);
-      const life = honest.find(
+      const peer = honest.find(
         (one) => one.startedAt < publishedAt && !has(one) && !isGap(one, key, seq) && !this.#awaits(one, key, seq),
       );
-      if (life === undefined) continue;
-      const lacking = this.#line(life, "lacks", { origin, epoch: Number(epoch), seq });
-      const message = `peer ${life.number} has neither #${seq} of ${key} nor a word of it, and nobody keeps it`;
+      if (peer === undefined) continue;
+      const lacking = this.#line(peer, "lacks", { origin, epoch: Number(epoch), seq });
+      const message = `peer ${peer.number} has neither #${seq} of ${key} nor a word of it, and nobody keeps it`;
       this.#contradicted("all of it, or told", message, name, lacking);
       return;
     }
@@ -404,26 +412,26 @@ export class Judge {
    * Whether a message lies in a hole that has not timed out yet. If only a distant peer had the message, that timeout
    * can outlast the recovery period.
    */
-  #awaits({ core, process: { core: clock } }: Life, key: LifeKey, seq: number): boolean {
-    const epoch = core.inspection.inventory().find((one) => lifeKeyOf(one) === key);
+  #awaits({ core, process: { core: clock } }: SimulatedPeer, key: ProcessKey, seq: number): boolean {
+    const epoch = core.inspection.inventory().find((one) => processKeyOf(one) === key);
     if (epoch === undefined || seq <= epoch.contiguous || seq > epoch.last) return false;
-    return this.#world.now + clock.aheadMs - epoch.heardAt < this.#config.reconcile.holeAfterMs + askingGraceMs;
+    return this.#world.now + clock.aheadMs - epoch.heardAt < this.#config.reconcile.holeAfterMs + lossReportGraceMs;
   }
 
   /** Every peer catches up. A neighbor that lists messages and never sends them can delay that beyond a run. */
-  #notCaughtUp(honest: readonly Life[]): Life | undefined {
+  #notCaughtUp(honest: readonly SimulatedPeer[]): SimulatedPeer | undefined {
     if (this.#hasMisdeed("number-grabber") || this.#hasMisdeed("silent-relay")) return undefined;
     return honest.find(({ core }) => !core.isCaughtUp);
   }
 
-  #catchingUp(honest: readonly Life[]): void {
-    const life = this.#notCaughtUp(honest);
-    if (life === undefined) return;
-    const lines = [this.#line(life, "running", { since: life.startedAt }), this.#neighbors(life)] as const;
-    this.#note({ promise: "all of it, or told", message: `peer ${life.number} has never caught up`, lines });
+  #catchingUp(honest: readonly SimulatedPeer[]): void {
+    const peer = this.#notCaughtUp(honest);
+    if (peer === undefined) return;
+    const lines = [this.#line(peer, "running", { since: peer.startedAt }), this.#neighbors(peer)] as const;
+    this.#note({ promise: "all of it, or told", message: `peer ${peer.number} has never caught up`, lines });
   }
 
-  #connection(honest: readonly Life[]): void {
+  #connection(honest: readonly SimulatedPeer[]): void {
     const cutOff = this.#cutOff(honest);
     if (cutOff === undefined) return;
     const { one, other, reached, running } = cutOff;
@@ -435,36 +443,36 @@ export class Judge {
   }
 
   /** Two peers without a connection over the overlay. Undefined if all are connected. */
-  #cutOff(honest: readonly Life[]): CutOff | undefined {
+  #cutOff(honest: readonly SimulatedPeer[]): CutOff | undefined {
     if (honest.length < 2) return undefined;
     // Corrupted peers still connect others.
-    const running = this.#world.lives.filter(({ isUp }) => isUp);
-    const byId = new Map(running.map((life) => [life.id as string, life]));
+    const running = this.#world.processes.filter(({ isUp }) => isUp);
+    const byId = new Map(running.map((peer) => [peer.id as string, peer]));
     const one = honest[0]!;
-    const reached = new Set<Life>([one]);
-    for (const life of reached) {
-      for (const { id } of life.core.neighbors()) {
+    const reached = new Set<SimulatedPeer>([one]);
+    for (const peer of reached) {
+      for (const { id } of peer.core.neighbors()) {
         const next = id === undefined ? undefined : byId.get(id);
         if (next !== undefined) reached.add(next);
       }
     }
-    const other = honest.find((life) => !reached.has(life));
+    const other = honest.find((peer) => !reached.has(peer));
     return other === undefined ? undefined : { one, other, reached: reached.size, running: running.length };
   }
 
-  #bounds(honest: readonly Life[]): void {
+  #bounds(honest: readonly SimulatedPeer[]): void {
     const { history, overlay } = this.#config;
-    for (const life of this.#world.lives) {
-      if (life.brokenInvariant === undefined) continue;
-      const line = this.#line(life, "bounds", {});
-      const message = `peer ${life.number} has broken an invariant: ${life.brokenInvariant}`;
+    for (const peer of this.#world.processes) {
+      if (peer.brokenInvariant === undefined) continue;
+      const line = this.#line(peer, "bounds", {});
+      const message = `peer ${peer.number} has broken an invariant: ${peer.brokenInvariant}`;
       this.#note({ promise: "bounded", message, lines: [line, line] });
     }
-    for (const life of honest) {
-      const batches = life.core.retained("any");
+    for (const peer of honest) {
+      const batches = peer.core.retained("any");
       // The last batch of each epoch may stay beyond the limit.
-      const kept = batches.length - new Set(batches.map(lifeKeyOf)).size;
-      const neighbors = life.core.neighbors().filter(({ dialect }) => dialect === "native").length;
+      const kept = batches.length - new Set(batches.map(processKeyOf)).size;
+      const neighbors = peer.core.neighbors().filter(({ dialect }) => dialect === "native").length;
       const found =
         kept > history.retainedMax
           ? `keeps ${kept} messages, of at most ${history.retainedMax}`
@@ -472,15 +480,15 @@ export class Judge {
             ? `has ${neighbors} neighbors, of at most ${overlay.activeViewMax}`
             : undefined;
       if (found === undefined) continue;
-      const line = this.#line(life, "bounds", { kept, neighbors });
-      this.#note({ promise: "bounded", message: `peer ${life.number} ${found}`, lines: [line, line] });
+      const line = this.#line(peer, "bounds", { kept, neighbors });
+      this.#note({ promise: "bounded", message: `peer ${peer.number} ${found}`, lines: [line, line] });
       return;
     }
   }
 
-  #broken(promise: PromiseName, message: string, life: Life, envelope: Envelope): void {
+  #broken(promise: PromiseName, message: string, peer: SimulatedPeer, envelope: Envelope): void {
     const { origin, epoch, seq } = envelope;
-    const given = this.#line(life, "given", { origin, epoch, seq });
+    const given = this.#line(peer, "given", { origin, epoch, seq });
     this.#contradicted(promise, message, `${origin}/${epoch}/${seq}`, given);
   }
 
@@ -500,17 +508,17 @@ export class Judge {
   }
 
   /** A trace line with the neighbors of a peer: native ones by number, classic ones by address. */
-  #neighbors(life: Life): TraceLine {
+  #neighbors(peer: SimulatedPeer): TraceLine {
     const numbers = new Map(
-      this.#world.lives.filter(({ isUp }) => isUp).map(({ id, number }) => [id as string, number]),
+      this.#world.processes.filter(({ isUp }) => isUp).map(({ id, number }) => [id as string, number]),
     );
-    const all = life.core.neighbors();
+    const all = peer.core.neighbors();
     const neighbors = all.flatMap(({ id }) => (id === undefined ? [] : [numbers.get(id) ?? id]));
     const classic = all.filter(({ id }) => id === undefined).map(({ address }) => address);
-    return this.#line(life, "neighbors", { neighbors, ...(classic.length === 0 ? {} : { classic }) });
+    return this.#line(peer, "neighbors", { neighbors, ...(classic.length === 0 ? {} : { classic }) });
   }
 
-  #line({ number }: Life, event: string, fields: object): TraceLine {
+  #line({ number }: SimulatedPeer, event: string, fields: object): TraceLine {
     return { at: this.#world.at, peer: number, event, ...fields };
   }
 }
@@ -519,6 +527,6 @@ function nameOf({ origin, seq }: Envelope): string {
   return `#${seq} of ${origin.slice(0, 8)}`;
 }
 
-function isGap(life: Life, key: LifeKey, seq: number): boolean {
-  return life.gaps.get(key)?.some(([first, last]) => first <= seq && seq <= last) ?? false;
+function isGap(peer: SimulatedPeer, key: ProcessKey, seq: number): boolean {
+  return peer.gaps.get(key)?.some(([first, last]) => first <= seq && seq <= last) ?? false;
 }

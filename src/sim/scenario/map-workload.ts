@@ -1,65 +1,65 @@
 import { isPresent } from "../../core/maps/entry.js";
 import { type Random, seededRandom } from "../../core/random.js";
 import type { TraceLine } from "../trace/trace-lines.js";
-import { Asking, type AskingWorld } from "./asking.js";
 import { entryOf } from "./entry-of.js";
-import type { Life } from "./life.js";
-import type { Violation } from "./promises.js";
+import type { Violation } from "./guarantees.js";
+import { RequestWorkload, type RequestWorld } from "./request-workload.js";
+import type { SimulatedPeer } from "./simulated-peer.js";
 
 /** There are few keys, so that several peers write each one. */
 const keys = ["a", "b", "c", "d", "e", "f", "g", "h"] as const;
 const map = "shared";
 
 /** The workload of shared maps and requests in a scenario, and its checks. */
-export class Sharing {
+export class MapWorkload {
   readonly #random: Random;
   /** The `presence` keys of each process. */
-  readonly #present = new Map<Life, Set<string>>();
+  readonly #present = new Map<SimulatedPeer, Set<string>>();
   /** The requests of the run. */
-  readonly asking: Asking;
+  readonly requests: RequestWorkload;
   /** The last value written. Values count up, so each write is distinguishable. */
   #last = 0;
 
-  constructor(randomSeed: number, world?: AskingWorld) {
-    this.asking = new Asking(world);
+  constructor(randomSeed: number, world?: RequestWorld) {
+    this.requests = new RequestWorkload(world);
     this.#random = seededRandom(randomSeed + 0x5a4e);
   }
 
   /** A random peer changes an entry or asks another peer. Returns the trace line. */
-  speak(at: number, running: readonly Life[]): TraceLine {
-    const life = this.#oneOf(running);
+  act(at: number, running: readonly SimulatedPeer[]): TraceLine {
+    const peer = this.#oneOf(running);
     const dice = this.#random.below(10);
-    if (dice < 3) return this.asking.ask(at, life, this.#oneOf(running));
+    if (dice < 3) return this.requests.ask(at, peer, this.#oneOf(running));
     const kind = dice < 7 ? "latest" : "presence";
     const key = this.#oneOf(keys);
     const value = this.#random.below(3) > 0 ? String(++this.#last) : undefined;
     if (kind === "presence") {
-      const present = entryOf(this.#present, life, () => new Set<string>());
+      const present = entryOf(this.#present, peer, () => new Set<string>());
       if (value === undefined) present.delete(key);
       else present.add(key);
     }
     const bytes = value === undefined ? undefined : new TextEncoder().encode(value);
-    life.call((core, now) => core.setEntry(now, { kind, map, key, value: bytes }));
-    return { at, peer: life.number, event: "set", kind, key, value };
+    peer.call((core, now) => core.setEntry(now, { kind, map, key, value: bytes }));
+    return { at, peer: peer.number, event: "set", kind, key, value };
   }
 
   /** At the end, all peers that know each other ask each other. Returns the time when all answers must be there. */
-  askAll(at: number, honest: readonly Life[]): number {
-    const endAt = this.asking.beginFinal(at);
-    for (const life of honest) {
-      for (const other of honest) if (isThere(life, other) && isThere(other, life)) this.asking.ask(at, life, other);
+  askAll(at: number, honest: readonly SimulatedPeer[]): number {
+    const endAt = this.requests.beginFinal(at);
+    for (const peer of honest) {
+      for (const other of honest) if (isThere(peer, other) && isThere(other, peer)) this.requests.ask(at, peer, other);
     }
     return endAt;
   }
 
   /** The first violated guarantee. */
-  violation(at: number, honest: readonly Life[], calmSince: number): Violation | undefined {
+  violation(at: number, honest: readonly SimulatedPeer[], calmSince: number): Violation | undefined {
     const [first] = honest;
-    for (const life of honest) {
+    for (const peer of honest) {
       const found =
-        difference(at, first!, life) ??
-        this.#falsePresence(at, life, honest) ??
-        this.asking.violation(at, life, calmSince);
+        difference(at, first!, peer) ??
+        this.#falsePresence(at, peer, honest) ??
+        this.requests.violation(at, peer, calmSince);
       if (found !== undefined) return found;
     }
     return undefined;
@@ -70,25 +70,25 @@ export class Sharing {
   }
 
   /** Compares the `presence` entries that a peer knows with those that the other peers have set. */
-  #falsePresence(at: number, life: Life, honest: readonly Life[]): Violation | undefined {
+  #falsePresence(at: number, peer: SimulatedPeer, honest: readonly SimulatedPeer[]): Violation | undefined {
     const seen = new Map<string, Set<string>>();
-    for (const entry of life.core.maps.all()) {
+    for (const entry of peer.core.maps.all()) {
       if (entry.kind !== "presence" || entry.value === undefined) continue;
-      if (!isPresent(entry, life.core.peer(entry.origin))) continue;
+      if (!isPresent(entry, peer.core.peer(entry.origin))) continue;
       entryOf(seen, entry.origin, () => new Set<string>()).add(entry.key);
     }
     for (const other of honest) {
-      if (!isThere(life, other)) continue;
+      if (!isThere(peer, other)) continue;
       const [said, heard] = [this.#present.get(other), seen.get(other.id)];
       const key = keys.find((one) => (said?.has(one) ?? false) !== (heard?.has(one) ?? false));
       if (key === undefined) continue;
       const how = heard?.has(key) ? "says no more" : "says";
       return {
         promise: "presence is true",
-        message: `peer ${life.number} is wrong about the key ${key}, which peer ${other.number} ${how} to be present`,
+        message: `peer ${peer.number} is wrong about the key ${key}, which peer ${other.number} ${how} to be present`,
         lines: [
           { at, peer: other.number, event: "present", keys: [...(said ?? [])] },
-          { at, peer: life.number, event: "presence", subject: other.id, keys: [...(heard ?? [])] },
+          { at, peer: peer.number, event: "presence", subject: other.id, keys: [...(heard ?? [])] },
         ],
       };
     }
@@ -97,24 +97,24 @@ export class Sharing {
 }
 
 /** Whether a peer considers another one alive or suspect. */
-function isThere({ core }: Life, { id }: Life): boolean {
+function isThere({ core }: SimulatedPeer, { id }: SimulatedPeer): boolean {
   const status = core.peer(id)?.status;
   return status === "alive" || status === "suspect";
 }
 
 /** A key with different values at two peers. */
-function difference(at: number, one: Life, other: Life): Violation | undefined {
+function difference(at: number, one: SimulatedPeer, other: SimulatedPeer): Violation | undefined {
   const [its, others] = [latestAt(one), latestAt(other)];
   const key = keys.find((key) => its.get(key) !== others.get(key));
   if (key === undefined) return undefined;
-  const lineOf = ({ number }: Life, values: ReadonlyMap<string, string>) => {
+  const lineOf = ({ number }: SimulatedPeer, values: ReadonlyMap<string, string>) => {
     return { at, peer: number, event: "latest", key, value: values.get(key) };
   };
   const message = `peers ${one.number} and ${other.number} hold different values of the key ${key}`;
   return { promise: "latest is the same", message, lines: [lineOf(one, its), lineOf(other, others)] };
 }
 
-function latestAt({ core }: Life): Map<string, string> {
+function latestAt({ core }: SimulatedPeer): Map<string, string> {
   const values = new Map<string, string>();
   for (const { kind, key, value } of core.maps.all()) {
     if (kind === "latest" && value !== undefined) values.set(key, new TextDecoder().decode(value));

@@ -12,7 +12,7 @@ import type { Address } from "../../core/model/address.js";
 import { type Hello, type Message, straightCapability } from "../../core/model/message.js";
 
 /** Effects of a second dial on the network. */
-export interface SecondDialEffects {
+export interface DuplicateDialEffects {
   dial(address: Address): LinkId;
   send(link: LinkId, message: Message): void;
   close(link: LinkId): void;
@@ -22,14 +22,14 @@ export interface SecondDialEffects {
 const messagesMax = 8;
 
 /** The links of a process that its core does not know. */
-export class SecondDials {
+export class DuplicateDials {
   /** First message of the core on its links. Undefined until the core has sent it. */
   hello: Hello | undefined;
-  readonly #effects: SecondDialEffects;
+  readonly #effects: DuplicateDialEffects;
   /** Number of received messages, by link. */
   readonly #heard = new Map<LinkId, number>();
 
-  constructor(effects: SecondDialEffects) {
+  constructor(effects: DuplicateDialEffects) {
     this.#effects = effects;
   }
 

@@ -8,11 +8,11 @@ import type { PeerEvent } from "../../core/peer-events.js";
 import type { DirectRequest } from "../../core/session/sessions.js";
 import type { TraceLine } from "../trace/trace-lines.js";
 import { entryOf } from "./entry-of.js";
-import type { Life } from "./life.js";
-import { calmNeededMs, type JudgeWorld, type Violation } from "./promises.js";
+import { calmNeededMs, type JudgeWorld, type Violation } from "./guarantees.js";
+import type { SimulatedPeer } from "./simulated-peer.js";
 
 /** The state of the run that decides whether a fault explains a timeout. */
-export type AskingWorld = Pick<JudgeWorld, "at" | "now" | "calmSince" | "lives" | "write">;
+export type RequestWorld = Pick<JudgeWorld, "at" | "now" | "calmSince" | "processes" | "write">;
 
 const answerWithinMs = 10_000;
 /** How late a request may time out, because peers check their deadlines only when they wake up. */
@@ -21,15 +21,15 @@ const lateMs = 1_000;
 const slowMs = 2_000;
 const firstQuestionsMax = 16;
 
-interface Open {
-  readonly other: Life;
+interface PendingRequest {
+  readonly other: SimulatedPeer;
   readonly line: TraceLine;
   /** The requester's clock skew when it sent the request. A later clock jump makes the request time out early. */
   readonly aheadMs: number;
 }
 
-interface Arrived {
-  readonly life: Life;
+interface ReceivedRequest {
+  readonly peer: SimulatedPeer;
   readonly question: Direct;
   readonly text: string;
   /** When to reply, by the responder's clock. Undefined until the responder has first handled the request. */
@@ -37,123 +37,123 @@ interface Arrived {
 }
 
 /** Sends requests, replies to them, and checks each outcome. */
-export class Asking {
-  readonly #world: AskingWorld | undefined;
+export class RequestWorkload {
+  readonly #world: RequestWorld | undefined;
   /** Pending requests of each peer, by token. */
-  readonly #open = new Map<Life, Map<number, Open>>();
+  readonly #open = new Map<SimulatedPeer, Map<number, PendingRequest>>();
   /** Received requests. Replies are deferred, because a core can't be called while it is emitting an event. */
-  #arrived: Arrived[] = [];
+  #arrived: ReceivedRequest[] = [];
   /** Peers that have just joined, in a run with requests. */
-  readonly #newcomers: Life[] = [];
+  readonly #newcomers: SimulatedPeer[] = [];
   #lastToken = 0;
   /** The first token of the final requests. They are sent after all faults have ended, so they must succeed. */
-  #firstCalm = Number.POSITIVE_INFINITY;
+  #firstFinalToken = Number.POSITIVE_INFINITY;
   /** The first wrong outcome of a request at each peer. */
-  readonly #broken = new Map<Life, Violation>();
+  readonly #broken = new Map<SimulatedPeer, Violation>();
 
   /** @param world - without it, only the final requests must not time out */
-  constructor(world?: AskingWorld) {
+  constructor(world?: RequestWorld) {
     this.#world = world;
   }
 
   /** Sends a request from one peer to another. Returns the trace line. */
-  ask(at: number, life: Life, other: Life): TraceLine {
+  ask(at: number, peer: SimulatedPeer, other: SimulatedPeer): TraceLine {
     const token = ++this.#lastToken;
-    const line = { at, peer: life.number, event: "asked", subject: other.id, token };
-    entryOf(this.#open, life, () => new Map<number, Open>()).set(token, {
+    const line = { at, peer: peer.number, event: "asked", subject: other.id, token };
+    entryOf(this.#open, peer, () => new Map<number, PendingRequest>()).set(token, {
       other,
       line,
-      aheadMs: life.process.core.aheadMs,
+      aheadMs: peer.process.core.aheadMs,
     });
-    send(life, { token, to: other.id, kind: "question", about: 0, answerWithinMs }, questionOf(token));
+    send(peer, { token, to: other.id, kind: "question", about: 0, answerWithinMs }, questionOf(token));
     return line;
   }
 
   /** From now on, every request must succeed. Returns the deadline for requests that are sent now. */
   beginFinal(at: number): number {
-    this.#firstCalm = this.#lastToken + 1;
+    this.#firstFinalToken = this.#lastToken + 1;
     return at + answerWithinMs + lateMs;
   }
 
   /** Sends the replies that are due, and the first requests of peers that have just joined. */
   answer(): void {
-    for (const life of this.#newcomers.splice(0)) this.#askAtOnce(life);
+    for (const peer of this.#newcomers.splice(0)) this.#askAtOnce(peer);
     const arrived = this.#arrived;
     this.#arrived = [];
     for (const one of arrived) {
-      const { life, question, text } = one;
-      if (!life.isUp) continue;
-      if (life.process.frozen || !this.#isDue(one)) this.#arrived.push(one);
+      const { peer, question, text } = one;
+      if (!peer.isUp) continue;
+      if (peer.process.frozen || !this.#isDue(one)) this.#arrived.push(one);
       else {
         const { origin: id, epoch, address, seq } = question.batch;
         send(
-          life,
+          peer,
           { token: 0, to: id, asker: { id, epoch, address }, kind: "answer", about: seq },
-          answerOf(life, text),
+          answerOf(peer, text),
         );
       }
     }
   }
 
-  told(life: Life, event: PeerEvent): void {
-    if (event.type === "joined" && this.#lastToken > 0) this.#newcomers.push(life);
-    if (event.type === "direct") this.#arrived.push({ life, question: event.message, text: textOf(event.message) });
+  onEvent(peer: SimulatedPeer, event: PeerEvent): void {
+    if (event.type === "joined" && this.#lastToken > 0) this.#newcomers.push(peer);
+    if (event.type === "direct") this.#arrived.push({ peer, question: event.message, text: textOf(event.message) });
     if (event.type !== "answered" && event.type !== "unanswered") return;
     const { token } = event;
-    const open = this.#open.get(life)?.get(token);
+    const open = this.#open.get(peer)?.get(token);
     if (open === undefined) return;
     const { other, line } = open;
     let fault: string | undefined;
     if (event.type === "answered" && event.message.kind === "answer") {
       if (textOf(event.message) !== answerOf(other, questionOf(token))) fault = "got the answer to another question";
-    } else if (token >= this.#firstCalm) return;
-    else if (event.type === "unanswered" && event.reason === "timeout" && this.#wereHealthy(life, open)) {
+    } else if (token >= this.#firstFinalToken) return;
+    else if (event.type === "unanswered" && event.reason === "timeout" && this.#wereHealthy(peer, open)) {
       fault = `got a timeout from peer ${other.number}, though both were healthy`;
     }
-    this.#open.get(life)!.delete(token);
-    if (fault === undefined || this.#broken.has(life)) return;
-    this.#broken.set(life, violationOf(fault, line, this.#world?.at ?? line.at, event.type));
+    this.#open.get(peer)!.delete(token);
+    if (fault === undefined || this.#broken.has(peer)) return;
+    this.#broken.set(peer, violationOf(fault, line, this.#world?.at ?? line.at, event.type));
   }
 
   /**
    * The first violation at this peer. A final request is excused if a congested uplink has disturbed the network since,
    * because that can get a peer declared dead.
    */
-  violation(at: number, life: Life, calmSince: number): Violation | undefined {
-    if (this.#broken.has(life)) return this.#broken.get(life);
-    for (const [token, { line }] of this.#open.get(life) ?? []) {
-      if (at < line.at + answerWithinMs + lateMs || (token >= this.#firstCalm && calmSince > line.at)) continue;
+  violation(at: number, peer: SimulatedPeer, calmSince: number): Violation | undefined {
+    if (this.#broken.has(peer)) return this.#broken.get(peer);
+    for (const [token, { line }] of this.#open.get(peer) ?? []) {
+      if (at < line.at + answerWithinMs + lateMs || (token >= this.#firstFinalToken && calmSince > line.at)) continue;
       const how =
-        token < this.#firstCalm ? "was never told how its question ended" : "got no answer, though all was calm";
+        token < this.#firstFinalToken ? "was never told how its question ended" : "got no answer, though all was calm";
       return violationOf(how, line, at, "unanswered");
     }
     return undefined;
   }
 
   /** Sends requests right after the join, to cover responders that don't know the requester yet. */
-  #askAtOnce(life: Life): void {
+  #askAtOnce(peer: SimulatedPeer): void {
     const world = this.#world;
-    if (world === undefined || !life.isUp || life.process.frozen || Number.isFinite(this.#firstCalm)) return;
-    const others = world.lives.filter(({ isUp }) => isUp).slice(0, firstQuestionsMax);
-    for (const other of others) world.write(this.ask(world.at, life, other));
+    if (world === undefined || !peer.isUp || peer.process.frozen || Number.isFinite(this.#firstFinalToken)) return;
+    const others = world.processes.filter(({ isUp }) => isUp).slice(0, firstQuestionsMax);
+    for (const other of others) world.write(this.ask(world.at, peer, other));
   }
 
-  #isDue(one: Arrived): boolean {
+  #isDue(one: ReceivedRequest): boolean {
     const token = Number.parseInt(one.text, 10);
-    if (token % 4 !== 0 || token >= this.#firstCalm) return true;
-    const now = one.life.call((_core, time) => time);
+    if (token % 4 !== 0 || token >= this.#firstFinalToken) return true;
+    const now = one.peer.call((_core, time) => time);
     one.dueAt ??= now + slowMs;
     return one.dueAt <= now;
   }
 
   /** Whether both peers and the network never had a fault, or none since long before the request. */
-  #wereHealthy(life: Life, { other, line, aheadMs }: Open): boolean {
-    if (this.#world === undefined || life.process.core.aheadMs !== aheadMs) return false;
+  #wereHealthy(peer: SimulatedPeer, { other, line, aheadMs }: PendingRequest): boolean {
+    if (this.#world === undefined || peer.process.core.aheadMs !== aheadMs) return false;
     const { at, now, calmSince } = this.#world;
     const startedAt = now - at;
     const longBefore = startedAt + line.at - calmNeededMs;
-    const wasHealthy = (one: Life) => one.isHonest && one.calmSince <= Math.max(one.startedAt, longBefore);
-    return calmSince <= Math.max(startedAt, longBefore) && wasHealthy(life) && wasHealthy(other);
+    const wasHealthy = (one: SimulatedPeer) => one.isHonest && one.calmSince <= Math.max(one.startedAt, longBefore);
+    return calmSince <= Math.max(startedAt, longBefore) && wasHealthy(peer) && wasHealthy(other);
   }
 }
 
@@ -166,7 +166,7 @@ function questionOf(token: number): string {
   return `${token}?`.repeat(1 + (token % 16));
 }
 
-function answerOf({ id }: Life, question: string): string {
+function answerOf({ id }: SimulatedPeer, question: string): string {
   return `${id} answers ${question}`;
 }
 
@@ -175,11 +175,11 @@ function textOf({ batch }: Direct): string {
 }
 
 function send(
-  life: Life,
+  peer: SimulatedPeer,
   request: Omit<DirectRequest, "contents" | "publishedAt" | "orderingKey">,
   text: string,
 ): void {
   const contents = [{ topic: "shared", payload: new TextEncoder().encode(text) }];
   const orderingKey = request.kind === "message" ? "message" : "none";
-  life.call((core, now) => core.send(now, { ...request, orderingKey, contents, publishedAt: now }));
+  peer.call((core, now) => core.send(now, { ...request, orderingKey, contents, publishedAt: now }));
 }

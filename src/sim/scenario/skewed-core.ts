@@ -9,21 +9,21 @@ import type { Message } from "../../core/model/message.js";
 import type { PeerCore } from "../../core/peer-core.js";
 import type { AckTiming } from "../../core/timing/ack-delay.js";
 import type { AnyMessage } from "../virtual-peer.js";
-import type { SecondDials } from "./second-dials.js";
+import type { DuplicateDials } from "./duplicate-dials.js";
 
 /** A core whose clock is skewed. */
-export class ShiftedCore implements Core<AnyMessage> {
+export class SkewedCore implements Core<AnyMessage> {
   readonly core: PeerCore;
   /** Added to the time of the network. It may only grow. */
   aheadMs: number;
   readonly #gone: (link: LinkId) => void;
-  readonly #others: SecondDials | undefined;
+  readonly #others: DuplicateDials | undefined;
 
   /**
    * @param gone - called for each link of the core that has ended
    * @param others - gets the events of links that it has dialed itself
    */
-  constructor(core: PeerCore, aheadMs = 0, gone: (link: LinkId) => void = () => {}, others?: SecondDials) {
+  constructor(core: PeerCore, aheadMs = 0, gone: (link: LinkId) => void = () => {}, others?: DuplicateDials) {
     this.core = core;
     this.#others = others;
     this.aheadMs = aheadMs;

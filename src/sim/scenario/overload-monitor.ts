@@ -7,22 +7,22 @@
 import type { PeerConfig } from "../../core/config.js";
 import type { NetworkCounters } from "../network.js";
 import type { TraceLine } from "../trace/trace-lines.js";
-import type { Life } from "./life.js";
 import type { Scenario } from "./model.js";
+import type { SimulatedPeer } from "./simulated-peer.js";
 
 /** Describes a network that has not recovered from overload, with the two trace lines that show it. */
-export interface Unrest {
+export interface FailedRecovery {
   readonly message: string;
   readonly lines: readonly [TraceLine, TraceLine];
 }
 
 /** Parts of the run that are watched. */
-export interface StrainWorld {
+export interface OverloadWorld {
   readonly scenario: Scenario;
   /** Virtual milliseconds since the start of the run. */
   readonly at: number;
   readonly now: number;
-  readonly lives: readonly Life[];
+  readonly processes: readonly SimulatedPeer[];
   readonly network: { readonly counters: NetworkCounters };
   write(line: TraceLine): void;
 }
@@ -41,7 +41,7 @@ const laggingMs = 500;
 /** Traffic is measured over this window, which covers several rounds of probes and a shuffle by most peers. */
 const windowMs = 10_000;
 /** Traffic must be back to idle this long after the scenario's `calmMs`. It is twice the longest redial backoff. */
-export const calmingGraceMs = 60_000;
+export const recoveryGraceMs = 60_000;
 /**
  * Maximum frames and dials in a recovered network, per peer and second. Right after a load, a healthy peer sends 10 to
  * 15 frames, and dials every 2 to 20 s. In a collapse on two cores, each of 32 sends over 100, and dials 20 times a
@@ -51,22 +51,22 @@ const framesPerSMax = 30;
 const dialsPerSMax = 1;
 
 /** Tracks starvation throughout a run. After the last fault, it measures traffic until one window is back to idle. */
-export class Strain {
+export class OverloadMonitor {
   /** When a process last lagged, in milliseconds since 1970. */
   laggedAt = Number.NEGATIVE_INFINITY;
-  readonly #world: StrainWorld;
+  readonly #world: OverloadWorld;
   readonly #starvedAfterMs: number;
-  readonly #starved = new Set<Life>();
+  readonly #starved = new Set<SimulatedPeer>();
   /** Processes that are catching up after a freeze. Their lag is ignored, because load did not cause it. */
-  readonly #thawing = new Set<Life>();
+  readonly #thawing = new Set<SimulatedPeer>();
   #worstLagMs = 0;
   /** The counts at the beginning of the current window. */
   #window: { readonly at: number; readonly counters: NetworkCounters } | undefined;
   /** The rates of the last window, as evidence if the network never recovers. */
   #busy: TraceLine | undefined;
-  #hasCalmed = false;
+  #hasRecovered = false;
 
-  constructor(world: StrainWorld, { directory }: PeerConfig) {
+  constructor(world: OverloadWorld, { directory }: PeerConfig) {
     this.#world = world;
     // A frozen peer is declared dead `probeTimeoutMs` plus this long after a probe was sent to it. The probe timeout is
     // meant for the round trip, so only the rest is available for waiting on the CPU.
@@ -78,37 +78,37 @@ export class Strain {
    * ends.
    */
   get isUnsettled(): boolean {
-    return !this.#hasCalmed && this.#world.lives.every(({ isUp, isHonest }) => isHonest || !isUp);
+    return !this.#hasRecovered && this.#world.processes.every(({ isUp, isHonest }) => isHonest || !isUp);
   }
 
   /** Samples the lag of all processes, and the network's counters. */
   watch(): void {
-    for (const life of this.#world.lives) this.look(life);
-    if (!this.#hasCalmed && this.#world.at >= this.#world.scenario.forMs) this.#count();
+    for (const peer of this.#world.processes) this.look(peer);
+    if (!this.#hasRecovered && this.#world.at >= this.#world.scenario.forMs) this.#count();
   }
 
   /** Marks a process as disturbed if it is starved, or has been since the last call. */
-  look(life: Life): void {
-    if (!life.isUp) return;
+  look(peer: SimulatedPeer): void {
+    if (!peer.isUp) return;
     const { at, now } = this.#world;
-    const lagMs = life.process.work!.takeLagMs();
-    if (life.process.frozen) this.#thawing.add(life);
-    else if (lagMs < laggingMs) this.#thawing.delete(life);
-    if (this.#thawing.has(life)) return;
+    const lagMs = peer.process.work!.takeLagMs();
+    if (peer.process.frozen) this.#thawing.add(peer);
+    else if (lagMs < laggingMs) this.#thawing.delete(peer);
+    if (this.#thawing.has(peer)) return;
     this.#worstLagMs = Math.max(this.#worstLagMs, lagMs);
     if (lagMs >= laggingMs) this.laggedAt = now;
     if (lagMs < this.#starvedAfterMs) {
-      this.#starved.delete(life);
+      this.#starved.delete(peer);
       return;
     }
-    life.calmSince = Math.max(life.calmSince, now);
-    life.wasDeafened = true;
-    if (!this.#starved.has(life)) this.#world.write({ at, peer: life.number, event: "starved", lagMs });
-    this.#starved.add(life);
+    peer.calmSince = Math.max(peer.calmSince, now);
+    peer.wasUnresponsive = true;
+    if (!this.#starved.has(peer)) this.#world.write({ at, peer: peer.number, event: "starved", lagMs });
+    this.#starved.add(peer);
   }
 
   /** Undefined if the network has recovered. */
-  unrest(): Unrest | undefined {
+  failedRecovery(): FailedRecovery | undefined {
     const busy = this.#busy;
     if (!this.isUnsettled || busy === undefined) return undefined;
     const { forMs } = this.#world.scenario;
@@ -121,7 +121,7 @@ export class Strain {
 
   report(): WorkReport {
     let [busyMs, handshakes] = [0, 0];
-    for (const { process } of this.#world.lives) {
+    for (const { process } of this.#world.processes) {
       busyMs += process.work!.busyMs;
       handshakes += process.work!.handshakes;
     }
@@ -129,20 +129,20 @@ export class Strain {
   }
 
   #count(): void {
-    const { at, now, lives, network } = this.#world;
+    const { at, now, processes, network } = this.#world;
     const before = this.#window;
     if (before !== undefined && at < before.at + windowMs) return;
     const { counters } = network;
     this.#window = { at, counters };
     if (before === undefined) return;
     // A peer also dials those that have ended, so these count.
-    const peers = new Set(lives.map(({ address }) => address)).size;
+    const peers = new Set(processes.map(({ address }) => address)).size;
     const rate = (count: number) => Math.round((count * 100_000) / (at - before.at) / peers) / 100;
     const framesPerS = rate(counters.messages - before.counters.messages);
     const dialsPerS = rate(counters.dials - before.counters.dials);
     // Saturated CPUs also keep the rates low, so low rates alone don't prove recovery.
     const isLagging = this.laggedAt > now - windowMs;
-    this.#hasCalmed = framesPerS <= framesPerSMax && dialsPerS <= dialsPerSMax && !isLagging;
+    this.#hasRecovered = framesPerS <= framesPerSMax && dialsPerS <= dialsPerSMax && !isLagging;
     this.#busy = { at, peer: 0, event: "busy", framesPerS, dialsPerS, isLagging };
   }
 }
