@@ -1,4 +1,4 @@
-/** What one part of a peer needs, for a test of that part alone. */
+/** The base of component-level tests: a context without a network, which records what one component does. */
 
 import type { ComponentContext } from "../../src/core/component.js";
 import type { LinkId } from "../../src/core/effects.js";
@@ -8,7 +8,7 @@ import type { Message } from "../../src/core/model/message.js";
 import { seededRandom } from "../../src/core/random.js";
 import { createTiming } from "../../src/core/timing/timing.js";
 
-/** @param emit - is given what the part tells */
+/** @param emit - receives the component's events */
 export function partIo<Event>(emit: (now: number, event: Event) => void = () => {}) {
   const sent: [link: LinkId, message: Message][] = [];
   const dialed: Address[] = [];
@@ -30,7 +30,7 @@ export function partIo<Event>(emit: (now: number, event: Event) => void = () => 
     dialed,
     neighbors,
     closed,
-    /** Lets time pass: runs the part's timers when they are due. */
+    /** Lets time pass: runs the component's timers when they are due. */
     run(until: number, from = 0): void {
       for (let now = from; io.timers.next <= until; ) {
         now = Math.max(now, io.timers.next);

@@ -3,7 +3,7 @@ import { Alarms } from "../../src/sim/alarms.js";
 import type { Endpoint, SimEvent } from "../../src/sim/link-ends.js";
 import { EventQueue } from "../../src/sim/queue.js";
 
-test("a process that has crashed is not woken, nor kept for the wake that it wanted", () => {
+test("a crashed process is not woken, and its pending timer does not keep it in memory", () => {
   const queue = new EventQueue<SimEvent<string>>();
   const alarms = new Alarms<string>(queue);
   const woken: number[] = [];

@@ -64,7 +64,7 @@ describe("bandwidth", () => {
     ]);
   });
 
-  test("a new limit is for what waits already, too; without one all of it leaves at once", () => {
+  test("a new limit also applies to queued data, and removing it flushes the queue", () => {
     const stage = narrow({ peerBytesPerS: 1_000 });
     const { a, b, toB } = stage.pair();
     say(a, toB, "a:100", "b:100", "c:1000");
@@ -78,7 +78,7 @@ describe("bandwidth", () => {
     expect(b.core.log).toEqual(["85 a:100", "95 b:100", "100 c:1000"]);
   });
 
-  test("what is lost holds back what waits behind it, and nothing overtakes", () => {
+  test("a lost packet blocks the data behind it, which stays in order", () => {
     const stage = narrow({ linkBytesPerS: 10_000 });
     const { a, b, toB } = stage.pair();
     const messages = Array.from({ length: 50 }, (_, i) => `${i}:20`);
@@ -93,7 +93,7 @@ describe("bandwidth", () => {
     expect(b.core.log.map((line) => line.split(" ")[1])).toEqual(messages);
   });
 
-  test("nothing that waits gets into a partition that has begun meanwhile, and all of it comes after it", () => {
+  test("queued data does not cross a partition that starts later, and arrives when it heals", () => {
     const stage = narrow({ peerBytesPerS: 1_000 });
     const { a, b, toB } = stage.pair();
     say(a, toB, "a:100", "b:100");
@@ -106,7 +106,7 @@ describe("bandwidth", () => {
     expect(b.core.log.map((line) => line.split(" ")[1])).toEqual(["a:100", "b:100"]);
   });
 
-  test("a core hears that a link is congested, that it no longer is, and loses one on which far too much waits", () => {
+  test("a core is told when congestion starts and ends, and a link breaks if its queue overflows", () => {
     const stage = narrow({ linkBytesPerS: 1_000_000 });
     const { a, toB } = stage.pair();
     say(a, toB, `a:${queueMaxBytes}`, "b:1", "c:1");
@@ -134,7 +134,7 @@ describe("bandwidth", () => {
 });
 
 describe("clogging", () => {
-  test("a clogged peer's ways hold everything back, and let it go in order", () => {
+  test("a clog delays all traffic of a peer, and then delivers it in order", () => {
     const stage = new Stage();
     const { a, b, toB, toA } = stage.pair();
     stage.network.clog([a.address], 1_000);
@@ -151,7 +151,7 @@ describe("clogging", () => {
     expect(b.core.log.at(-1)).toBe("2530 5");
   });
 
-  test("one way is clogged, and the other is not", () => {
+  test("a one-way clog does not delay the opposite direction", () => {
     const stage = new Stage();
     const { a, b, toB, toA } = stage.pair();
     stage.network.clogWay(a.address, b.address, 300);
@@ -161,7 +161,7 @@ describe("clogging", () => {
     expect([...b.core.log, ...a.core.log]).toEqual(["320 1", "30 2"]);
   });
 
-  test("dials wait as well", () => {
+  test("a clog also delays dials", () => {
     const stage = new Stage();
     const [a, b] = [stage.start(1), stage.start(2)];
     stage.network.clog([b.address], 500);

@@ -14,7 +14,7 @@ describe("dialing", () => {
     expect(a.core.links).not.toEqual(b.core.links);
   });
 
-  test("shows every connection of a process with another port", () => {
+  test("each outgoing connection has its own source port", () => {
     const stage = new Stage();
     const [a, b] = [stage.start(1), stage.start(2)];
     a.call((core) => {
@@ -79,7 +79,7 @@ describe("dialing", () => {
     }
   });
 
-  test("that is given up before the acceptance arrives resets what was accepted", () => {
+  test("a dial that is canceled after it was accepted resets the other side", () => {
     const stage = new Stage();
     const [a, b] = [stage.start(1), stage.start(2)];
     const link = a.call((core) => core.effects.dial(b.address));
@@ -90,7 +90,7 @@ describe("dialing", () => {
     expect(b.core.log).toEqual(["10 up 10.0.0.1:49152", "30 down reset"]);
   });
 
-  test("that is given up before it arrives is never heard of", () => {
+  test("a dial that is canceled before it arrives is invisible to the other side", () => {
     const stage = new Stage();
     const [a, b] = [stage.start(1), stage.start(2)];
     const link = a.call((core) => core.effects.dial(b.address));
@@ -165,7 +165,7 @@ describe("a link", () => {
     expect(a.core.log).toEqual(["130 down closed"]);
   });
 
-  test("closed by both sides at once is heard of no more by either", () => {
+  test("after a simultaneous close, neither side gets further events", () => {
     const stage = new Stage();
     const { a, b, toA, toB } = stage.pair();
     say(a, toB, "too late");
@@ -175,7 +175,7 @@ describe("a link", () => {
     expect([a.core.log, b.core.log]).toEqual([[], []]);
   });
 
-  test("answers whoever speaks to a side that has closed with a reset", () => {
+  test("sending to a closed side causes a reset", () => {
     const stage = new Stage();
     const { a, b, toA, toB } = stage.pair();
     a.call((core) => core.effects.close(toB));
@@ -212,7 +212,7 @@ describe("a link", () => {
     expect(() => say(a, toB, "late")).toThrow(expect.objectContaining({ code: "link-ended" }));
   });
 
-  test("takes sends and closes in silence once it is down", () => {
+  test("sending on or closing a link that is down does nothing", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     b.crash();
@@ -236,7 +236,7 @@ describe("a link", () => {
 });
 
 describe("loss", () => {
-  test("of everything breaks a link after six transmissions, at both sides", () => {
+  test("total loss breaks a link on both sides after six transmissions", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     stage.network.setLoss(1);
@@ -247,7 +247,7 @@ describe("loss", () => {
     expect(b.core.log).toEqual([`${gaveUpAt + 10} down reset`]);
   });
 
-  test("of everything makes a dial time out", () => {
+  test("total loss makes a dial time out", () => {
     const stage = new Stage({ lossRate: 1 });
     const [a, b] = [stage.start(1), stage.start(2)];
     a.call((core) => core.effects.dial(b.address));
@@ -273,7 +273,7 @@ describe("a partition", () => {
     expect(a.core.log).toEqual([]);
   });
 
-  test("of 120 s breaks a link at the side that speaks; the other learns of it when it speaks too", () => {
+  test("a partition of 120 s breaks a link at the sender, and the other side notices when it sends", () => {
     const stage = new Stage();
     const { a, b, toA, toB } = stage.pair();
     stage.network.partition([[a.address], [b.address]]);
@@ -288,7 +288,7 @@ describe("a partition", () => {
     expect(b.core.log).toEqual(["210040 down reset"]);
   });
 
-  test("leaves a link alone on which nobody speaks", () => {
+  test("an idle link survives a partition", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     stage.network.partition([[a.address], [b.address]]);
@@ -299,7 +299,7 @@ describe("a partition", () => {
     expect(b.core.log).toEqual(["3600030 still here"]);
   });
 
-  test("one-way lets everything through the open way, and breaks the link there too for lack of answers", () => {
+  test("a one-way cut delivers in the open direction, but breaks the link for lack of acks", () => {
     const stage = new Stage();
     const { a, b, toA, toB } = stage.pair();
     stage.network.cut(b.address, a.address);
@@ -312,7 +312,7 @@ describe("a partition", () => {
     expect(a.core.log).toEqual(["120020 down timeout"]);
   });
 
-  test("one-way that heals in time does no harm", () => {
+  test("a one-way cut that heals in time does no harm", () => {
     const stage = new Stage();
     const { a, b, toA, toB } = stage.pair();
     stage.network.cut(b.address, a.address);
@@ -335,7 +335,7 @@ describe("a partition", () => {
     expect(b.core.log).toEqual(["30 under way"]);
   });
 
-  test("keeps those together who are named in no group, and may name nobody twice", () => {
+  test("unlisted addresses form one group, and no address may be in two", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     stage.network.partition([[nobody]]);

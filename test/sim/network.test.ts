@@ -29,7 +29,7 @@ describe("a virtual network", () => {
     expect(processes.every(({ core }) => core.heard.has(1))).toBe(true);
   });
 
-  test("does the same for the same number, and something else for another", () => {
+  test("the same random seed repeats a run, and another seed changes it", () => {
     const [one, same, other] = [flood(1, 100), flood(1, 100), flood(2, 100)];
     expect(same.network.traceHash).toBe(one.network.traceHash);
     expect(same.network.counters).toEqual(one.network.counters);

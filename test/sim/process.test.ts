@@ -26,7 +26,7 @@ describe("a crash", () => {
     expect(b.core.log.slice(2)).toEqual(["140 down reset"]);
   });
 
-  test("gets through loss by chance like everything that was sent", () => {
+  test("a crash's last data and reset are retransmitted after packet loss", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     stage.network.setLoss(1);
@@ -37,7 +37,7 @@ describe("a crash", () => {
     expect(b.core.log).toEqual(["230 1", "230 down reset"]);
   });
 
-  test("behind a partition shows only to those who speak after it heals", () => {
+  test("a crash behind a partition is noticed only by peers that send after it heals", () => {
     const stage = new Stage();
     const { a, b, toA } = stage.pair();
     stage.network.partition([[a.address]]);
@@ -87,7 +87,7 @@ describe("a crash", () => {
     expect(b.core.log).toEqual([]);
   });
 
-  test("in the middle of an input is one too", () => {
+  test("a crash takes effect even in the middle of an input", () => {
     const stage = new Stage();
     const { a, b, toA, toB } = stage.pair();
     b.core.onMessage = () => {
@@ -288,7 +288,7 @@ describe("an event", () => {
 });
 
 describe("a blocked process", () => {
-  test("goes on by itself, and says all that has waited before it hears anything", () => {
+  test("a blocked process keeps running, and sends its queued output before it reads", () => {
     const stage = new Stage();
     const { a, b, toA, toB } = stage.pair();
     b.core.onMessage = (link, message) => b.core.effects.send(link, `re ${message}`);
@@ -312,7 +312,7 @@ describe("a blocked process", () => {
     expect(a.core.log).toEqual(["510 first", "510 awake", "510 awake", "510 re 1", "510 re 2", "520 re 3"]);
   });
 
-  test("dials when it is unblocked, unless it has thought better of it", () => {
+  test("a blocked dial starts on unblocking, unless it was canceled", () => {
     const stage = new Stage();
     const [a, b] = [stage.start(1), stage.start(2)];
     a.block();
@@ -328,7 +328,7 @@ describe("a blocked process", () => {
     expect(b.core.log).toEqual(["110 up 10.0.0.1:49152"]);
   });
 
-  test("ends and closes its links when it is unblocked, after its last words", () => {
+  test("blocked ends and closes follow the queued messages on unblocking", () => {
     const stage = new Stage();
     const { a, b, toA } = stage.pair();
     b.block();
@@ -363,7 +363,7 @@ describe("a blocked process", () => {
     expect(b.core.log).toHaveLength(256);
   });
 
-  test("that is frozen as well stands still; thawed, it has its timer and hears nothing yet", () => {
+  test("a blocked process that is frozen and thawed gets its timer, but still no input", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     b.call((core, now) => {
@@ -382,7 +382,7 @@ describe("a blocked process", () => {
     expect(b.core.log).toEqual(["120 wake", "220 1"]);
   });
 
-  test("that is killed has not said what waited", () => {
+  test("killing a blocked process discards its queued output", () => {
     const stage = new Stage();
     const { a, b, toA } = stage.pair();
     b.block();

@@ -113,7 +113,7 @@ describe("a process whose work takes time", () => {
     expect([one, other].map(({ work }, i) => work!.busyMs - before[i]!)).toEqual([5, 5]);
   });
 
-  test("counts as upkeep what carries no message of the application", () => {
+  test("frames without application data count as protocol overhead", () => {
     const { network, other, send } = linked({ frameMs: 5 });
     send("ping");
     network.run(100);
@@ -278,7 +278,7 @@ describe("the option processors", () => {
     expect(lastMs(100)).toBeGreaterThan(100);
   });
 
-  test("names what is wrong with it", async () => {
+  test("an invalid CPU model is rejected with the reason", async () => {
     await expect(createTestNetwork({ processors: { cores: 0 } })).rejects.toThrow(/processors.cores must be/);
     expect(() => scenario({ processors: { cores: 1, costs: { frameMs: -1 } } })).toThrow(/costs.frameMs must be/);
     expect(() => scenario({ processors: { cores: 1, costs: { frame: 1 } as never } })).toThrow(/frame is unknown/);

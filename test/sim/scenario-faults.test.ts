@@ -70,7 +70,7 @@ describe("a scenario's bandwidth", () => {
     expect(report.duplicates).toBe(duplicates);
   });
 
-  test("may be narrow for a while, for some", () => {
+  test("bandwidth can be limited temporarily for some peers", () => {
     const narrow = (forMs: number) => at(9_000, bandwidth({ linkBytesPerS: 100_000 }, forMs, these(1)));
     expect(lastMs({ ...quiet, steps: [narrow(8_000), burst] })).toBeGreaterThan(2_000);
     expect(lastMs({ ...quiet, steps: [narrow(500), burst] })).toBeLessThan(100);
@@ -108,7 +108,7 @@ describe("a scenario's bandwidth", () => {
     expect(report.lastedMs).toBeGreaterThan(25_000);
   });
 
-  test("is about the bytes that the wire has", () => {
+  test("bandwidth counts the encoded size of messages", () => {
     const id = "a".repeat(32) as never;
     const messages: Message[] = [
       { type: "probe", nonce: 300 },
@@ -135,7 +135,7 @@ describe("a scenario's bandwidth", () => {
 });
 
 describe("faults", () => {
-  test("clog: what is said meanwhile is there when it ends", () => {
+  test("clog: messages sent during it arrive when it ends", () => {
     const step = at(10_500, publish(these(1), 1, 10));
     const clogged = [1, 2, 3, 4, 5].map((randomSeed) =>
       lastMs({ ...quiet, randomSeed, steps: [at(10_000, clog(these(1), 3_000)), step] }),
@@ -250,7 +250,7 @@ describe("a swarm", () => {
     expect(runScenario(regression(`suspended-machine-${number}`)).violations).toEqual([]);
   });
 
-  test("owes a newcomer no word of a message that a starved publisher has dated before its start", () => {
+  test("a new peer needs no gap for a message that a starved publisher dated before its start", () => {
     expect(runScenario(regression("starved-publisher")).violations).toEqual([]);
   });
 
@@ -272,7 +272,7 @@ describe("a swarm", () => {
     expect(runScenario(regression("endless-neighbor-search")).violations).toEqual([]);
   });
 
-  test("buries a peer again whose record a member has replayed to newcomers", () => {
+  test("a dead peer whose record is replayed to new peers is declared dead again", () => {
     expect(runScenario(regression("replayed-record")).violations).toEqual([]);
   });
 
@@ -286,7 +286,7 @@ describe("a swarm", () => {
     expect(runScenario(drawn).violations).toEqual([]);
   });
 
-  test("leaves out what it is told to, and nothing else of what was drawn", () => {
+  test("excluding a fault leaves the rest of the scenario unchanged", () => {
     const number = Array.from({ length: 200 }, (_, index) => index + 1).find((one) => {
       const { steps } = swarmScenario(one);
       return steps.some((step) => step.do === "corrupt" && step.misdeed === "false-accuser") && steps.length > 5;

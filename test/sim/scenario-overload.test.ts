@@ -73,7 +73,7 @@ describe("the judge of a run with processors", () => {
     expect(violations).toMatchObject([{ promise: "calm again", message: expect.stringMatching(message) }]);
   });
 
-  test("expects no calm beside a flooder", () => {
+  test("recovery from overload is not required while a flooder runs", () => {
     const flooded = scenario({
       ...small,
       forMs: 2_000,

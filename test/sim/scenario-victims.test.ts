@@ -66,8 +66,8 @@ function lineOf(lines: readonly TraceLine[], fault: Fault["do"]): TraceLine {
 
 const addressOf = (number: number) => `10.0.0.${number}:5000`;
 
-describe("ways from several to several", () => {
-  test("are all of those from the first to the second", () => {
+describe("faults between two groups of peers", () => {
+  test("a fault affects every path from the first group to the second", () => {
     const { lines, heard } = runOf([at(20_000, cut(share(1), count(1)))], { forMs: 40_000 });
     const { peers, toPeers } = lineOf(lines, "cut") as unknown as { peers: number[]; toPeers: number[] };
     expect(peers).toHaveLength(8);
@@ -79,7 +79,7 @@ describe("ways from several to several", () => {
     expect(meanwhile.filter(({ from }) => from === deaf).length).toBeGreaterThan(0);
   });
 
-  test("clogged, hold back what all of them say to one", () => {
+  test("a clog delays all traffic to one peer", () => {
     const { lines, heard } = runOf([at(20_000, clog(share(1), 2_500, count(1)))], { forMs: 40_000 });
     const [to] = lineOf(lines, "clog").toPeers as number[];
     const late = heard.filter(({ tookMs }) => tookMs > 1_000);
@@ -95,8 +95,8 @@ describe("ways from several to several", () => {
   });
 });
 
-describe("what lasts", () => {
-  test("covers what it began over, and uncovers it", () => {
+describe("overlapping faults", () => {
+  test("a later override hides an earlier one until it ends", () => {
     const seen: string[] = [];
     const spells = new Overrides("otherwise", (value) => seen.push(value));
     const endFirst = spells.begin("first");
@@ -145,7 +145,7 @@ describe("what lasts", () => {
     expect(came.some((one) => one.at > 45_000)).toBe(true);
   });
 
-  test("bandwidth: an inner one gives back the outer one's", () => {
+  test("bandwidth: when a nested limit ends, the outer one applies again", () => {
     const steps = [
       at(20_000, bandwidth({ linkBytesPerS: 20_000 }, 30_000, these(1))),
       at(30_000, bandwidth({ linkBytesPerS: 10_000_000 }, 2_000, these(1))),
@@ -197,7 +197,7 @@ describe("what lasts", () => {
   });
 });
 
-describe("whom a fault can befall", () => {
+describe("the selection of peers for a fault", () => {
   test.each<[string, Fault]>([
     ["stopped", freeze(these(3), 20_000)],
     ["suspended", suspend(these(3), 20_000)],
@@ -209,24 +209,24 @@ describe("whom a fault can befall", () => {
     expect(run.report().violations).toEqual([]);
   });
 
-  test("a share is one of all that are there", () => {
+  test("a share is a fraction of all running peers, including frozen ones", () => {
     const { run } = runOf([at(5_000, freeze(count(3), 20_000)), at(10_000, crash(share(1)))], { forMs: 12_000 });
     expect(run.report().peers).toBe(0);
   });
 
-  test("a machine that was suspended when it lost its power is there for the next life", () => {
+  test("a peer that crashed while suspended can restart on the same machine", () => {
     const steps = [at(5_000, suspend(these(3), 40_000)), at(10_000, crash(these(3))), at(20_000, restart(1))];
     const { heard, run } = runOf(steps, { calmMs: 20_000 });
     expect(heard.some((one) => one.to === addressOf(3) && one.at > 20_000 && one.at < 25_000)).toBe(true);
     expect(run.report().violations).toEqual([]);
   });
 
-  test("those that are stopped do nothing by themselves", () => {
+  test("frozen peers take no actions of their own", () => {
     const { lines } = runOf([at(5_000, freeze(these(3), 20_000)), at(10_000, leave(these(3)))], { forMs: 12_000 });
     expect(lineOf(lines, "leave").peers).toEqual([]);
   });
 
-  test("whoever has said goodbye may come back", () => {
+  test("a peer that left gracefully can restart", () => {
     const { lines, run } = runOf([at(5_000, leave(these(3))), at(10_000, restart(1))], {
       forMs: 20_000,
       calmMs: 20_000,
@@ -244,7 +244,7 @@ describe("whom a fault can befall", () => {
 });
 
 describe("the trace", () => {
-  test("says whom it befell, also where ways lead to somebody", () => {
+  test("the trace names the affected peers, at both ends of a path", () => {
     const { lines } = runOf([at(5_000, loss(0.5, 1_000, count(2))), at(6_000, clog(count(1), 500))], { forMs: 10_000 });
     expect(lineOf(lines, "loss").peers).toHaveLength(2);
     expect(lineOf(lines, "clog").peers).toHaveLength(1);
@@ -273,7 +273,7 @@ describe("the trace", () => {
     expect(fields).toEqual({ neighbor: undefined, address: "10.0.0.1:5000", isSlow: true });
   });
 
-  test("has the two lines that contradict a promise", () => {
+  test("the trace has the two lines that show a violation", () => {
     const lines: string[] = [];
     // Everything is lost to the end, so they can't agree.
     const lossy = scenario({ ...plain, peers: 12, forMs: 20_000, network: { lossRate: 0.7 } });

@@ -41,7 +41,7 @@ const eventful = scenario({
 });
 
 describe("a scenario", () => {
-  seededRuns("is carried out, its promises are kept, and the same number makes the same run", 6, (randomSeed) => {
+  seededRuns("a scenario keeps the guarantees, and the same random seed repeats it", 6, (randomSeed) => {
     const played = { ...eventful, randomSeed };
     const lines: TraceLine[] = [];
     const report = runScenario(played, { trace: (line) => lines.push(line) });
@@ -63,7 +63,7 @@ describe("a scenario", () => {
     expect(runScenario({ ...eventful, randomSeed: randomSeed + 1 }).hash).not.toBe(report.hash);
   });
 
-  test("runs the same when every message goes through its bytes", () => {
+  test("encoding and decoding every message does not change a run", () => {
     const short = { ...eventful, forMs: 10_000, calmMs: 5_000 };
     expect(runScenario(short, { recheck: throughTheWire }).hash).toBe(runScenario(short).hash);
   });

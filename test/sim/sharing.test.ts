@@ -7,8 +7,8 @@ import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 
 const shared = scenario({ peers: 5, forMs: 15_000, workload: { everyMs: 0, shareEveryMs: 50 } });
 
-describe("shared maps and questions in a scenario", () => {
-  test("keep their promises, and all of it is in the trace", () => {
+describe("shared maps and requests in a scenario", () => {
+  test("maps and requests keep their guarantees, and appear in the trace", () => {
     const lines: TraceLine[] = [];
     const run = new ScenarioRun(shared, { trace: (line) => lines.push(line) });
     run.toEnd();
@@ -20,7 +20,7 @@ describe("shared maps and questions in a scenario", () => {
     });
   });
 
-  test("are found to be broken: a value that one peer alone holds, a ghost, a question without an end", () => {
+  test("the checks find a diverged value, a stale presence entry and a request that never settles", () => {
     const found = (spoil: (one: SimulatedPeer, sharing: MapWorkload) => void) => {
       const run = new ScenarioRun({ ...shared, workload: { ...shared.workload, shareEveryMs: 0 } });
       run.to(5_000);

@@ -52,7 +52,7 @@ describe("a slow process", () => {
 });
 
 describe("a suspended machine", () => {
-  test("hears nothing, is not reached, and goes on with what it had", () => {
+  test("a suspended machine is unreachable, and resumes with its state", () => {
     const stage = new Stage();
     const { a, b, toB, toA } = stage.pair();
     stage.network.suspend(b.address);

@@ -11,7 +11,7 @@ import { regression } from "../support/regressions.js";
 const runs = process.env.HEARSAY_LONG ? 3_000 : 10;
 
 describe("the swarm", () => {
-  seededRuns("breaks no promise", runs, (randomSeed) => {
+  seededRuns("random scenarios violate no guarantee", runs, (randomSeed) => {
     const { violations } = runScenario(swarmScenario(randomSeed));
     const again = `hearsay sim --swarm 1 --random-seed ${randomSeed} --without calls`;
     expect(violations, `the same in a terminal, with what contradicts it: ${again}`).toEqual([]);

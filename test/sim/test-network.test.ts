@@ -32,7 +32,7 @@ describe("a test network", () => {
     expect(heard).toEqual(new Array(5).fill(["hello"]));
   });
 
-  test("tells who listens at once of all others, those included that were there before", async () => {
+  test("a listener that is added at once hears of all peers, including earlier ones", async () => {
     await using network = await createTestNetwork({ peers: 4 });
     const present = network.peers.map((peer) => {
       const others = new Set<string | undefined>();
@@ -242,7 +242,7 @@ describe("a test network", () => {
     expect([times.length, new Set(times).size]).toEqual([200, 1]);
   });
 
-  test("lets a peer leave in good order: the others are told, its messages stay", async () => {
+  test("a graceful leave is announced, and the peer's messages stay available", async () => {
     await using network = await createTestNetwork({ peers: 3 });
     const [one, other] = network.peers as [Peer, Peer];
     const [heard] = listen([other], "news");

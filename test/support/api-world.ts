@@ -1,5 +1,5 @@
 /**
- * Peers with the public API in virtual time. Beyond `createTestNetwork`, a test sees all frames, reaches each core, and
+ * The base of API-level tests in virtual time. Beyond `createTestNetwork`, a test sees all frames, reaches each core, and
  * restarts a peer with its id and its files.
  */
 

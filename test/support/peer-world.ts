@@ -1,4 +1,4 @@
-/** Whole peers without the public API. They can start again as another, elsewhere, and with a wrong clock. */
+/** Core-level tests of complete peers, without the API. They can restart with another id, address or clock skew. */
 
 import { type PeerTuning, peerConfig } from "../../src/core/config.js";
 import type { LinkId } from "../../src/core/effects.js";
@@ -18,12 +18,12 @@ import { type Member, World, type WorldOptions } from "./world.js";
 export interface TestPeer extends Member<PeerCore, PeerEvent> {
   readonly id: PeerId;
   readonly epoch: number;
-  /** The error of its clock. It may only grow. */
+  /** Its clock skew. It may only grow. */
   readonly clock: { aheadMs: number };
   readonly effects: PeerEffects;
   /** Keys of messages (`origin/epoch/seq`), as they arrived. */
   readonly arrived: string[];
-  /** The same as their turn came. */
+  /** The same keys, in the order of delivery. */
   readonly ordered: string[];
 }
 
@@ -40,7 +40,7 @@ export interface StartOptions {
   readonly isOverloaded?: boolean;
 }
 
-/** A peer like others, which also says to its neighbors whatever the test wants. */
+/** A real peer that also sends its neighbors whatever frames the test injects. */
 export interface Foe extends TestPeer {
   say(messages: readonly Message[]): void;
 }
@@ -109,7 +109,7 @@ export class PeerWorld extends World<TestPeer> {
     peer.process.crash();
   }
 
-  /** Lets a peer go in good order. */
+  /** Lets a peer leave gracefully. */
   leave(peer: TestPeer): void {
     peer.call((core, now) => core.leave(now));
     this.run(200);

@@ -1,6 +1,6 @@
 /**
- * Any cores on the virtual network of `src/sim`, with real seeds. All messages go through their bytes, and all events
- * are recorded. A subclass adds its kind of peer: `peer-world.ts` has whole ones.
+ * The base of core-level tests: any cores on the virtual network, with real seeds. Every message is encoded and decoded,
+ * and every event is recorded. A subclass adds its kind of peer: `peer-world.ts` has complete ones.
  */
 
 import type { ClassicMessage } from "../../src/core/classic.js";
