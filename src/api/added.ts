@@ -1,9 +1,10 @@
 /** Types for members that Hearsay's objects always have, but that test doubles written for an earlier release lack. */
 
 /**
- * These members may be left out of a literal, and yet are read without `undefined`: the compiler adds none to an
- * optional member of a mapped type if its type mentions `void`. Only for members that no release has declared as
- * required: code may pass the object on as a type that requires them.
+ * Makes members optional for code that constructs the object, but defined for code that reads it. This works because
+ * the compiler does not add `undefined` to an optional member of a mapped type whose type mentions `void`.
+ *
+ * Don't use it for a member that any release declared as required: user code may pass the object on as such a type.
  */
 export type Added<Members> = {
   readonly [Name in keyof Members]: NonNullable<Members[Name]> | NoValue;

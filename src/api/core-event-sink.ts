@@ -14,7 +14,7 @@ import type { Routes } from "./subscribe/subscription-index.js";
 
 const memberEvents: ReadonlySet<string> = new Set(["joined", "join", "update", "alive", "dead", "leave"]);
 
-/** A message in parts is given up after one or two such times without a part. Until then, history can repair it. */
+/** An incomplete multipart message is dropped after one or two idle intervals. Until then, repair may complete it. */
 const partPauseMs = 600_000;
 
 /** The services that consume the core's events. */
@@ -58,13 +58,13 @@ export class CoreEventSink {
     else this.#services.inOrder.deliver(batch, arrivedAt);
   }
 
-  /** A batch that no peer keeps. It comes in order, so it goes to all subscribers at once. */
+  /** A batch published with `retain: false`. These always arrive in order, so both kinds of subscribers get it now. */
   unretained(batch: Batch, arrivedAt: number): void {
     this.arrived(batch, arrivedAt);
     this.ordered(batch, arrivedAt);
   }
 
-  /** The core reports anything else. */
+  /** Routes any event other than a published batch. */
   notify(event: PeerEvent | StorageEvent): void {
     if (event.type === "published") this.#published(event);
     else if (event.type === "publish-failed") this.#services.publications.failed(event);
@@ -89,7 +89,9 @@ export class CoreEventSink {
     this.#services.emit(event);
   }
 
-  /** When `publish` resolves, this peer's own listeners have had the message. */
+  /**
+   * Local listeners must see a message before its `publish` resolves, so the promise queues behind them if necessary.
+   */
   #published(event: Extract<PeerEvent, { type: "published" }>): void {
     const { queue } = this.#services.schedule;
     const mayBeQueued = !queue.isEmpty && event.batch.topics.some((one) => this.#services.inOrder.has(one));

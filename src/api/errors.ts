@@ -56,7 +56,7 @@ export class HearsayError extends Error {
   }
 }
 
-/** What a caller learns of an {@link AnswerError}, beside its message. */
+/** What a caller learns of an {@link AnswerError}, in addition to its message. */
 export interface ErrorDetail {
   readonly code: string;
   readonly data?: unknown;
@@ -64,20 +64,20 @@ export interface ErrorDetail {
 
 /** In the global registry, so that another copy of the package recognizes the error. */
 const detailKey = Symbol.for("hearsay.detail");
-/** As for headers: both travel in the note of a message. */
+/** The same limit as for headers, because both travel in a message's note. */
 const detailMaxBytes = 8_192;
 
 /**
  * An error that a responder or worker throws on purpose, such as "unknown item". The caller gets `failed`, with this
- * code and data as `detail`. It is no bug: it causes no event, and a job gets no further attempt.
+ * code and data as `detail`. It is not treated as a bug: no event is emitted, and a job is not retried.
  */
 export class AnswerError extends Error {
   readonly code: string;
   readonly data: unknown;
 
   /**
-   * @param data - any value of JSON
-   * @throws HearsayError `bad-option` if the code is no text; `bad-payload` if the data can't be JSON; `too-large` if
+   * @param data - any JSON value
+   * @throws HearsayError `bad-option` if the code is not a string; `bad-payload` if the data can't be JSON; `too-large` if
    *   both have more than 8 KiB as JSON, where a character outside ASCII takes six bytes
    */
   constructor(code: string, message: string = code, data?: unknown) {
@@ -116,7 +116,9 @@ export function withCurrentStack(error: unknown): unknown {
 
 /** How many callers have got a copy of an error. A batch has one error for all of its messages. */
 const copies = new WeakMap<HearsayError, number>();
-/** A stack for each message of a refused burst would block the event loop. */
+/**
+ * Capturing a stack for each message of a rejected burst would block the event loop, so later callers share one error.
+ */
 const copiesMax = 128;
 
 /**

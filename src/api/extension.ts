@@ -45,7 +45,7 @@ export class ExtensionHooks {
     return this.#inbox.drainHooks.deadline;
   }
 
-  /** One entry of the directory. */
+  /** Looks up a peer in the directory. */
   peer(id: string): PeerState | undefined {
     return this.schedule.runner.call((core) => core.peer(id as PeerId));
   }

@@ -7,7 +7,7 @@ import { outgoingPayloads } from "./messages/redaction.js";
 
 /** A call that sends something. */
 export interface OutgoingCall {
-  /** The method. `requestStream` counts as `request`, until its first piece has come. */
+  /** The method that was called. `requestStream` counts as `request`, until its first chunk has arrived. */
   readonly kind: "publish" | "send" | "enqueue" | "ask" | "request" | "dispatch";
   readonly topic: string;
   readonly payloadBytes: number;

@@ -42,7 +42,7 @@ export class PeerInbox {
   readonly drainHooks = new DrainHooks(this.schedule);
   readonly counts = new TopicCounts();
   readonly publications = new Publications(this.counts, this.schedule);
-  /** Direct messages of this peer: questions, answers, and promises of `send`. */
+  /** Tracks this peer's direct messages, requests and replies. */
   readonly requests = new Requests(this.schedule);
   readonly listeners: Listeners = new Listeners(this, this.inOrder);
   readonly maps = new SharedMaps(this.schedule, (event) => this.tellLoss(event, event.lost !== undefined));
@@ -50,11 +50,13 @@ export class PeerInbox {
   readonly slips: QueueSlips = new QueueSlips(this);
   /** Receives the core's effects. */
   readonly sink: CoreEventSink = new CoreEventSink(this);
-  /** These exist from {@link start} on. The last two are the sides of requests and jobs. */
+  /**
+   * These three are created by {@link start}. `server` handles inbound requests and jobs, and `caller` outbound ones.
+   */
   sender!: Sender;
   server!: Server;
   caller!: Caller;
-  /** Prints a warning, where the runtime has a place for it. */
+  /** Prints a warning. The runtime replaces this default. */
   warn: (message: string) => void = () => {};
   /** Tells the logger what a long wait is for. Unlike a warning, it is not printed if there is no logger. */
   reportStall: (message: string) => void = () => {};
@@ -65,7 +67,7 @@ export class PeerInbox {
     this.schedule.clockMs = clockMs;
   }
 
-  /** Connects all parts with the core. */
+  /** Connects the services to the core, and creates those that need it. */
   start(runner: PeerRunner, id: PeerId, maxPayloadBytes: number): void {
     const { schedule, requests, interceptors, counts } = this;
     const report = (event: HandlerErrorEvent | NoWorkerEvent): void =>
@@ -87,7 +89,7 @@ export class PeerInbox {
     table.onChange = (isOfPeers) => this.caller.providers.outdate(isOfPeers);
   }
 
-  /** Tells the network soon of subscriptions that have ended. The core may call this. */
+  /** Schedules an announcement of ended subscriptions. Safe to call during a core input. */
   readonly announceSoon: () => void = this.schedule.once(() =>
     this.schedule.runner.call(({ topics }, now) => topics.announce(now)),
   );
@@ -119,7 +121,7 @@ export class PeerInbox {
   }
 
   /**
-   * Starts a subscription. It gets the messages of `past` first.
+   * Starts a subscription. It first gets the retained messages in `replay`.
    *
    * @throws HearsayError `closed`
    */
@@ -151,7 +153,9 @@ export class PeerInbox {
     this.events.emit(event.type, event as unknown as PeerEventMap[Event["type"]], senderOf(event));
   }
 
-  /** A program that listens to nothing must still learn that it has lost data. */
+  /**
+   * Emits an event. If it reports lost data and has no listener, prints a warning too, so that the loss is not silent.
+   */
   tellLoss(event: StorageEvent | UnsentEvent, isLoss = true): void {
     if (isLoss && !this.events.has(event.type)) this.warn(event.message);
     this.emit(event);

@@ -94,7 +94,7 @@ export interface PeerTraits {
   readonly isObserver?: boolean;
   /** Whether it was given seeds or peers to join through. Default: false. */
   readonly hasContacts?: boolean;
-  /** How long its process may stand still. Default: 0. */
+  /** How long its process may stall without being declared dead. Default: 0. */
   readonly maxPauseMs?: number;
 }
 
@@ -144,7 +144,10 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     inbox.start(runner, traits.id, traits.maxPayloadBytes);
   }
 
-  /** An own property, so that `JSON.stringify` and a spread have it. All peers share the getter, and so their shape. */
+  /**
+   * An own property, so that `JSON.stringify` and spreads include it. A shared getter keeps one hidden class for all
+   * peers.
+   */
   static readonly #addressProperty: PropertyDescriptor = {
     enumerable: true,
     configurable: true,
@@ -205,7 +208,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @param to - id of the peer, as in `peers()`
    * @returns a promise that resolves when that peer has the message
    * @throws HearsayError as a rejection: `gone` if that peer has died or left, or is unknown; `busy` if too many
-   *   messages wait for it; `timeout` if it confirms nothing for 30 seconds (the message may still arrive);
+   *   messages wait for it; `timeout` if it acknowledges nothing for 30 seconds (the message may still arrive);
    *   `bad-topic`, `bad-payload`, `too-large`, `aborted`, `closed`
    */
   send<Topic extends TopicOf<Topics>>(
@@ -226,14 +229,14 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * Asks one living peer that answers the topic, which may be this one. The request moves to another peer only if the
-   * first has surely not begun it, or with `retry`.
+   * first has certainly not started it, or with `retry`.
    *
    * ```ts
    * const price = await peer.request("price", json({ item: "tea" }));
    * ```
    *
-   * @param payload - the question. Default: empty
-   * @returns the answer. The pieces of a stream are joined, up to 64 MiB
+   * @param payload - the request's body. Default: empty
+   * @returns the answer. The chunks of a stream are concatenated, up to 64 MiB
    * @throws HearsayError as a rejection: `no-responder`; `failed` with the message of the responder's error; `gone` if
    *   it has died or left; `timeout`, `expired`, `busy`, `bad-topic`, `bad-payload`, `too-large`, `bad-option`,
    *   `aborted`, `closed`
@@ -251,7 +254,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * Like {@link request}, but gives each piece of a streamed answer as it comes. A plain answer is one piece. The
+   * Like {@link request}, but yields each chunk of a streamed answer as it comes. A plain answer is one chunk. The
    * request goes out with the first read. `break` fires the responder's signal.
    */
   requestStream<Topic extends TopicOf<Topics>>(
@@ -325,13 +328,13 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * Sends a question to all other peers, or to some. Resolves when each of them has answered, died, left or timed out.
+   * Sends a request to all other peers, or to some. Resolves when each of them has answered, died, left or timed out.
    *
    * ```ts
    * const { answers, missing } = await peer.ask("load");
    * ```
    *
-   * @param payload - the question. Default: empty
+   * @param payload - the request's body. Default: empty
    * @returns the answers, and the peers that did not answer, each with a reason
    * @throws HearsayError as a rejection: `gone` if an id in `to` is unknown; `bad-topic`, `bad-payload`, `too-large`,
    *   `bad-option`, `aborted`, `closed`. A missing answer is not an error
@@ -357,7 +360,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
         payload: this.#copies.copy(payload),
         note: writeNote(withTimeout(noteOf(checked, schedule.clockMs), timeoutMs)),
       };
-      // Dashboards ask for reports on such a topic. Their questions are not the application's.
+      // Dashboards request reports on internal topics, which must not show up in the application's counters.
       if (!topic.startsWith("\u0001")) counts.of(topic).requested++;
       return requests.ask(peers.filter(isWanted(where)), content, { timeoutMs, signal });
     });
@@ -385,7 +388,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * The living peers that may answer a topic, this one included, as far as gossip has told this peer. It sends nothing, so
-   * it may be called for each question. Peers whose responders are not known are listed too.
+   * it may be called for each request. Peers whose responders are not known are listed too.
    *
    * ```ts
    * const loads = peer.mayAnswer("load").map(({ id }) => peer.ask("load", "", { to: id }));
@@ -439,12 +442,12 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * split; and while a frozen process does not know that it counts as dead. If something must never happen twice, also
    * use a lock, for example in a database.
    *
-   * @param options - `where`: only peers with these traits can own the key. Must be the same at all peers
+   * @param options - `where`: only peers that match this filter can own the key. Must be the same at all peers
    * @throws HearsayError `bad-option`, also if peers know only their neighbors; `closed`
    */
   owner<State extends NativePeerState>(key: string, options?: OwnerOptions): NoInfer<State> | undefined;
-  // Twice: the compiler ignores the type parameters of overloads when it compares them, so a test double of release 0.2
-  // may return a `PeerState`.
+  // The overload is repeated on purpose. The compiler ignores type parameters when it compares overloaded methods,
+  // which lets a test double written for release 0.2 return a `PeerState`.
   owner<State extends NativePeerState>(key: string, options?: OwnerOptions): NoInfer<State> | undefined;
   owner(key: string, options: OwnerOptions = {}): NativePeerState | undefined {
     warnOfUnknown("owner", options, { where: true }, this.#runner.warn);
@@ -472,7 +475,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * Answers `ask` and `request` on a topic, or with `cache/*` on all topics that begin with `cache/`. If several
    * responders match, the one with the longest topic answers.
    *
-   * @param responder - gets the question, and returns the answer, a promise of it, or an async iterable of its pieces.
+   * @param responder - gets the request, and returns the answer, a promise of it, or an async iterable of its chunks.
    *   If it throws an error, the asking peer gets the error's message; of an `AnswerError` also its code and data
    * @returns a function that ends it
    * @throws HearsayError `bad-topic`; `bad-option` if this peer already has a responder for the topic; `closed`
@@ -624,9 +627,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * The directory: all known peers as they are now, with this peer and classic neighbors. It is in this peer's memory,
    * so reading it needs no network. Dead and left peers stay in it for ten minutes. Empty if this peer is closed.
    *
-   * @param options - `where`: only peers with these traits, such as `{ status: "alive", tags: { role: "worker" } }`, or
+   * @param options - `where`: only peers that match a filter, such as `{ status: "alive", tags: { role: "worker" } }`, or
    *   those for which a function returns true
-   * @throws HearsayError `bad-option` for an unknown trait, an impossible value, or a trait outside `where`
+   * @throws HearsayError `bad-option` for an unknown filter, an impossible value, or a filter outside `where`
    */
   peers(options: { readonly where?: PeersWhere | undefined } = {}): PeerState[] {
     const { where, ...misplaced } = options;
@@ -641,20 +644,20 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /**
    * Replaces all tags of this peer. Each change goes to all peers.
    *
-   * @param tags - short texts by name: at most 64, and 1,024 bytes of UTF-8 in all
+   * @param tags - short strings by name: at most 64, and 1,024 bytes of UTF-8 in all
    * @throws HearsayError `bad-option` for invalid tags; `closed`
    */
   setTags(tags: Tags): void {
     const checked = ownTags(tags, this.#traits.isObserver, this.#traits.maxPauseMs);
     this.#mustBeOpen();
     this.#runner.call((core, now) => core.setProfile(now, { tags: checked }));
-    // The peer's own record causes no event.
+    // A change to the local record emits no membership event, so invalidate what depends on tags by hand.
     this.#inbox.caller.providers.outdate();
     this.#followers.update();
   }
 
   /**
-   * Waits until this peer has joined, and enough peers are alive, this one included. There is no time limit, unless you
+   * Waits until this peer has joined, and enough peers are alive, this one included. There is no timeout, unless you
    * pass one: `signal: AbortSignal.timeout(10_000)`.
    *
    * @returns the living peers
@@ -666,7 +669,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       const { atLeast = 2, signal } = options;
       checkedCount("atLeast", atLeast);
       this.#mustBeOpen();
-      // The count comes first: a list for each join would cost the square of the network's size.
+      // Check the cheap count first. Listing all peers at every join would be quadratic in the size of the network.
       const isEnough = () =>
         this.#isDirectoryKnown &&
         this.#runner.call((core) => core.present + core.neighbors().length >= atLeast) &&
@@ -716,7 +719,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /** Counts since the start. All are 0 if this peer is closed. */
   counters<Values extends PeerCounterValues>(): NoInfer<Values>;
-  // Twice, as for `owner`: a test double of release 0.4 may return undefined counters.
+  // Repeated on purpose, as for `owner`: a test double written for release 0.4 may return undefined counters.
   counters<Values extends PeerCounterValues>(): NoInfer<Values>;
   counters(): PeerCounters {
     if (this.#isClosed) return { delivered: 0, published: 0, duplicates: 0, gaps: 0, dials: 0, checks: 0, repairs: 0 };
@@ -796,7 +799,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * Lets the process end while this peer is open, like `unref` of Node's servers. Promises of this peer don't keep the
-   * process running either. Other peers then report a death. To leave in good order, close the peer on `beforeExit`.
+   * process running either. Other peers then report a death. To leave gracefully, close the peer on `beforeExit`.
    *
    * @returns this peer
    */
@@ -820,7 +823,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ): Promise<Result> {
     const { interceptors, schedule } = this.#inbox;
     const promise = interceptors.sending(kind, topic, payload, options, send);
-    // The messages of a burst share one promise.
+    // The messages of a burst share one promise, and pacing would allocate one for each.
     if (kind === "enqueue" && inBursts in Object(options)) return promise;
     const isMessage = kind === "publish" || kind === "send" || kind === "enqueue";
     return isMessage ? schedule.pacing.paceMessage(promise) : schedule.pacing.pace(promise);
@@ -858,7 +861,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     if (this.#isClosed) throw closedError();
   }
 
-  /** Peers that know only their neighbors would give different answers. */
+  /** Guards methods that need the full directory. Peers that know only their neighbors would disagree on the result. */
   #mustKnowAll(method: string): void {
     this.#mustBeOpen();
     if (this.#traits.directory === "full") return;

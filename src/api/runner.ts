@@ -22,7 +22,7 @@ export interface SavedMap {
 
 /** A file that keeps the entries of a shared map while no peer runs. */
 export interface Snapshot {
-  /** The same for all paths that lead to this file. */
+  /** The file's canonical location, which is equal for all paths that lead to it. */
   readonly place: string;
   /** Restores the file's entries, or reports why it can't. Never rejects. */
   open(): Promise<void>;
@@ -68,7 +68,7 @@ export interface PeerRunner {
   readonly markActive?: () => void;
   /** A monotonic clock that also moves while code computes. Virtual time has none. */
   readonly monotonicMs?: () => number;
-  /** The processor time of the process. Reading it takes a system call. */
+  /** The CPU time of the process. Reading it takes a system call. */
   readonly processorMs?: () => number;
   /** The file of a map. Nothing is read or written before its `open`. */
   snapshot(path: string, map: SavedMap): Snapshot;

@@ -18,7 +18,7 @@ export class ListenError extends Error {
     this.code = code;
   }
 
-  /** The error for one of the operating system. Its type is written out, so that users need no types of Node.js. */
+  /** Wraps a system error. The parameter's type is spelled out, so that users don't need `@types/node`. */
   static from(
     error: Error & { readonly code?: string | undefined },
     host: string | undefined,
@@ -46,7 +46,7 @@ export class ListenError extends Error {
 
 /** Thrown when a peer or seed without a secret would connect to other machines, or accept their connections. */
 export class ExposedError extends HearsayError {
-  /** The danger without a remedy: the command line names other remedies than the API. */
+  /** The problem without the advice, because the command line suggests flags where the API suggests options. */
   readonly danger: string;
 
   constructor(danger: string) {

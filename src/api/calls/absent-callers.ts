@@ -1,13 +1,13 @@
 /**
- * Finds runs whose caller stays away. The event `dead` ends most of them, but none comes for a caller that already
- * counted as dead when its call arrived, or that this peer has never listed.
+ * Aborts handlers whose caller has disappeared. The `dead` event covers most cases, but is not emitted for a caller
+ * that was already considered dead when its call arrived, or that was never in the directory.
  */
 import type { Schedule } from "../scheduling/schedule.js";
 import type { LiveQuestion } from "./inbound-call.js";
 
-/** The jobs of a dispatcher that was declared dead for its silence go on this long. It may only be paused. */
+/** How long jobs keep running after their dispatcher was declared dead for being silent. It may only be paused. */
 export const pausedDispatcherMs = 60_000;
-/** About the shortest time between two deaths of one process, so that a return between them is seen. */
+/** A caller can return and die again. Checking this often notices the return, which restarts its grace period. */
 const checkIntervalMs = 5_000;
 
 /** What the check needs of the runs. */
@@ -16,11 +16,15 @@ export interface CheckedRuns {
   abort(process: string): void;
 }
 
-/** The periodic check of one peer. */
+/**
+ * Checks the callers of running handlers periodically. Its timer stops when no handler is running.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Cancellation".
+ */
 export class AbsentCallers {
   readonly #schedule: Schedule;
   readonly #runs: CheckedRuns;
-  /** By process. */
+  /** When each caller's process was first found absent. */
   #absentSince = new Map<string, number>();
   #isWatching = false;
 
@@ -29,7 +33,7 @@ export class AbsentCallers {
     this.#runs = runs;
   }
 
-  /** Checks until no run is left. Not for code that the core has called. */
+  /** Starts checking, until no run is left. Must not be called during a core input. */
   watch(): void {
     if (this.#isWatching || this.#schedule.isEnded) return;
     this.#isWatching = true;

@@ -1,4 +1,6 @@
-/** Reads the answer of a responder that streams. The responder pushes pieces against this reader's credit in bytes. */
+/**
+ * Reads a streamed reply. For flow control, the responder sends chunks only as far as this reader has granted credit.
+ */
 
 import { pullsAheadOf } from "../../compat/api/pulled-pieces.js";
 import { Queue } from "../../core/collections/queue.js";
@@ -13,34 +15,39 @@ import { onAbort } from "../scheduling/waiting.js";
 import { type CallRequest, type CallSources, errorOf } from "./call.js";
 import { contentOf, streamEnded } from "./control.js";
 
-/** The window begins with room for so many pieces like the first. It doubles whenever the reader has to wait. */
+/** The initial window, as a multiple of the first chunk's size. It doubles whenever the reader has to wait. */
 const firstWindowPieces = 16;
-/** Two of the largest pieces: one is on its way while the other is read. */
+/** Fits two chunks of the maximum size, so that one can be in flight while the other is read. */
 const windowMaxBytes = 2_097_152;
-/** One credit is on its way while the other is used. Each may exceed the window by one piece. */
+/** One credit is in flight while the other is being used. Each may overshoot the window by one chunk. */
 const creditsMax = 2;
 
-/** A `next` question. */
+/** A pending `next` control request, which the responder answers with chunks. */
 interface Credit {
   readonly token: number;
   isUsed: boolean;
 }
 
-/** The pieces of one answer. It must be read once, or stopped. */
+/**
+ * The caller's side of one streamed reply. It receives chunks until the end or an error, which the reader sees after
+ * the buffered chunks. It must be read once or stopped, or the responder keeps its stream open.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Streaming replies".
+ */
 export class AnswerStream {
   readonly #request: CallRequest;
   readonly #sources: CallSources;
   readonly #peer: NativePeerState;
   readonly #pieces = new Queue<{ readonly answer: Answer; readonly position: number }>();
   readonly #credits = new Queue<Credit>();
-  /** 0, unless the responder runs release 0.3. */
+  /** Release 0.3 sends one chunk per request, so this many are requested ahead. 0 for later releases. */
   readonly #pullsAhead: number;
   #windowBytes: number;
   /** Positions in the stream. */
   #readUpTo = 0;
   #receivedUpTo = 0;
   #grantedUpTo = 0;
-  /** What follows the pieces. */
+  /** How the stream has ended. Undefined while more chunks may arrive. */
   #end: "end" | { readonly error: unknown } | undefined;
   #wake: (() => void) | undefined;
 
@@ -54,7 +61,7 @@ export class AnswerStream {
     this.#take(payload, note);
   }
 
-  /** The reader gets this error after the pieces that are here. */
+  /** Ends the stream with an error, which the reader gets after the buffered chunks. */
   fail(error: unknown): void {
     this.#end ??= { error };
     this.#wake?.();
@@ -64,7 +71,7 @@ export class AnswerStream {
     return this.#peer.id === id && this.#end === undefined;
   }
 
-  /** @param pieceMaxMs - the longest wait for each piece */
+  /** @param chunkTimeoutMs - the timeout for each chunk */
   async *read(pieceMaxMs: number): AsyncGenerator<Answer, void, void> {
     const { schedule } = this.#sources;
     const { signal } = this.#request;
@@ -99,7 +106,7 @@ export class AnswerStream {
     }
   }
 
-  /** All pieces as one answer, with the headers of the first. */
+  /** Concatenates all chunks into one answer, with the headers of the first. */
   async whole(withinMs: number): Promise<Answer> {
     const pieces: Answer[] = [];
     let bytes = 0;
@@ -121,14 +128,14 @@ export class AnswerStream {
     while (credits.first?.isUsed) this.#sources.requests.forget(credits.shift()!.token);
     if (this.#pullsAhead > 0) return this.#pieces.size + credits.size < this.#pullsAhead;
     const aheadBytes = Math.max(this.#grantedUpTo, this.#receivedUpTo) - this.#readUpTo;
-    // Not for each piece: a credit costs as much as a small one.
+    // A credit costs as much as a small chunk, so grant one only after a quarter of the window has been read.
     return credits.size < creditsMax && aheadBytes <= 0.75 * this.#windowBytes;
   }
 
   #grant(upTo: number): void {
     const { topic, note } = this.#request;
     const { call } = note;
-    // The number in the note keeps the replies to all credits in order.
+    // The responder uses the call number as its ordering key, which keeps chunks in order across credits.
     const content = { ...contentOf({ type: "next", call, upTo }), note: writeNote({ call }) };
     const token = this.#sources.requests.question(this.#peer.id, "none", content, Number.POSITIVE_INFINITY, {
       isForApplication: true,
@@ -150,7 +157,7 @@ export class AnswerStream {
 
   #take(payload: Bytes, note: Note | undefined): void {
     if (note?.state === "end") this.#end ??= "end";
-    // A responder that has taken this peer for dead sends its unconfirmed pieces again.
+    // Skip duplicates: a responder that wrongly declared this peer dead resends its unacknowledged chunks.
     else if (this.#end === undefined && (note?.position ?? Number.POSITIVE_INFINITY) > this.#receivedUpTo) {
       this.#receivedUpTo = note?.position ?? 0;
       this.#pieces.push({ answer: new Answer(this.#peer, payload, note), position: this.#receivedUpTo });
@@ -169,7 +176,7 @@ export class AnswerStream {
     this.fail(new HearsayError("timeout", `${stream} has taken more than ${timeoutMs} ms`));
   }
 
-  /** Ends the stream at its responder, unless it has ended. Not for code that the core has called. */
+  /** Cancels the stream at its responder, unless it has ended. Must not be called during a core input. */
   stop(): void {
     const { open, requests, providers } = this.#sources;
     if (!open.current.delete(this.#request.note.call)) return;

@@ -24,14 +24,14 @@ export interface CallSources extends CallContext {
   readonly providers: Providers;
   /** All calls that are not settled, by number. */
   readonly open: BusyMap<number, OpenCall>;
-  /** The requests that wait for the offers of other peers. */
+  /** Requests that have no responder yet, and are waiting for the topic table to be updated. */
   readonly parked: Set<{ place(): void }>;
   readonly random: Random;
 }
 
-/** What the application has passed, checked. */
+/** The validated arguments of a request or job. */
 export interface CallRequest extends Omit<Content, "note"> {
-  /** With the number of the call. */
+  /** Its metadata, including the call number. */
   readonly note: Note & { readonly call: number };
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
@@ -40,7 +40,7 @@ export interface CallRequest extends Omit<Content, "note"> {
 /** How long a caller waits, unless it says otherwise. */
 export const defaultTimeoutMs = 30_000;
 
-/** Adds to a note how long its asker waits. Not if that is about the default, so the usual question stays short. */
+/** Adds the caller's timeout to a note. A timeout within 1 % of the default is omitted, to keep requests small. */
 export function withTimeout(note: Note | undefined, timeoutMs: number): Note | undefined {
   if (Math.abs(timeoutMs - defaultTimeoutMs) < defaultTimeoutMs / 100) return note;
   // JSON has no Infinity.
@@ -58,7 +58,7 @@ const codes: Readonly<Record<Miss, HearsayErrorCode>> = {
   "no-handler": "no-responder",
 };
 
-/** The error for a question that a peer has not answered. The text of a responder's error stays as it is. */
+/** The error for an unanswered request. The message of a responder's own error is passed on unchanged. */
 export function errorOf(
   reason: Miss,
   message: string,
@@ -71,16 +71,21 @@ export function errorOf(
   return new HearsayError(codes[reason], text, { detail: note?.detail });
 }
 
-/** What requests and jobs have in common: a time limit, a signal, and at most one open question. */
+/**
+ * The base of requests and jobs. A call alternates between waiting for a provider and being in flight at one, until it
+ * settles. It settles once, and is listed in `CallSources.open` until then.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Requests and jobs".
+ */
 export abstract class Call<Result> implements Asked {
   readonly promise: Promise<Result>;
   readonly isMovable = true;
   readonly group: object = this.constructor;
   protected readonly request: CallRequest;
   protected readonly sources: CallSources;
-  /** The provider that has the open question. */
+  /** The provider that has the request in flight. Undefined while the call is waiting. */
   protected provider: Provider | undefined;
-  /** That of the open question. */
+  /** Token of the request in flight, used to cancel it. */
   protected token = 0;
   protected isSettled = false;
   #resolve!: (result: Result | PromiseLike<never>) => void;
@@ -98,14 +103,14 @@ export abstract class Call<Result> implements Asked {
   abstract answered(...reply: Parameters<Asked["answered"]>): void;
   abstract missing(...miss: Parameters<Asked["missing"]>): void;
 
-  /** The call is settled, and leaves all lists. `provider`: it had an open question there. */
+  /** Cleans up after the call has settled. `provider` is where it was in flight, if anywhere. */
   protected abstract ended(provider: Provider | undefined): void;
 
   awaits(id: PeerId): boolean {
     return this.provider?.peer.id === id;
   }
 
-  /** Rejects the promise. An open question is cancelled, so the core may call this only if there is none. */
+  /** Rejects the promise. Canceling a request in flight calls the core, so during a core input there must be none. */
   fail(error: unknown): void {
     if (this.isSettled) return;
     const { provider } = this;
@@ -114,14 +119,14 @@ export abstract class Call<Result> implements Asked {
     if (provider !== undefined) this.cancelAt(provider);
   }
 
-  /** Gives up the open question. Not for code that the core has called. */
+  /** Cancels the request in flight. Must not be called during a core input. */
   protected cancelAt(provider: Provider): void {
     if (this.sources.schedule.isEnded) return;
     this.sources.requests.forget(this.token);
     if (!provider.isLegacy) this.sources.providers.cancel(provider.peer, { call: this.request.note.call });
   }
 
-  /** Starts the time limit. The signal must not have fired yet. */
+  /** Registers the call, and starts its timeout. The signal must not have fired yet. */
   protected begin(): void {
     const { timeoutMs, signal } = this.request;
     this.sources.open.set(this.request.note.call, this);

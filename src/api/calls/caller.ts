@@ -1,15 +1,15 @@
 /**
  * The calling side of a peer: checks the arguments of `request` and `dispatch`, and holds what is open.
  *
- * The way of a request:
- * 1. A `Request` chooses a responder among the `Providers`, which read the table of topics.
- * 2. `Requests` gives it, as a question, to the reliable lane of that process's session. The lane takes its link or a
- *    neighbor: `core/session/remote-process.ts` says which. The question arrives once.
+ * The path of a request:
+ * 1. A `Request` chooses a responder among the `Providers`, which read the topic table.
+ * 2. `Requests` gives it to the reliable lane of that process's session. The lane takes its link or a
+ *    neighbor: `core/session/remote-process.ts` says which. The request arrives once.
  * 3. There the `Server` finds the handler, and `Runs` calls it when the `RunQueue` has reached it.
  * 4. The reply comes back on the same session, and settles the promise. If it begins a stream, an `AnswerStream` grants
- *    the credit for further pieces.
+ *    the credit for further chunks.
  *
- * It goes back to step 1 if it has surely not begun: the responder refuses it, or goes before it has wholly left.
+ * It goes back to step 1 if it has certainly not started: the responder refuses it, or leaves before it is fully sent.
  * At a timeout or an abort, a `cancel` follows it, and fires the handler's signal.
  *
  * A job differs in step 1: it waits in a `JobQueue` until the `WorkerSlots` of some peer give a credit. After an error
@@ -44,12 +44,17 @@ export const jobsMaxBytes = 268_435_456;
 
 type Payload = Uint8Array | string;
 
-/** The requests and jobs of one peer. */
+/**
+ * Owns one peer's outbound requests and jobs. Call numbers are never reused, and unfinished jobs stay within
+ * {@link jobsMax} and {@link jobsMaxBytes}.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Requests and jobs".
+ */
 export class Caller {
   readonly providers: Providers;
   readonly #sources: CallSources;
   readonly #copies: PayloadCopies;
-  /** By topic. Each has unfinished jobs. */
+  /** The job queues by topic. A topic is removed when its last job ends. */
   readonly #queues = new Map<string, JobQueues>();
   #jobs = 0;
   #jobsBytes = 0;
@@ -77,7 +82,7 @@ export class Caller {
     return this.#sources.open.current.size;
   }
 
-  /** Makes a function that says whether the calls that are open now have finished. */
+  /** Returns a predicate that becomes true once all currently open calls have finished. */
   watermark(): () => boolean {
     const { open } = this.#sources;
     const numbers = [...open.current.keys()];
@@ -97,7 +102,7 @@ export class Caller {
     return this.#queues.get(topic)?.[isIsolated ? "isolated" : "ordinary"].credit(from, count) ?? 0;
   }
 
-  /** Resolves with the answer, or when the first piece of a stream is here. */
+  /** Resolves with the answer, or when the first chunk of a stream has arrived. */
   begin(topic: string, payload: Payload, options: RequestOptions): Promise<Answer | AnswerStream> {
     const { key, retry = false, where, timeoutMs = defaultTimeoutMs } = options;
     if (key !== undefined && typeof key !== "string") throw new HearsayError("bad-option", "key must be a string");

@@ -1,21 +1,25 @@
-/** Paces the pieces of all streams to one reader, so that they wait in their streams and not in the core's outbox. */
+/** Backpressure for all streams to one reader, so that chunks wait in their source streams instead of in the core. */
 import { Queue } from "../../core/collections/queue.js";
 import { reliableLimits } from "../../core/session/lane.js";
 import type { Schedule } from "../scheduling/schedule.js";
 
-/** The core has this much under way to one process, and drops no answer while less waits. */
+/** The core's send window for one process. As long as less than this is queued, it never drops a reply. */
 const { windowBytes } = reliableLimits;
 
 interface Window {
-  /** Of the pieces that the reader has not confirmed. */
+  /** Total size of the unacknowledged chunks. */
   bytes: number;
   readonly waiting: Queue<() => void>;
 }
 
-/** The windows of all readers. */
+/**
+ * One send window per reader. A window can overshoot by one chunk, and admits waiting streams in FIFO order.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Streaming replies".
+ */
 export class PieceWindows {
   readonly #schedule: Schedule;
-  /** None of them is empty. */
+  /** By reader. A window is removed when it has no bytes in flight. */
   readonly #windows = new Map<string, Window>();
 
   constructor(schedule: Schedule) {
@@ -23,9 +27,9 @@ export class PieceWindows {
   }
 
   /**
-   * Resolves when a piece may be sent. Streams take turns.
+   * Resolves when a chunk may be sent.
    *
-   * @returns a function to call once, when the piece is confirmed or given up. The core may call it
+   * @returns a function to call once, when the chunk is acknowledged or abandoned. Safe to call during a core input
    */
   enter(reader: string, bytes: number): Promise<() => void> {
     const window = this.#windows.get(reader) ?? { bytes: 0, waiting: new Queue() };

@@ -1,31 +1,31 @@
-/** What peers ask each other about requests and jobs. These are questions on a reserved topic, with JSON as payload. */
+/** Control requests, with which peers coordinate calls and jobs. They use a reserved topic and a JSON payload. */
 import type { Content } from "../../core/model/batch.js";
 import { json } from "../messages/payload.js";
 
-/** No responder of the application gets its questions. A peer of release 0.2 answers them with `no-handler`. */
+/** Never routed to the application's responders. A peer on release 0.2 replies with `no-handler`. */
 export const controlTopic = "hearsay/calls";
 
 /** The failure that answers a credit for a stream that the responder no longer has. All releases send this text. */
 export const streamEnded = "its stream has ended";
 
-/** A question on {@link controlTopic}. */
+/** The payload of a request on {@link controlTopic}. */
 export type Control =
   /**
-   * Only in a mixed network. Answered with {@link OfferList} as soon as that has another version than this one.
-   * `isFirst`: release 0.3 says so in place of a `cancel` without a number.
+   * A long poll, used only with older peers. Answered with an {@link OfferList} once its version differs from this one.
+   * With `isFirst`, release 0.3 also cancels all of its earlier calls.
    */
   | { readonly type: "offers"; readonly version: number; readonly isFirst: boolean }
-  /** The asker has so many waiting jobs. Answered only when the worker ends that demand by itself. */
+  /** A dispatcher reports how many jobs are waiting. Answered only if the worker drops that demand. */
   | { readonly type: "demand"; readonly topic: string; readonly jobs: number; readonly isIsolated: boolean }
-  /** A worker allows so many jobs. Answered behind them, with the number of those that still wait. */
+  /** A worker grants slots. The dispatcher sends the jobs, and then answers with the number still waiting. */
   | ({ readonly type: "credit" } & Credit)
-  /** Answered with the outcome of a job, as the job itself would be. */
+  /** Asks for the result of an earlier attempt. Answered as the job itself would be. */
   | { readonly type: "result"; readonly call: number }
-  /** Only from release 0.3. Answered with a number as soon as the worker has room for so many jobs of the asker. */
+  /** Sent only by release 0.3. Answered with a number of slots as soon as the worker has any for this dispatcher. */
   | { readonly type: "room"; readonly topic: string }
-  /** A credit for a stream. Answered with each piece up to the first that reaches this position, so with one at least. */
+  /** Credit for a stream. Answered with at least one chunk, and with more until one reaches the offset `upTo`. */
   | { readonly type: "next"; readonly call: number; readonly upTo?: number }
-  /** The asker has given up a request or job; without a number, all but the jobs in `except`. */
+  /** Cancels one request or job of the sender. Without `call`, cancels all but those in `except`. */
   | { readonly type: "cancel"; readonly call?: number; readonly except?: readonly number[] }
   /** Answered with whether the peer subscribes to, answers or works on all of the given topics. */
   | ({ readonly type: "find" } & Abilities)
@@ -51,19 +51,19 @@ export interface Abilities {
 
 /** The requests and jobs that a peer takes. */
 export interface OfferList {
-  /** From 1. */
+  /** Increases with each change, starting at 1. */
   readonly version: number;
-  /** The topics of its responders. `cache/*` stands for all that begin so. */
+  /** The topics of its responders, including prefixes such as `cache/*`. */
   readonly answers: readonly string[];
   readonly works: readonly (readonly [topic: string, concurrency: number])[];
 }
 
-/** The question that carries it. */
+/** Encodes a control request. */
 export function contentOf(control: Control): Content {
   return { topic: controlTopic, payload: json(control) };
 }
 
-/** The JSON of a control question or answer; undefined if it is none. The caller checks what it uses. */
+/** Parses a control request or its reply; undefined if it is not JSON. The caller must validate the fields. */
 export function readControl(payload: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder().decode(payload));
@@ -72,7 +72,9 @@ export function readControl(payload: Uint8Array): unknown {
   }
 }
 
-/** Whether it is a list of offers. A responder for `*` at a peer of release 0.2 may answer anything. */
+/**
+ * Validates an offer list. On release 0.2, an application's responder for `*` gets the request and may return anything.
+ */
 export function isOfferList(value: unknown): value is OfferList {
   const { version, answers, works } = Object(value) as Record<keyof OfferList, unknown>;
   return (

@@ -7,9 +7,9 @@ import { lruSet } from "../../core/collections/lru.js";
 import { backoffMs } from "../../core/timing/backoff.js";
 import { isWantedTopic } from "../topics/topic.js";
 
-/** Failures in a row that eject a responder, as in both models. */
+/** Consecutive failures that eject a responder, as in Finagle and Envoy. */
 const failuresMax = 5;
-/** So a responder is also ejected, though later, if more than one request in five fails. */
+/** A success cancels only part of a failure, so a responder that fails more than one request in five is ejected too. */
 const forgivenBySuccess = 0.25;
 /** A probe costs one failed request, so the pauses can be short. */
 const ejectionMinMs = 1_000;
@@ -25,7 +25,10 @@ interface Failures {
   probeAt: number | undefined;
 }
 
-/** The recent failures of one peer's responders. */
+/**
+ * The recent failures of one remote peer's responders. Each is healthy (no entry), failing, or ejected. An ejected one
+ * gets single probe requests with exponential backoff, until one succeeds.
+ */
 export class FailureAccrual {
   /** By the topic or pattern of the responder. */
   readonly #failures = new Map<string, Failures>();
@@ -38,7 +41,7 @@ export class FailureAccrual {
     return now < (this.#failures.get(this.#responderOf(topic))?.probeAt ?? 0);
   }
 
-  /** A request goes there. If it is a probe, the next one must wait. */
+  /** Records that a request is being sent. If it probes an ejected responder, the next probe is postponed. */
   chosen(topic: string, now: number): void {
     const failures = this.#failures.get(this.#responderOf(topic));
     if (failures?.probeAt === undefined || now < failures.probeAt) return;
@@ -57,7 +60,7 @@ export class FailureAccrual {
     const failures = this.#failures.get(responder);
     if (failures === undefined) return;
     failures.count -= forgivenBySuccess;
-    // Before the first probe, a success is that of an earlier request.
+    // A success ends an ejection only after a probe. Before that, it belongs to a request from before the ejection.
     if (failures.count <= 0 || failures.probes > 0) this.#failures.delete(responder);
   }
 

@@ -1,4 +1,4 @@
-/** Questions and jobs as handlers get them, and what handlers return. */
+/** Requests and jobs as handlers receive them, and what handlers return. */
 import type { Batch } from "../../core/model/batch.js";
 import { epochKey } from "../../core/model/message.js";
 import type { Added } from "../added.js";
@@ -8,11 +8,13 @@ import { type Bytes, viewOf } from "../messages/payload.js";
 import { ReceivedMessage } from "../messages/received-message.js";
 
 type WithDrainSignal = Added<{
-  /** Fires when this peer begins to drain or close. The answer still counts, so a long stream can end in good order. */
+  /**
+   * Fires when this peer begins to drain or close. The answer is still delivered, so a long stream can end gracefully.
+   */
   drainSignal?: AbortSignal;
 }>;
 
-/** A question or request, as a responder gets it. */
+/** A call of `ask` or `request`, as a responder receives it. */
 export interface Question<Value = unknown> extends ReceivedMessage<Value>, WithDrainSignal {
   /**
    * Fires when nobody waits for the answer any more: the asker has died or left, or this peer was closed. For
@@ -38,7 +40,7 @@ export interface Reply<Payload = Uint8Array | string> extends NoteOptions {
   readonly payload: Payload;
 }
 
-/** An answer, or a piece of a stream. Nothing is an empty payload. */
+/** An answer, or a chunk of a stream. Returning nothing sends an empty payload. */
 export type Returned<Payload = Uint8Array | string> = Payload | Reply<Payload> | ("" extends Payload ? Nothing : never);
 
 // biome-ignore lint/suspicious/noConfusingVoidType: a function without `return` gives void, not undefined.
@@ -46,12 +48,14 @@ type Nothing = undefined | void;
 
 type MaybePromise<Value> = Value | PromiseLike<Value>;
 
-/** Gets a question, and returns the answer: bytes, text, nothing, a {@link Reply}, or an async iterable of these. */
+/**
+ * Handles a request, and returns the answer: bytes, a string, nothing, a {@link Reply}, or an async iterable of these.
+ */
 export type QuestionHandler<Value = unknown, Payload = Uint8Array | string> = (
   question: Question<Value>,
 ) => MaybePromise<Returned<Payload> | AsyncIterable<Returned<Payload>>>;
 
-/** A {@link QuestionHandler} that needs no signal, and answers in one piece. So other code can call it, too. */
+/** A {@link QuestionHandler} that uses no signal and does not stream, so that other code can call it too. */
 export type Responder = (
   question: ReceivedMessage,
 ) => Uint8Array | string | undefined | Promise<Uint8Array | string | undefined>;
@@ -61,7 +65,7 @@ export type Worker<Value = unknown, Payload = Uint8Array | string> = (
   job: Job<Value>,
 ) => MaybePromise<Returned<Payload>>;
 
-/** A {@link Job} or {@link Question}, with what its peer needs to know. */
+/** Implements {@link Job} and {@link Question}, and adds what routing and cancellation need. An abort is final. */
 export class LiveQuestion extends ReceivedMessage implements Job {
   readonly #note: Note | undefined;
   #controller: AbortController | undefined;
@@ -74,7 +78,7 @@ export class LiveQuestion extends ReceivedMessage implements Job {
     this.#note = note;
   }
 
-  /** The questions of a batch. */
+  /** Decodes the calls in a batch. */
   static allOf(batch: Batch): LiveQuestion[] {
     return batch.open(
       (seq, topic, memory, offset, length, note) =>
@@ -82,17 +86,17 @@ export class LiveQuestion extends ReceivedMessage implements Job {
     );
   }
 
-  /** Its number at the caller. Undefined for a question of `ask`. */
+  /** Identifies the call for cancellation. Undefined for `ask`, which has no call number. */
   get call(): number | undefined {
     return this.#note?.call;
   }
 
-  /** 0 if it is no job. */
+  /** The job's attempt number, or 0 for a request. */
   get attempt(): number {
     return this.#note?.attempt ?? 0;
   }
 
-  /** How long its asker waits. Undefined if it has not said so. */
+  /** The caller's timeout. Undefined if it uses the default. */
   get timeoutMs(): number | undefined {
     return this.#note?.timeoutMs;
   }
@@ -102,7 +106,7 @@ export class LiveQuestion extends ReceivedMessage implements Job {
     return this.#note?.state;
   }
 
-  /** Names the process of its asker. */
+  /** Identifies the caller's process, by id and epoch. */
   get process(): string {
     return epochKey(this);
   }
@@ -113,7 +117,7 @@ export class LiveQuestion extends ReceivedMessage implements Job {
     return this.#drainController.signal;
   }
 
-  /** Made on demand: that takes longer than the rest of a small request. */
+  /** Created lazily, because an `AbortController` costs more than the rest of a small request. */
   get signal(): AbortSignal {
     this.#controller ??= new AbortController();
     if (this.#reason !== undefined) this.#controller.abort(this.#reason);

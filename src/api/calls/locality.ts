@@ -1,4 +1,4 @@
-/** Keeps requests at near responders until waiting there would take longer than the way to a far one. */
+/** Prefers nearby responders, until queueing there would take longer than the round trip to a distant one. */
 import type { PeerRequests } from "../runner.js";
 import type { Provider } from "./providers.js";
 

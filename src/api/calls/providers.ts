@@ -1,4 +1,7 @@
-/** The peers that may take this peer's requests and jobs. The table of topics says what each of them offers. */
+/**
+ * A *provider* is a peer that may take requests or jobs. Its *offers* are its responders and workers in the topic
+ * table.
+ */
 
 import { OfferWatch } from "../../compat/api/offer-watch.js";
 import { lruSet } from "../../core/collections/lru.js";
@@ -12,11 +15,11 @@ import { type Control, contentOf } from "./control.js";
 import { FailureAccrual } from "./failure-accrual.js";
 import { ResponderLoad } from "./responder-load.js";
 
-/** The longest wait of the first calls for the offers of others. */
+/** How long the first calls wait at most for other peers' offers. */
 const startMaxMs = 1_000;
-/** The pause before a lost cancellation is repeated. Some failures come at once, and would repeat without end. */
+/** Delay before a lost cancellation is repeated. Some failures are immediate, and would cause a busy loop. */
 const cancelAgainMs = 100;
-/** Limit for tables by topic. There may be a topic for each user. */
+/** Bounds the caches, because an application may use a topic per user. */
 const topicsMax = 1_000;
 
 /** What a process offers. */
@@ -29,7 +32,7 @@ export class Provider {
   readonly failures = new FailureAccrual();
   /** Undefined until they are known. */
   offers: Offers | undefined;
-  /** Only in a mixed network. */
+  /** Polls its offers while the network has older peers, which don't replicate the topic table. */
   watch: OfferWatch | undefined;
   /** Topics that it has refused while it {@link isLegacy}. */
   readonly refused = new Set<string>();
@@ -85,19 +88,26 @@ interface ProviderSources extends CallContext {
   readonly ownOffers: Offers;
   /** Whether calls wait for a provider. */
   isWaiting(): boolean;
-  /** Calls that wait may go on. */
+  /** The providers have changed, so waiting calls should try again. */
   changed(): void;
   /** A process that was out of reach is back. @returns the numbers of the calls that wait for its replies */
   returned(provider: Provider): number[];
 }
 
-/** All providers of one peer, itself included. */
+/**
+ * A cache of all providers, including this peer, which {@link prepare} rebuilds from the directory and the topic table.
+ *
+ * It is `unused` until the first call, `joining` until the directory is known, `starting` until the offers are fresh,
+ * and then `running`. Calls are routed only while it is running. A `Provider` never outlives its process.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Routing".
+ */
 export class Providers {
   readonly #sources: ProviderSources;
   readonly #byId = new Map<PeerId, Provider>();
   /** The epochs of the processes that may still work on calls that have ended here. */
   readonly #abandoned = new Map<PeerId, number>();
-  /** Providers that have died. Their watches end when the core has finished. */
+  /** Dead providers whose offer watches must still be ended, which is not allowed during a core input. */
   readonly #replaced: Provider[] = [];
   readonly #byTopic = {
     answers: new Map<string, readonly Provider[]>(),
@@ -118,7 +128,7 @@ export class Providers {
     });
   }
 
-  /** Whether a peer that seems alive has yet to tell its offers. */
+  /** Whether the offers of some living peer are still unknown or out of date. */
   get isAwaiting(): boolean {
     const { table } = this.#sources;
     if (!table.knowsPeers) return true;
@@ -132,7 +142,7 @@ export class Providers {
   /** Brings the list up to date. @returns whether calls can be placed */
   prepare(): boolean {
     if (this.#phase === "unused") this.#phase = "joining";
-    // Through the runner: after a long stop, an overdue timer of the core first drops what is too old.
+    // Call the runner even if the cache seems current. After a long stall, that runs the timers that invalidate it.
     const peers = this.#sources.schedule.runner.call((core) => {
       return this.#outdated === "peers" && core.isDirectoryKnown ? (core.peers() as NativePeerState[]) : undefined;
     });
@@ -141,7 +151,7 @@ export class Providers {
     return this.#phase === "running";
   }
 
-  /** An offer or (`isOfPeers`) the directory has changed. The core may call this. */
+  /** Marks the offers as stale, and with `isOfPeers` the list of peers too. Safe to call during a core input. */
   outdate(isOfPeers = false): void {
     if (this.#outdated !== "peers") this.#outdated = isOfPeers ? "peers" : "offers";
     if (this.#phase === "unused") return;
@@ -158,7 +168,7 @@ export class Providers {
     this.#replaced.push(provider);
   }
 
-  /** Tells a process that nobody waits for some calls any more. Not for code that the core has called. */
+  /** Cancels calls at a process. Must not be called during a core input. */
   cancel(peer: NativePeerState, calls: Omit<Extract<Control, { type: "cancel" }>, "type">): void {
     const { requests, schedule } = this.#sources;
     if (schedule.isEnded) return;
@@ -167,8 +177,9 @@ export class Providers {
   }
 
   /**
-   * A call or a cancellation has ended without an answer. If an outage is the cause, the process is told which calls are
-   * still open as soon as it is listed, and again until it has confirmed that. The core may call this.
+   * A call or cancellation has ended without a reply. After an outage, the process may still be running calls that have
+   * failed here. So once it is back, all but the open calls are canceled, repeatedly until it confirms. Safe to call
+   * during a core input.
    */
   unanswered({ id, epoch }: NativePeerState, reason: Miss): void {
     const { schedule } = this.#sources;
@@ -182,12 +193,12 @@ export class Providers {
     return ++this.#lastTurn;
   }
 
-  /** Those that may answer a topic. */
+  /** The providers that may answer a topic. */
   responders(topic: string): readonly Provider[] {
     return this.#byTopic.answers.get(topic) ?? this.#find("answers", topic, (one) => one.answers(topic));
   }
 
-  /** Those that have a worker for a topic. */
+  /** The providers that have a worker for a topic. */
   workers(topic: string): readonly Provider[] {
     return this.#byTopic.works.get(topic) ?? this.#find("works", topic, (one) => one.concurrency(topic) > 0);
   }
@@ -198,11 +209,14 @@ export class Providers {
     if (isLegacy) refused.add(topic);
   }
 
-  /** Calls back when the offers have come that were made before this call, or when {@link isAwaiting} covers them. */
+  /**
+   * Polls the network for recent offers. At the callback they have arrived, or {@link isAwaiting} is true until they
+   * do.
+   */
   check(end: () => void): void {
     const { schedule } = this.#sources;
     const ended = (): void => {
-      // With overlapping rounds, some answer would always be missing.
+      // Poll older peers only if no poll is pending. With overlapping polls, `isAwaiting` might never become false.
       if (this.prepare() && !this.isAwaiting) for (const { watch } of this.#byId.values()) watch?.check();
       end();
     };
@@ -261,7 +275,9 @@ export class Providers {
     });
   }
 
-  /** Before any new call goes there: release 0.3 ignores `except`. */
+  /**
+   * Cancels stale calls at a process that has returned. This must precede new calls, as release 0.3 ignores `except`.
+   */
   #cancelAbandoned(provider: Provider): void {
     const { id, epoch } = provider.peer;
     const isBack = this.#abandoned.get(id) === epoch;

@@ -16,7 +16,7 @@ import { Call, type CallRequest, type CallSources, errorOf, withTimeout } from "
 import { nearest } from "./locality.js";
 import type { Provider } from "./providers.js";
 
-/** A request, checked. */
+/** The validated arguments of `request`. */
 export interface RequestArguments extends CallRequest {
   readonly key: string | undefined;
   readonly retry: boolean;
@@ -24,30 +24,38 @@ export interface RequestArguments extends CallRequest {
   readonly isWanted: ((peer: PeerState) => boolean) | undefined;
 }
 
-/** A handshake around the world takes less. After 1 s a relay would carry the request, which then could not move. */
+/**
+ * How long a request waits for a connection before it is rerouted. That is enough for an intercontinental handshake,
+ * and less than the 1 s after which it would be sent through a relay and could no longer be withdrawn.
+ */
 const handshakeMaxMs = 500;
 /**
- * Without a link to any responder, a second one is dialed after so many of these waits, and the request takes the link
- * that stands first. Under overload no relay carries it, and the busiest processes need up to 10 s for a handshake.
+ * Under overload requests are not relayed, and a busy process can take 10 s for a handshake. So if no responder is
+ * connected after this many waits, a second one is dialed, and the request uses whichever connects first.
  */
 const waitsBeforeSecondDial = 3;
 /**
- * After this many refusals, a request skips the responders that have refused earlier ones. If all are overloaded, a
- * tour of all would multiply their load, and end in a timeout.
+ * If all responders are overloaded, trying each one multiplies their load and ends in a timeout. So after this many
+ * `busy` replies, a request skips the responders that have recently rejected other requests.
  */
 const refusalsMax = 2;
 
-/** One request, until its answer or the first piece of its stream is here. */
+/**
+ * One request, until its answer or the first chunk of its stream arrives. It is parked while no responder is known, and
+ * otherwise in flight at one. Without `retry`, it is rerouted only if it has certainly not started.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Routing".
+ */
 export class Request extends Call<Answer | AnswerStream> {
   declare protected readonly request: RequestArguments;
-  /** Those that have refused it, or have died with it. */
+  /** Responders that have refused this request, or died while they had it. */
   #tried: Provider[] | undefined;
   #refusals = 0;
   /** Why the last attempt has failed, if that says more than `no-responder`. */
   #error: HearsayError | undefined;
-  /** Before `no-responder`, it waits for the offers that are on their way. */
+  /** State of the poll for recent offers, which must finish before the request fails with `no-responder`. */
   #check: "due" | "running" | "done" = "due";
-  /** Whether it has waited for a handshake in vain. */
+  /** Set after a handshake has taken too long. The request then prefers responders that are already connected. */
   #needsLink = false;
   #sentAt = 0;
   readonly #deadline: number;
@@ -70,7 +78,7 @@ export class Request extends Call<Answer | AnswerStream> {
     try {
       provider = isPrepared ? this.#choose(now) : undefined;
     } catch (error) {
-      // It comes from the application's `where`.
+      // The application's `where` predicate has thrown.
       this.fail(error);
       return;
     }
@@ -82,7 +90,7 @@ export class Request extends Call<Answer | AnswerStream> {
       if (this.request.key === undefined) this.#watchHandshake(provider);
       return;
     }
-    // Under overload, a poll for each refused request would add to it.
+    // All responders are overloaded. Polling for more after each rejected request would add to the load, so fail now.
     if (this.#error?.code === "busy") {
       this.fail(this.#error);
       return;
@@ -106,7 +114,7 @@ export class Request extends Call<Answer | AnswerStream> {
     else {
       const stream = new AnswerStream(this.request, this.sources, peer, payload, note);
       this.succeed(stream);
-      // Without a gap: a call that is not open may be cancelled at any time.
+      // `succeed` has unregistered the call. Register the stream at once, or it could be canceled as abandoned.
       this.sources.open.set(this.request.note.call, stream);
     }
   }
@@ -126,7 +134,7 @@ export class Request extends Call<Answer | AnswerStream> {
     const { schedule } = this.sources;
     if (note?.detail !== undefined) provider.failures.succeeded(topic);
     else if (reason === "failed") schedule.soon(() => provider.failures.failed(note?.handler ?? topic, schedule.now));
-    // What has expired, or could not be delivered, may be the first piece of a stream that now waits for its reader.
+    // An expired or undeliverable reply may have begun a stream. Cancel it, or it would wait for credit forever.
     if (note?.state === "piece" || (reason === "failed" && note === undefined && !provider.isLegacy)) {
       schedule.soon(() => this.sources.providers.cancel(provider.peer, { call: this.request.note.call }));
     }
@@ -157,7 +165,7 @@ export class Request extends Call<Answer | AnswerStream> {
           return;
         }
       } catch (error) {
-        // It comes from the application's `where`.
+        // The application's `where` predicate has thrown.
         this.fail(error);
       }
       if (this.isSettled || !this.sources.requests.withdraw(this.token)) return;
@@ -168,7 +176,7 @@ export class Request extends Call<Answer | AnswerStream> {
     });
   }
 
-  /** All requests that wait for one responder pick the same second one. */
+  /** Dials a second responder. The choice is deterministic, so all requests stuck on one responder share one dial. */
   #dialNext(all: readonly Provider[], stalled: Provider): void {
     const next = all[(all.indexOf(stalled) + 1) % all.length];
     if (next === undefined || this.#isLinked(stalled)) return;
@@ -220,14 +228,14 @@ export class Request extends Call<Answer | AnswerStream> {
 }
 
 /**
- * The responders that need no further handshake. While processors are short, one may take longer than any request: a
- * busy Node.js process accepts one connection in each turn of its event loop. If all have calls open, a link to one
- * more is opened in the background.
+ * Prefers responders that are already connected. Under CPU overload a handshake can take longer than any request,
+ * because Node.js accepts only one connection per turn of its event loop. If all connected responders are busy, one
+ * more is dialed in the background.
  */
 function linked(core: PeerRequests, now: number, all: readonly Provider[], random: Random): readonly Provider[] {
   const ready = all.filter(({ peer }) => core.isLinkedTo(peer.id));
   if (ready.length === 0) return preferred(all, ({ load }) => load.inFlight > 0);
-  // A neighbor's link also carries the trees, whose backlog can take seconds to read.
+  // Avoid backlogged links: one to a neighbor also carries broadcast traffic, which can take seconds to read.
   const free = ready.filter(({ peer }) => !core.hasBacklogWith(peer.id));
   if (ready.length < all.length && ready.every(({ load }) => load.inFlight > 0)) {
     const others = all.filter((provider) => !ready.includes(provider));
@@ -236,7 +244,7 @@ function linked(core: PeerRequests, now: number, all: readonly Provider[], rando
   return preferred(free.length > 0 ? free : ready, ({ load }) => load.inFlight === 0);
 }
 
-/** The good ones, if there are any. */
+/** Filters the providers, but returns all of them if none qualifies. */
 function preferred(all: readonly Provider[], isGood: (provider: Provider) => boolean): readonly Provider[] {
   if (all.every(isGood)) return all;
   const good = all.filter(isGood);

@@ -4,7 +4,7 @@ import type { Returned } from "./inbound-call.js";
 /** An async iterable, a stream of Node.js, or a web stream. */
 export interface ReturnedStream {
   next(): Promise<{ readonly done?: boolean | undefined; readonly value?: Returned }>;
-  /** Also while `next` waits. A generator can end only when it next yields. */
+  /** Closes the stream, even while `next` is pending. A generator ends only at its next `yield`. */
   close(): void;
 }
 
@@ -15,15 +15,16 @@ interface AnyStream extends AsyncIterable<Returned> {
 }
 
 /**
- * Takes over what a handler has returned. Undefined if that is no stream.
+ * Takes ownership of a handler's result. Returns undefined if it is not a stream.
  *
- * @param onError - gets errors that no `next` may be there to throw
+ * @param onError - receives errors that may occur while no `next` is pending
  */
 export function streamOf(value: unknown, onError: (error: unknown) => void): ReturnedStream | undefined {
   if (typeof value !== "object" || value === null || !(Symbol.asyncIterator in value)) return undefined;
   const stream = value as AnyStream;
   const guarded = (close: () => unknown) => (): void => void (async () => close())().catch(onError);
-  // The `return` of both kinds of iterators would wait for the next piece, and does nothing before the first read.
+  // Web and Node.js streams are closed directly. Their iterators' `return` would wait for the next chunk, and does
+  // nothing before the first read.
   if (typeof stream.getReader === "function") {
     const reader = stream.getReader();
     return { next: () => reader.read(), close: guarded(() => reader.cancel()) };

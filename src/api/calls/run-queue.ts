@@ -5,18 +5,20 @@
 import type { QueuedCall } from "../scheduling/handler-queue.js";
 import type { Schedule } from "../scheduling/schedule.js";
 
-/** A wait up to this is no backlog: it is about one slice. */
+/** A wait of up to about one slice is normal, and never causes load shedding. */
 const negligibleWaitMs = 10;
 /** An async handler may compute only after its first `await`s. The next one begins this many microtasks later. */
 const microtasksBetween = 4;
-/** That gives each reply a write of its own. So handlers that have proved to be cheap begin in groups. */
+/**
+ * Waiting between handlers costs one socket write per reply, so handlers that average less than this start in groups.
+ */
 const cheapMs = 0.25;
 const cheapCallsMin = 32;
-/** The rest of a caller's timeout is left for the network, and for errors of the estimate. */
+/** The share of a caller's timeout that may be spent here. The rest is for the network, and for estimation errors. */
 const timeoutShare = 0.9;
 /**
- * A queue that has not been empty for this long holds no burst: it adds delay, and no throughput (Nichols and
- * Jacobson, *Controlling queue delay*, 2012). Less than the default timeout, so that it drains before callers give up.
+ * A queue that has not emptied for this long is a standing queue, which adds delay but no throughput (Nichols and
+ * Jacobson, *Controlling queue delay*, 2012). It is below the default timeout, so it drains before callers give up.
  */
 const burstMaxMs = 25_000;
 /** The longest wait in such a standing queue. */
@@ -24,7 +26,9 @@ const standingWaitMaxMs = 1_000;
 /** Limits for memory, the same as for the jobs of a dispatcher. */
 const tasksMax = 100_000;
 const tasksMaxBytes = 268_435_456;
-/** A mean covers about this many calls, so that one slow call does not refuse a burst; or fewer that take this long. */
+/**
+ * The moving average spans about this many calls, or `meanSpanMs`, so that one slow call does not get a burst rejected.
+ */
 const meanCalls = 256;
 const meanSpanMs = 500;
 
@@ -33,7 +37,7 @@ export class HandlerCost {
   /** Its tasks in the queue. */
   waiting = 0;
   #sumMs = 0;
-  /** Not 0, because a first call is often slow: it loads and compiles code. */
+  /** Starts above 0 to dampen the first call, which is often slow because it loads and compiles code. */
   #calls = 4;
 
   get meanMs(): number {
@@ -72,14 +76,17 @@ export interface QueuedTask extends QueuedCall {
   hasMore: boolean;
 }
 
-/** The calls that wait for the event loop. */
+/**
+ * Admission control for handlers. A queue position is reserved when a request arrives, and gets its task after routing.
+ * Each task is then started, refused or removed. A refused task has never started, so its caller can safely reroute it.
+ */
 export class RunQueue {
   readonly #schedule: Schedule;
   readonly #reserved = new Map<object, QueuedTask>();
-  /** Without those that were removed. */
+  /** Number of waiting tasks, excluding reservations and removed tasks. */
   #size = 0;
   #bytes = 0;
-  /** The sum of the mean costs of all tasks. */
+  /** The expected wait of a new task: the sum of the mean costs of all waiting ones. */
   #waitMs = 0;
   /** When a task first found others waiting for a slice. Undefined again once the queue is empty. */
   #backlogSince: number | undefined;
@@ -89,15 +96,15 @@ export class RunQueue {
   }
 
   /**
-   * Keeps the place of a question that has just arrived, and has no task yet. The core may call this.
+   * Reserves a position for a request that has not been routed yet, to keep arrival order. Safe during a core input.
    *
-   * @param onTurn - called when the place is next: the last chance to {@link add} its task
+   * @param onTurn - called when the position is reached, as the last chance to {@link add} its task
    */
   reserve(question: object, sender: string, onTurn: () => void): void {
     this.#reserved.set(question, this.#push({ question, sender, onTurn }));
   }
 
-  /** Adds a task, or refuses it at once. It gets the place of its question, unless that has passed. */
+  /** Adds a task, or refuses it at once. It takes its request's reserved position, unless the queue is past that. */
   add(task: Task, question?: object): QueuedTask | undefined {
     const now = this.#now();
     if (this.#size > 0 && this.#schedule.slices.isPaused) this.#backlogSince ??= now;
@@ -125,7 +132,7 @@ export class RunQueue {
     if (this.#size >= tasksMax || this.#bytes + bytes > tasksMaxBytes) return true;
     if (this.#backlogSince === undefined || this.#waitMs <= negligibleWaitMs) return false;
     if (now - this.#backlogSince > burstMaxMs && this.#waitMs > standingWaitMaxMs) return true;
-    // Twice: the call may have been in its socket while another one ran.
+    // Count the handler's cost twice, because the request may have waited in its socket while another one ran.
     return this.#waitMs + 2 * cost.meanMs > timeoutShare * timeoutMs;
   }
 
@@ -158,7 +165,8 @@ export class RunQueue {
         startedAt = this.#now();
         const outcome = this.#begin(queued, startedAt);
         if (outcome === "skipped") cost = undefined;
-        // A question whose handler was replaced has a new task by now.
+        // If the handler was replaced meanwhile, the request has just been rerouted, and has a new task at this
+        // position.
         queued.hasMore = queued.task !== undefined;
         if (reservation !== undefined && !queued.hasMore) this.#reserved.delete(reservation.question);
         return outcome === "async" ? microtasksBetween : 0;

@@ -1,4 +1,4 @@
-/** Runs the application's responders and workers, and makes one reply for each question. */
+/** Runs the application's responders and workers, and sends their replies. */
 import { smallMaxBytes } from "../../core/session/reliable-sender.js";
 import { detailOf, HearsayError } from "../errors.js";
 import { RecentResults, type SentReply } from "../jobs/recent-results.js";
@@ -33,26 +33,26 @@ export interface Handler {
   settled?(job: LiveQuestion): void;
 }
 
-/** A question may wait for longer than its handler stays. */
+/** A handler can be removed while a request is queued for it, so the route is checked again before it starts. */
 export interface Routing {
   mayBegin(question: LiveQuestion, handler: Handler): boolean;
-  /** Finds another handler, or refuses the question. */
+  /** Finds another handler, or refuses the request. */
   route(question: LiveQuestion): void;
 }
 
-/** One question or job, from its arrival until its last reply. */
+/** One inbound request or job, from its arrival until its last reply. */
 class Run {
   readonly question: LiveQuestion;
   readonly handler: Handler;
-  /** Undefined for a question of `ask`. */
+  /** Identifies the call for cancellation. Undefined for `ask`, which has no call number. */
   readonly key: string | undefined;
-  /** Gets the reply: the question itself, or a later one for the result of a job. */
+  /** The request to reply to: the original one, or a later `result` request for the same job. */
   replyTo: LiveQuestion;
   queued: QueuedTask | undefined;
   stream: ReturnedStream | undefined;
   /** Resolves when the stream has used its earlier credits. */
   turn: Promise<void> | undefined;
-  /** The bytes of all its pieces so far, and of those that the reader has not confirmed. */
+  /** The stream offset: the size of all chunks so far, of which `unackedBytes` are unacknowledged. */
   position = 0;
   unackedBytes = 0;
   hasBegun = false;
@@ -73,18 +73,25 @@ interface Checked {
 
 /** Maximum length of an error message that is sent to the asking peer, in characters. */
 const errorCharactersMax = 1_000;
-/** A piece counts as this much larger than its payload and headers, so that limits in bytes also limit the count. */
+/** Added to the size of each chunk, so that limits in bytes also limit the number of chunks. */
 const pieceOverheadBytes = 1_024;
 const noBytes = new Uint8Array(0);
 
-/** The questions and jobs that one peer works on. */
+/**
+ * The inbound requests and jobs of one peer. A run waits for a slot (jobs only), is queued, runs, may stream, and ends.
+ *
+ * Every run ends exactly once, in `#end`, which frees its slot and closes its stream. A run that has started is never
+ * refused, because its caller would then run it elsewhere too.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Requests and jobs".
+ */
 export class Runs {
   #calls = 0;
   readonly #sources: CallContext;
   readonly #routing: Routing;
   readonly #copies: PayloadCopies;
   readonly #queue: RunQueue;
-  /** A queue of their own, or each piece of a stream would wait for the whole backlog. */
+  /** Chunks are produced in a separate queue, or each would wait for the whole backlog of requests. */
   readonly #pieces: RunQueue;
   readonly #pieceCost = new HandlerCost();
   readonly #windows: PieceWindows;
@@ -114,12 +121,12 @@ export class Runs {
     return this.#calls;
   }
 
-  /** Number of all that have no reply yet. */
+  /** Number of unfinished runs. */
   get size(): number {
     return this.#runs.size;
   }
 
-  /** Number of those that a drain does not wait for. */
+  /** Number of runs that a drain does not wait for. */
   get unawaited(): number {
     return [...this.#runs].filter(({ handler }) => handler.awaitOnDrain === false).length;
   }
@@ -131,7 +138,7 @@ export class Runs {
     );
   }
 
-  /** Says that a question was not begun. */
+  /** Replies that a request was not started, so that its caller may reroute it. */
   refuse(question: LiveQuestion, state?: "full" | "busy"): void {
     this.#sources.requests.reply(question, "no-handler", noBytes, state && writeNote({ state }));
   }
@@ -141,7 +148,7 @@ export class Runs {
     this.#queue.reserve(question, question.origin, onTurn);
   }
 
-  /** Calls the handler when it is the question's turn, and replies. */
+  /** Queues a request for its handler, and replies when that has finished. */
   accept(question: LiveQuestion, handler: Handler): void {
     const run = new Run(question, handler);
     const { key } = run;
@@ -161,7 +168,7 @@ export class Runs {
       );
   }
 
-  /** Replies to a credit with the pieces of a stream, up to the first that reaches a position. */
+  /** Answers a stream credit with chunks, until one reaches the offset `upTo`. */
   next(credit: LiveQuestion, call: number, upTo: number): void {
     const run = this.#byCall.get(keyOf(credit, call));
     if (run?.turn === undefined) this.#reply(credit, this.#failure(streamEnded, undefined));
@@ -178,7 +185,7 @@ export class Runs {
     else this.refuse(question);
   }
 
-  /** The asker has given up one request or job, or without a number all but some. */
+  /** Cancels one request or job of a caller. Without a call number, cancels all but those in `except`. */
   cancel(asker: LiveQuestion, call?: number, except: ReadonlySet<unknown> = new Set()): void {
     const runs = call === undefined ? [...this.#byCall.values()] : [this.#byCall.get(keyOf(asker, call))];
     for (const run of runs) {
@@ -187,7 +194,7 @@ export class Runs {
     }
   }
 
-  /** Nobody waits for the runs of this process, or for any. @returns whether it has spared a job */
+  /** Aborts the runs of one caller's process, or of all. @returns whether `sparesJobs` has left a job running */
   abortAll(reason: HearsayError, process?: string, sparesJobs = false): boolean {
     let hasSpared = false;
     for (const run of this.#runs.values()) {
@@ -211,7 +218,7 @@ export class Runs {
     const task: Task = {
       cost: handler.cost,
       bytes: question.payload.length,
-      // A job has its slot, and that bounds their number.
+      // Jobs are never shed, because the worker's slots already bound their number.
       timeoutMs: handler.kind === "work" ? undefined : (question.timeoutMs ?? defaultTimeoutMs),
       begin: () => this.#begin(run),
       refuse: () => this.#refuseBusy(run),
@@ -261,10 +268,10 @@ export class Runs {
     }
   }
 
-  /** A handler that runs keeps its place until it returns. A stream ends here, because nobody would read it. */
+  /** Fires a run's signal. A running handler keeps its slot until it returns, but a stream is closed at once. */
   #abort(run: Run, reason: HearsayError): void {
     run.question.abort(reason);
-    // An asker that was only taken for dead still waits for a reply.
+    // Reply anyway: a caller that was wrongly declared dead is still waiting.
     if (!run.hasBegun) this.#refuseBusy(run);
     else if (run.stream !== undefined && run.question.call === undefined) this.#fail(run, run.question, reason);
     else if (run.stream !== undefined) this.#end(run, false);
@@ -274,9 +281,10 @@ export class Runs {
     const { question, handler } = run;
     const onError = (error: unknown): void => this.#report(run, error);
     const stream = streamOf(result, onError);
-    // A stream in a place where none may be is ours to end all the same.
+    // A stream is invalid as a reply's payload, but must still be closed, or it leaks.
     run.stream = stream ?? streamOf((result as Partial<Reply> | undefined)?.payload, onError);
-    // An asker that was only taken for dead still waits, and must not take half of the work for all of it.
+    // An aborted handler may return a partial result. A caller that was wrongly declared dead would take it as
+    // complete.
     if (question.isCutShort) throw question.signal.reason;
     if (handler.kind === "work" || stream === undefined) this.#sendResult(run, result as Returned);
     else if (question.isAborted) throw question.signal.reason;
@@ -290,12 +298,12 @@ export class Runs {
       reply = this.#checked(result);
     } catch (error) {
       if (run.handler.kind !== "work") throw error;
-      // An arrow function returns whatever its last call gives, such as the result of a database.
+      // Arrow functions often return something by accident, such as a database result. The job still succeeded.
       if ((error as HearsayError).code === "bad-payload") {
         this.#sendResult(run, undefined);
         return;
       }
-      // Another attempt would do the work again, and end the same way.
+      // A retry would repeat the work and produce the same unsendable result, so mark the failure as final.
       this.#report(run, error);
       this.#end(run, true);
       const message = `the job is done, but its result can't be sent: ${textOf(error)}`;
@@ -314,7 +322,9 @@ export class Runs {
     this.#reply(replyTo, reply, run);
   }
 
-  /** Making a piece may compute, as a handler does. Undefined at the end of the stream. */
+  /**
+   * Reads the next chunk within a time slice, because that runs application code. Undefined at the end of the stream.
+   */
   async #nextPiece(run: Run): Promise<Checked | undefined> {
     const { done, value } = await new Promise<Awaited<ReturnType<ReturnedStream["next"]>>>((resolve) => {
       const next = async () => (run.isOver ? {} : run.stream!.next());
@@ -325,7 +335,7 @@ export class Runs {
       if (run.isOver || this.#sources.schedule.isEnded) resolve({});
       else this.#pieces.add({ cost: this.#pieceCost, bytes: 0, timeoutMs: undefined, begin, refuse() {} });
     });
-    // A generator that has seen the signal may end early.
+    // An aborted generator may return early, which must not be reported as the stream's normal end.
     if (run.isOver) throw new Error(streamEnded);
     return done ? undefined : this.#checked(value);
   }
@@ -347,7 +357,7 @@ export class Runs {
     const bytes = payload.length + (writeNote(note)?.length ?? 0) + pieceOverheadBytes;
     run.position += bytes;
     run.unackedBytes += bytes;
-    // A trickle passes the downloads of its reader, as a small answer does.
+    // A stream with little in flight skips the window, so that it is not stuck behind bulk streams to the same reader.
     const isBulk = run.unackedBytes > smallMaxBytes;
     const leave = isBulk ? await this.#windows.enter(to.origin, bytes) : undefined;
     const settle = (): void => {
@@ -362,7 +372,9 @@ export class Runs {
     this.#sources.requests.reply(to, "answer", payload, itsNote, { wait: { resolve: settle, reject: settle }, isBulk });
   }
 
-  /** `ask` reads no streams, so it gets all pieces as one answer. It sends no `cancel` either. */
+  /**
+   * `ask` can't read streams, so it gets all chunks as one answer. It never cancels, so its timeout is enforced here.
+   */
   async #sendWhole(run: Run): Promise<void> {
     const { maxPayloadBytes, schedule } = this.#sources;
     const { timeoutMs = defaultTimeoutMs } = run.question;
@@ -450,7 +462,7 @@ export class Runs {
   }
 }
 
-/** Names a call by its number and its asker's process. */
+/** Identifies a call by its number and its caller's process. */
 function keyOf({ origin, epoch }: LiveQuestion, number: number): string {
   return `${number} ${epoch} ${origin}`;
 }

@@ -1,4 +1,4 @@
-/** The answering side of a peer: its responders and workers, and which of them gets a question. */
+/** The serving side of a peer: registers responders and workers, and routes inbound requests to them. */
 
 import { OwnOffers } from "../../compat/api/own-offers.js";
 import { RoomTickets } from "../../compat/api/room-tickets.js";
@@ -39,12 +39,20 @@ export interface ServerSources extends CallContext {
   credit(from: LiveQuestion, credit: Credit): number;
 }
 
-/** A question, or code that must run in order with the questions of a peer. */
+/** A request, or a callback that must run in order with the requests from the same peer. */
 type Arrival = LiveQuestion | (() => void);
 
 const noBytes = new Uint8Array(0);
 
-/** The responders and workers of one peer. */
+/**
+ * The responders and workers of one peer, at most one of each per topic. Requests are routed in arrival order, after
+ * the core input that delivered them.
+ *
+ * The phase only advances, from `open` through `draining` to `closing`. The peer's own requests are served in all
+ * phases.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Draining".
+ */
 export class Server {
   readonly runs: Runs;
   readonly #offers: OwnOffers;
@@ -54,13 +62,13 @@ export class Server {
   readonly #responders = new Map<string, Handler>();
   readonly #runningJobs = new Map<string, number>();
   readonly #workers = new Map<string, WorkerSlots>();
-  /** Questions that are not begun: those of other peers, and this peer's own. */
+  /** Requests from other peers that have not been routed yet. `#own` has this peer's own. */
   readonly #arrived: Arrival[] = [];
   readonly #own: Arrival[] = [];
   readonly #routeOwnAfterTurn: () => void;
-  /** Functions that stop the wait for a silent dispatcher, by process. */
+  /** Cancels the grace period for the jobs of a dispatcher that may only be paused, by process. */
   readonly #silent = new Map<string, () => void>();
-  /** `draining`: it takes no requests and jobs of other peers. `closing`: nor their questions. */
+  /** `draining` refuses other peers' requests and jobs. `closing` also ignores their `ask` calls. */
   #phase: "open" | "draining" | "closing" = "open";
   #isPolling = false;
 
@@ -92,18 +100,18 @@ export class Server {
     return !this.#isPolling && this.#offers.areKnown((id) => this.#sources.table.isLegacy(id));
   }
 
-  /** What this peer takes from itself, as the table of topics would say it. */
+  /** Like `TopicSet.match`, for calls that this peer makes to itself. */
   match(role: TopicRole, topic: string): number {
     if (role === "works") return this.#workers.get(topic)?.concurrency ?? 0;
     return this.#responderOf(topic)?.kind === "answer" ? exact : 0;
   }
 
-  /** Number of questions and jobs that were taken, and have no reply yet. */
+  /** Number of received requests and jobs that have no reply yet. */
   get running(): number {
     return this.#arrived.length + this.#own.length + this.runs.size;
   }
 
-  /** What this peer takes from itself. That holds until it is closed: a running handler may need another one. */
+  /** The local responders and workers. They stay listed during a drain, because a running handler may call another. */
   list(): Omit<OfferList, "version"> {
     return {
       answers: [...this.#responders.values()].filter(({ kind }) => kind === "answer").map(({ topic }) => topic),
@@ -111,7 +119,7 @@ export class Server {
     };
   }
 
-  /** Answers questions on a topic. @returns a function that ends it */
+  /** Registers a responder. @returns a function that removes it */
   answer(
     topic: string,
     handle: QuestionHandler,
@@ -122,7 +130,7 @@ export class Server {
     return this.#add(this.#responders, responder, "answers questions");
   }
 
-  /** Does jobs of a topic. @returns a function that ends it */
+  /** Registers a worker. @returns a function that removes it */
   work(topic: string, handle: Worker, concurrency: number): () => void {
     if (isBroad(topic)) throw new HearsayError("bad-topic", "the topic of a worker can't end with *");
     if (this.#workers.size >= workersMax) {
@@ -137,7 +145,7 @@ export class Server {
     };
   }
 
-  /** Takes less from other peers from now on, and tells them. */
+  /** Enters a shutdown phase, and withdraws the responders and workers from the topic table. */
   withdraw(phase: "draining" | "closing"): void {
     if (this.#phase === "closing") return;
     const { table, schedule } = this.#sources;
@@ -158,7 +166,7 @@ export class Server {
     });
   }
 
-  /** Questions have come. They take their places now, and find their handlers when the core has finished. */
+  /** Receives requests from the core. They reserve their queue positions now, and are routed after the core's input. */
   take(batch: Batch): void {
     const arrivals = this.#arrivalsOf(batch.origin);
     for (const question of LiveQuestion.allOf(batch)) {
@@ -167,7 +175,7 @@ export class Server {
     }
   }
 
-  /** A process has died or left. Not for code that the core has called. */
+  /** Aborts the calls of a process that has died or left. Must not be called during a core input. */
   peerEnded(id: PeerId, epoch: number, hasLeft: boolean): void {
     const { schedule } = this.#sources;
     const process = epochKey({ origin: id, epoch });
@@ -190,7 +198,7 @@ export class Server {
     });
   }
 
-  /** Whether this peer does all of that for others. */
+  /** Whether this peer offers all of these abilities to other peers. */
   can({ subscribes, answers, works }: Abilities): boolean {
     const serves = (role: TopicRole, topic: string | undefined): boolean =>
       topic === undefined || (this.#phase === "open" && this.match(role, String(topic)) > 0);
@@ -222,18 +230,20 @@ export class Server {
     };
   }
 
-  /** Whether nothing proves that a dead process has ended: its port has refused nobody, and it has no successor. */
+  /**
+   * Whether a process that was declared dead may only be paused: no dial to it was refused, and it has not restarted.
+   */
   #isOnlySilent(id: PeerId, epoch: number): boolean {
     return this.#sources.schedule.runner.call(
       (core) => core.peer(id)?.epoch === epoch && !core.inspection.accusationsOf(id).some(saysGone),
     );
   }
 
-  /** The list for what comes from a peer. It is worked off soon. The core may call this. */
+  /** Returns the list for a peer's requests, and schedules their routing. Safe to call during a core input. */
   #arrivalsOf(origin: PeerId): Arrival[] {
     const { id, schedule } = this.#sources;
     const list = origin === id ? this.#own : this.#arrived;
-    // Without a turn of the event loop, a peer that works off its own jobs would hear nothing until all are done.
+    // Local calls need no I/O. Without yielding, a peer that runs its own jobs would read no socket until all are done.
     if (list === this.#own) this.#routeOwnAfterTurn();
     else if (list.length === 0) schedule.soon(() => this.#routeAll(list));
     return list;
@@ -260,7 +270,8 @@ export class Server {
     const isWelcome = this.#isWelcome(question);
     if (topic === controlTopic) this.#control(question);
     else if (!isWelcome && call !== undefined) this.runs.refuse(question);
-    // An asker gets `left` with this peer's goodbye. An earlier refusal would make it ask the same owner again.
+    // Ignore an `ask`, whose caller gets `left` when this peer leaves. If it were refused now, the caller would still
+    // see this peer as the owner of its keys, and ask again.
     else if (!isWelcome && this.#phase === "closing") return;
     else {
       const handler = attempt > 0 ? this.#workers.get(topic) : this.#responderOf(topic);
@@ -277,14 +288,15 @@ export class Server {
     const { requests } = this.#sources;
     const { origin, process } = question;
     const worker = this.#workers.get(topic);
-    // Not a refusal: the dispatcher would take this peer for one of release 0.3.
+    // End a demand with an empty answer. After a refusal, the dispatcher would assume that this peer runs release 0.3.
     const end = (): void => requests.reply(question, "answer", noBytes, undefined, { wait: false });
     if (worker === undefined || !this.#isWelcome(question)) {
       end();
       return;
     }
     const credit = (count: number, settle: (jobs: number | undefined) => void): void => {
-      // The answer must count behind the jobs that it follows.
+      // The credited jobs precede this reply, but may not be routed yet. Settle after them, or their slots would look
+      // free.
       const settleInOrder = (left?: number): void => void this.#arrivalsOf(origin).push(() => settle(left));
       requests.question(
         origin,
@@ -341,14 +353,16 @@ export class Server {
     }
   }
 
-  /** `close` does not wait for these answers: its goodbye says the same. */
+  /**
+   * Answers a control request. `close` does not wait for the acknowledgement, because leaving ends the request anyway.
+   */
   #answer(question: LiveQuestion, value: unknown, orderingKey?: "job"): void {
     const payload = json(value);
     if (payload.length > this.#sources.maxPayloadBytes) this.runs.refuse(question);
     else this.#sources.requests.reply(question, "answer", payload, undefined, { wait: false, orderingKey });
   }
 
-  /** The responder of exactly this topic, or else the one with the longest matching beginning. */
+  /** The responder for exactly this topic, or else the one with the longest matching prefix. */
   #responderOf(topic: string): Handler | undefined {
     let responder = this.#responders.get(topic);
     if (isInternal(topic)) return responder;
@@ -359,7 +373,7 @@ export class Server {
   }
 }
 
-/** A number that another peer has sent; 0 if it is no count. */
+/** Validates a count from another peer. Anything but a positive integer becomes 0. */
 function countOf(value: unknown): number {
   return Number.isSafeInteger(value) && (value as number) > 0 ? (value as number) : 0;
 }

@@ -1,6 +1,6 @@
 /** The event for a failed attempt of a job in a durable queue. */
 
-/** The worker's peer emits it. After a crash, the leader's peer does. */
+/** Emitted by the worker's peer, or by the leader's peer if the worker has crashed. */
 export interface AttemptFailedEvent {
   readonly type: "attempt-failed";
   /** The name of the queue. */

@@ -1,12 +1,12 @@
 /** The events about requests and jobs. */
 import type { PeerId } from "../../core/model/identity.js";
 
-/** A responder or worker of this peer has thrown an error that is no `AnswerError`, or its result can't be sent. */
+/** A local responder or worker has thrown something other than an `AnswerError`, or its result can't be sent. */
 export interface HandlerErrorEvent {
   readonly type: "handler-error";
   /** The method that has registered the handler. */
   readonly kind: "answer" | "work";
-  /** The topic of the question or job. */
+  /** The topic of the request or job. */
   readonly topic: string;
   /** Id of the caller. */
   readonly origin: PeerId;
@@ -16,7 +16,9 @@ export interface HandlerErrorEvent {
   readonly message: string;
 }
 
-/** Jobs of this peer have waited for five seconds, and no peer works on their topic. Once, until a worker comes. */
+/**
+ * This peer's jobs have waited for five seconds, and their topic has no worker. Not repeated until one has appeared.
+ */
 export interface NoWorkerEvent {
   readonly type: "no-worker";
   readonly topic: string;

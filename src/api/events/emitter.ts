@@ -31,18 +31,18 @@ interface Queued {
   readonly event: unknown;
 }
 
-/** Maximum number of held events. Then the oldest is dropped. */
+/** Maximum number of events buffered during `hold`. Beyond it, the oldest is dropped. */
 const heldMax = 10_000;
 
 /**
- * Events of several kinds.
+ * An emitter is delivering, held (it buffers events) or ended (it ignores new events, but delivers earlier ones).
  *
  * @typeParam Events - the name of each kind, and the type of its events
  */
 export class Emitter<Events extends object> {
   /** Runs each listener: see `PeerRunner.isolated`. */
   isolated = (code: () => void): void => code();
-  /** Gets each event too, also while this one holds them back. For logs and the admin endpoint. */
+  /** Receives a copy of each event, even while this emitter is held. Used for logs and the admin endpoint. */
   mirror: Emitter<Events> | undefined;
   readonly #registrations = new Map<PropertyKey, Set<Registration>>();
   /** Each function rejects a promise of `once`. They are called when no more events will come. */
@@ -149,7 +149,7 @@ export class Emitter<Events extends object> {
         call.hasMore = left.length > 0;
         const waiting = this.#waiting.size;
         const isAsync = registration !== undefined && this.#call(registration, queued!);
-        // It has resolved a promise of `once`.
+        // If the listener resolved a promise of `once`, the code that awaits it must run before the next call.
         return this.#waiting.size < waiting ? resumeMicrotasks : Number(isAsync);
       },
     };

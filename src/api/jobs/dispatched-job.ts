@@ -15,11 +15,11 @@ import type { WaitingJob } from "./waiting-jobs.js";
 
 /** The pauses before a job is tried again after an error of its handler. */
 export const defaultBackoff: Backoff = { initialMs: 100, maxMs: 5_000 };
-/** After so many deaths of its workers, a job may be their cause. One death is common, and isolation is slow. */
+/** A job is suspected of crashing its workers after this many deaths. One death is common, and isolation is slow. */
 const deathsBeforeIsolation = 2;
 const noWorkers: readonly Provider[] = [];
 
-/** A job, checked. */
+/** The validated arguments of `dispatch`. */
 export interface DispatchArguments extends CallRequest {
   readonly attempts: number;
   readonly backoff: Backoff;
@@ -30,13 +30,19 @@ export interface DispatchArguments extends CallRequest {
 /** The queues of one topic. */
 export interface JobQueues {
   readonly ordinary: JobQueue;
-  /** For jobs that may crash their workers. Each runs without others beside it. */
+  /** For jobs that may crash their workers. Each runs alone on its peer. */
   readonly isolated: JobQueue;
-  /** A job of this size begins or ends. */
+  /** Adds a job to the totals of unfinished jobs (1), or removes it (-1). */
   count(step: 1 | -1, bytes: number): void;
 }
 
-/** One job, until a worker has finished it. */
+/**
+ * One job, from `dispatch` until its promise settles. It is queued, in flight at a worker, backing off after an error,
+ * or recovering the result of an earlier attempt. No new attempt starts while a result is being recovered, and the
+ * first result wins.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Late results".
+ */
 export class DispatchedJob extends Call<Answer> implements WaitingJob {
   place = -1;
   failedAt: readonly Provider[] = noWorkers;
@@ -46,13 +52,13 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   #queue: JobQueue;
   /** The attempts that a worker may have begun. */
   #attempts = 0;
-  /** Those of them that do not count, because another job may have crashed the worker. */
+  /** Attempts that don't count toward the limit, because another job may have crashed the worker. */
   #excused = 0;
-  /** Those that have ended so, and still count. */
+  /** Attempts whose worker died while it could run other jobs too. They count until some worker survives this job. */
   #sharedDeaths = 0;
   /** The workers that were declared dead while they had it. */
   #lostAt = noWorkers;
-  /** The tokens of open questions for the results of earlier attempts. */
+  /** Tokens of the pending requests for the results of earlier attempts, by worker. */
   #recalls: Map<Provider, number> | undefined;
   /** Set when no attempt is left. */
   #lastError: HearsayError | undefined;
@@ -126,7 +132,8 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     }
     schedule.soon(() => {
       if (this.isSettled) return;
-      // Only the core sends a failure without a note: the result could not be delivered, as after a long pause here.
+      // A failure without a note comes from the worker's core, and not from the handler: the job ran, but its result
+      // could not be delivered, for example because this process was paused. Fetch it instead of running the job again.
       if (note === undefined && !worker.hasNoCredits) this.#recall(worker);
       else if (this.#lastError !== undefined) this.#goOn();
       else this.#pause();
@@ -170,12 +177,14 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     const { attempts } = this.request;
     this.#lostAt = [...this.#lostAt, worker];
     if (this.#queue.isIsolated || attempts === 1) return;
-    // It fails only for a death that no other job can have caused, on whatever topic.
+    // Another job may have caused this crash, so it must not use up the last attempt. Only a death in isolation can.
     if (this.#attempts - this.#excused >= attempts) this.#excused++;
     else this.#sharedDeaths++;
   }
 
-  /** This worker has survived the job, so the earlier ones have died of something else. */
+  /**
+   * The handler threw, but its process survived. So this job did not cause the earlier deaths, and they are excused.
+   */
   #threw(worker: Provider): void {
     this.#queue.handled(worker, "failed");
     if (!this.failedAt.includes(worker)) this.failedAt = [...this.failedAt, worker];
@@ -232,7 +241,9 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     this.#stopPause = this.sources.schedule.after(pauseMs, () => this.#goOn());
   }
 
-  /** Waits for the next attempt, or fails. Not while an earlier attempt may still give a result. */
+  /**
+   * Queues the job for its next attempt, or fails it. Does nothing while an earlier attempt may still yield a result.
+   */
   #goOn(): void {
     const { topic, note } = this.request;
     if (this.provider !== undefined || this.#recalls?.size) return;

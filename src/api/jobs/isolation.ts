@@ -5,20 +5,27 @@
 import type { Schedule } from "../scheduling/schedule.js";
 import type { LiveQuestion } from "../calls/inbound-call.js";
 
-/** The longest time for which slots stay empty before an isolated job, and beside it. Other jobs may run for hours. */
+/** How long slots stay empty before an isolated job, and again while it runs. Bounded, as jobs may run for hours. */
 const isolationMaxMs = 10_000;
 
-/** Makes one worker hand out its free slots again. It also stands for that worker. */
+/** Makes one worker grant its free slots again. The function also serves as that worker's identity. */
 type Wake = () => void;
 
-/** The isolation at one peer. None of its methods is for code that the core has called. */
+/**
+ * A peer is unreserved, emptying its slots for an isolated job (`#next`), reserved by a credit (`#current`), or running
+ * that job (`#current.job`). It runs at most one isolated job at a time. No method may be called during a core input.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Isolation".
+ */
 export class Isolation {
   readonly #schedule: Schedule;
-  /** Slots of all workers that a job or a credit has. */
+  /** Slots held by jobs or credits, across all workers. */
   #occupied = 0;
   /** The worker whose isolated job waits until no slot is occupied. */
   #next: { readonly wake: Wake; readonly since: number } | undefined;
-  /** From the credit for an isolated job until the reply to that job has arrived, or the credit comes back unused. */
+  /**
+   * The reservation. It lasts from the credit until the job's reply is acknowledged, or the credit is returned unused.
+   */
   #current: { readonly dispatcher: string; since: number; job: LiveQuestion | undefined } | undefined;
   readonly #waiting = new Set<Wake>();
   #stopTimer: (() => void) | undefined;
@@ -39,7 +46,7 @@ export class Isolation {
     return since !== undefined && this.#waits(wake, since);
   }
 
-  /** Whether an isolated job has the peer. If so, the worker is woken after it. */
+  /** Whether the peer is reserved for an isolated job. If so, the worker is woken when that ends. */
   isTaken(wake: Wake): boolean {
     if (this.#current !== undefined) this.#waiting.add(wake);
     return this.#current !== undefined;
@@ -71,12 +78,14 @@ export class Isolation {
     return current === undefined || this.#schedule.now >= current.since + isolationMaxMs;
   }
 
-  /** The job has come for which the peer is reserved. */
+  /** The isolated job for which the peer is reserved has arrived. */
   begin(job: LiveQuestion): void {
     this.#current = { dispatcher: job.process, since: this.#schedule.now, job };
   }
 
-  /** The reply to a job has arrived, or (undefined) the isolated credit is settled. */
+  /**
+   * Ends the reservation when this job's reply is acknowledged. With `undefined`, ends it only if no job has arrived.
+   */
   end(job: LiveQuestion | undefined): void {
     if (this.#current === undefined || this.#current.job !== job) return;
     this.#current = undefined;

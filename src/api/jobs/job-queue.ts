@@ -1,6 +1,7 @@
 /**
- * The jobs of one topic at their dispatcher. A job stays here until a worker gives a credit for it: see
- * `worker-slots.ts`. The queue tells its demand to as few workers as may cover it, and to more while these are full.
+ * The jobs of one topic at their dispatcher. A job stays here until a worker grants a credit for it: see
+ * `worker-slots.ts`. The queue announces its *demand*, the number of waiting jobs, to as few workers as could cover it,
+ * and to more if those turn out to be full.
  */
 import { PushedJobs } from "../../compat/api/pushed-jobs.js";
 import type { CallSources } from "../calls/call.js";
@@ -8,22 +9,22 @@ import { contentOf } from "../calls/control.js";
 import type { Provider } from "../calls/providers.js";
 import { type WaitingJob, WaitingJobs } from "./waiting-jobs.js";
 
-/** The pause after a worker has ended a demand. Some failures come at once, and would repeat without end. */
+/** Delay before renewing a demand that has ended. Some failures are immediate, and would cause a busy loop. */
 const againMs = 100;
 /** A worker that has not reacted to a demand after this time may be blocked, so others are asked too. */
 const reactionMs = 100;
-/** Longer than most restarts of a worker. */
+/** Delay of the `no-worker` event. It is longer than most restarts of a worker. */
 const noWorkerMs = 5_000;
 
-/** What this queue has with one worker. */
+/** This queue's view of one worker. */
 interface WorkerState {
-  /** Its jobs there. */
+  /** Number of this queue's jobs in flight there. */
   open: number;
   /** The number of waiting jobs that the worker was told last. */
   demand: number;
-  /** The question that registers the demand. */
+  /** Token of the pending `demand` request. */
   token: number | undefined;
-  /** False while a credit for the whole demand is expected at once. */
+  /** Whether the worker seems to have no free slots. Otherwise a credit for the whole demand is expected promptly. */
   isFull: boolean;
   isPaused: boolean;
   stopTimer: (() => void) | undefined;
@@ -31,7 +32,13 @@ interface WorkerState {
   pushed: PushedJobs | undefined;
 }
 
-/** The ordinary jobs of one topic, or the isolated ones. */
+/**
+ * The ordinary jobs of one topic, or the isolated ones. Each worker has no demand from this queue, is expected to grant
+ * a credit, is full, or is paused after dropping a demand. It has at most one pending `demand` request, and gets a job
+ * only against a credit.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Job credits".
+ */
 export class JobQueue {
   readonly isIsolated: boolean;
   readonly #goOnSoon: () => void;
@@ -39,9 +46,9 @@ export class JobQueue {
   readonly #sources: CallSources;
   readonly #states = new Map<Provider, WorkerState>();
   readonly #jobs = new WaitingJobs();
-  /** Stops the wait for the time at which a retry may go back to its worker. */
+  /** Cancels the timer for when a retry may return to a worker where it has failed. */
   #stopRetryTimer: (() => void) | undefined;
-  /** Set while jobs wait and no worker exists. */
+  /** Cancels the `no-worker` timer. Set while jobs are waiting and no worker exists. */
   #stopNotice: (() => void) | undefined;
 
   constructor(topic: string, isIsolated: boolean, sources: CallSources) {
@@ -91,7 +98,8 @@ export class JobQueue {
     const worker = workers.find(({ peer }) => peer.id === from.origin && peer.epoch === from.epoch);
     this.#goOnSoon();
     if (worker === undefined) {
-      // The answer ends the demand, also if this worker is no suspect any more when the queue goes on.
+      // The credit is from a suspect or unknown worker, and answering 0 ends the demand there. End it here too, or it
+      // would never be renewed if the worker recovers before the next update.
       for (const [{ peer }, state] of this.#states) if (peer.id === from.origin) this.#endDemand(state);
       return 0;
     }
@@ -137,7 +145,9 @@ export class JobQueue {
     }, 0);
   }
 
-  /** Asks for credits for so many jobs. Each full worker widens the search, so it takes few round trips. */
+  /**
+   * Spreads the demand for `jobs` over workers. Each full worker multiplies it, to find a free one in few round trips.
+   */
   #spread(jobs: number, workers: readonly Provider[]): void {
     const { providers, random } = this.#sources;
     const usable = workers.filter((worker) => {
@@ -160,12 +170,12 @@ export class JobQueue {
     }
     for (const { worker, before, demand } of shares) {
       if (demand > before) this.#demand(worker, demand);
-      // This peer's own jobs fill that worker.
+      // Our own jobs already fill this worker. Register the demand anyway, to get its next free slot.
       else if (missing > 0 && demand === 0) this.#demand(worker, jobs, true);
     }
   }
 
-  /** Tells a worker the number of waiting jobs. The question stays open as long as the worker knows of them. */
+  /** Tells a worker how many jobs are waiting. The request stays pending for as long as the demand is registered. */
   #demand(worker: Provider, jobs: number, isFull = false): void {
     const { requests, schedule } = this.#sources;
     const state = this.#stateOf(worker);
@@ -192,7 +202,8 @@ export class JobQueue {
       });
     const content = contentOf({ type: "demand", topic: this.#topic, jobs, isIsolated: this.isIsolated });
     const asked = { answered: () => ended(), missing: ended };
-    // The answer to a credit states the demand too, and waits behind its jobs. A newer demand must not overtake it.
+    // Our reply to a credit also carries a demand, and is queued behind the jobs. Use the same ordering key, or that
+    // stale demand could overwrite this one.
     const token = requests.question(worker.peer.id, "job", content, Number.POSITIVE_INFINITY, asked);
     if (jobs > 0) state.token = token;
     else requests.forget(token);
@@ -251,7 +262,7 @@ interface Share {
   demand: number;
 }
 
-/** The one with the fewest jobs for its size. Among equals they take turns. */
+/** The worker with the fewest jobs per slot, with round robin among equals. Undefined if all are full. */
 function leastLoaded(shares: readonly Share[], demandMax: number): Share | undefined {
   let best: Share | undefined;
   let bestLoad = 1;

@@ -1,4 +1,6 @@
-/** The latest results of a peer's jobs. A dispatcher that took this peer for dead has dropped them, and asks again. */
+/**
+ * Caches job results. A dispatcher that wrongly declared this worker dead has discarded its replies, and asks again.
+ */
 import type { Schedule } from "../scheduling/schedule.js";
 
 /** A reply, as it is sent. */
@@ -8,12 +10,16 @@ export interface SentReply {
   readonly note: string | undefined;
 }
 
-/** Limits for one of the two generations. Only what ends around a pause is asked for, so few results suffice. */
+/** Limits per generation. Only jobs that finished around a pause are asked for, so a small cache is enough. */
 const resultsMax = 1_024;
 const resultsMaxBytes = 8_388_608;
 const generationMs = 60_000;
 
-/** Results by the key of their call. */
+/**
+ * Results by call key, in two generations. The older one is discarded when the newer one is full, and every minute.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Late results".
+ */
 export class RecentResults {
   readonly #schedule: Schedule;
   #newer = new Map<string, SentReply>();

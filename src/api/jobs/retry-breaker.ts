@@ -9,12 +9,19 @@ import { backoffMs } from "../../core/timing/backoff.js";
 
 /** How long a retry waits for an untried worker. That is many round trips, so a free one always gets it. */
 const preferenceMs = 1_000;
-/** A last attempt decides the job, so it waits until the untried workers have taken no job for this long. */
+/** A failed last attempt fails the job, so it waits until the untried workers have taken no job for this long. */
 const lastPreferenceMs = 30_000;
-/** While a healthy worker's jobs take less than this, a broken one costs about one probe for each of them at most. */
+/**
+ * Caps the backoff. If a healthy worker's jobs are shorter, a broken worker wastes at most about one attempt per job.
+ */
 const probeIntervalMaxMs = 600_000;
 
-/** The circuit breaker for one worker of one queue. */
+/**
+ * The circuit breaker for one worker of one queue. It is closed until a retry probes the worker, and closes again at
+ * any success. In between, each failed probe doubles the wait for the next.
+ *
+ * §Specification: docs/internals/protocol/Retrying.md, "a dispatched job".
+ */
 export class RetryBreaker {
   #failedProbes = 0;
   #probedAt: number | undefined;
@@ -32,7 +39,7 @@ export class RetryBreaker {
     return Math.max(dueAt, this.#probedAt + backoffMs(this.#failedProbes, preferenceMs, probeIntervalMaxMs));
   }
 
-  /** The worker gets such a retry. */
+  /** The worker is being sent a job that has already failed there. */
   probed(now: number): void {
     this.#probedAt = now;
     this.#isProbing = true;

@@ -16,15 +16,19 @@ export interface WaitingJob {
   sendTo(worker: Provider): void;
 }
 
-/** The waiting jobs that may go to the same workers. Most have failed at none. */
+/** Waiting jobs that are eligible for the same workers. Most jobs are in the group that has not failed anywhere. */
 interface Line extends Pick<WaitingJob, "failedAt" | "isLastAttempt"> {
-  /** The oldest first, so a job that comes back is next. */
+  /** Ordered by job number, so that a retry goes ahead of newer jobs. */
   readonly jobs: Heap<WaitingJob>;
   /** Since when it waits for an untried worker. Set on first use, because `add` can't ask the core for the time. */
   since: number | undefined;
 }
 
-/** The waiting jobs of one queue. In all methods, `workers` are the living workers of its topic. */
+/**
+ * The waiting jobs of one queue, each in exactly one group. In all methods, `workers` are the topic's living workers.
+ *
+ * §Specification: docs/internals/protocol/Retrying.md, "a dispatched job".
+ */
 export class WaitingJobs {
   #size = 0;
   /** By {@link lineOf}. None of them is empty. */
@@ -66,7 +70,7 @@ export class WaitingJobs {
     return this.#linesFor(now, worker, workers).reduce((sum, { jobs }) => sum + jobs.items.length, 0);
   }
 
-  /** The number of jobs in each line, and the workers that may get them. */
+  /** The number of jobs in each group, and the workers that may get them. */
   demands(now: number, workers: readonly Provider[]): [jobs: number, workers: Provider[]][] {
     return Array.from(this.#lines.values(), (line) => [
       line.jobs.items.length,

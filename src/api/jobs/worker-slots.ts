@@ -9,11 +9,11 @@ import { HandlerCost } from "../calls/run-queue.js";
 import type { Handler } from "../calls/runs.js";
 
 /**
- * A credit that is not settled after this time no longer holds its slots: its dispatcher may be paused. It stays valid,
- * and its jobs get the next free slots. Longer than a round trip between continents.
+ * A paused dispatcher must not block slots, so an unused credit releases them after this time and becomes *overdue*. It
+ * stays valid, and its jobs get the next free slots. This exceeds an intercontinental round trip.
  */
 const creditHoldMs = 500;
-/** A job that has found no slot goes back after this time, if other workers exist. That costs a second upload. */
+/** A job from an overdue credit that finds no slot for this long is returned, if there are other workers. */
 const lateJobMaxMs = 5_000;
 
 /** What all workers of one peer share. */
@@ -30,10 +30,10 @@ export interface Demand {
   /** Names the dispatcher's process. */
   readonly dispatcher: string;
   readonly jobs: number;
-  /** Whether each of them needs the worker for itself, because it may crash it. */
+  /** Whether each job must run alone, because it may crash the process. */
   readonly isIsolated: boolean;
   /**
-   * Allows the dispatcher so many jobs; 0 says that it must wait.
+   * Lets the dispatcher send `count` jobs. 0 tells it that this worker is full.
    *
    * @param settle - to be called once, after these jobs have come, with the number of those that still wait; undefined
    *   if the dispatcher can't be reached
@@ -43,7 +43,7 @@ export interface Demand {
   end(): void;
 }
 
-/** A demand in the line. */
+/** A registered demand, with its state in the fair queue. */
 interface Place {
   demand: Demand;
   jobs: number;
@@ -59,7 +59,12 @@ interface Place {
   emptyingSince: number | undefined;
 }
 
-/** One call of `peer.work`. None of its methods is for code that the core has called. */
+/**
+ * The slots of one call of `peer.work`. Each is free, held by a credit, or running a job. Overdue credits can bring
+ * more jobs than there are slots, but never more than `concurrency` run. No method may be called during a core input.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Job credits".
+ */
 export class WorkerSlots implements Handler {
   readonly kind = "work";
   readonly topic: string;
@@ -70,13 +75,15 @@ export class WorkerSlots implements Handler {
   readonly #isolation: Isolation;
   readonly #shared: SharedByWorkers;
   readonly #handOutSoon: () => void;
-  /** Other jobs may end in this turn of the event loop. Their slots then share one credit. */
+  /** Waits a turn of the event loop before granting, so that the slots of jobs that end together share one credit. */
   readonly #handOutAfterTurn: () => void;
-  /** By {@link keyOf}. Within a round, the first one is next. */
+  /** The registered demands by {@link keyOf}. Within a round, they are served in insertion order. */
   readonly #line = new Map<string, Place>();
   /** Jobs that have come on overdue credits, with the functions that start them. */
   readonly #waiting = new Map<LiveQuestion, () => void>();
-  /** Dispatchers that have got a late job back. Their next credit never becomes overdue, or that could repeat forever. */
+  /**
+   * Dispatchers whose late job was returned. Their next credit never becomes overdue, or the job could bounce forever.
+   */
   readonly #slow = new Set<string>();
   /** Slots that credits hold. */
   #held = 0;
@@ -110,7 +117,9 @@ export class WorkerSlots implements Handler {
     if (this.#waiting.has(job)) this.#returnLater(job, refuse);
   }
 
-  /** A dispatcher without credits keeps the slot, unless others wait. */
+  /**
+   * Frees a job's slot. A dispatcher on release 0.3 would reuse it, so that one is told `full` if others are waiting.
+   */
   ended(job: LiveQuestion): "full" | undefined {
     if (!this.#waiting.delete(job)) this.#countRunning(-1);
     this.#isolation.occupy(-1);
@@ -122,9 +131,9 @@ export class WorkerSlots implements Handler {
     }
     if (this.#line.size === 0) return undefined;
     if (this.#running > 0) this.#handOutAfterTurn();
-    // After an isolation, the workers of other topics come first.
+    // Defer the grant after an isolated job, so that the workers of other topics, which it has blocked, go first.
     else if (job.credit !== "credited" || this.#schedule.isEnded) this.#handOutSoon();
-    // The credit leaves before the result, because the worker idles until it is used.
+    // The worker is idle until the next job arrives, so send the credit ahead of the result.
     else this.#handOut();
     return job.credit === undefined ? "full" : undefined;
   }
@@ -148,7 +157,7 @@ export class WorkerSlots implements Handler {
     this.#handOutSoon();
   }
 
-  /** Ends the demands of some dispatchers. Without `tells`, these are known to be gone. */
+  /** Drops the demands of matching dispatchers. Pass `notifies: false` if they have left, and need no reply. */
   dismiss(isMeant: (dispatcher: string) => boolean, tells = true): void {
     for (const dispatcher of this.#slow) if (isMeant(dispatcher)) this.#slow.delete(dispatcher);
     for (const [key, { demand }] of this.#line) {
@@ -167,7 +176,9 @@ export class WorkerSlots implements Handler {
     else this.#shared.running.delete(this.topic);
   }
 
-  /** The jobs in the slots may run for hours, while another worker is idle. */
+  /**
+   * Returns a job that still has no slot after a while. The running jobs may take hours, while another worker is idle.
+   */
   #returnLater(job: LiveQuestion, refuse: () => void): void {
     this.#schedule.after(lateJobMaxMs, () => {
       if (!this.#waiting.has(job)) return;
@@ -253,7 +264,7 @@ export class WorkerSlots implements Handler {
       else hold(-1);
       if (demand.isIsolated && count > 0) this.#isolation.end(undefined);
       place.credited -= count;
-      // The dispatcher speaks of its present demand, which may be a later one.
+      // The reply describes the dispatcher's current demand, which may have replaced the one that was credited.
       const present = this.#line.get(key);
       // In release 0.4, a later demand can overtake this answer. A dispatcher that still waits must then ask again.
       const mayBeStale = jobs === 0 && present?.demand !== demand;

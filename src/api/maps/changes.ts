@@ -19,12 +19,15 @@ type Next<Value> = IteratorResult<Change<Value>, undefined>;
 /** Changes as an async iterator. A slow reader gets only the latest change of each key, which limits their number. */
 export class Changes<Value> implements AsyncIterableIterator<Change<Value>, undefined, void> {
   readonly #pending = new Map<object, Change<Value>>();
-  /** One cursor serves all reads. A new one would walk over all deleted places of the map again. */
+  /** One iterator serves all reads. A new one for each would rescan the `Map`'s deleted slots, in quadratic time. */
   readonly #cursor = this.#pending.entries();
   readonly #end: () => void;
   readonly #schedule: Schedule;
   readonly #gate: ReaderGate;
-  /** Changes whose turn has not come. Merged into an earlier change of their key, they would overtake messages. */
+  /**
+   * Changes that the handler queue has not reached. Merging them into `#pending` early would let them overtake
+   * messages.
+   */
   readonly #gated = new Queue<{ readonly place: object; readonly change: Change<Value> }>();
   /** Calls of `next` that wait. */
   readonly #waiting: (() => void)[] = [];

@@ -35,7 +35,7 @@ export class OpenMaps<View extends object> {
     return view;
   }
 
-  /** Whether an open map shows the entries of this one. */
+  /** Whether the application has opened this map, by its name or through a wildcard. */
   shows(map: string): boolean {
     return this.#namesFor(map).some((name) => this.#views.has(name));
   }

@@ -57,20 +57,25 @@ const refusals = {
   keys: `the shared maps have ${keysMax} keys, which is the limit: delete some`,
   bytes: `the values of the shared maps would exceed the limit of ${valuesMaxBytes / 2 ** 20} MiB: delete some`,
 };
-/** A closing peer goes on giving others' entries to a neighbor for this long at most. They may never stop coming. */
+/** How long a closing peer keeps replicating other peers' entries to a neighbor. New ones may never stop arriving. */
 const feedingMaxMs = 10_000;
 const noBytes = new Uint8Array(0);
 
-/** All shared maps of one peer. */
+/**
+ * All shared maps of one peer. The core owns the entries; this class adds views, change streams and files. It is open,
+ * then closing, when writes to `latest` maps are rejected, and then ended. No two maps share a file.
+ *
+ * Specification: docs/internals/protocol/maps.md.
+ */
 export class SharedMaps implements MapSource, MapsWatcher {
   readonly #copies = new PayloadCopies(valueMaxBytes);
   readonly #open = {
     latest: new OpenMaps((name) => new Latest(this, name)),
     presence: new OpenMaps((name) => new Presence(this, name)),
   };
-  /** By name of the map. */
+  /** The maps that have a file, by name. */
   readonly #kept = new Map<string, KeptMap>();
-  /** Each resolves a promise of `ready`, if its map is here. */
+  /** One for each pending `ready()`. It resolves the promise if its map has been synced and loaded. */
   readonly #readyChecks = new Set<() => void>();
   readonly #schedule: Schedule;
   readonly #report: (event: StorageEvent) => void;
@@ -129,7 +134,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
   write({ kind, map, key, isDefault }: Omit<EntryRequest, "value">, payload: Uint8Array | string | undefined): void {
     if (isBroad(map))
       throw new HearsayError("bad-topic", `${map} is a wildcard: to change entries, use a name without *`);
-    // Presence ends with the peer anyway, and connections often close together with it.
+    // Presence writes stay allowed while closing. Applications untrack their clients then, and nothing can be lost.
     if (this.#schedule.isEnded || (this.#refusesWrites && kind === "latest")) throw closedError();
     checkTopic(key, "key");
     // A value may stay for years, so it must not keep a shared block of memory alive.
@@ -182,7 +187,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
     const { kind, map, key } = held.entry;
     const readers = this.#open[kind].readersOf(map);
     const before = readers.length > 0 ? viewOf(held, peer) : undefined;
-    // Entries arrive in slices. Without this, the first `list()` would make all their objects in one turn.
+    // Create the values of open maps now, in slices. Otherwise the first `list()` would create all of them in one turn.
     const isNeeded = readers.length > 0 || this.#open[kind].shows(map);
     const value = next !== undefined && isNeeded ? sharedValueOf(next, peer) : undefined;
     held.view = value;
@@ -214,7 +219,8 @@ export class SharedMaps implements MapSource, MapsWatcher {
     };
     if (this.#unconfirmedKeys(1).size === 0) end("confirmed");
     else runner.call(({ maps }, now) => maps.flushes.begin(now, end));
-    // The files come first too, because a process that closes slowly is often killed. `close` reports their failures.
+    // A process that closes slowly is often killed, so save the files before waiting too. The second flush reports
+    // errors.
     const firstSaves = Promise.allSettled(Array.from(this.#kept.values(), ({ snapshot }) => snapshot.flush()));
     const feedsUntil = this.#schedule.now + feedingMaxMs;
     const isFeeding = (): boolean => runner.call(({ maps }, now) => now < feedsUntil && maps.isFeeding(now));
@@ -250,7 +256,9 @@ export class SharedMaps implements MapSource, MapsWatcher {
     return this.#schedule.pacing.paceUnordered(this.#schedule.wait(...how));
   }
 
-  /** The unconfirmed keys of `latest` maps, by map. It stops at the first key of map number `mapsMax`. */
+  /**
+   * Keys of `latest` maps with unacknowledged writes, by map. The search stops as soon as it has found `mapsMax` maps.
+   */
   #unconfirmedKeys(mapsMax = Number.POSITIVE_INFINITY): Map<string, string[]> {
     const found = new Map<string, string[]>();
     for (const { entry } of this.#state.flushes.unconfirmed) {
@@ -300,7 +308,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
   }
 }
 
-/** The application's object for what a key shows. It is made once. */
+/** The application's object for an entry's visible value, cached on the entry. */
 function viewOf(held: StoredEntry, peer: PeerState | undefined): SharedValue | undefined {
   if (held.shown === undefined) return undefined;
   held.view ??= sharedValueOf(held.shown, peer);

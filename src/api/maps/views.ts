@@ -55,7 +55,7 @@ abstract class SharedMap<Value extends SharedValue> {
   /**
    * Resolves when this peer's earlier writes are at another peer, if there is one, and on disk, if the map has a file.
    *
-   * @throws HearsayError as a rejection: `timeout` if no other peer has confirmed anything for 5 s; `storage` if the
+   * @throws HearsayError as a rejection: `timeout` if no other peer has acknowledged anything for 5 s; `storage` if the
    *   file can't be written; `aborted`; `closed`. The peer still tries to deliver the writes
    */
   flush(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {

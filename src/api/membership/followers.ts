@@ -21,14 +21,17 @@ interface Follower {
   owner: PeerId | undefined | "unreported";
 }
 
-/** The followers of one peer. */
+/**
+ * Tells followers when their key gets another owner. A membership change triggers a pass over all followers, which can
+ * span several time slices. A listener is never called twice in a row with the same owner.
+ */
 export class Followers {
   readonly #sources: FollowerSources;
   readonly #all = new Set<Follower>();
   /** The rest of the current pass. A new change does not restart it, or the last followers could starve. */
   #pass: Iterator<Follower> | undefined;
   #needsPass = false;
-  /** Read once for a slice, and again after each change. */
+  /** Cached until the end of the slice, or the next membership change. */
   #candidates: readonly NativePeerState[] | undefined;
   readonly #workLater: () => void;
 
@@ -45,21 +48,21 @@ export class Followers {
     try {
       this.#tell(follower, this.#sources.candidates());
     } catch (error) {
-      // The caller gets no function that would end it.
+      // The caller never receives the function that removes the follower, so remove it here.
       this.#all.delete(follower);
       throw error;
     }
     return () => void this.#all.delete(follower);
   }
 
-  /** The members have changed. The core may call this. */
+  /** Schedules a pass after a membership change. Safe to call during a core input. */
   outdate(): void {
     this.#needsPass = this.#all.size > 0;
     this.#candidates = undefined;
     this.#schedule();
   }
 
-  /** Like {@link outdate}, but tells the followers at once, as far as the slice allows. */
+  /** Like {@link invalidate}, but calls the listeners synchronously until the slice is used up. */
   update(): void {
     this.outdate();
     this.#work();

@@ -14,7 +14,8 @@ const nobody = "0".repeat(32) as PeerId;
 
 /** The owner of a key among these peers. Undefined if there are none, or only observers. */
 export function ownerOf<State extends PeerState>(key: string, peers: readonly State[]): State | undefined {
-  // This skips a last unit for each surrogate pair. It stays so, because peers of all releases must name one owner.
+  // This iterates over code points but reads code units, so each surrogate pair drops one unit from the end of the key.
+  // Don't fix it: peers of all releases must compute the same owner.
   const units = Array.from(key, (_, index) => key.charCodeAt(index));
   const { lower, upper } = hashOf(nobody, key.length, units);
   let owner: State | undefined;

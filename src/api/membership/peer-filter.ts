@@ -15,7 +15,7 @@ export interface NativePeerState extends PeerState {
 /** The options of `owner`. */
 export type OwnerOptions = { readonly where?: PeersWhere | undefined };
 
-/** Traits that a peer must have, all of them. */
+/** A filter for peers. All given properties must match. */
 export interface PeerTraitsWanted {
   /** One status, or a list of accepted ones. */
   readonly status?: PeerStatus | readonly PeerStatus[] | undefined;
@@ -28,7 +28,7 @@ export interface PeerTraitsWanted {
   readonly isObserver?: boolean | undefined;
 }
 
-/** Which peers are wanted: those with these traits, or those for which a function returns true. */
+/** Selects peers by a filter or by a predicate. */
 export type PeersWhere = PeerTraitsWanted | ((peer: PeerState) => boolean);
 
 const traits = ["status", "dialect", "tags", "isSelf", "isObserver"] as const;
@@ -38,7 +38,7 @@ const dialects: readonly Dialect[] = ["native", "classic"];
 /**
  * Makes a function that tells whether a peer is wanted.
  *
- * @throws HearsayError `bad-option` for an unknown trait or an impossible value. An empty list would hide the mistake
+ * @throws HearsayError `bad-option` for an unknown filter or an impossible value. An empty list would hide the mistake
  */
 export function isWanted(where: PeersWhere | undefined): (peer: PeerState) => boolean {
   if (where === undefined) return () => true;

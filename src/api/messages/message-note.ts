@@ -1,10 +1,14 @@
-/** The note of a message: all that travels beside its payload. It is one line of JSON in ASCII. */
+/**
+ * A *note* is a message's metadata, such as its headers, expiry and call number, as one line of ASCII JSON.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Notes".
+ */
 import { type ErrorDetail, HearsayError } from "../errors.js";
 
-/** Texts by name that travel with a message. Names are compared exactly. */
+/** String headers that travel with a message. Names are case-sensitive. */
 export type MessageHeaders = Readonly<Record<string, string>>;
 
-/** Options for everything that is sent: messages, questions, jobs and answers. */
+/** Options for everything that is sent: messages, requests, jobs and replies. */
 export interface NoteOptions {
   /** At most 8 KiB as JSON, where a character outside ASCII takes six bytes. Undefined values are left out. */
   readonly headers?: Readonly<Record<string, string | undefined>> | undefined;
@@ -17,22 +21,25 @@ export interface Note {
   readonly headers?: MessageHeaders | undefined;
   /** Milliseconds since 1970. */
   readonly expiresAt?: number | undefined;
-  /** Of a message in parts: the number of this part, from 0, and the number of all. */
+  /** In a multipart message: the index of this part, from 0. `partCount` is the total. */
   readonly part?: number | undefined;
   readonly partCount?: number | undefined;
-  /** Of a request or job: its number at the calling process. */
+  /** In a request or job: the call number, which is unique within the calling process. */
   readonly call?: number | undefined;
   /** Of a job: the number of this attempt, from 1. */
   readonly attempt?: number | undefined;
   /**
-   * Of a reply. `piece`: it begins or continues a stream. `end`: the stream has ended. `full`: the worker has no room
-   * for a further job. `expired`: the question was not begun. `done`: the job is done, but has no result.
-   * `busy`: the question would have waited too long. Of a job: `credited` or `isolated`, the kind of its credit.
+   * In a job, the kind of credit that it uses: `credited` or `isolated`. In a reply:
+   *
+   * - `piece`: a chunk of a stream. `end`: the end of the stream.
+   * - `full`: the worker has no capacity for another job.
+   * - `expired`, `busy`: the request was not started, because it had expired or would have waited too long.
+   * - `done`: the job has finished without a result, and must not be retried.
    */
   readonly state?: string | undefined;
-  /** Of a piece: the bytes of its stream up to its end, as credits count them. Release 0.3 has none. */
+  /** In a chunk: the stream offset of its end, in the bytes that credits count. Release 0.3 omits it. */
   readonly position?: number | undefined;
-  /** Of a question: how long its asker waits from now on. */
+  /** In a request: the caller's remaining timeout. */
   readonly timeoutMs?: number | undefined;
   /** Of a failure: the topic or pattern of the handler that has thrown, unless there is a `detail`. */
   readonly handler?: string | undefined;
@@ -43,7 +50,7 @@ export interface Note {
 /** The headers of a message that has none. */
 export const noHeaders: MessageHeaders = Object.freeze({});
 
-/** Half of what a batch has room for. */
+/** Half of the space that a batch has for notes. */
 const headersMaxBytes = 8_192;
 const beyondAscii = /[\x7f-\uffff]/g;
 
@@ -64,7 +71,7 @@ export function noteOf({ headers, expiresInMs }: NoteOptions, clockMs: () => num
 
 /** A copy without undefined values. Undefined if it would be empty. */
 function checkedHeaders(headers: NonNullable<NoteOptions["headers"]>): MessageHeaders | undefined {
-  // A Map or the Headers of fetch would arrive empty.
+  // Reject iterables: a `Map` or the `Headers` of `fetch` has no own properties, and would silently arrive empty.
   if (typeof headers !== "object" || headers === null || Symbol.iterator in headers) {
     throw new HearsayError("bad-option", "headers must be a plain object of strings");
   }
@@ -80,7 +87,7 @@ function checkedHeaders(headers: NonNullable<NoteOptions["headers"]>): MessageHe
   throw new HearsayError("too-large", `the headers have ${length} bytes, and the limit is ${headersMaxBytes}`);
 }
 
-/** The text of a note, as it travels. */
+/** Serializes a note for the wire. */
 export function writeNote(note: Note | undefined): string | undefined {
   if (note === undefined) return undefined;
   return (note.headers ?? note.handler ?? note.detail) === undefined ? JSON.stringify(note) : inAscii(note);
@@ -121,7 +128,7 @@ function numberOf(value: unknown): number | undefined {
   return typeof value === "number" ? value : undefined;
 }
 
-/** Whether the time of a message or note is over. It reads the clock only if there is a limit. */
+/** Whether a message or note has expired. The clock is read only if it has an expiry. */
 export function isExpired(message: Pick<Note, "expiresAt"> | undefined, clockMs: () => number): boolean {
   return message?.expiresAt !== undefined && clockMs() >= message.expiresAt;
 }

@@ -22,7 +22,7 @@ export type Json<Value> = Uint8Array & { readonly [holds]?: Value };
 
 const RuntimeBuffer = (globalThis as { Buffer?: { from: typeof viewOf } }).Buffer;
 
-/** A part of some memory as a payload for an application, without a copy. */
+/** Wraps a range of memory as an application's payload, without copying. */
 export function viewOf(memory: ArrayBuffer, offset: number, length: number): Bytes {
   return RuntimeBuffer?.from(memory, offset, length) ?? (new Uint8Array(memory, offset, length) as Bytes);
 }
@@ -64,7 +64,7 @@ export function checkPayload(payload: unknown): asserts payload is Uint8Array | 
   throw new HearsayError("bad-payload", `a payload can't be ${nameOf(payload)}; ${hint}`);
 }
 
-/** Puts payloads together, in memory of their own. */
+/** Concatenates payloads into a new buffer. */
 export function joined(payloads: readonly Uint8Array[]): Bytes {
   const length = payloads.reduce((sum, payload) => sum + payload.length, 0);
   const whole = viewOf(new ArrayBuffer(length), 0, length);

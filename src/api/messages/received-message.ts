@@ -61,7 +61,7 @@ export class ReceivedMessage<Value = unknown> extends WithPayload<Value> {
   declare readonly partCount: number;
 
   static {
-    // Most messages have no note, and then need no memory for these.
+    // Defaults on the prototype save three fields on each message without a note, which most are.
     Object.assign(ReceivedMessage.prototype, { headers: noHeaders, expiresAt: undefined, partCount: 1 });
   }
 

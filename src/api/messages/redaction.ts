@@ -31,7 +31,9 @@ const endpoint = [
   "\\d{1,3}(?:\\.\\d{1,3}){3}",
   `(?:${label}\\.)+(?:com|org|net|io|dev|cloud|local|internal|test)`,
 ].join("|");
-/** What says where and how a call has failed. Its words are judged together, since they recur in unrelated addresses. */
+/**
+ * Matches endpoints, error codes and HTTP statuses. Each is checked as a whole, as its words recur in other addresses.
+ */
 const diagnosis = `(?<![\\w.-])(?:(${endpoint})(?::\\d{1,5})?|${networkCode}|(?:HTTP|status(?: code)?) [1-5]\\d\\d)(?![\\p{L}\\p{N}_@-])`;
 const diagnosesAndWords = new RegExp(`(${diagnosis})|${words.source}`, "gu");
 /** The hosts of mail addresses and URLs. */
@@ -65,8 +67,8 @@ export function redactPayload(message: string, payload: Uint8Array | string): st
   const hideQuoted = (word: string): string => (isQuoted(word) && !isKept(word) ? placeholder : word);
   const isValue = (word: string): boolean => !isKept(word) && (raw.trim() === word || raw.includes(`"${word}"`));
   const addressWords = new Set(raw.match(addressHosts)?.join(" ").match(words));
-  // smtp.example.org is no quote of ann@example.org, and neighboring IP addresses share most of their numbers. All
-  // other words of a host are judged like any word, because names and tokens are often put into hosts.
+  // An error that names smtp.example.org does not quote ann@example.org, and nearby IPs share most of their numbers, so
+  // those parts stay. The rest of a host is redacted like any word, because hosts often contain names or tokens.
   const redactHost = (host: string): string => {
     if ([raw, unescaped].some((text) => patternOf(host).test(text))) return placeholder;
     const domainStart = host.search(/[^.]+\.[^.]+$|$/);
@@ -88,7 +90,7 @@ export function redactPayload(message: string, payload: Uint8Array | string): st
     .replace(/\[payload\](?:.{0,4}\[payload\])+/g, placeholder);
 }
 
-/** Finds a host in a text, but not as a part of a longer word. */
+/** Matches a host in a string, but not as part of a longer word. */
 function patternOf(host: string): RegExp {
   return new RegExp(`(?<![a-z\\d])${host.replaceAll(".", "\\.")}(?![a-z\\d])`, "i");
 }

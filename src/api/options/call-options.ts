@@ -13,8 +13,8 @@ import { TopicFilter, topicMatches } from "../subscribe/topic-filter.js";
 /** Options of `Peer.send`. */
 export interface SendOptions extends NoteOptions {
   /**
-   * Allows a payload of up to 64 MiB. One above 900,000 bytes then travels in parts, and readers get it whole. A reader
-   * of release 0.2 gets the parts. Default: false.
+   * Allows a payload of up to 64 MiB. Above 900,000 bytes it is split into parts, which the receiver reassembles. A
+   * receiver on release 0.2 sees the individual parts. Default: false.
    */
   readonly inParts?: boolean | undefined;
   /** Ends the wait with `aborted`. The message may still arrive, unless the signal had fired before the call. */
@@ -25,7 +25,7 @@ export interface SendOptions extends NoteOptions {
 export interface EnqueueOptions extends SendOptions, Pick<PublishOptions, "retain" | "ack"> {
   /** Id of the one peer that gets the message, as with `send`. Default: it is published. */
   readonly to?: string | undefined;
-  /** Ends the wait for room in the queue. The message is then not sent. */
+  /** Aborts the wait for capacity in the send buffer. The message is then not sent. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -35,9 +35,9 @@ export interface RequestOptions extends NoteOptions {
   readonly key?: string | undefined;
   /** Whether it goes to another responder if the first dies or leaves. It may then run twice. Default: false. */
   readonly retry?: boolean | undefined;
-  /** Only responders with these traits, as in `Peer.peers`. Default: all. */
+  /** Only responders that match this filter, as in `Peer.peers`. Default: all. */
   readonly where?: PeersWhere | undefined;
-  /** Longest wait for the answer, or with `requestStream` for each piece, in milliseconds. Default: 30,000. */
+  /** Timeout for the answer, or with `requestStream` for each chunk, in milliseconds. Default: 30,000. */
   readonly timeoutMs?: number | undefined;
   /** Ends the wait with an `AbortError`, and fires the responder's signal. */
   readonly signal?: AbortSignal | undefined;
@@ -51,17 +51,17 @@ export interface WorkOptions {
 
 /** Options of `Peer.dispatch`. */
 export interface DispatchOptions extends NoteOptions {
-  /** How often the job may be begun. An attempt ends when its worker dies, leaves or throws. Default: 5. */
+  /** Maximum number of attempts. An attempt ends when its worker dies, leaves or throws. Default: 5. */
   readonly attempts?: number | undefined;
   /** The delays before retries after the handler has thrown. Default: from 100 ms to 5 s, without jitter. */
   readonly backoff?: BackoffOptions | undefined;
-  /** Longest time in the queue and at workers together, in milliseconds. Default: no limit. */
+  /** Timeout for the whole job, including queueing and retries, in milliseconds. Default: no limit. */
   readonly timeoutMs?: number | undefined;
   /** Ends the wait with an `AbortError`. The job leaves the queue, or its worker's signal fires. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Options of a question to all peers about their topics. */
+/** Options of the methods that query all peers about their topics. */
 export interface SurveyOptions {
   /** The longest wait for other peers, in milliseconds. Default: 1,000. */
   readonly timeoutMs?: number | undefined;
@@ -71,13 +71,13 @@ export interface SurveyOptions {
 
 /** Options of `Peer.topics`. */
 export interface TopicsOptions extends SurveyOptions {
-  /** Each peer reports at most this many topics. Default: 1,000, which is also the most. */
+  /** Maximum number of topics that each peer reports. Default and upper limit: 1,000. */
   readonly limit?: number | undefined;
 }
 
 /** Options of `Peer.findPeers`. */
 export interface FindOptions extends Abilities, SurveyOptions {
-  /** Only peers with these traits, as in `Peer.peers`. Default: all. */
+  /** Only peers that match this filter, as in `Peer.peers`. Default: all. */
   readonly where?: PeersWhere | undefined;
 }
 
@@ -112,7 +112,7 @@ export interface PublishOptions extends SendOptions {
 export interface AskOptions extends NoteOptions {
   /** Id of one peer, or a list of ids. Default: all other peers, except observers. */
   readonly to?: string | readonly string[] | undefined;
-  /** Only peers with these traits, as in `Peer.peers`. Default: all. */
+  /** Only peers that match this filter, as in `Peer.peers`. Default: all. */
   readonly where?: PeersWhere | undefined;
   /** Longest wait for an answer, in milliseconds. Default: 30,000. */
   readonly timeoutMs?: number | undefined;
@@ -131,8 +131,8 @@ export interface ReadyOptions {
 /** Options of `Peer.close`. */
 export interface CloseOptions {
   /**
-   * Longest wait for running responders and for other peers, together, in milliseconds. Default: 500 for responders,
-   * and for the last messages and writes as long as other peers keep confirming them.
+   * Total timeout for running responders and for acknowledgements, in milliseconds. By default, responders get 500 ms,
+   * and the last messages and writes are awaited for as long as other peers keep acknowledging them.
    */
   readonly timeoutMs?: number | undefined;
 }
@@ -172,7 +172,8 @@ export const optionsOf = {
 type Known<Options> = { readonly [Name in keyof Required<Options>]: true };
 
 /**
- * Twice `reorderMax`: when a missing message arrives or is given up, that many waiting ones can become free at once.
+ * When a missing message arrives or is given up, up to `reorderMax` later ones are released at once. The buffer holds
+ * twice that, so that such a burst does not overflow it.
  */
 const bufferMaxDefault = 2 * peerDefaults.history.reorderMax;
 /** Twice `reorderMaxBytes`, for the same reason. */
@@ -219,7 +220,7 @@ export function limit(name: string, value: number): number {
   return value === Number.POSITIVE_INFINITY ? value : checkedCount(name, value);
 }
 
-/** The time limit of `close` or `drain`, in milliseconds; undefined if none is given. @throws HearsayError `bad-option` */
+/** The timeout of `close` or `drain`, in milliseconds; undefined if none is given. @throws HearsayError `bad-option` */
 export function closeLimitOf(options: CloseOptions): number | undefined {
   // Programs pass `close` as a listener, and it then gets a signal's name, an exit code or an event.
   if (options?.constructor !== Object) return undefined;

@@ -20,7 +20,7 @@ export interface Backoff {
 
 const jitterSteps = 2 ** 20;
 
-/** Fills in the defaults, which yield to a given value that conflicts with them. @throws HearsayError `bad-option` */
+/** Fills in the defaults, adjusted so that they never conflict with a given value. @throws HearsayError `bad-option` */
 export function checkedBackoff(options: BackoffOptions | undefined, defaults: Backoff): Backoff {
   if (options === undefined) return defaults;
   if (typeof options !== "object" || options === null) {

@@ -6,7 +6,7 @@ import { warnOnce } from "./process-warning.js";
 /** {@link peerConfig} for the settings of a user: with one warning for all retired tunables among them. */
 export function userConfig(tuning: PeerTuning = {}): PeerConfig {
   const config = peerConfig(tuning);
-  // A copy lacks the retired parts that `peerDefaults` hides.
+  // Spreading drops the non-enumerable retired sections of `peerDefaults`, so passing the defaults causes no warning.
   const given = { ...tuning };
   const retired = Object.entries(retiredOfPeer).flatMap(([part, names]) =>
     namesIn(given[part as keyof typeof retiredOfPeer])

@@ -6,7 +6,7 @@ export type OptionNames<Options> = { readonly [Name in keyof Required<Options>]:
 
 type Warn = (message: string) => void;
 
-/** A program may pass data in place of options, with new keys in each call. */
+/** Bounds the warnings, because a program may pass data in place of options, with new keys in each call. */
 const reportedMax = 1_000;
 const reportedTo = new WeakMap<Warn, Set<string>>();
 const warnProcess: Warn = (message) => warnOnce(message, "HearsayWarning", "HEARSAY_UNKNOWN_OPTION");

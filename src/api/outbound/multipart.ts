@@ -13,7 +13,7 @@ import { HearsayError } from "../errors.js";
 import { type Note, readNote, writeNote } from "../messages/message-note.js";
 import { joined } from "../messages/payload.js";
 
-/** Limit for a message in parts. Each reader needs several times that much memory for a moment. */
+/** Size limit of a multipart message. Each receiver briefly needs several times that much memory. */
 export const wholeMaxBytes = 67_108_864;
 const partMaxBytes = 900_000;
 const headBytes = 2;
@@ -21,10 +21,10 @@ const isFirst = 1;
 const isLast = 2;
 /** Limit for all incomplete messages at one reader. Beyond it, the oldest is given up. */
 const begunMaxBytes = 8 * wholeMaxBytes;
-/** Limit for the senders of which a message was given up. Most of them have died. */
+/** Maximum number of senders for which an abandoned message is remembered. Most have died, and never clear theirs. */
 const givenUpMax = 10_000;
 
-/** The largest payload that `inParts` leaves in one piece. */
+/** The largest payload that `inParts` does not split. */
 export function partBytesOf(maxPayloadBytes: number): number {
   return Math.max(1, Math.min(partMaxBytes, maxPayloadBytes - headBytes));
 }
@@ -70,7 +70,12 @@ interface Begun {
   isActive: boolean;
 }
 
-/** Joins parts that come in the order of their sender. A message of which one is missing is dropped. */
+/**
+ * Reassembles multipart messages. Parts must arrive in order, so each sequence of a sender has at most one incomplete
+ * message. A message with a missing part is dropped, and never delivered partially.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Multipart messages".
+ */
 export class PartJoiner {
   readonly #begun = new Map<string, Begun>();
   /** The number of the first part of each message that was given up. */
@@ -78,7 +83,7 @@ export class PartJoiner {
   readonly #lost: (gap: Gap) => void;
   #bytes = 0;
 
-  /** @param lost - is told if the rest of a published message comes after it was given up */
+  /** @param lost - called if the rest of a published message arrives after it was abandoned */
   constructor(lost: (gap: Gap) => void = () => {}) {
     this.#lost = lost;
   }
@@ -87,7 +92,7 @@ export class PartJoiner {
     return this.#begun.size === 0;
   }
 
-  /** The messages that have begun, each with its sender and a function that says whether it is still incomplete. */
+  /** The incomplete messages, each with its sender and a predicate for whether it is still incomplete. */
   incomplete(): { readonly origin: PeerId; isOpen(): boolean }[] {
     return [...this.#begun].map(([way, one]) => ({
       origin: one.first.origin,
@@ -97,7 +102,7 @@ export class PartJoiner {
 
   /** Takes the next part. @returns the message after its last part */
   take(batch: Batch, arrivedAt: number, isDirect = false): Whole | undefined {
-    // Each of the three ways has an order of its own.
+    // A sender's direct, retained and unretained messages are three independent sequences, whose parts can interleave.
     const way = `${batch.origin} ${batch.epoch} ${isDirect} ${batch.seq >= unretainedSeqMin}`;
     const note = readNote(batch.notes![0]) ?? {};
     const before = this.#remove(way);
@@ -154,7 +159,7 @@ function wholeOf({ first, note, arrivedAt, payloads }: Begun): Whole {
 export function withWholes(batches: readonly Batch[]): readonly Batch[] {
   if (!batches.some(isPart)) return batches;
   const joiner = new PartJoiner();
-  // With `order: "any"`, parts are listed as they have come.
+  // With `order: "any"`, parts are listed in arrival order, but reassembly needs them in sequence.
   const parts = batches.filter(isPart).sort((one, other) => one.seq - other.seq);
   const wholes = new Map(parts.map((part) => [part, joiner.take(part, 0)]));
   return batches.flatMap((batch) => (isPart(batch) ? (wholes.get(batch)?.toBatch() ?? []) : batch));

@@ -1,10 +1,9 @@
 /**
- * Collects published messages into batches. The core answers once for a batch, and all of its promises are settled.
+ * Collects published messages into batches. The core reports one outcome per batch, which settles all of its promises.
  *
- * A batch closes when the publishing code returns or awaits, so a single message does not wait. Under load it stays open
- * longer (see `net/pacing/batch-pace.ts`), so that many messages share its cost.
- * In an overloaded network it stays open for up to seconds (`Publisher.pauseMs`).
- * A batch closes sooner when it has 64 KiB, or no room for the next message.
+ * A batch closes when the publishing code returns or awaits, so a single message does not wait. Under load it stays
+ * open longer (see `net/pacing/batch-pace.ts`), and in an overloaded network for up to seconds
+ * (`PeerCore.publishPauseMs`). It always closes at 64 KiB, or when the next message does not fit.
  */
 
 import type { PublishRequest } from "../../core/publish/publisher.js";
@@ -38,7 +37,7 @@ type Publication = Wait<Published>;
 /** Options that are the same for all messages of a batch. */
 export type HowToPublish = Required<Pick<PublishRequest, "allowAlone" | "ack" | "retain">>;
 
-/** A batch that is open, or waits for its answer. */
+/** A batch whose outcome is not known yet. */
 interface Pending {
   readonly token: number;
   readonly how: HowToPublish;
@@ -49,7 +48,12 @@ interface Pending {
   readonly publications: Publication[];
 }
 
-/** Open promises of one peer's `publish`. The core limits their number. */
+/**
+ * The pending `publish` calls of one peer. A batch is open, then possibly paced, then with the core until it is
+ * acknowledged or fails. At most one is open and one paced, and retained batches reach the core in call order.
+ *
+ * Specification: docs/internals/protocol/timing.md, "Publisher pacing".
+ */
 export class Publications {
   readonly #pending = new Map<number, Pending>();
   /** The batch that takes new messages. */
@@ -65,7 +69,7 @@ export class Publications {
     this.#counts = counts;
   }
 
-  /** Number of batches without an answer, with the open one. */
+  /** Number of pending batches, including the open one. */
   get size(): number {
     return this.#pending.size;
   }
@@ -106,7 +110,9 @@ export class Publications {
     if (this.#open !== undefined) this.#send(this.#open);
   }
 
-  /** @param mayWait - whether a retained batch stays open for the core's pause. That pause may grow meanwhile */
+  /**
+   * @param mayWait - whether to hold a retained batch back while the core asks for a pause, which is then checked again
+   */
   #send(batch: Pending, mayWait = false): void {
     if (this.#open === batch) this.#open = undefined;
     else this.#paced = undefined;
@@ -141,7 +147,8 @@ export class Publications {
   }
 
   failed({ token, code, message }: Extract<PeerEvent, { type: "publish-failed" }>): void {
-    // One error for the batch: a stack trace for each refused message of a burst blocks until neighbors give up.
+    // Share one error. A stack trace for each message of a rejected burst could block until neighbors suspect this
+    // peer.
     const error = code === "left" ? closedError() : new HearsayError(code, message);
     for (const publication of this.#take(token)) publication.reject(error);
   }
@@ -188,7 +195,7 @@ class PublishedMessage implements Published {
   }
 }
 
-/** Whether a batch has room for one more message. A message that is too large for any batch gets one of its own. */
+/** Whether another message fits into a batch. A message that is too large for any batch gets one of its own. */
 function hasRoom(
   batch: Pending,
   { topic, payload, note }: Content,
@@ -197,7 +204,7 @@ function hasRoom(
   const { how, contents, topics, bytes } = batch;
   if (how.allowAlone !== allowAlone || how.ack !== ack || contents.length >= batchMax) return false;
   if (how.retain !== retain) return false;
-  // An unretained batch must not carry one topic to the readers of another.
+  // An unretained batch goes only to its topic's subscribers, so it can't mix topics.
   if (topics.size >= (retain ? batchTopicsMax : 1) && !topics.has(topic)) return false;
   const noteBytes = batch.noteBytes + (note?.length ?? 0);
   return bytes + payload.length <= batchMaxBytes && hasRoomForNotes(contents.length + 1, topics.size + 1, noteBytes);

@@ -9,12 +9,12 @@ import type { Schedule } from "../scheduling/schedule.js";
 import type { SharedMaps } from "../maps/shared-maps.js";
 import { isWantedTopic } from "../topics/topic.js";
 
-/** Begins the name of a queue's presence list and topic. */
+/** The prefix of a queue's internal presence list and topic. */
 export const queuePrefix = "\u0001hearsay/queue/";
 
-/** Queues and subscriptions that begin together with the first message are known by then. */
+/** Gives queues and subscriptions that start at the same time as the first message time to become known. */
 const checkDelayMs = 5_000;
-/** There may be a topic for each user. */
+/** Bounds memory, because an application may use a topic per user. */
 const topicsMax = 1_000;
 
 /** What the checks need of their peer. */
@@ -23,7 +23,7 @@ interface SlipSources {
   readonly maps: SharedMaps;
 }
 
-/** The checks of one peer. They read what it knows anyway, and send nothing. */
+/** The checks of one peer. They use only local knowledge, send nothing, and warn at most once per topic. */
 export class QueueSlips {
   readonly #sources: SlipSources;
   readonly #unchecked = new Set<string>();

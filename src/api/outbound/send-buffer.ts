@@ -1,16 +1,16 @@
 /**
  * The queue in front of `publish` and `send`, for one destination. The core holds only some megabytes, and gives up on
- * a message after some seconds. A line gives it no more than it takes at once, so a burst or a large message just waits.
+ * a message after some seconds. This buffer feeds it only as fast as it sends, so a burst or large message waits here.
  *
  * For a reader that is frozen, the lanes of its session fill up to the limits in `core/session/lane.ts`. In front of them:
  *
  * | what | waits in | until |
  * |---|---|---|
- * | `enqueue`, messages in parts, and a `publish` or `send` behind them | a line | {@link costMax}, then `busy` |
+ * | `enqueue`, messages in parts, and a `publish` or `send` behind them | a send buffer | {@link costMax}, then `busy` |
  * | any other `publish` | the core's publisher, which one frozen reader does not hold up | 10,000 messages, then `busy` |
  * | any other `send`, `ask`, `request`, an answer | nothing: it goes into the reliable lane | |
  * | a job | its queue, until a worker gives a credit | 256 MiB for all jobs, then `busy` |
- * | a piece of a stream | its stream, which is not read beyond the reader's credit | 2 MiB for each stream |
+ * | a chunk of a stream | its stream, which is not read beyond the reader's credit | 2 MiB for each stream |
  */
 
 import { Queue } from "../../core/collections/queue.js";
@@ -22,13 +22,13 @@ import type { Published } from "./publications.js";
 
 /** Each message costs this much besides its payload, so that limits in bytes also limit the count. */
 const messageCost = 1_000;
-/** Limit for what is at the core and not confirmed. The core's own window has 4,096 batches and 4 MiB. */
+/** Limit for unacknowledged messages inside the core. It stays below the core's window of 4,096 batches and 4 MiB. */
 const openCostMax = 4_000_000;
-/** A message counts as queued when less than this is before it. */
+/** The backpressure threshold: `enqueue` resolves once less than this is ahead of its message. */
 const roomCost = 16_777_216;
 /** Beyond this a message is refused. It is enough for four of the largest messages. */
 const costMax = 268_435_456;
-/** Whoever adds to a {@link Burst} learns in steps of this size that the line is full. */
+/** The messages of a {@link Burst} share one promise, so their producer feels backpressure in steps of this size. */
 const burstCostMax = 1_048_576;
 
 function costOf({ payload, note }: Content): number {
@@ -40,9 +40,9 @@ export type Transmit = (content: Content, isPart: boolean, wait: Wait<Published 
 
 /** A message, with one or more parts. */
 export class Outgoing implements Wait<Published | undefined> {
-  /** Called when it has room in the line. Undefined if nobody waits for that, or afterwards. */
+  /** Called when backpressure on this message ends. Undefined if nobody waits for that. */
   onQueued: (() => void) | undefined;
-  /** The cost of all that was ever added to its line before it. */
+  /** Its offset in the buffer: the total cost of all messages that were ever added before it. */
   position = 0;
   readonly cost: number;
   readonly #line: SendLine;
@@ -80,7 +80,7 @@ export class Outgoing implements Wait<Published | undefined> {
     return this.#sentParts === this.#parts.length;
   }
 
-  /** A part is confirmed. */
+  /** A part has been acknowledged. */
   resolve(published: Published | undefined): void {
     this.#line.settled(this.#partCost);
     if (this.#first === undefined || published!.seq < this.#first.seq) this.#first = published;
@@ -100,7 +100,10 @@ export class Outgoing implements Wait<Published | undefined> {
   }
 }
 
-/** Messages in a row that share one place in the line. Until its turn, each takes no memory but its parts. */
+/**
+ * Consecutive messages that share one entry in the buffer. To save memory, each gets its `Outgoing` only when it is
+ * sent.
+ */
 export class Burst {
   position = 0;
   cost = 0;
@@ -129,15 +132,20 @@ export class Burst {
   }
 }
 
-/** The messages to all peers, or to one, in the order of the calls. */
+/**
+ * Buffers the messages for one destination, and passes them to the core in call order.
+ *
+ * A message is blocked by backpressure, then queued, then inside the core, and finally settled. Three running totals of
+ * cost track this, with `#settledCost <= #submitted <= #added`.
+ */
 export class SendLine {
   #settledCost = 0;
   readonly #goOnSoon: () => void;
   readonly #onEmpty: () => void;
   readonly #messages = new Queue<Outgoing | Burst>();
-  /** Those of them that have no room yet. */
+  /** The messages in `#messages` whose callers are still blocked by backpressure. */
   readonly #outside = new Queue<Outgoing | Burst>();
-  /** The costs of all that was ever added, and given to the core. */
+  /** Running totals of the cost that was added, and that was passed to the core. */
   #added = 0;
   #opened = 0;
 
@@ -151,12 +159,12 @@ export class SendLine {
     return this.#settledCost;
   }
 
-  /** Messages that the core does not have yet, or not whole. */
+  /** Number of messages that have not been passed to the core completely. */
   get waiting(): number {
     return this.#messages.size;
   }
 
-  /** Whether the next message would count as queued at once. */
+  /** Whether the next message would be accepted without backpressure. */
   get hasRoom(): boolean {
     return this.#added - this.#settledCost < roomCost;
   }
@@ -173,7 +181,9 @@ export class SendLine {
     this.#goOn();
   }
 
-  /** Never refuses: the caller limits itself. `begin` makes a new burst, if the last one can't take the message. */
+  /**
+   * Adds a message without a limit, which is up to the caller. `begin` creates a burst if the last one can't take it.
+   */
   addToBurst(parts: Content[], begin: () => Burst): void {
     let burst = this.#messages.at(this.#messages.size - 1);
     if (!(burst instanceof Burst) || burst.cost >= burstCostMax) {

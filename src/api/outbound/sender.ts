@@ -4,11 +4,11 @@
  *
  * - **To all.** `Publications` collects a batch, and the core's `Publisher` numbers and signs it. It then takes the
  *   drop-oldest lane of each reader's session, or a tree: `core/fanout/direct-fanout.ts` says which. At a reader, the
- *   `Sequencer` puts retained batches in order, and the `PeerInbox` finds the subscriptions.
+ *   `Sequencer` puts retained batches in order, and the `CoreEventSink` finds the subscriptions.
  * - **To one.** `Requests` gives it to the reliable lane of that peer's session, which takes its link or a neighbor:
- *   `core/session/remote-process.ts` says which. It arrives in order, and goes straight to the `PeerInbox`.
+ *   `core/session/remote-process.ts` says which. It arrives in order, and goes directly to the `CoreEventSink`.
  *
- * The first ack settles the promise. `calls/caller.ts` has the way of requests and jobs.
+ * The first ack settles the promise. `calls/caller.ts` describes the path of requests and jobs.
  */
 
 import { classicTopic } from "../../core/classic.js";
@@ -65,13 +65,15 @@ type Payload = Uint8Array | string;
  */
 export const inBursts: unique symbol = Symbol.for("hearsay.inBursts");
 
-/** Sends the messages of one peer. */
+/**
+ * Sends the messages of one peer. A message bypasses its send buffer only if that is empty, which preserves call order.
+ */
 export class Sender {
   readonly #sources: SenderSources;
   readonly #copies: PayloadCopies;
   readonly #partBytes: number;
   readonly #toAll: SendLine;
-  /** By receiver. None of them is empty. */
+  /** The buffers for direct messages, by receiver. Empty ones are removed. */
   readonly #toOne = new Map<string, SendLine>();
   readonly #unsent = new Map<string, { topic: string; to: string | undefined; count: number; error: HearsayError }>();
   /** The result of the newest burst. */
@@ -89,7 +91,7 @@ export class Sender {
     return this.#lines.reduce((sum, { waiting }) => sum + waiting, 0);
   }
 
-  /** Changes whenever a message from a queue is confirmed. */
+  /** Changes whenever a buffered message is acknowledged or fails, so that `close` can detect a stall. */
   get progress(): number {
     return this.#lines.reduce((sum, { settledCost }) => sum + settledCost, 0);
   }
@@ -248,7 +250,7 @@ export class Sender {
 
 /** Makes the promise `sent` only when it is read. */
 class QueuedMessage implements Queued, Wait<unknown> {
-  /** Gets an error for which nobody waits. */
+  /** Called with a failure if the application has not read `sent`. */
   onUnheard: (error: unknown) => void;
   #sent: ReturnType<typeof deferred<void>> | undefined;
   #outcome: "sent" | { readonly error: unknown } | undefined;

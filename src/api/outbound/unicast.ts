@@ -1,5 +1,5 @@
 /**
- * Messages to one peer, and questions to many.
+ * Direct messages, requests and replies. `send`, `ask`, `request` and `dispatch` all build on these.
  *
  * ```ts
  * peer.answer("load", () => json(loadavg()));
@@ -71,25 +71,29 @@ export interface MissingAnswer {
   readonly detail?: ErrorDetail;
 }
 
-/** The result of a question. */
+/** The result of `Peer.ask`. */
 export interface Answers<Value = unknown> {
   /** In the order of arrival. */
   readonly answers: readonly Answer<Value>[];
   readonly missing: readonly MissingAnswer[];
 }
 
-/** Why one question has no answer. */
+/** Why a request has no answer. */
 export type Miss = Exclude<UnansweredReason, "recalled"> | "no-handler" | "failed" | "expired";
 
-/** Waits for the reply to one question. The core calls it, so it must not call the core. */
+/** Receives the outcome of one request. It may be called during a core input, so it must not call the core. */
 export interface Asked {
-  /** Whether it takes further replies, until it is forgotten. */
+  /** Whether it accepts several replies, as a stream does, until `Unicast.forget` is called. */
   readonly staysOpen?: boolean;
-  /** Whether it can take another peer. It then gets `no-handler` if this one goes before it has the question. */
+  /**
+   * Whether the request can be rerouted. It then gets `no-handler` if the peer drains or leaves before receiving it.
+   */
   readonly isMovable?: boolean;
   /** The `QueuedCall.group` of a plain answer. */
   readonly group?: object | undefined;
-  /** Whether the replies to a control question reach the application. Others need no place in the `HandlerQueue`. */
+  /**
+   * Whether replies to this control request reach the application. Only then are they ordered in the `HandlerQueue`.
+   */
   readonly isForApplication?: boolean;
   answered(payload: Bytes, note: Note | undefined): void;
   /** @param message - for people: what went wrong */
@@ -100,7 +104,7 @@ interface OpenQuestion {
   readonly asked: Asked;
   readonly to: PeerId;
   readonly isOrdered: boolean;
-  /** Its replies in the `HandlerQueue`. */
+  /** Number of its replies that are waiting in the `HandlerQueue`. */
   queued: number;
 }
 
@@ -112,11 +116,11 @@ interface HowToAsk {
 interface HowToReply extends Pick<ReliableMessages, "isBulk"> {
   /** Default: the number of the call, so that its replies keep their order. */
   readonly orderingKey?: OrderingKey | undefined;
-  /** Ends when the reply has arrived. Without one (false), `close` does not wait for that either. */
+  /** Settled when the reply is acknowledged. With `false` it is not tracked, and `close` does not wait for it. */
   readonly wait?: Wait<undefined> | false;
 }
 
-/** The wait for an answer whose loss no caller is told of, so that `drain` has to report it. */
+/** Tracks a reply for which no local promise exists. If it is lost at shutdown, `drain` reports that instead. */
 export class AnswerWait implements Wait<undefined> {
   readonly resolve: () => void;
   readonly reject: () => void;
@@ -129,7 +133,13 @@ export class AnswerWait implements Wait<undefined> {
 
 const ignored = new AnswerWait(() => {});
 
-/** The direct messages that one peer sends. */
+/**
+ * Matches the core's acknowledgements and replies to the calls that await them, by a token that is never reused. Each
+ * gets an outcome unless it is forgotten or withdrawn. A reply to the application never overtakes its sender's earlier
+ * messages.
+ *
+ * Specification: docs/internals/protocol/sessions.md, "Direct messages".
+ */
 export class Requests {
   #lostAnswers = 0;
   readonly #sending = new Map<number, Wait<undefined>>();
@@ -146,7 +156,7 @@ export class Requests {
     return this.#lostAnswers;
   }
 
-  /** Messages and answers that their receivers have not confirmed. */
+  /** Number of unacknowledged messages and replies. */
   get unconfirmed(): number {
     return this.#sending.size;
   }
@@ -191,13 +201,14 @@ export class Requests {
     return token;
   }
 
-  /** Nobody waits for this reply any more. */
+  /** Stops waiting for a reply. The other peer is not told. */
   forget(token: number): void {
     if (this.#asked.current.delete(token)) this.#schedule.runner.call((core) => core.questions.delete(token));
   }
 
   /**
-   * Like `Schedule.after`, but the replies to these questions that have arrived by then come first, and may cancel it.
+   * Like `Schedule.after`, but a request must not time out while its reply is waiting in the handler queue. If one of
+   * these requests has such a reply, `code` is queued behind it, and can still be canceled.
    */
   timeout(delayMs: number, tokens: () => readonly number[], code: () => void): () => void {
     let isCancelled = false;
@@ -214,19 +225,20 @@ export class Requests {
     };
   }
 
-  /** Takes back a question that still waits for a link. @returns false if its peer may get it */
+  /** Withdraws a request that is still waiting for a connection. @returns false if it may have been sent */
   withdraw(token: number): boolean {
     return this.#schedule.runner.call((core) => core.questions.withdraw(token)) && this.#asked.current.delete(token);
   }
 
-  /** Replies to a question. The core tells the asker of a failure. */
+  /** Sends a reply. If it can't be delivered, the core reports a failure to the caller. */
   reply(question: LiveQuestion, kind: DirectKind, payload: Uint8Array, note?: string, how?: HowToReply): void {
-    // The asker learns that this peer has left or died.
+    // No reply is needed after the end, because the caller learns that this peer has left or died.
     if (this.#schedule.isEnded) return;
     const { origin: to, epoch, address, seq: about, topic } = question;
     const token = ++this.#lastToken;
     if (how?.wait !== false) this.#sending.set(token, how?.wait ?? ignored);
-    // The refusal of an `ask` tells a peer that closes that the earlier questions have come.
+    // A closing peer takes the refusal of its `ask` as proof that our earlier requests have arrived. The refusal
+    // therefore shares their ordering key.
     const orderingKey = how?.orderingKey ?? question.call ?? (kind === "no-handler" ? "question" : "none");
     const contents = [{ topic, payload, note }];
     const asker = { id: to, epoch, address };
@@ -303,7 +315,7 @@ export class Requests {
       this.#take(token)?.missing("closed", unanswered.closed, undefined);
   }
 
-  /** Tells the outcome of a question behind all that its peer has sent before. */
+  /** Delivers the outcome of a request after everything that the same peer has sent before it. */
   #inOrder(token: number, isPlain: boolean, tell: () => void): void {
     const open = this.#asked.current.get(token);
     if (!open?.isOrdered) {

@@ -1,12 +1,14 @@
 /**
- * Decides which queued call runs next.
+ * Decides which queued call into the application runs next.
  *
- * A call never overtakes an earlier one of its sender. Messages, changes and events also keep their order across
- * senders. Questions and replies may pass, or one peer's burst would make the requests to and from all others time out.
- * So may the messages of a loop that prefers losing messages to falling behind, but only while there is a backlog.
+ * A call never overtakes an earlier one from the same sender. Across senders there are two kinds:
  *
- * The ordered and the passing calls each get half of the time, and senders of passing calls take turns of one slice.
- * Alternating by count would slow a stream of cheap calls down to the rate of an expensive one.
+ * - *Ordered* calls keep their arrival order. These are messages, map changes and events.
+ * - *Passing* calls may overtake those of other senders. These are requests and replies, which would otherwise all time
+ *   out behind one peer's burst. During a backlog, the messages of a subscription that drops on overflow pass too.
+ *
+ * Each kind gets half of the time, and the senders of passing calls take turns of one slice. Alternating by count would
+ * slow a stream of cheap calls down to the rate of an expensive one.
  */
 import { Queue } from "../../core/collections/queue.js";
 import { sliceMs } from "./handler-slices.js";
@@ -15,48 +17,55 @@ import { sliceMs } from "./handler-slices.js";
 export interface OrderedCall {
   /** The id of the peer that has caused it. A call without one waits for all earlier calls, unless it may pass. */
   readonly sender?: string | undefined;
-  /** Whether it waits for the calls of its sender only. Its owner limits the number of such calls. */
+  /**
+   * Whether it may overtake other senders' calls. These don't count as backlog, so whoever queues them must limit them.
+   */
   readonly mayPass?: boolean;
-  /** Whether it may pass as well, from the moment that the queue has a backlog. It must have a sender. */
+  /** Whether it becomes a passing call once the queue has a backlog. Requires a sender. */
   readonly mayPassBacklog?: boolean;
-  /** Calls of one group reach the application after equally many microtasks, so they need none between them. */
+  /** Calls of one group take equally many microtasks to reach the application, so they stay in order without a wait. */
   readonly group?: object | undefined;
 }
 
 /** A call's position in the queue. */
 export interface Place<Call> {
-  /** Undefined when it is done. */
+  /** Undefined once the call has finished. */
   call: Call | undefined;
-  /** The next place of the same sender. */
+  /** The next entry from the same sender. */
   next: Place<Call> | undefined;
-  /** Whether it waits for the calls of its sender only. */
+  /** Whether it may overtake other senders' calls. */
   mayPass: boolean;
 }
 
-/** The calls of one peer. In each of its queues, the first place is never done. */
+/**
+ * The queued calls of one peer. An entry can be in several queues, so a finished one is only marked, and is removed
+ * when it reaches the front. The first entry of each queue is always unfinished.
+ *
+ * §Specification: docs/internals/protocol/Handler.md, "order".
+ */
 export class CallOrder<Call extends OrderedCall> {
-  /** In the order of arrival. */
+  /** All entries, in arrival order. */
   readonly #places = new Queue<Place<Call>>();
-  /** Those that no later message overtakes. */
+  /** Entries that keep their order across senders. */
   readonly #ordered = new Queue<Place<Call>>();
-  /** Those that may pass, and are the first of their sender. */
+  /** Passing entries that are ready to run, because their sender has no earlier one. */
   readonly #passing = new Queue<Place<Call>>();
   readonly #bySender = new Map<string, { first: Place<Call>; last: Place<Call> }>();
-  /** Those that may pass once there is a backlog. */
+  /** Entries that become passing once there is a backlog. */
   #awaitingBacklog: Place<Call>[] = [];
   #hasBacklog = false;
   #finished = 0;
-  /** Whose time the running call uses. Undefined if no other call competed with it. */
+  /** Which kind the running call's time is charged to. Undefined if no other call competed with it. */
   #share: "ordered" | "passing" | undefined;
   /** How much longer the passing calls have run than the ordered ones. At most one group's time, either way. */
   #passingLeadMs = 0;
-  /** Alternates on a tie. Without a clock, every choice is a tie. */
+  /** Which kind runs next. It alternates when both have had equal time, which is always so in virtual time. */
   #isPassingNext = false;
   /** The passing call that continues its sender's turn, and the length of that turn so far. */
   #inTurn: Place<Call> | undefined;
   #turnMs = 0;
 
-  /** Includes calls that are done, as long as an earlier one is not. */
+  /** Number of entries, including finished ones behind an unfinished one. */
   get size(): number {
     return this.#places.size;
   }
@@ -76,7 +85,7 @@ export class CallOrder<Call extends OrderedCall> {
     return this.#hasBacklog;
   }
 
-  /** Makes a function that says whether all calls that wait now are done. */
+  /** Returns a predicate that becomes true once all currently queued calls have finished. */
   watermark(): () => boolean {
     const count = this.#finished + this.#places.size;
     return () => this.#finished >= count;
@@ -107,7 +116,9 @@ export class CallOrder<Call extends OrderedCall> {
     for (const place of this.#awaitingBacklog.splice(0)) this.#letPass(place);
   }
 
-  /** A call has used up a slice, and has more to do. The passing calls of other senders must not wait for all of that. */
+  /**
+   * Moves a passing call that has used up a slice to the back, so that other senders need not wait for the rest of it.
+   */
   requeue(place: Place<Call>): void {
     if (this.#passing.first !== place) return;
     this.#passing.push(this.#passing.shift()!);
@@ -160,11 +171,11 @@ export class CallOrder<Call extends OrderedCall> {
       this.#passingLeadMs += tookMs;
       this.#turnMs += tookMs;
     } else this.#passingLeadMs -= tookMs;
-    // Neither side saves up time while it has nothing to run.
+    // Reset the balance, or the kind that had nothing to run would save up time and later starve the other.
     if (this.size === 0 || (!this.isContended && this.#passingLeadMs < 0)) this.#passingLeadMs = 0;
   }
 
-  /** The call also keeps its place among the ordered ones, and runs at whichever place comes first. */
+  /** Makes an entry passing. It also stays in the ordered queue, and runs from whichever queue reaches it first. */
   #letPass(place: Place<Call>): void {
     if (place.call === undefined) return;
     place.mayPass = true;
@@ -180,7 +191,7 @@ export class CallOrder<Call extends OrderedCall> {
   }
 }
 
-/** Removes the places at the front that are done. @returns their number */
+/** Removes finished entries from the front. @returns how many */
 function dropDone<Call>(places: Queue<Place<Call>>): number {
   const { size } = places;
   while (places.first !== undefined && places.first.call === undefined) places.shift();

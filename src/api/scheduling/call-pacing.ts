@@ -10,7 +10,12 @@ import type { HandlerSlices } from "./handler-slices.js";
 /** A check of the slice may cost a `setImmediate`, which single calls should rarely pay. */
 const callsPerCheck = 4;
 
-/** The pacing of one peer. */
+/**
+ * Delays the promises of one peer's API calls when the slice is used up, without changing the order in which they
+ * settle.
+ *
+ * §Specification: docs/internals/protocol/Time.md, "slices".
+ */
 export class CallPacing {
   readonly #slices: HandlerSlices;
   #calls = 0;
@@ -23,18 +28,20 @@ export class CallPacing {
     this.#slices = slices;
   }
 
-  /** Always adds one microtask, so replies reach the application in their order, whichever of their calls were due. */
+  /** Always wraps the promise. If only some replies took the extra microtask, they would arrive out of order. */
   pace<Result>(promise: Promise<Result>): Promise<Result> {
     return this.#wrap(promise, this.#dueTurn(), 0);
   }
 
-  /** For messages, where a second promise costs too much. It is left out unless it is needed to keep the order. */
+  /**
+   * An extra promise per message is too costly, so this wraps only if a yield is due or an earlier wrapper is pending.
+   */
   paceMessage<Result>(promise: Promise<Result>): Promise<Result> {
     const turn = this.#dueTurn();
     return turn === undefined && this.#wrappedMessages === 0 ? promise : this.#wrap(promise, turn, 1);
   }
 
-  /** For a promise that keeps no order with others. Unless a turn is due, it is returned as it is. */
+  /** For a promise whose order does not matter. It is wrapped only if a yield is due. */
   paceUnordered<Result>(promise: Promise<Result>): Promise<Result> {
     const turn = this.#dueTurn();
     return turn === undefined ? promise : this.#wrap(promise, turn, 0);

@@ -1,19 +1,19 @@
 /**
- * The one path from the network to the application's code: messages, events, changes of maps, questions and replies.
+ * The one path from the network to the application's code: messages, events, changes of maps, requests and replies.
  * `call-order.ts` decides their order.
  */
 import { CallOrder, type OrderedCall, type Place } from "./call-order.js";
 import { type HandlerSlices, sliceMs } from "./handler-slices.js";
 
-/** A call that waits. */
+/** A queued call into the application. */
 export interface QueuedCall extends OrderedCall {
-  /** The payload that it keeps in memory. */
+  /** Payload bytes that it keeps in memory. */
   readonly bytes: number;
-  /** Read after {@link run} and its microtasks: whether it keeps its place, and runs again. */
+  /** Whether it stays queued and runs again. Read after {@link run} and its microtasks. */
   readonly hasMore?: boolean;
   /** Calls a handler or settles a promise, and never throws. @returns the microtasks that the next call must wait */
   run(): number | undefined;
-  /** Called after these microtasks. @returns further ones */
+  /** Called after the microtasks that {@link run} asked for. @returns how many more to wait */
   settle?(): number | undefined;
   /** Called with the time that it has taken, which {@link HandlerQueue.usedMs} then includes. */
   charge?(tookMs: number): void;
@@ -24,7 +24,9 @@ export interface QueuedCall extends OrderedCall {
  * functions of its own. No runtime tells when the microtask queue is empty, and a turn per reply would cost too much.
  */
 export const resumeMicrotasks = 32;
-/** A group shares one write to the socket. It ends early if it takes a slice: a cheap handler can turn slow. */
+/**
+ * Maximum calls that run back to back, so that their replies share one socket write. A group also ends with its slice.
+ */
 export const groupMax = 8;
 
 /**
@@ -33,10 +35,17 @@ export const groupMax = 8;
  */
 export const backlogMax = { count: 100_000, bytes: 67_108_864 } as const;
 
-/** What has piled up in the sockets during a slice is read within the length of that slice, and this time at most. */
+/** After handlers have blocked the event loop, incoming data counts as delayed for equally long, up to this limit. */
 const catchUpMaxMs = 100;
 
-/** The queue of one peer. */
+/**
+ * Runs one peer's calls into the application, one at a time and within time slices. It is idle when empty, and
+ * otherwise has exactly one task in {@link HandlerSlices}. No call is dropped, and none runs during a core input.
+ *
+ * The public counters are read for each message, so they have no getters. Others hold a `Readonly<HandlerQueue>`.
+ *
+ * §Specification: docs/internals/protocol/Handler.md, "order".
+ */
 export class HandlerQueue {
   /** The time that all calls have taken so far. */
   usedMs = 0;
@@ -57,7 +66,7 @@ export class HandlerQueue {
     this.#slices = slices;
   }
 
-  /** Makes a function that says whether all calls that wait now have been made. */
+  /** Returns a predicate that becomes true once all currently queued calls have run. */
   watermark(): () => boolean {
     return this.#order.watermark();
   }
@@ -88,14 +97,14 @@ export class HandlerQueue {
     return this.#order.last;
   }
 
-  /** The core may call this. */
+  /** Queues a call. Safe to call during a core input. */
   push(call: QueuedCall): void {
     this.#order.push(call);
     if (!call.mayPass) this.addBacklog(1, call.bytes);
     this.#schedule();
   }
 
-  /** Settles a promise of the application behind the calls of a sender. */
+  /** Queues the settling of an application's promise, after the earlier calls from the same sender. */
   resume(sender: string, settle: () => void, group?: object): void {
     const run = (): number => {
       settle();
@@ -104,7 +113,9 @@ export class HandlerQueue {
     this.push({ sender, mayPass: true, bytes: 0, group, run });
   }
 
-  /** Counts items that wait elsewhere for a call of this queue. Negative numbers take them back. */
+  /**
+   * Adds items that are buffered elsewhere, such as in a subscription, to the backlog. Negative numbers remove them.
+   */
   addBacklog(count: number, bytes: number): void {
     this.#count += count;
     this.#bytes += bytes;
@@ -138,7 +149,7 @@ export class HandlerQueue {
       if (follower !== undefined && this.#slices.now - chosenAt >= sliceMs) follower = undefined;
       if (follower === undefined) grouped = 0;
       else microtasks = 0;
-      // An async handler may compute after some awaits, and that time must not be charged to the other side.
+      // An async handler may compute after a few awaits. Wait for that, or its time would be charged to the next call.
       if (microtasks && this.#order.isContended) microtasks = resumeMicrotasks;
       do {
         if (microtasks) this.#slices.markActive();

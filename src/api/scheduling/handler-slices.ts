@@ -13,21 +13,27 @@ export const sliceMs = 10;
 /** Handlers may take this long in total before a slice begins. */
 const untimedMs = 2;
 /**
- * Each call makes its slice this much longer, up to a limit. Otherwise a turn reads more small messages than it hands
- * over, also to a subscriber that does next to nothing, and the backlog keeps the garbage collector busy.
+ * With a fixed slice, each turn would read more small messages than it delivers, even to a trivial handler, and the
+ * backlog would keep the garbage collector busy. So each call extends its slice by this much, up to `sliceMaxMs`.
  */
 const perCallMs = 0.02;
 const sliceMaxMs = 50;
 /**
- * A process that competes for a core spends most of a slice preempted, and its next turn may be seconds away. So after
- * a turn that took this long outside of handlers, a slice lasts for {@link sliceMaxMs} of processor time. Handlers can
+ * A process that competes for a CPU spends most of a slice preempted, and its next turn may be seconds away. So after
+ * a turn that took this long outside of handlers, a slice lasts for {@link sliceMaxMs} of CPU time. Handlers can
  * also block without computing, so they get half of that turn's time at most.
  */
 const slowTurnMs = 200;
-/** No slice of short handlers lasts this long. After a longer one, the sockets need more than a turn to catch up. */
+/** Only a blocking handler makes a slice this long. The sockets then need more than one turn to catch up. */
 const stallMs = 100;
 
-/** The slices of one peer. Without a clock, as in virtual time, a slice never ends. */
+/**
+ * Runs one peer's tasks in FIFO order, and yields to the event loop when a slice is used up. It is `idle` without
+ * tasks, `stepping` through them, or `paused` until the next turn. In virtual time there is no clock, and a slice never
+ * ends.
+ *
+ * §Specification: docs/internals/protocol/Time.md, "slices".
+ */
 export class HandlerSlices {
   readonly #host: { readonly runner: PeerRunner | undefined };
   readonly #tasks = new Queue<() => void>();
@@ -36,9 +42,9 @@ export class HandlerSlices {
   #checkedAt = 0;
   /** The time in handlers since a slice began or ended. */
   #handlersMs = 0;
-  /** The rest of the last slice's turn. */
+  /** Time spent outside of handlers during the last slice's turn of the event loop. */
   #othersMs = 0;
-  /** The processor time at the start of the slice. Only after a slow turn. */
+  /** CPU time at the start of the slice. Measured only after a slow turn. */
   #processorMs: number | undefined;
   /** Undefined if the event loop has turned since the last slice began. */
   #sliceBegunAt: number | undefined;
@@ -67,7 +73,7 @@ export class HandlerSlices {
     return this.#checkedAt;
   }
 
-  /** While true, no slice ends. The core may call this. */
+  /** Suspends time slicing while the backlog exceeds its limits. Safe to call during a core input. */
   setUnlimited(isUnlimited: boolean): void {
     this.#isUnlimited = isUnlimited;
     if (isUnlimited && this.#state === "paused") this.#stepSoon(false);
@@ -93,7 +99,9 @@ export class HandlerSlices {
     return this.#check(true);
   }
 
-  /** Like {@link isOver}, for code that makes a backlog, and so always pauses. @returns the turn to wait for */
+  /**
+   * Like {@link isOver}, but ignores {@link setUnlimited}: a producer must yield even then. @returns the turn to await
+   */
   turnIfOver(): Promise<void> | undefined {
     return this.#check(true, false) ? this.#turn : undefined;
   }
@@ -145,8 +153,8 @@ export class HandlerSlices {
       return false;
     }
     if (this.#handlersMs < untimedMs) return false;
-    // One long handler uses up the slice that it starts. Otherwise a second one would follow, and double the stall.
-    // Code that checks on its own may instead have been idle since the last check, for any length of time.
+    // A long handler is charged to the slice that it starts, or a second one would follow and double the stall. Callers
+    // outside of the queue are not charged, because they may just have been idle since the last check.
     const hasBlocked = this.#isCalling || this.#state === "stepping";
     const usedMs = hasBlocked && this.#handlersMs >= sliceMs ? this.#handlersMs : 0;
     this.#beginSlice(now, usedMs);
@@ -169,7 +177,7 @@ export class HandlerSlices {
     this.#turn = runner.nextTurn();
     void this.#turn.then(() => {
       this.#othersMs = runner.monotonicMs!() - begunAt - this.#handlersMs;
-      // If other work makes the turns long, more of them would only starve the handlers.
+      // Pause for reads only if handlers caused the stall. If other work makes turns long, pausing would starve them.
       if (this.#handlersMs < Math.max(stallMs, this.#othersMs) || runner.readBreak === undefined) this.#endSlice();
       else {
         this.#turn = runner.readBreak(this.#handlersMs);

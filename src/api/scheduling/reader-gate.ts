@@ -10,7 +10,9 @@ import type { Schedule } from "./schedule.js";
 export interface GatedReader {
   /** Whether its items may pass the backlog of other senders. They then become readable out of their order. */
   readonly mayPassBacklog?: boolean;
-  /** So many more items may be read: all that it has stored for this burst, see {@link ReaderGate.burstOf}. */
+  /**
+   * Makes `count` more items readable, which is all that it has stored for this burst: see {@link ReaderGate.burstOf}.
+   */
   open(count: number, burst: number): void;
   /** Whether a call of `next` waits, although there is an item to read. */
   canWake(): boolean;
@@ -18,7 +20,7 @@ export interface GatedReader {
   wake(): void;
 }
 
-/** Items of one sender in a row. They share one place, so that a burst costs little more than its reads. */
+/** Consecutive items from one sender. They share one entry in the handler queue, which keeps the cost per item low. */
 interface Burst extends QueuedCall {
   readonly number: number;
   hasMore: boolean;
@@ -33,7 +35,14 @@ const burstMax = { items: 1_024, bytes: 1_048_576 } as const;
 /** Quick I/O takes a few turns of the event loop. A loop that stays away for more slices is slow by itself. */
 const ioSlicesMax = 4;
 
-/** The gate of one iterator. */
+/**
+ * The gate of one iterator. Its items are grouped into bursts. A burst is closed until the handler queue reaches it,
+ * and then open until the loop has read it or goes off to await something else. Only then does it leave the backlog.
+ *
+ * The gate also tracks whether the loop or other handlers are to blame for a backlog: see {@link delayCause}.
+ *
+ * §Specification: docs/internals/protocol/Time.md, "slices".
+ */
 export class ReaderGate {
   readonly #schedule: Schedule;
   readonly #reader: GatedReader;
@@ -42,13 +51,13 @@ export class ReaderGate {
   #nextNumber = 0;
   #openBursts = 0;
   #closedBursts = 0;
-  /** The calls that the queue had begun when the loop last had a turn, or began to wait for one. */
+  /** `HandlerQueue.begun` when the loop last ran or began to wait. A higher value means that other calls ran since. */
   #begunBefore = 0;
   /** How long the queue still waits for the next call of `next`. */
   #microtasksLeft = 0;
   /** Whether the loop has come back from I/O to readable items, and has not read all of them since. */
   #isLagging = false;
-  /** How much longer other calls had lately run than the loop, when the queue had used `#chargedAtMs` in total. */
+  /** How much more time other calls have recently used than this loop, as of `queue.usedMs === #chargedAtMs`. */
   #othersLeadMs = 0;
   #chargedAtMs: number;
   /** The queue's `fullSlices` when the loop last got an item. */
@@ -62,10 +71,11 @@ export class ReaderGate {
   }
 
   /**
-   * How other handlers are the reason why items pile up. Undefined if they are not. `idle`: the loop would have read
-   * them all. `slowed`: it awaits I/O, which takes a turn of the event loop, and handlers make these turns long.
+   * Whether other handlers are the reason why items pile up, so that these should not count as overflow.
    *
    * @param isWaiting - whether the loop has called `next`
+   * @returns `idle` if the loop would have read them all; `slowed` if it awaits I/O, and other handlers make each turn
+   *   of the event loop long; undefined if the loop is slow by itself
    */
   holdUp(isWaiting: boolean): "idle" | "slowed" | undefined {
     const { queue } = this.#schedule;
@@ -82,7 +92,7 @@ export class ReaderGate {
     return this.#openBursts === 0 && this.#outsideMs - this.#outsideAtReadMs > sliceMs;
   }
 
-  /** A clock that stands still while calls of the queue run. */
+  /** A clock that advances only while no queued call is running. */
   get #outsideMs(): number {
     return this.#schedule.slices.checkedAt - this.#schedule.queue.usedMs;
   }
@@ -92,7 +102,7 @@ export class ReaderGate {
     return this.#joinable(sender)?.number ?? this.#nextNumber;
   }
 
-  /** The iterator has stored an item that is not readable yet. The core may call this. */
+  /** The iterator has stored an item that is not readable yet. Safe to call during a core input. */
   add(sender: string, bytes: number): void {
     const { queue, slices } = this.#schedule;
     let burst = this.#joinable(sender);

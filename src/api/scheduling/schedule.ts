@@ -7,27 +7,32 @@ import { HandlerQueue } from "./handler-queue.js";
 import { HandlerSlices } from "./handler-slices.js";
 import { abortable, type Wait } from "./waiting.js";
 
-/** The schedule of one peer. */
+/**
+ * The timers and queues of one peer's API. It is usable once `PeerServices` has set `runner`, and until {@link end}.
+ *
+ * The core is not reentrant. Code that it calls, which runs *during a core input*, must not call it back, not even
+ * through {@link now} or {@link after}. Such code defers its work with {@link soon}.
+ */
 export class Schedule {
   runner!: PeerRunner;
   /** Reads the clock of the machine, in milliseconds since 1970. */
   clockMs!: () => number;
   /** Set by {@link end}. Every call reads it, so it is a field rather than a getter. */
   readonly isEnded: boolean = false;
-  /** All calls of the application's handlers share these. */
+  /** The time slices that all of the application's handlers share. */
   readonly slices: HandlerSlices = new HandlerSlices(this);
-  /** All that waits to reach the application. */
+  /** Everything that is waiting to be delivered to the application. */
   readonly queue: Readonly<HandlerQueue> = new HandlerQueue(this.slices);
-  /** Every promise of the API goes through this. */
+  /** Makes loops that await API calls yield to the event loop. */
   readonly pacing: CallPacing = new CallPacing(this.slices);
   readonly #endListeners = new Set<() => void>();
 
-  /** The core's time, in milliseconds. Not for code that the core has called. */
+  /** The core's time, in milliseconds. Must not be read during a core input. */
   get now(): number {
     return this.runner.call((_core, now) => now);
   }
 
-  /** Code that the core has called must not call the core. It continues here. */
+  /** Runs code in a microtask, after the current core input, so that it may call the core. */
   soon(code: () => void): void {
     this.slices.markActive();
     void Promise.resolve().then(() => this.isEnded || code());
@@ -41,7 +46,9 @@ export class Schedule {
     };
   }
 
-  /** Makes a function that runs `code` soon, or when `defer` says, and once, however often it is called until then. */
+  /**
+   * Returns a trigger that schedules `code`, by default with {@link soon}. Repeated triggers before it runs are merged.
+   */
   once(code: () => void, defer = (run: () => void): unknown => this.soon(run)): () => void {
     let isDue = false;
     const run = (): void => {
@@ -78,11 +85,13 @@ export class Schedule {
     });
   }
 
-  /** Not for code that the core has called. @returns a function that cancels it, and that any code may call */
+  /**
+   * Sets a timer. Must not be called during a core input. @returns a cancel function, which is safe to call anywhere
+   */
   after(delayMs: number, code: () => void): () => void {
     if (delayMs === Number.POSITIVE_INFINITY) return () => {};
     let isCancelled = false;
-    // A turn later, the answers have been read that came while this process was blocked.
+    // Replies that arrived while this process was blocked are still unread. Wait a turn, so that they beat the timeout.
     const ring = (): void => void this.runner.nextTurn().then(() => isCancelled || this.isEnded || code());
     return this.runner.call(({ alarms }, now) => {
       const alarm = alarms.set(now + Math.max(0, Math.ceil(delayMs)), ring);

@@ -53,7 +53,7 @@ export function abortable<Value = void>(
   });
 }
 
-/** A signal walks through its listeners whenever one is added, and warns from the eleventh on. So all waits share one. */
+/** Adding a listener to a signal takes linear time, and Node.js warns from the eleventh on. So all waits share one. */
 const waiting = new WeakMap<AbortSignal, Set<() => void>>();
 
 /** Calls back when the signal fires, or at once if it has fired. @returns a function that ends the wait */

@@ -25,7 +25,7 @@ export interface DrainTasks extends WithBacklog {
   onAwait?(): void;
 }
 
-/** One function may be added twice. */
+/** Wraps a hook, so that the same function can be added twice. */
 interface Entry {
   readonly hook: DrainHook;
 }
@@ -107,7 +107,7 @@ export class DrainHooks {
     return () => void this.#counting.delete(entry);
   }
 
-  /** Makes a function that says whether the hooks that are unfinished now have finished. */
+  /** Returns a predicate that becomes true once all currently unfinished hooks have finished. */
   watermark(): () => boolean {
     const open = [...this.#waiting, ...this.#running];
     return () => !open.some((entry) => this.#waiting.has(entry) || this.#running.has(entry));
@@ -156,7 +156,7 @@ export class DrainHooks {
     return results;
   }
 
-  /** Not at once: a hook may call `drain`, which has yet to store its promise. */
+  /** Hooks run in a microtask, because one may call `drain` again before the first call has stored its promise. */
   #callSoon(signal: AbortSignal): void {
     this.#schedule.soon(() => {
       for (const entry of this.#waiting) {

@@ -6,26 +6,34 @@ import type { PeerInbox } from "../peer-services.js";
 import type { PeerRunner } from "../runner.js";
 import { describeOpenWork, describeTasks } from "./drain-report.js";
 
-/** Without a limit of the caller: the longest wait for responders, and for each further acknowledgement. */
+/** Default timeout for running responders, and for each further acknowledgement. */
 const patienceMs = 500;
 
 /**
- * Longest wait until callers know that this peer drains. A frozen one is dead before that.
- * It begins again while data arrives, because a caller's ack comes behind its earlier messages.
+ * Timeout for callers to acknowledge the drain. A frozen caller is declared dead sooner. It restarts while data is
+ * arriving, because a caller's acknowledgement is queued behind its earlier messages.
  */
 const watchersMaxMs = 5_000;
 
-/** Longest wait for the next task of a backlog that may never end. */
+/** A backlog may never empty, so the drain moves on if it has not shrunk for this long. */
 const stallMaxMs = 3_000;
 
 /** How often a long drain tells the logger what it is waiting for. */
 const reportIntervalMs = 5_000;
 
-/** One call of `close` or `drain`. Its waits share the caller's time limit. */
+/**
+ * One call of `close` or `drain`. All of its waits share the caller's timeout.
+ *
+ * A drain withdraws the responders and workers, waits until callers know that, finishes the running calls, unsubscribes
+ * the listeners, finishes the backlogs, and closes. It never acknowledges a direct message after it has stopped
+ * admitting that topic. A close flushes maps and messages, leaves, and stops the runner even if a step has thrown.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Draining".
+ */
 export class LastWork {
   readonly #runner: PeerRunner;
   readonly #inbox: PeerInbox;
-  /** The part of that limit that is left. */
+  /** What remains of the caller's timeout. Undefined if none was given, and each step then uses its own default. */
   #leftMs: number | undefined;
 
   constructor(inbox: PeerInbox, limitMs: number | undefined) {
@@ -37,7 +45,7 @@ export class LastWork {
   /**
    * Lets requests, jobs and handlers end, while the peer takes no new ones. Then it closes the peer.
    *
-   * @throws HearsayError `timeout` if some are unfinished at the time limit
+   * @throws HearsayError `timeout` if some are unfinished at the timeout
    */
   async drain(peer: { close(options: CloseOptions): Promise<void> }): Promise<void> {
     const limitMs = this.#leftMs;
@@ -48,7 +56,8 @@ export class LastWork {
     this.#reportLater(reportIntervalMs);
     const callersMs = schedule.isEnded ? 0 : await this.#sync();
     const isCutOff = await this.#finishDownloads();
-    // Until then the handlers may need what listeners keep up to date. Later calls may come from listeners, without end.
+    // Running handlers may depend on state that listeners update, so listeners stay subscribed until those finish. Only
+    // the calls that are open now are awaited, because listeners could keep starting new ones forever.
     const begun = [caller.watermark(), drainHooks.watermark()];
     const begunTasks = new Set(drainHooks.tasks);
     await this.#finishStep(
@@ -100,13 +109,13 @@ export class LastWork {
       if (schedule.queue.isBehind) await this.#finishListeners();
       refuseCalls();
       if (closeHooks.size > 0) await Promise.all([...closeHooks].map((hook) => hook()));
-      // A process that was killed can't say goodbye.
+      // A simulated crash may have ended the core during the waits above, and then nothing can be sent.
       if (!this.#inbox.schedule.isEnded) {
         publications.flush();
-        // Flushes of maps have a time limit of their own.
+        // Map flushes have their own timeout.
         if (maps.isUsed) await maps.close((isDone) => this.#settle(isDone, Number.POSITIVE_INFINITY));
         if (this.#unconfirmed > 0) await this.#flushMessages();
-        // Replies that have arrived must not end as `closed`.
+        // Deliver the replies that have already arrived, or their calls would be rejected with `closed`.
         if (schedule.queue.isBehind) await this.#finishListeners();
       }
       if (!this.#inbox.schedule.isEnded) this.#runner.call((core, now) => core.leave(now));
@@ -114,11 +123,11 @@ export class LastWork {
       this.#inbox.end();
       await this.#runner.close();
     }
-    // More may have come during the waits above.
+    // More messages and events may have been queued during the waits above.
     if (schedule.queue.isBehind) await this.#finishListeners();
   }
 
-  /** The timer ends with the peer. */
+  /** Periodically logs what the drain is waiting for, until the peer has ended. */
   #reportLater(afterMs: number): void {
     const { schedule } = this.#inbox;
     if (schedule.isEnded) return;
@@ -152,14 +161,14 @@ export class LastWork {
     return isKnown() ? 0 : watchersMaxMs - syncMs;
   }
 
-  /** From now on, the core confirms only such direct messages. The senders of others get `gone`. */
+  /** Makes the core acknowledge direct messages only on these topics. The senders of all others get `gone`. */
   #admitMessages(admits: (topic: string) => boolean): void {
     if (!this.#inbox.schedule.isEnded) this.#runner.call((core) => core.admitMessages(admits));
   }
 
   /**
-   * Waits while the count falls. A stall is no error, and leaves time for the later steps: a `subscribe` loop may be
-   * awaiting this drain, and a library's stream may be endless.
+   * Waits while a backlog keeps shrinking. A `subscribe` loop may itself be awaiting this drain, and a library's stream
+   * may be endless. So a stall is not an error, and may use only half of the remaining time.
    */
   async #finishBacklog(count: () => number): Promise<void> {
     for (let before = Number.POSITIVE_INFINITY; count() > 0 && count() < before; ) {
@@ -168,7 +177,10 @@ export class LastWork {
     }
   }
 
-  /** Waits for what others have sent before they knew of the drain, while it moves. @returns whether time ran out */
+  /**
+   * Waits for data that was sent before the drain was known, as long as it keeps arriving. @returns whether it timed
+   * out
+   */
   async #finishDownloads(): Promise<boolean> {
     const { server, parts, schedule } = this.#inbox;
     const runner = this.#runner;
@@ -177,7 +189,8 @@ export class LastWork {
       if (this.#leftMs! <= 0) return true;
       await this.#settle(isDone, watchersMaxMs, watchersMaxMs);
     }
-    // The later parts of a message wait in front of its sender's core, so no ack covers them.
+    // The remaining parts of a multipart message are still in the sender's send buffer, so its acknowledgement of the
+    // drain can overtake them. Wait for them separately.
     const begun = parts.incomplete();
     const isMoving = (): boolean =>
       begun.some(({ origin, isOpen }) => isOpen() && runner.call((core) => core.hasBacklogWith(origin)));
@@ -185,7 +198,7 @@ export class LastWork {
     return !schedule.isEnded && isMoving();
   }
 
-  /** Number of messages and answers that wait for an acknowledgement. Readers are asked for theirs. */
+  /** Number of unacknowledged messages and replies. As a side effect, it asks fan-out receivers to acknowledge. */
   get #unconfirmed(): number {
     const { publications, requests, sender, schedule } = this.#inbox;
     if (schedule.isEnded) return 0;
@@ -196,7 +209,7 @@ export class LastWork {
   /** Lets listeners get the messages and events that wait for a slice. These also come after the core has ended. */
   async #finishListeners(): Promise<void> {
     const { queue, slices } = this.#inbox.schedule;
-    // Without slices that takes only microtasks, and virtual time may stand still.
+    // In virtual time the queue empties within microtasks, while a timed wait would hang if nobody advances the clock.
     if (!slices.hasClock) return queue.flush();
     const isDone = queue.watermark();
     const waitedMs = await this.#runner.settle(isDone, this.#leftMs ?? Number.POSITIVE_INFINITY);
@@ -204,7 +217,7 @@ export class LastWork {
   }
 
   async #flushMessages(): Promise<void> {
-    // A waiting batch that goes out raises the number, so any change is progress.
+    // The count also rises when a buffered batch is sent, so any change counts as progress, not only a decrease.
     const state = (): string => `${this.#unconfirmed} ${this.#inbox.sender.progress}`;
     const isUploading = (): boolean =>
       this.#leftMs === undefined && this.#runner.call((core, now) => core.isUploading(now));
@@ -214,7 +227,9 @@ export class LastWork {
     }
   }
 
-  /** Whether no peer can confirm anything any more. A dead peer does not count as gone: it may come back. */
+  /**
+   * Whether all other peers have left, so that no acknowledgement can arrive. Dead peers don't count: they may return.
+   */
   get #haveAllLeft(): boolean {
     return this.#runner.call((core) => {
       const others = core.peers().filter(({ isSelf }) => !isSelf);
@@ -222,7 +237,7 @@ export class LastWork {
     });
   }
 
-  /** @returns whether the time was used up */
+  /** Waits for a condition, and deducts the wait from the caller's timeout. @returns whether it timed out */
   async #settle(isDone: () => boolean, defaultMs: number, mostMs = Number.POSITIVE_INFINITY): Promise<boolean> {
     const limitMs = Math.min(this.#leftMs ?? defaultMs, mostMs);
     const waitedMs = await this.#runner.settle(() => this.#inbox.schedule.isEnded || isDone(), limitMs);

@@ -1,17 +1,17 @@
 /**
- * Finds the globs that match a name, without comparing it with all of them.
+ * Finds the globs that match a name, without testing all of them.
  *
- * Each pattern is filed under one of its literal texts: the one with the fewest patterns so far. So `*:room:7` is filed
- * under `:room:7`, and `user:*:7` under `:7` as soon as another pattern has taken `user:`. A lookup reads the parts of
- * the name that have the length of some filed text, and compares only the patterns under those.
+ * Each pattern is indexed by one of its literal substrings: the one with the fewest patterns so far. So `*:room:7` is
+ * indexed by `:room:7`, and `user:*:7` by `:7` once another pattern has taken `user:`. A lookup takes the name's
+ * substrings of each indexed length, and tests only the patterns found under them.
  */
 import { type GlobLiteral, globLiterals, globMatcher } from "./glob.js";
 
-/** Longer texts are cut, which bounds the number of lengths that a lookup tries. Two UUIDs fit. */
+/** Longer literals are truncated, which bounds the number of lengths that a lookup tries. Two UUIDs fit. */
 const literalLengthMax = 80;
-/** A Redis pattern may have megabytes. One that is longer than this is not taken apart. */
+/** A Redis pattern can be megabytes long. Above this length, it is not searched for literals. */
 const patternLengthMax = 4_096;
-/** Where a pattern without a literal text is filed. Every name begins with it. */
+/** The index key of patterns without a literal. Every name starts with the empty string. */
 const anywhere: GlobLiteral = { text: "", place: "start" };
 const encoder = new TextEncoder();
 
@@ -19,11 +19,11 @@ interface Entry<Value> {
   readonly literal: GlobLiteral;
   readonly matches: (name: Uint8Array) => boolean;
   readonly values: Set<Value>;
-  /** Rises with each new pattern. */
+  /** Insertion order, by which results are sorted. */
   readonly order: number;
 }
 
-/** By the length of the text, then by the text. */
+/** Entries by the length of their literal, then by the literal. */
 type Table<Value> = Map<number, Map<string, Set<Entry<Value>>>>;
 
 /** Values by pattern. The patterns are those of {@link globMatcher}. */
@@ -87,7 +87,7 @@ export class GlobIndex<Value> {
   #file(pattern: string): Entry<Value> {
     const crowdOf = ({ text, place }: GlobLiteral): number =>
       this.#tables[place].get(text.length)?.get(text)?.size ?? 0;
-    // A text inside costs a scan of each name, so it is taken only if it is less crowded.
+    // A literal in the middle forces a scan of each name, so it wins only if fewer patterns share it.
     const costOf = (literal: GlobLiteral): number => crowdOf(literal) + (literal.place === "inside" ? 0.5 : 0);
     const literals = pattern.length > patternLengthMax ? [] : globLiterals(pattern).flatMap(shortened);
     const literal = literals.reduce((best, one) => (costOf(one) < costOf(best) ? one : best), literals[0] ?? anywhere);
@@ -101,7 +101,7 @@ export class GlobIndex<Value> {
   }
 }
 
-/** A short text itself, or both ends of a long one. */
+/** The index keys for a literal: the literal itself, or both of its ends if it is too long. */
 function shortened({ text, place }: GlobLiteral): GlobLiteral[] {
   if (text.length <= literalLengthMax) return [{ text, place }];
   return [

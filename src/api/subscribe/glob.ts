@@ -22,13 +22,13 @@ export function globPrefix(pattern: string): string {
   return first?.place === "start" ? first.text : "";
 }
 
-/** A text that each match of a pattern contains, and where. */
+/** A substring that every match of a pattern contains, and its position. */
 export interface GlobLiteral {
   readonly text: string;
   readonly place: "start" | "end" | "inside";
 }
 
-/** Texts that all matches of a pattern contain. There may be more: it stops at a set with other than ASCII. */
+/** Substrings that all matches of a pattern contain. The search stops at a set with non-ASCII characters. */
 export function globLiterals(pattern: string): GlobLiteral[] {
   const literals: GlobLiteral[] = [];
   for (let at = 0; at < pattern.length; ) {
@@ -46,7 +46,7 @@ export function globLiterals(pattern: string): GlobLiteral[] {
       if (pattern[at] === "\\") at++;
       else if (pattern[at + 1] === "-" && at + 2 < pattern.length) at += 2;
     }
-    // Ranges are of bytes, so a letter of several bytes may move the end of its set.
+    // Ranges compare bytes, so with a multibyte character the matcher may end the set elsewhere than this loop did.
     if (/[\x80-\uffff]/.test(pattern.slice(start, at++))) break;
   }
   return literals;
@@ -59,7 +59,7 @@ function bytesOf(value: string | Uint8Array): Uint8Array {
 function matches(pattern: Uint8Array, name: Uint8Array): boolean {
   if (name.length === 0) return pattern.length === 0;
   let at = 0;
-  // Only the last star ever takes more bytes: whatever an earlier one could take, the last one can take too.
+  // Backtracking to the last star is enough, because it can consume whatever an earlier star could have.
   let afterStar = mismatch;
   let starEnd = 0;
   for (let index = 0; index < name.length; ) {

@@ -67,7 +67,7 @@ export interface ListenRequest extends Pick<SubscriptionRequest, "filter" | "sig
   readonly onError: MessageListenOptions["onError"];
   readonly handler: MessageHandler;
   readonly awaitOnDrain: boolean;
-  /** Its messages are not wanted. */
+  /** Messages from this peer are skipped. It is the local peer's id with `echo: false`. */
   readonly muted: PeerId | undefined;
 }
 
@@ -81,14 +81,19 @@ export interface ListenerSources {
 interface LiveListener extends Reader {
   /** Open promises of its handler. */
   pending: number;
-  /** During a drain it takes `direct` messages only, or `none`. */
+  /** Which messages it accepts. A drain narrows this to `direct`, and possibly to `none`: see `Listeners.admits`. */
   takes: "all" | "direct" | "none";
   readonly awaitOnDrain: boolean;
   /** Takes no further published messages. */
   unsubscribe(): void;
 }
 
-/** The listeners of one peer. */
+/**
+ * The listeners of one peer. It counts their queued and running calls, so that a drain can wait for them. A listener
+ * that has ended still gets its queued messages, unless it was canceled.
+ *
+ * §Specification: docs/internals/protocol/Handler.md, "order".
+ */
 export class Listeners {
   readonly #sources: ListenerSources;
   readonly #routes: Routes;
@@ -113,7 +118,7 @@ export class Listeners {
     return this.#pending - this.#unawaited;
   }
 
-  /** Starts a listener. It gets the messages of `past` first. */
+  /** Starts a listener. It first gets the retained messages in `replay`. */
   add(request: ListenRequest, past: readonly Batch[]): Listening {
     const { filter, muted, since, interest, signal } = request;
     let isCancelled = false;
@@ -184,8 +189,9 @@ export class Listeners {
   }
 
   /**
-   * After {@link unsubscribe}: whether a direct message may be confirmed. A running handler may depend on it. But a
-   * listener whose calls overlap might never be idle, so its messages are refused from the first overlap on.
+   * Whether a draining peer may still acknowledge a direct message on this topic. It normally does, because a running
+   * handler may be waiting for that message. But a listener whose calls overlap might never become idle, so its
+   * messages are refused from the first overlap on.
    */
   admits(topic: string): boolean {
     for (const listener of this.#all) {

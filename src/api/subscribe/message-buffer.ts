@@ -30,22 +30,26 @@ export interface BufferLimits {
   readonly overflow: Overflow;
 }
 
-/** Twice the backlog at which slices no longer end, because that limit takes effect only after an input. */
+/** Time slicing stops at `backlogMax`, but only after the current input. Twice that limit covers the overshoot. */
 const exemptMax = { bufferMax: 2 * backlogMax.count, bufferMaxBytes: 2 * backlogMax.bytes } as const;
 
-/** The messages that wait for one subscriber. */
+/**
+ * The unread messages of one subscription. Replayed messages are read first, and each sender's order is kept. With
+ * `overflow: "error"`, the first dropped message breaks the buffer, so that the reader never sees a message after a
+ * gap.
+ */
 export class MessageBuffer {
   #lost = 0;
   readonly #limits: BufferLimits;
   readonly #isWanted: (topic: string) => boolean;
   readonly #startMs: number;
-  /** The newest batch is first, so that `pop` takes the oldest. */
+  /** Retained batches that have yet to be replayed. The newest is first, so that `pop` takes the oldest. */
   #past: Batch[];
-  /** Wanted messages in `#past` and `#opened`. */
+  /** Number of matching messages in `#replay` and `#opened`. */
   #pastCount = 0;
   #opened: ReceivedMessage[] = [];
   readonly #readable = new Queue<ReceivedMessage>();
-  /** By the number of their burst, oldest first. No queue is empty. */
+  /** Messages that are not readable yet, by burst number, oldest first. No queue is empty. */
   readonly #gated = new Map<number, Queue<ReceivedMessage>>();
   /** Readable and gated messages. */
   #count = 0;
@@ -57,7 +61,7 @@ export class MessageBuffer {
   #exemptBytes = 0;
   #bytes = 0;
 
-  /** Takes those messages from `past` that match the filter, and have not expired at `startMs`. */
+  /** Replays the messages in `replay` that match the filter, and have not expired at `startMs`. */
   constructor(limits: BufferLimits, past: readonly Batch[], filter: TopicFilter, startMs: number) {
     this.#limits = limits;
     this.#isWanted = (topic) => filter.matches(topic);
@@ -95,10 +99,11 @@ export class MessageBuffer {
   }
 
   /**
-   * Makes room for a message that waits because of the peer. The room goes away as the subscriber catches up.
+   * Raises the limits by one message that is delayed by the peer's scheduling, and not by a slow subscriber. The extra
+   * capacity disappears as the subscriber catches up.
    *
-   * @param isIdle - whether only other handlers keep the subscriber from reading everything. If not, one that wants the
-   * newest messages gets twice its limits at most, so that it does not fall ever further behind
+   * @param isIdle - whether only other handlers keep the subscriber from reading. Otherwise a `drop-oldest` buffer
+   *   grows to at most twice its limits, so that it does not fall ever further behind
    */
   exempt({ payload }: ReceivedMessage, isIdle: boolean): void {
     const isLimited = !isIdle && this.#limits.overflow === "drop-oldest";
@@ -110,7 +115,7 @@ export class MessageBuffer {
   }
 
   /**
-   * Adds a gated message if there is room.
+   * Adds a gated message and applies the overflow policy if the buffer is full.
    *
    * @returns number of messages lost: this one, or older ones
    */
@@ -132,8 +137,8 @@ export class MessageBuffer {
   }
 
   /**
-   * The subscriber has proved slow. If it wants the newest ones, it must not work
-   * through all that has piled up while it was idle.
+   * Trims a `drop-oldest` buffer to twice its limits once its subscriber turns out to be slow. It wants the newest
+   * messages, and must not work through everything that was exempted while it seemed idle.
    *
    * @returns number of messages lost
    */
@@ -205,7 +210,7 @@ export class MessageBuffer {
     return count >= bufferMax || ((count > 0 || bytes > 0) && this.#count > 0 && bytes + moreBytes > bufferMaxBytes);
   }
 
-  /** The subscriber does not keep up. It wants the newest messages, so it also loses the room for a backlog. */
+  /** Drops the oldest message. The subscriber is evidently too slow, so its extra capacity is capped as well. */
   #dropOldest(): void {
     this.#exempt = Math.min(this.#exempt, this.#limits.bufferMax);
     this.#exemptBytes = Math.min(this.#exemptBytes, this.#limits.bufferMaxBytes);

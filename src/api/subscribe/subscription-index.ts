@@ -20,10 +20,13 @@ export const onlookers = new WeakSet<object>();
 
 type Table = Map<string, Set<Reader>>;
 
-/** Limit for the topics and readers in the cache of look-ups, together. Beyond it, the cache starts again. */
+/** Limit for the topics plus readers in the lookup cache. Beyond it, the cache is cleared. */
 const cachedMax = 4_096;
 
-/** Readers with the same `order`, by topic. */
+/**
+ * Indexes readers with the same `order` by exact topic, prefix and glob. A reader gets each message once, even if
+ * several of its patterns match, and never shares a payload with another reader.
+ */
 export class Routes {
   readonly all = new Set<Reader>();
   readonly #byTopic: Table = new Map();
@@ -32,7 +35,7 @@ export class Routes {
   /** The lengths of the prefixes that were ever added. There are at most 255. */
   readonly #prefixLengths = new Set<number>();
   readonly #globs = new GlobIndex<Reader>();
-  /** The readers of recent topics. Its lists never change, so a reader may end during a delivery. */
+  /** The readers of recent topics. The lists are immutable, so a reader can safely be removed during a delivery. */
   readonly #cache = new Map<string, readonly Reader[]>();
   #cached = 0;
 

@@ -105,12 +105,14 @@ export interface SubscriptionRequest extends BufferLimits {
   readonly interest: ReaderInterest;
 }
 
-/** The part of a subscription or listener in the interest of its peer. */
+/** The registration of one subscription or listener in its peer's topic table. */
 export interface ReaderInterest {
   /** See {@link Subscription.ready}. Any options are reported as unknown. */
   ready(options?: unknown): Promise<void>;
   end(): void;
-  /** From now on, `findPeers` asks this peer before it lists it. Only in the turn in which the reader has begun. */
+  /**
+   * Makes `findPeers` ask this peer instead of trusting the table. Call it in the same turn that created the reader.
+   */
   markApproximate(): void;
 }
 
@@ -118,7 +120,7 @@ export interface ReaderInterest {
 export interface SubscriptionSources {
   readonly routes: Routes;
   readonly schedule: Schedule;
-  /** So many messages were lost since the last call. */
+  /** Reports how many messages were dropped since the last call. */
   overflowed(dropped: number): void;
 }
 
@@ -126,7 +128,12 @@ type Next = IteratorResult<ReceivedMessage, undefined>;
 
 type Reader = Wait<Next>;
 
-/** A {@link Subscription}, with the methods that the peer calls. */
+/**
+ * Implements {@link Subscription}. It is receiving, then ended, when its buffer can still be read. `return`, an abort
+ * or an overflow error also discards the buffer. An error is thrown by exactly one call of `next`.
+ *
+ * §Specification: docs/internals/protocol/Handler.md, "order".
+ */
 export class LiveSubscription implements Subscription, TopicReader {
   readonly filter: TopicFilter;
   readonly request: SubscriptionRequest;
@@ -145,7 +152,7 @@ export class LiveSubscription implements Subscription, TopicReader {
   /** The buffer was cleared. After that, no `overflow` error is reported. */
   #isOver = false;
 
-  /** Begins with the messages of `past`. Its routes give it later ones until it has ended. */
+  /** First replays the batches in `replay`, and then receives new messages from the index until it ends. */
   constructor(request: SubscriptionRequest, past: readonly Batch[], sources: SubscriptionSources) {
     this.request = request;
     this.#sources = sources;
@@ -174,7 +181,9 @@ export class LiveSubscription implements Subscription, TopicReader {
     return this.#buffer.lost;
   }
 
-  /** The messages that a loop has yet to finish, up to the last direct one, whose sender has an acknowledgement. */
+  /**
+   * Unfinished messages up to the last direct one. A drain waits for these, because their senders were acknowledged.
+   */
   get directBacklog(): number {
     const inBody = this.#readers.length === 0 ? 1 : 0;
     return this.#isIterated ? this.#buffer.directBacklog(inBody) : 0;
@@ -318,7 +327,7 @@ export class LiveSubscription implements Subscription, TopicReader {
 
 const done: IteratorReturnResult<undefined> = { done: true, value: undefined };
 
-/** Makes a subscription one of the {@link onlookers}, in the turn in which it has begun. */
+/** Adds a subscription to {@link adminReaders}. Call it in the same turn that created the subscription. */
 export function markOnlooker(subscription: object): void {
   onlookers.add(subscription);
   if (subscription instanceof LiveSubscription) subscription.request.interest.markApproximate();

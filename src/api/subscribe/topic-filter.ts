@@ -22,7 +22,7 @@ export class TopicFilter {
   readonly topics = new Set<string>();
   readonly prefixes = new Set<string>();
   readonly globs = new Set<string>();
-  /** Whether {@link interests} stand for no other topics than the filter. */
+  /** Whether {@link interests} match exactly the filter's topics, and not a superset. */
   readonly isExact: boolean;
   readonly #prefixLengths: readonly number[];
   /** Made on demand: only messages from history are compared here, and new ones in `Routes`. */
@@ -41,7 +41,7 @@ export class TopicFilter {
     this.#prefixLengths = [...new Set(Array.from(this.prefixes, ({ length }) => length))];
   }
 
-  /** As the core names them: a prefix ends with `*`. They may stand for more topics than the filter. */
+  /** The filter in the core's syntax, which has only exact topics and `prefix*`. A glob is widened to its prefix. */
   get interests(): string[] {
     const prefixes = new Set([...this.prefixes, ...Array.from(this.globs, globPrefix)]);
     return [...this.topics, ...Array.from(prefixes, (prefix) => `${prefix}*`)];

@@ -1,4 +1,4 @@
-/** Finds out what peers do with topics: from the table of topics, and by a question where that does not say enough. */
+/** Finds out how peers use topics: from the topic table, or by asking them where the table is not precise enough. */
 
 import { topicRoles } from "../../core/model/message.js";
 import { approximate, type TopicSet } from "../../core/topics/topic-set.js";
@@ -45,7 +45,7 @@ export type TopicsResult = Survey<true>;
 
 const surveyTimeoutMs = 1_000;
 
-/** Those of the peers that have the abilities. `peers` is read when the table is up to date. */
+/** Implements `Peer.findPeers`. `peers` is called once the topic table is up to date. */
 export async function findPeers(
   { schedule, requests, server }: PeerInbox,
   peers: () => NativePeerState[],
@@ -60,7 +60,7 @@ export async function findPeers(
     const polled = schedule.resuming(resolve);
     schedule.runner.call((_core, now) => table.poll(now, "read", () => polled()));
     return [
-      // The other half is for the peers that must be asked.
+      // The poll gets half of the timeout, to leave time for the peers that must be asked directly.
       schedule.after(timeoutMs / 2, () => table.knowsPeers && resolve()),
       schedule.after(timeoutMs, resolve),
     ];
@@ -92,7 +92,7 @@ export async function findPeers(
   return [...verdicts].flatMap(([peer, verdict]) => (verdict === "yes" || verdict === "likely" ? [peer] : []));
 }
 
-/** Those of the peers that the table does not rule out as responders. */
+/** The peers that the topic table does not rule out as responders. */
 export function mayAnswer({ schedule, server }: PeerInbox, peers: NativePeerState[], topic: string): NativePeerState[] {
   checkTopic(topic);
   const table = schedule.runner.call(({ topics }) => topics);
@@ -118,7 +118,7 @@ function verdictOf(topics: TopicSet | undefined, abilities: Abilities): Verdict 
   return verdict;
 }
 
-/** The topics of each peer with their counters. These change with every message, so they are asked for. */
+/** Implements `Peer.topics`. The counters change with every message, so they are requested instead of gossiped. */
 export async function topicsOf(
   requests: Requests,
   peers: NativePeerState[],
@@ -135,7 +135,7 @@ export async function topicsOf(
   return Object.defineProperty(survey, "missing", { value: missing });
 }
 
-/** Peers before 0.5 do not report them. */
+/** Fills in the job counters, which peers before 0.5 do not report. */
 function withJobOutcomes(state: object): unknown {
   return { completedJobs: 0, failedJobs: 0, ...state };
 }

@@ -18,10 +18,10 @@ export interface TopicState extends Added<JobOutcomes> {
   readonly publishedBytes: number;
   /** Total of its calls of `ask`, `request` and `dispatch`. */
   readonly requested: number;
-  /** Total of questions and jobs that its handlers have finished, and of those that ended in an error. */
+  /** Total of requests and jobs that its handlers have finished, and of those that ended in an error. */
   readonly handled: number;
   readonly failed: number;
-  /** Questions and jobs that its handlers work on now. */
+  /** Requests and jobs that its handlers are running now. */
   readonly running: number;
   /** Its own jobs that wait for a worker. */
   readonly waitingJobs: number;
@@ -37,7 +37,7 @@ export interface TopicState extends Added<JobOutcomes> {
 
 type Counts = { -readonly [Name in keyof TopicState]-?: TopicState[Name] };
 
-/** Limit for the topics with totals, and for those in a list. There may be a topic for each user. */
+/** Maximum number of topics that are counted or listed. An application may use a topic per user. */
 const topicsMax = 1_000;
 
 /** The totals of one peer, by topic. */

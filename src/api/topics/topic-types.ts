@@ -6,7 +6,7 @@ import type { Json } from "../messages/payload.js";
 
 declare const exchange: unique symbol;
 
-/** In a list of topics: a topic for questions or jobs, with the types of the question and of its answer. */
+/** In a list of topics: a topic for requests or jobs, with the types of the request and of its answer. */
 export interface Exchange<Asked, Answered = undefined> {
   readonly [exchange]: readonly [Asked, Answered];
 }
@@ -18,7 +18,7 @@ export type AnyTopics = any;
 /** The names in a list of topics. */
 export type TopicOf<Topics> = keyof Topics & string;
 
-/** The value of a message, question or job on a topic. */
+/** The value of a message, request or job on a topic. */
 export type ValueOf<Entry> = unknown extends Entry
   ? unknown
   : [Entry] extends [Exchange<infer Asked, unknown>]

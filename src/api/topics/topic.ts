@@ -10,7 +10,7 @@ const halfPair = /\p{Surrogate}/u;
 /**
  * Checks that a topic can be sent. Names and keys of maps have the same rules.
  *
- * @throws HearsayError `bad-topic` unless it is a text of 1 to 255 bytes of UTF-8. Half a surrogate pair is refused,
+ * @throws HearsayError `bad-topic` unless it is a string of 1 to 255 bytes of UTF-8. Half a surrogate pair is refused,
  *   too: it would arrive as another topic
  */
 export function checkTopic(topic: string, what: "topic" | "key" | "name" = "topic"): void {

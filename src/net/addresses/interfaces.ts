@@ -11,7 +11,7 @@ export function knownInterfaces(): Interfaces | undefined {
   try {
     lastKnown = networkInterfaces();
   } catch {
-    // A failure does not mean that an address is gone.
+    // Keep the last list, because a failure to read it does not mean that an address is gone.
   }
   return lastKnown;
 }

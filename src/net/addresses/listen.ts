@@ -33,7 +33,7 @@ async function listenOn(server: Server, host: string | undefined, port: number):
     server.listen({ port, ...(host === undefined ? {} : { host }), backlog: 1_024, exclusive: true });
     await once(server, "listening");
   } catch (error) {
-    // These two are about the arguments.
+    // These mean invalid arguments, not a failure to listen, so they are passed on unchanged.
     if (error instanceof RangeError || error instanceof TypeError) throw error;
     throw ListenError.from(error as Error, host, port);
   }

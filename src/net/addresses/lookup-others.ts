@@ -26,7 +26,7 @@ export function lookupOthers(
     if (others.length === 0) {
       throw Object.assign(new Error(`${name} resolves only to this process`), { code: "ENOTFOUND" });
     }
-    // Outside of the lookup's promise, which would report an error of the core as a failed dial.
+    // Call back outside of the lookup's promise, or an exception in the core would be reported as a failed dial.
     if (others.length > 1) queueMicrotask(() => found(others.map(({ address }) => address)));
     return others;
   });

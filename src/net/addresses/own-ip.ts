@@ -15,9 +15,9 @@ import { netDenial } from "../platform/permissions.js";
 import { isBridgeIp, isEverywhere, isLocalIp, likelyIp } from "./socket-address.js";
 
 const discardPort = 9;
-/** A move must be known before the neighbors suspect this peer, which takes them two seconds or more. */
+/** An IP change must be noticed before the neighbors suspect this peer, which takes them at least two seconds. */
 const lookMs = 500;
-/** Without a route to watch, only the list of interfaces is read, at every so many looks. */
+/** Without a route to watch, the IP is guessed again from the interface list once in this many polls. */
 const guessEvery = 10;
 
 /** The two ends of a connection. */
@@ -26,13 +26,18 @@ export interface Ends {
   readonly remoteAddress?: string | undefined;
 }
 
-/** Follows the IP of one peer. */
+/**
+ * Tracks one peer's IP. It starts as a guess, and then follows the route to a reference machine. If both that route and
+ * the IP disappear, the next connection provides a new reference.
+ *
+ * Specification: docs/internals/protocol/connections.md, "Address changes".
+ */
 export class OwnIp {
   #ip: string;
   readonly #isIPv4Only: boolean;
   readonly #moved: (ip: string, before: string) => void;
   readonly #timer: NodeJS.Timeout;
-  /** The machine whose route counts. Undefined while the IP is a guess. */
+  /** The remote IP whose route is watched. Undefined while the local IP is a guess. */
   #reference: string | undefined;
   #hasRoute = false;
   /** Whether a connection has had this IP. */
@@ -54,7 +59,7 @@ export class OwnIp {
     const [local, remote] = [canonicalIp(localAddress), canonicalIp(remoteAddress)];
     if (local === undefined || remote === undefined || !this.#isOfUse(local)) return;
     if (local !== this.#ip && (this.#hasRoute || isBridgeIp(local))) return;
-    // A connection within this machine only shows which of its IPs somebody has named. That beats only a guess.
+    // A connection within this machine says nothing about routes, so it may only replace a guess that was never used.
     if (local === remote && local !== this.#ip && this.#isUsed) return;
     if (local !== remote && !this.#hasRoute) {
       this.#reference = remote;
@@ -76,7 +81,7 @@ export class OwnIp {
       void routeTo(reference).then((local) => {
         if (reference !== this.#reference) return;
         const isKnown = local !== undefined && this.#isOfUse(local);
-        // Without an answer, the next connection decides once the IP is gone.
+        // If the route is unknown, keep the IP while an interface has it. After that, the next connection decides.
         this.#hasRoute = isKnown || isLocalIp(this.#ip) || knownInterfaces() === undefined;
         this.#isUsed &&= this.#hasRoute;
         if (isKnown) this.#take(local);

@@ -8,7 +8,7 @@ import { type LookupAddress, type LookupOptions, lookup } from "node:dns";
 import type { LookupFunction } from "node:net";
 import { netDenial } from "../platform/permissions.js";
 
-/** For all peers of the process, as they share those threads. No answer is kept: the next dial asks again. */
+/** Pending lookups, shared by all peers in the process. Results are not cached, so the next dial resolves again. */
 const underWay = new Map<string, Promise<readonly LookupAddress[]>>();
 
 /** All addresses of a name. Rejects with the resolver's error. */

@@ -40,7 +40,7 @@ export function isBridgeIp(ip: string, interfaces = knownInterfaces() ?? {}): bo
   );
 }
 
-/** Whether a program that listens at this host has all IPs of the machine. */
+/** Whether listening on this host binds all interfaces. */
 export function isEverywhere(host: string | undefined): boolean {
   return host === undefined || ["0.0.0.0", "::", undefined].includes(canonicalIp(host));
 }
@@ -92,7 +92,7 @@ export function localAddressFor(ip: string, localIp: string | undefined): { read
   return { localAddress: localIp };
 }
 
-/** The address that a program tells others, if it listens at this host and port. */
+/** The default advertised address for a listen host and port. */
 export function ownAddress(host: string | undefined, port: number): Address {
   const bound = host === undefined ? undefined : joinAddress(host, port);
   if (bound !== undefined && !isWildcard(bound)) return bound;

@@ -1,6 +1,6 @@
 /**
- * A connection of the classic protocol, whose texts have no frames. A text that may be complete counts as complete
- * after a short silence, or at once if the sender ends its side, as Hearsay does.
+ * A connection of the classic protocol, whose messages have no framing. Input that could be a complete message is taken
+ * as one after a short silence, or at once if the sender half-closes, as Hearsay does.
  */
 import type { Socket } from "node:net";
 import type { ClassicMessage } from "../../core/classic.js";
@@ -9,18 +9,24 @@ import { type Address, isWildcard, splitAddress, withIp } from "../../core/model
 import { answerTo, ClassicReader, type ClassicReading, encodeClassic } from "../../wire/classic.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
 
-/** A connection with more unsent bytes than this does not read at all. */
+/** With more unsent bytes than this, the other side is evidently not reading, and the connection is reset. */
 const maxUnreadBytes = 262_144;
 
 /** Receives the events of a classic connection. */
 export interface ClassicOwner extends ConnectionOwner {
-  /** The text so far may be complete. Call {@link ClassicConnection.quiet} if nothing more arrives for a moment. */
+  /**
+   * The input so far may be a complete message. Call {@link ClassicConnection.onSilence} if nothing follows shortly.
+   */
   settling(connection: ClassicConnection): void;
   /** Cancels the wait that {@link settling} started. */
   settled(connection: ClassicConnection): void;
 }
 
-/** A connection of the classic dialect. */
+/**
+ * A short-lived classic connection. An inbound one reads requests, and an outbound one the reply to what it has sent.
+ *
+ * See docs/internals/classic.md.
+ */
 export class ClassicConnection extends Connection {
   readonly dialect = "classic";
   readonly #owner: ClassicOwner;
@@ -41,7 +47,7 @@ export class ClassicConnection extends Connection {
     if (this.isKnown && this.#reader.waiting) this.#owner.settling(this);
   }
 
-  /** Nothing has arrived for a moment: a text that may be complete now counts as complete. */
+  /** Nothing has arrived for a moment, so the buffered input is taken as a complete message. */
   quiet(): void {
     if (this.#reader !== undefined) this.#read(this.#reader.quiet());
   }

@@ -34,7 +34,14 @@ export interface ConnectionOwner {
   turned(turned: Turned): void;
 }
 
-/** One socket, and the link that it carries. */
+/**
+ * One socket, and the link that it carries.
+ *
+ * It starts *attached* to its link, and is *detached* when the core closes the link or is told that it is down.
+ * Messages flow only while it is attached and not aborted. Independently of that, fault injection can *block* it.
+ *
+ * Specification: docs/internals/protocol/connections.md.
+ */
 export abstract class Connection {
   readonly remote: Address;
   /** Whether the other side has dialed. */
@@ -127,7 +134,7 @@ export abstract class Connection {
     this.#isAttached = true;
   }
 
-  /** Reads bytes that have arrived. Nobody may change these bytes any more. */
+  /** Handles received bytes. Decoded messages may refer to them, so the caller must not reuse the buffer. */
   abstract take(bytes: Uint8Array): void;
 
   /** Sends a message. Ignored when the link is broken, or this side has ended it. */
@@ -139,7 +146,7 @@ export abstract class Connection {
   /** Sends what is waiting, and closes. Ignores everything that still arrives. */
   abstract close(): void;
 
-  /** Called when the time of the connection is over. */
+  /** Closes the connection because its deadline has passed. */
   abstract expire(): void;
 
   protected abstract remoteEnded(): void;
@@ -187,7 +194,7 @@ export abstract class Connection {
     this.#tell();
   }
 
-  /** Breaks the link while the core handles an input. */
+  /** Destroys the socket without calling the core, so it is safe during a core input. */
   protected doom(reason: DownReason): void {
     this.#failure = reason;
     this.#isAborted = true;

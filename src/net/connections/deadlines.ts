@@ -1,6 +1,6 @@
 /**
- * Deadlines of things that all get the same time span. The first to start is the first to end, so the next deadline is
- * always that of the oldest entry. This needs no heap, and no timer for each thing.
+ * Deadlines of items that all have the same timeout. They expire in insertion order, so this needs neither a heap nor a
+ * timer per item.
  */
 export class Deadlines<Thing> {
   readonly #spanMs: number;
@@ -16,18 +16,18 @@ export class Deadlines<Thing> {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Gives a thing its whole time span from now on, even if it had some left. */
+  /** Starts or restarts an item's timeout. */
   start(thing: Thing, now: number): void {
     this.#endsAt.delete(thing);
     this.#endsAt.set(thing, now + this.#spanMs);
   }
 
-  /** Cancels the deadline of a thing, if it has one. */
+  /** Cancels an item's deadline, if it has one. */
   stop(thing: Thing): void {
     this.#endsAt.delete(thing);
   }
 
-  /** Returns the things whose time is over, and forgets them. */
+  /** Removes and returns the items that have timed out. */
   takeDue(now: number): Thing[] {
     const due: Thing[] = [];
     for (const [thing, endsAt] of this.#endsAt) {

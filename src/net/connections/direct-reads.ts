@@ -4,7 +4,9 @@
  */
 import type { Socket } from "node:net";
 
-/** Like a listener for `data`. That event still brings the bytes that come during a pause, and so keeps their order. */
+/**
+ * Like a `data` listener. Bytes that arrive while the socket is paused still go through the stream, to stay in order.
+ */
 export function onBytes(socket: Socket, take: (bytes: Uint8Array) => void): void {
   const push = socket.push.bind(socket);
   socket.on("data", take);

@@ -4,7 +4,11 @@ import type { Message } from "../../core/model/message.js";
 import { fragmentCode, fragmentMaxBytes } from "../../wire/native/fragments.js";
 import { FrameWriter } from "../../wire/native.js";
 
-/** The fragments of one connection. */
+/**
+ * Fragments one frame at a time for a connection, and matches acknowledgements to fragments in FIFO order.
+ *
+ * Specification: docs/internals/protocol/connections.md, "Fragmentation".
+ */
 export class Fragmenter {
   readonly #writer: FrameWriter;
   readonly #encoder = new FrameWriter();
@@ -27,7 +31,7 @@ export class Fragmenter {
     }
   }
 
-  /** Writes an empty fragment. */
+  /** Writes an empty fragment, which the other side acknowledges like any other. */
   requestAck(): void {
     this.#writer.addRaw(fragmentCode);
     this.#unacked.push(true);
@@ -43,7 +47,7 @@ export class Fragmenter {
     this.#encoder.add(message);
     this.#frameBytes = this.#encoder.bytes;
     this.#pieces = this.#encoder.take();
-    // Never released: its memory is left to the garbage collector, which knows when the last fragment is sent.
+    // Fragments point into the batch, so its memory must not be recycled. It is never released, only garbage collected.
     if ("batch" in message) message.batch.hold?.();
   }
 

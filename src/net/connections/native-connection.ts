@@ -22,12 +22,18 @@ import { Fragmenter } from "./fragmenter.js";
 /** With this many bytes, messages are written at once, so that the kernel can begin to send. */
 const flushAtBytes = 131_072;
 
-/** A read of this size may have dozens of signatures to check. A read or write of this size may fill a window. */
+/**
+ * Reads and writes from this size on are *bulk*: they can hold dozens of signatures to verify, or fill a send window.
+ */
 const bulkBytes = 4_096;
-/** A fast link brings {@link progressBytes} many times in a millisecond, and the core needs no input for each. */
+/**
+ * Rate limit for progress reports to the core. A fast link receives {@link progressBytes} many times per millisecond.
+ */
 const progressPauseMs = 10;
 
-/** A link carries a stream after this many writes in a row, each within this time, and no batch in the other direction. */
+/**
+ * After this many writes less than `streamPauseMaxMs` apart, with no batch received, batches are coalesced as a stream.
+ */
 const streamWritesMin = 8;
 const streamPauseMaxMs = 2;
 
@@ -66,7 +72,15 @@ export interface NativeOwner extends ConnectionOwner {
   lingers(connection: NativeConnection): void;
 }
 
-/** A connection of the native protocol. */
+/**
+ * Encodes and decodes the frames of one link.
+ *
+ * With TLS, nothing reaches the core until the first message, a hello, has proven the sender's id. Unsent bytes are
+ * bounded: the link becomes congested at `queueMaxBytes`, and is reset at `queueHardMaxBytes`. The public fields are
+ * for `WriteCoalescing`, which holds a read-only view.
+ *
+ * Specification: docs/internals/protocol/README.md, "Framing".
+ */
 export class NativeConnection extends Connection {
   readonly dialect = "native";
   readonly #owner: NativeOwner;
@@ -74,7 +88,9 @@ export class NativeConnection extends Connection {
   readonly #reader: NativeReader;
   readonly #writer = new FrameWriter();
   #fragmenter: Fragmenter | undefined;
-  /** What the last read has brought: a fragment, any ack for one, and the acks that the core awaits. */
+  /**
+   * Whether the last read contained a fragment to acknowledge. The next two fields record the acks that it contained.
+   */
   #owesAck = false;
   #hasReadAck = false;
   #acks: (AckTiming | undefined)[] = [];
@@ -99,7 +115,9 @@ export class NativeConnection extends Connection {
   #reportedAt = Number.NEGATIVE_INFINITY;
   /** Whether a message waits to be written that must not be delayed. */
   isAwaited = false;
-  /** Whether the last write had batches of a publish loop, or more than one per millisecond, as only a loop makes. */
+  /**
+   * Whether the last write came from a publish loop: one was detected, or it had more than one batch per millisecond.
+   */
   isInLoop = false;
   /** Time of the last write, by `performance.now()`. */
   writtenAt = Number.NEGATIVE_INFINITY;
@@ -170,7 +188,7 @@ export class NativeConnection extends Connection {
       this.#isReadingBulk = isBulk;
       this.#owner.received(this, messages);
       this.#isReadingBulk = false;
-      // Straight batches need no check, and their receipts must not wait: the publisher would blame its uplink.
+      // Don't throttle direct fan-out. It needs no signature checks, and late acks would look like a slow uplink.
       if (isBulk && !messages.some(isStraight)) this.#owner.reads.handled(this, begunAt);
     }
     this.#unreportedBytes += bytes.length;
@@ -240,7 +258,7 @@ export class NativeConnection extends Connection {
       this.#held.push(message.batch);
     }
     if (message.type === "straight") {
-      // A single new batch goes before the publisher's own work. So does any whose receipt the publisher waits for.
+      // For latency, write at once if this is an isolated new batch, or if the publisher awaits its acknowledgement.
       const { inputAt } = this.#owner;
       const isSingle = message.ageMs === 0 && inputAt - this.#batchAt >= streamPauseMaxMs;
       if (message.ageMs === 0) this.#batchAt = inputAt;
@@ -252,7 +270,7 @@ export class NativeConnection extends Connection {
     }
     const isAwaited = !this.isAwaited && this.#isUrgent(message);
     if (isAwaited) this.isAwaited = true;
-    // Such a message does not wait, even if the connection waits for its next write.
+    // Register an urgent message even if a flush is already due, so that it skips the coalescing delay.
     if (isAwaited || !this.#isFlushDue) this.#owner.writes.add(this);
     this.#isFlushDue = true;
     if (writer.bytes >= flushAtBytes) this.#write();
@@ -272,7 +290,8 @@ export class NativeConnection extends Connection {
       if (!(error instanceof RangeError)) throw error;
       this.#owner.turned({ remote: this.remote, why: "unwritable", error });
     }
-    // A fragment that shared a TLS record with the next one would be acknowledged only with that.
+    // Write each fragment separately. If two shared a TLS record, the first could not be acknowledged before the
+    // second.
     this.#write();
   }
 
@@ -289,11 +308,11 @@ export class NativeConnection extends Connection {
     return this.#fragmenter;
   }
 
-  /** Whether somebody probably waits for a message. The batches of a stream share writes, as they do at a broker. */
+  /** Whether a message should skip write coalescing, because somebody is probably waiting for it. */
   #isUrgent({ type }: AnyMessage): boolean {
-    // The sender's window waits for these. If they waited for a timer, a busy process would stall before it fires.
+    // These acks reopen the sender's window. A busy process could stall before the coalescing timer fires.
     if (type === "timed-receipt" || (type === "receipt" && this.#isReadingBulk)) return true;
-    // A second write in a row is mostly the last one, and waiting would only add a timer and its wake-up.
+    // Don't delay the second write in a row: it is usually the last, so waiting would only cost a timer.
     if (type !== "straight") return this.#streamWrites === 0 || type === "direct" || type === "straight-receipt";
     // After `unref`, the process may end before a later write.
     return this.#streamWrites < streamWritesMin || this.isUnref;
@@ -332,7 +351,7 @@ export class NativeConnection extends Connection {
   }
 
   protected remoteEnded(): void {
-    // An incomplete frame at the end is no offence: the other side was probably killed.
+    // A truncated last frame is not reported as a protocol error, because the other side was probably killed.
     if (this.isKnown) this.#owner.ended(this);
   }
 

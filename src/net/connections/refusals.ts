@@ -11,7 +11,7 @@ import type { ClassicRefusal, NativeRefusal } from "../../wire/refusals.js";
 /** Reasons that have nothing to do with trust. */
 export const nuisances = {
   "too-many-connections": "too many connections are open",
-  /** They have not shown what they speak, or who they are. The oldest is closed. */
+  /** Too many sockets have not yet revealed their protocol or identity, so the oldest is closed. */
   "too-many-silent": "too many connections have sent nothing yet",
   "not-spoken": "it speaks a protocol that is turned off here",
   "took-too-long": "it sent no complete message in time",

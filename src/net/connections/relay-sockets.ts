@@ -1,8 +1,8 @@
 /**
- * Connects two peers that can't dial each other, through a third: see `core/nat/reverse-dials.ts`.
+ * Connects two peers that can't dial each other through a third, the relay.
  *
- * Both dial the relay, and send the name of their meeting. The relay joins the two sockets. From then on it only copies
- * bytes, and the two peers treat the result like any connection, with TLS of their own.
+ * Both dial the relay and send the same name, which identifies their *meeting*. The relay pairs the two sockets, and
+ * from then on only copies bytes. The peers treat the result like any connection, with end-to-end TLS.
  */
 
 import { connect, type Socket, type TcpNetConnectOpts } from "node:net";
@@ -14,25 +14,34 @@ const waitMs = 3_000;
 /** Limit for the sockets that wait, and for the meetings that were announced. Beyond it, the oldest goes. */
 const waitingMax = 256;
 
-/** One side of a meeting at this relay. */
+/** A socket at this relay that is waiting for its counterpart. */
 interface Guest {
   readonly socket: Socket;
   readonly timer: NodeJS.Timeout;
-  /** Undefined until all of it has come. */
+  /** The meeting's name. Undefined until the whole preamble has arrived. */
   name: string | undefined;
 }
 
-/** The meetings of one driver: those that it hosts, and those that it goes to. */
+/**
+ * The sockets of relayed connections, both as the relay and as an endpoint that is still connecting.
+ *
+ * At the relay, a socket sends its preamble, waits, and is then paired or times out. Two sockets are paired only if a
+ * member has announced their meeting, and each announcement is used once.
+ *
+ * Specification: docs/internals/protocol/connections.md, "Relayed connections".
+ */
 export class Meetings {
   readonly #sockets = new Set<Socket>();
   /** Oldest first. */
   readonly #guests = new Set<Guest>();
-  /** Meetings that a member has asked for, on a link that proves who it is. Strangers get no others. */
+  /**
+   * Meetings that members have requested over established links. Only these are paired, so this is not an open relay.
+   */
   readonly #announced = new Set<string>();
   readonly #joined = new Map<Socket, Socket>();
   #isUnref = false;
 
-  /** Sockets that are no connection of the driver. */
+  /** Number of sockets held here, which are not in the driver's connection table. */
   get size(): number {
     return this.#sockets.size;
   }
@@ -69,7 +78,7 @@ export class Meetings {
   }
 
   /**
-   * Goes to a meeting at a relay.
+   * Connects to a relay as one endpoint of a meeting.
    *
    * @param speaksFirst - whether this side begins the connection. The other side waits for its first bytes
    * @param done - gets the socket, which the caller then owns, or the error
@@ -103,7 +112,7 @@ export class Meetings {
     });
   }
 
-  /** Stops or continues the copying, as if the process did. */
+  /** Pauses or resumes relaying, to simulate a frozen process. */
   setFrozen(isFrozen: boolean): void {
     for (const [from, to] of this.#joined) isFrozen ? from.unpipe(to) : from.pipe(to);
   }

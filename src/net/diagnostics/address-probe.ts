@@ -20,7 +20,7 @@ import { authorityName } from "../security/secret.js";
 import type { Proof, Security } from "../security/security.js";
 import { lookupAll, sharedLookup } from "../addresses/shared-lookup.js";
 
-/** How to introduce oneself. */
+/** How the probe connects and identifies itself. */
 export interface ProbeOptions {
   readonly network: string;
   /** Default: plain text. */
@@ -33,7 +33,7 @@ export interface ProbeOptions {
 export type Probed =
   /** A peer or seed, of any network. `localIp`: this machine's IP on the route to it. */
   | { readonly type: "hello"; readonly hello: Hello; readonly localIp: string }
-  /** The dial failed, with an error code of the system. `ETIMEDOUT` also after the time limit. */
+  /** The dial failed with this system error code. `ETIMEDOUT` also stands for the probe's own timeout. */
   | { readonly type: "dial-failed"; readonly code: string }
   /** It accepts the connection, and then: says nothing; closes before this side has spoken; closes after that. */
   | { readonly type: "mute" | "closes-at-once" | "closes-after-hello" }
@@ -44,17 +44,17 @@ export type Probed =
   | { readonly type: "plain" }
   /** It does not accept this side's secret or certificate, or the lack of one. */
   | { readonly type: "refuses-us" }
-  /** This side does not accept its certificate. `mark` is that of its secret, if it uses one. */
+  /** This side does not accept its certificate. `mark` is the fingerprint of its secret, if it uses one. */
   | { readonly type: "untrusted"; readonly mark: string | undefined; readonly issuer: string; readonly reason: string };
 
-/** The end of one connection. The reason for `closed` and `tls-failed` takes another one. */
+/** The outcome of one connection. `closed` and `tls-failed` are ambiguous, and need another connection to diagnose. */
 type Attempt =
   | Probed
   | { readonly type: "closed" }
   | { readonly type: "tls-failed"; readonly reason: string }
   | { readonly type: "report"; readonly outcome: DialOutcome };
 
-/** Time that a proxy gets to find that nothing is behind it. Peers and seeds wait longer for a first byte. */
+/** How long to stay silent to detect a proxy without a backend, which closes by itself. Peers and seeds wait longer. */
 const listenMs = 1_500;
 /** Time that a peer may take for a dial on request. */
 const reportMs = 3_000;
@@ -79,7 +79,7 @@ export async function probeAddress(address: Address, options: ProbeOptions): Pro
   const first = await attempt(address, options.timeoutMs, (socket, end) => greet(socket, options, end));
   if (first.type !== "closed" && first.type !== "tls-failed") return first as Probed;
   if (first.type === "tls-failed") {
-    // Says no more than an empty hello in plain text: the network's name is only for those who have the secret.
+    // Retry in plaintext, but with a dummy network name, because the real one is only for those who have the secret.
     const plain = { ...options, network: "?", security: undefined };
     const second = await attempt(address, options.timeoutMs, (socket, end) => greet(socket, plain, end));
     if (second.type === "hello") return { type: "plain" };
@@ -95,8 +95,8 @@ export async function probeAddress(address: Address, options: ProbeOptions): Pro
 }
 
 /**
- * Asks a peer to dial an address. Whatever answers there is `replaced`, because it has not the asker's id. Undefined
- * if the peer sends no report, as those of release 0.2 don't.
+ * Asks a peer to dial an address. A successful dial is reported as `replaced`, because the process there has another id
+ * than this probe. Undefined if the peer sends no report, as on release 0.2.
  */
 export async function askToDial(
   tester: Address,
@@ -124,7 +124,7 @@ function attempt(
       if (isOver) return;
       isOver = true;
       clearTimeout(timer);
-      // The other side has been told of the distrust, and closes the connection itself.
+      // An untrusted socket is closed by `endWith` instead, so that the other side still receives the reason.
       if (result.type !== "untrusted") socket.destroy();
       resolve(result);
     };

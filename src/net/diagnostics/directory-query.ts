@@ -49,9 +49,9 @@ export interface DirectoryAnswer {
 
 /** Limit of entries: as many as a seed may have registered. */
 const entriesMax = 250_000;
-/** Pause after the other side has refused to answer more questions. */
+/** Backoff after the other side has rate limited the query. */
 const busyMs = 250;
-/** Longest key that can be asked for: the longest text on the wire. */
+/** The longest key that a request can carry, which is the wire format's limit for strings. */
 const keyMaxBytes = 255;
 
 /**
@@ -67,10 +67,10 @@ export async function queryDirectory(query: DirectoryQuery): Promise<DirectoryAn
     const before = entries.length;
     const { isComplete, ...answer } = await readPages(query, Math.max(1, deadline - now()), entries);
     if (isComplete || entries.length >= entriesMax) return { ...answer, entries };
-    // The other side limits the length of a conversation. The next one continues after the last entry.
+    // The other side limits how long one connection may query it. Reconnect, and continue after the last entry.
     if (entries.length > before) continue;
     if (entries.length === 0) throw new HearsayError("timeout", `${query.address} hung up without an answer`);
-    // The other side limits its answers per second, for all askers together.
+    // No progress means that the other side's rate limit, which all clients share, is exhausted.
     await pause(busyMs, undefined, query.signal === undefined ? {} : { signal: query.signal }).catch(() => {});
   }
 }

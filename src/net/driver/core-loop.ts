@@ -98,8 +98,8 @@ export class CoreLoop<C extends Core<AnyMessage> = Core<AnyMessage>> {
   }
 
   /**
-   * The time for an input to the core. If the core's timer is due, it runs first, and may close links. After a pause,
-   * Node.js reads sockets before it runs timers. But the core must know of the pause before it judges old messages.
+   * Returns the time for an input, after running the timer if it is overdue, which may close links. After a stall,
+   * Node.js reads sockets before it runs timers, but the core must learn of the stall before it handles stale messages.
    */
   inputTime(wake: () => void = this.#wake): number {
     this.inputAt = now();
@@ -132,14 +132,17 @@ export class CoreLoop<C extends Core<AnyMessage> = Core<AnyMessage>> {
     this.#setTimer();
   }
 
-  /** Calls `flush` after the code that runs now. */
+  /** Calls {@link flush} in a microtask, so that consecutive inputs share one write. */
   flushSoon(): void {
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
     void Promise.resolve().then(this.#flushScheduled);
   }
 
-  /** Sets the timer after all microtasks. A prompt answer carries the ack of its question, which then needs no timer. */
+  /**
+   * Sets the timer after all microtasks. A prompt reply acknowledges its request, and saves the timer for a delayed
+   * ack.
+   */
   deferTimer(): void {
     if (this.#isTimerDeferred) return;
     this.#isTimerDeferred = true;
@@ -189,7 +192,7 @@ export class CoreLoop<C extends Core<AnyMessage> = Core<AnyMessage>> {
     const next = Math.min(this.core.nextWake, this.#deadlineAt);
     if (next >= this.timerAt || this.#isTimerDeferred || this.isStopped || this.#sources.faults.isFrozen) return;
     const at = now();
-    // Node.js keeps the list of a cleared timer unless that was referenced, and would wake up for the empty list.
+    // Node.js frees a cleared timer's internal list only if the timer is referenced, and would otherwise still wake up.
     clearTimeout(this.#timer?.ref());
     this.timerAt = next;
     this.#timerSetAt = at;
@@ -198,7 +201,9 @@ export class CoreLoop<C extends Core<AnyMessage> = Core<AnyMessage>> {
     this.#timer = isolatedTimeout(this.#wake, Math.min(delayMs, 2_000_000_000));
   }
 
-  /** It needs no timer of its own, because the core wakes several times before it gives up on a silent peer. */
+  /**
+   * Reports partial TLS records as progress. This needs no timer: the core wakes several times before it drops a link.
+   */
   #pollRecords(at: number): void {
     this.#polledAt = at;
     for (const connection of this.#sources.table.byLink.values()) {

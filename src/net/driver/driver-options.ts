@@ -15,6 +15,6 @@ export interface DriverOptions {
   readonly connectionsMax?: number;
   /** Longest life of a classic connection, and longest time for a dial. */
   readonly connectionLifeMs?: number;
-  /** A classic text that may be complete counts as complete after this time of silence. */
+  /** Classic input that could be a complete message is taken as one after this much silence. */
   readonly settleMs?: number;
 }

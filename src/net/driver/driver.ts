@@ -293,7 +293,9 @@ export class Driver<C extends Core<AnyMessage>, Event> {
     };
   }
 
-  /** Connections from the old IP are dead, and TCP would need minutes to say so. */
+  /**
+   * Reports the new address, and drops the connections from the old IP. TCP would take minutes to notice they are dead.
+   */
   #onIpChanged(ip: string, before: string): void {
     const stale = [...this.#table.byLink.values()].filter(({ localIp }) => localIp === before);
     this.#loop.call((core, at) => core.moved?.(at, joinAddress(ip, this.port)!));
@@ -303,7 +305,10 @@ export class Driver<C extends Core<AnyMessage>, Event> {
     }
   }
 
-  /** Neighbors say goodbye first. If a link just ended, both sides would check whether the other one is dead. */
+  /**
+   * Replaces a link whose credentials are no longer accepted. The core closes it gracefully if it can, because an
+   * abrupt close would make both sides suspect a crash.
+   */
   #renew(connection: Connection, isLate: boolean): void {
     if (this.faults.isFrozen) return;
     if (isLate || this.#loop.core.renew?.(this.#loop.inputTime(), connection.link) !== true) {

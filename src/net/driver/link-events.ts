@@ -91,14 +91,15 @@ export class LinkEvents implements ClassicOwner, NativeOwner {
     if (this.#loop.isStopped) return;
     const core = this.#loop.core;
     const { link } = from;
-    // What an overdue timer sends shares its writes with the replies to these messages.
+    // Run overdue timers without flushing, so that their output shares a write with the replies to these messages.
     const at = this.#loop.inputTime(this.#loop.runTimers);
     for (let i = 0; i < messages.length && from.isOpen; i++) core.receive(at, link, messages[i]!);
     const last = messages[messages.length - 1];
     if (last?.type === "direct" && last.kind === "question" && core.nextWake < this.#loop.timerAt)
       this.#loop.deferTimer();
     if (last?.type === "straight-receipt") this.publishLoop.acked();
-    // Waiting subscribers go first: a receipt can wait for them, but a relayed batch must not.
+    // A fan-out batch only causes an acknowledgement, so subscribers run first. Other output, such as a forwarded
+    // batch, is written at once.
     if (this.writes.hasNew && last?.type === "straight") this.#loop.flushSoon();
     else this.#loop.flush();
   }

@@ -81,7 +81,7 @@ export class SocketAcceptor implements DetectionOwner, TlsAcceptorOwner {
       else if (this.#detection === undefined) this.#establish(socket, remote, "classic");
       else {
         this.#detection.add(socket, remote, now());
-        // A socket from a meeting is paused.
+        // A relayed socket is handed over paused.
         socket.resume();
         this.#loop.onDeadlineStarted();
       }

@@ -121,7 +121,8 @@ export class SocketDialer {
     );
     const to = { host: ip, port, lookup, ...localAddressFor(ip, this.#context.options.localIp) };
     const isCut = relayed === undefined && this.#context.faults.isCut(port);
-    // TLS dials by itself. If the path is cut, it gets a socket that dials later.
+    // `tls.connect` normally creates the socket and dials at once. On a cut path, give it one that dials after the
+    // repair.
     const isOwnSocket = security === undefined || isCut;
     const plain = relayed ?? (isOwnSocket ? new Socket({ allowHalfOpen: true }).setNoDelay(true) : undefined);
     const socket = security?.dial(plain === undefined ? to : { socket: plain }) ?? plain!;
@@ -136,7 +137,8 @@ export class SocketDialer {
     }
     if (isCut) connection.block(() => (connection.isKnown ? plain!.connect(to) : socket.destroy()));
     else if (relayed === undefined) plain?.connect(to);
-    // Not earlier: before it dials, a socket has no handle, and `unref` would only work after the connection is made.
+    // This must follow `connect`. Before it the socket has no handle, and `unref` would take effect only once
+    // connected.
     if (this.#context.table.isUnref) connection.unref();
     this.#context.deadlines.startLifetime(connection, now());
     this.#loop.onDeadlineStarted();
@@ -188,7 +190,7 @@ export class SocketDialer {
 
   /** A handshake is complete. If the core has given up on it, the next dial to that address gets the connection. */
   #onHandshakeComplete(connection: Connection): void {
-    // An overdue timer may give up on it right now.
+    // Run overdue timers first, because the core may abandon this dial in one of them.
     if (!this.#loop.isStopped && !this.#context.faults.isFrozen) this.#loop.inputTime();
     const link = this.#handshakes.complete(connection);
     if (link === undefined || this.#loop.isStopped) return;

@@ -17,9 +17,12 @@ export interface FaultTarget {
   flush(): void;
 }
 
-/** The injected faults of one driver. */
+/**
+ * The injected faults of one driver, which is running, frozen or stopped. Events that occur while it is frozen are
+ * replayed in order by {@link thaw}.
+ */
 export class FaultInjection {
-  /** Only this class changes it. */
+  /** Read for each input, so it has no getter. Other classes hold a `Readonly<FaultInjection>`. */
   isFrozen = false;
   readonly #target: FaultTarget;
   readonly #wires: Wires | undefined;

@@ -24,7 +24,7 @@ export class Wires {
     return b !== undefined && this.#isCut?.(a, b) === true;
   }
 
-  /** Adds a program that listens on `port`. `look` is called when paths have changed. */
+  /** Adds a program that listens on `port`. `onChange` is called when paths have changed. */
   attach(port: number, look: () => void): void {
     this.#looks.set(port, look);
   }
@@ -44,7 +44,7 @@ export class Wires {
     this.#dialers.delete(from);
   }
 
-  /** Listening port of the program whose connection comes from this port; undefined for strangers. */
+  /** Listening port of the program whose connection comes from this port; undefined if it is not attached. */
   dialerAt(from: number): number | undefined {
     return this.#dialers.get(from);
   }

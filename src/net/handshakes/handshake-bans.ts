@@ -1,18 +1,18 @@
 /** Which IPs get no further TLS handshake in this second, because too many of theirs have failed. */
 
-/** Limit of failed handshakes a second, by IP. Each costs this process some milliseconds, but a stranger less. */
+/** Limit of failed handshakes per second and IP. Each costs this process some milliseconds, and an attacker less. */
 const failuresMax = 20;
 const windowMs = 1_000;
-/** As many as the default limit of connections. Beyond it, the IP with the oldest proof is forgotten. */
+/** Matches the default connection limit. Beyond it, the IP that authenticated least recently is forgotten. */
 const memberIpsMax = 4_096;
 
 /**
- * How a handshake has failed. `abandoned`: the other side hung up or fell silent, as members do under overload. That
- * counts only for an IP from which no member has connected, or a stranger could have this process sign without limit.
+ * How a handshake has failed. `abandoned` means that the other side hung up or fell silent. Members do that under
+ * overload, so it is ignored for their IPs. For other IPs it counts, or an attacker could force unlimited signing.
  */
 export type HandshakeFailure = "rejected" | "abandoned";
 
-/** The failed handshakes of one port. */
+/** Counts one port's failed handshakes in fixed windows of a second. A ban ends with its window. */
 export class HandshakeBans {
   readonly #failures = new Map<string, Record<HandshakeFailure, number>>();
   readonly #memberIps = new Set<string>();

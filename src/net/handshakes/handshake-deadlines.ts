@@ -9,7 +9,11 @@ import type { LocalLoad } from "../../core/timing/local-load.js";
 /** Overload extends a timeout up to this. It outlasts a burst of load, and still frees the socket of a dead remote. */
 export const handshakeMaxMs = 30_000;
 
-/** Deadlines of things that all have the same timeout. The oldest is always the next to expire. */
+/**
+ * Deadlines of items that all have the same timeout, so the oldest always expires first.
+ *
+ * Specification: docs/internals/protocol/timing.md, "Local load".
+ */
 export class HandshakeDeadlines<Thing> {
   readonly #timeoutMs: number;
   readonly #maxMs: number;
@@ -17,7 +21,7 @@ export class HandshakeDeadlines<Thing> {
   /** Oldest first. */
   readonly #startedAt = new Map<Thing, number>();
 
-  /** @param maxMs - the longest timeout under overload. Stalls count toward neither */
+  /** @param maxMs - the longest timeout under overload. Time in which this process was stalled counts toward neither */
   constructor(timeoutMs: number, load: LocalLoad, maxMs: number = handshakeMaxMs) {
     this.#timeoutMs = timeoutMs;
     this.#maxMs = Math.max(timeoutMs, maxMs);
@@ -28,7 +32,7 @@ export class HandshakeDeadlines<Thing> {
     return this.#startedAt.size;
   }
 
-  /** The thing that has waited longest. */
+  /** The item that has waited longest. */
   get first(): Thing | undefined {
     return this.#startedAt.keys().next().value;
   }
@@ -46,12 +50,12 @@ export class HandshakeDeadlines<Thing> {
     this.#startedAt.set(thing, now);
   }
 
-  /** Cancels the deadline of a thing, if it has one. */
+  /** Cancels an item's deadline, if it has one. */
   stop(thing: Thing): void {
     this.#startedAt.delete(thing);
   }
 
-  /** Returns the things that have timed out, and forgets them. */
+  /** Removes and returns the items that have timed out. */
   takeDue(now: number): Thing[] {
     const due: Thing[] = [];
     for (const thing of this.#startedAt.keys()) {

@@ -30,7 +30,11 @@ export interface DetectionOwner {
   turned(turned: Turned): void;
 }
 
-/** The connections of one port that have not shown their dialect yet. */
+/**
+ * The sockets of one port whose protocol is unknown. Each is handed to the owner with all bytes read so far, or closed.
+ *
+ * Specification: docs/internals/protocol/README.md, "Preamble".
+ */
 export class ProtocolDetection {
   readonly #owner: DetectionOwner;
   readonly #most: number;
@@ -50,7 +54,7 @@ export class ProtocolDetection {
     return this.#strangers.size;
   }
 
-  /** When the time of the oldest connection is over; `Infinity` if there is none. */
+  /** When the oldest socket times out; `Infinity` if there is none. */
   get next(): number {
     return this.#strangers.next;
   }
@@ -73,7 +77,7 @@ export class ProtocolDetection {
     if (this.#strangers.size > this.#most) this.#turn(this.#strangers.first!, "too-many-silent");
   }
 
-  /** Closes the connections whose time is over. */
+  /** Closes the sockets that have timed out. */
   expire(now: number): void {
     for (const stranger of this.#strangers.takeDue(now)) this.#turn(stranger, "took-too-long");
   }

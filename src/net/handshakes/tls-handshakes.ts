@@ -14,15 +14,21 @@ import type { Connection } from "../connections/connection.js";
 interface Handshake {
   readonly connection: Connection;
   readonly queued: Set<LinkId>;
-  /** `connecting` only for a dial that has waited, and has others behind it. */
+  /** `connecting` applies only to a dial that was queued itself, and has inherited the rest of the queue. */
   state: "connecting" | "handshaking" | "complete";
 }
 
-/** The dialed connections of one driver that are between TCP's handshake and the end of TLS'. */
+/**
+ * The outbound TLS handshakes of one driver, each with the dials queued behind it. An entry goes from `connecting`
+ * through `handshaking` to `complete`. A queued dial takes over the connection, is returned by {@link end}, or is
+ * canceled.
+ */
 export class TlsHandshakes {
   readonly #byAddress = new Map<Address, Handshake>();
 
-  /** TCP has connected. A name does not count: its next dial may reach another machine. */
+  /**
+   * Registers a handshake once TCP has connected. Hostnames are skipped, since the next dial may reach another machine.
+   */
   begin(connection: Connection): void {
     const { remote } = connection;
     const before = this.#byAddress.get(remote);

@@ -13,7 +13,7 @@ const roundsMax = 2 * roundsMin;
 
 /** Watches the batches and acks of one publisher. */
 export class PublishLoop {
-  /** Only this class changes it. */
+  /** Read for each batch, so it has no getter. Other classes hold a `Readonly<PublishLoop>`. */
   isRunning = false;
   #rounds = 0;
   #followsAck = false;

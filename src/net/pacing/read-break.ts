@@ -25,7 +25,7 @@ export class ReadBreak {
   /** See `PeerRunner.readBreak`. */
   async take(blockedMs: number): Promise<void> {
     const endsAt = performance.now() + breakShare * blockedMs;
-    // After a handler that a read has called, the event loop reaches its immediates without reading any other socket.
+    // If the handler ran from a socket read, the first turn ends without polling other sockets. So wait for another.
     await nextTurn();
     while (this.#seenReads !== this.#bulkReads && performance.now() < endsAt) {
       this.#seenReads = this.#bulkReads;

@@ -23,14 +23,14 @@ export interface Pausable {
   resumeReading(): void;
 }
 
-/** The connections of one driver that have brought bulk data. */
+/** Pauses connections once bulk reads have used up the slice, and resumes them in FIFO order in later turns. */
 export class ReadSlices {
   readonly #stalls: Pick<StallWatch, "lastStallMs">;
   /** The time in bulk reads since the last slice ended. The application's own work must not use a slice up. */
   #usedMs = 0;
   /** Whether a slice has begun, and the event loop has not turned since. */
   #isInSlice = false;
-  /** In the order of their turns. */
+  /** Paused connections, in the order in which they resume. */
   readonly #paused = new Set<Pausable>();
 
   constructor(stalls: Pick<StallWatch, "lastStallMs">) {
@@ -47,7 +47,7 @@ export class ReadSlices {
     connection.pauseReading();
   }
 
-  /** How many slices this turn has room for. */
+  /** How many slices bulk reads may use in this turn. */
   get #sliceCount(): number {
     return Math.max(1, Math.floor((longTurnShare * this.#stalls.lastStallMs) / sliceMs));
   }
@@ -57,7 +57,7 @@ export class ReadSlices {
     inNextTurn(() => this.#nextTurn());
   }
 
-  /** One connection for each slice: each handles at least one read before it can be paused again. */
+  /** Resumes only one connection per slice, because each handles at least one read before it can be paused again. */
   #nextTurn(): void {
     this.#usedMs = 0;
     this.#isInSlice = false;

@@ -7,14 +7,20 @@
 import { stallResolutionMs as tickMs } from "../../core/timing/ack-delay.js";
 import { isolatedTimeout } from "../platform/async-context.js";
 
-/** Timers of a calm process are at most this late. */
+/** Timers can be this late without a stall. */
 const slackMs = 10;
 /** The timer stops after this long without bulk data, because an idle process pays for each wakeup. */
 const idleMs = 10_000;
-/** Nothing is known of the time before the first tick. A longer stall would get the process declared dead. */
+/**
+ * The stall assumed before the first tick, when nothing is measured yet. A longer one would get the peer declared dead.
+ */
 const unwatchedMs = 3_000;
 
-/** The stalls of one driver's event loop. */
+/**
+ * Measures event loop stalls for one driver. It ticks from the first bulk transfer until it has been idle for a while.
+ *
+ * Specification: docs/internals/protocol/connections.md, "Ack delay".
+ */
 export class StallWatch {
   #timer: NodeJS.Timeout | undefined;
   /** By `performance.now()`. */

@@ -7,16 +7,19 @@ import type { NativeConnection } from "../connections/native-connection.js";
 /** Shortest time between two writes on a link, in milliseconds. */
 const pauseMs = 1;
 /**
- * The same while a loop awaits each `publish`. Only one reader's ack holds the loop up, but with seven readers the
- * writes to the other six took more than half of all processor time.
+ * The pause while a loop awaits each `publish`. The loop waits for only one receiver's ack, so writes to the others can
+ * wait longer. With seven receivers, they would otherwise take more than half of all CPU time.
  */
 const loopPauseMs = 3;
 /** With this many bytes, a connection writes at once. */
 const worthwhileBytes = 65_536;
 
-/** The connections of one driver that have something to write. */
+/**
+ * The connections of one driver that have unwritten messages. Each is new since the last flush, or waits for the shared
+ * timer. Urgent messages never wait.
+ */
 export class WriteCoalescing {
-  /** Whether connections were added since the last flush. Only this class changes it. */
+  /** Whether connections were added since the last flush. Other classes hold a `Readonly<WriteCoalescing>`. */
   hasNew = false;
   readonly #onWritten: () => void;
   #unflushed: Readonly<NativeConnection>[] = [];

@@ -32,7 +32,10 @@ function resourceWithoutStores(): AsyncResource {
 
 const outside = resourceWithoutStores();
 const options = { triggerAsyncId: outside.asyncId() };
-/** `enterWith` changes the current resource, so each call needs a new one. It is made in the one before, while that is clean. */
+/**
+ * `enterWith` modifies the current resource, so each call needs a fresh one. It is created before the previous call's
+ * code runs, so that it inherits no stores.
+ */
 let unused = outside.runInAsyncScope(() => new AsyncResource("hearsay", options));
 
 /** Runs code in a context of its own, which belongs to no request. */

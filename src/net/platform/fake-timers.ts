@@ -1,4 +1,4 @@
-/** Detects the fake timers of test runners. A peer on real sockets hangs while its timers stand still. */
+/** Detects the fake timers of test runners. A peer on real sockets hangs while its timers don't advance. */
 import { warnOnce } from "./process-warning.js";
 
 let checkedTimeout: unknown;

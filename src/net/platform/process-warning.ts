@@ -1,13 +1,14 @@
 /** Warnings about the process itself, which concern all of its peers and seeds. */
 
-/** Files are read again every few seconds, and a process may start many peers. */
+/** Avoids repeated warnings: credential files are polled every few seconds, and a process may start many peers. */
 const warned = new Set<string>();
 
 /** Emits a process warning, once for each message. */
 export function warnOnce(message: string): void {
   if (warned.has(message)) return;
   warned.add(message);
-  // `emitWarning` waits for `nextTick`, which fake timers may hold back. Jest fakes only a copy of `process`, without listeners.
+  // `emitWarning` uses `nextTick`, which fake timers may hold back, so emit the event directly. Jest needs no such
+  // help: it fakes only a copy of `process`, recognizable by its lack of listeners.
   if ("clock" in process.nextTick && process.listenerCount("warning") > 0) {
     const warning = Object.assign(new Error(message), { name: "HearsayWarning" });
     void Promise.resolve().then(() => process.emit("warning", warning));

@@ -6,7 +6,7 @@ import { isDenial } from "./permissions.js";
 /** Default limit. A bundle of all public authorities has about 200 KB. */
 const defaultMaxBytes = 16_777_216;
 
-/** A file can't be read. The message is only the reason, because a name may be a secret in the wrong place. */
+/** A file can't be read. The message omits the path, in case the user has passed a secret instead of a file name. */
 export class TextFileError extends Error {
   override readonly name = "TextFileError";
   /** The code of the system, such as `ENOENT`. `EFBIG` for a file above the limit. */
@@ -60,7 +60,7 @@ export function normalizeText(text: string): string {
   return text.replace(/\r\n?/g, "\n").replace(/(^|\n)\uFEFF+/g, "$1");
 }
 
-/** The encoding of a text that begins with these bytes. The first two decide. */
+/** Detects a file's encoding from its first two bytes. */
 export function encodingOf([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
   // Without a byte order mark, the zero byte of the first character shows UTF-16. Text in UTF-8 has no zero bytes.
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";

@@ -16,7 +16,9 @@ export type TlsRole = "client" | "server";
 
 /** The content of the files, in PEM, and what follows from it. */
 export interface Certificates extends Credentials {
-  /** Marks of all authorities: 16 hex digits of each key's hash. The issuer of this program's certificate is first. */
+  /**
+   * Fingerprints of all authorities: 16 hex digits of each key's hash. The issuer of the local certificate is first.
+   */
   readonly marks: readonly string[];
   /** The roles that the certificate allows. */
   readonly roles: readonly TlsRole[];
@@ -57,7 +59,7 @@ export async function readCertificates(options: TlsOptions): Promise<Certificate
   return { cert, key, ...anchorsOf(listed), marks, roles: rolesOf(own), validAt, expiresAt, renewAt };
 }
 
-/** @throws HearsayError `bad-option` if others would refuse the certificate because of its purpose or its start */
+/** @throws HearsayError `bad-option` if the certificate has the wrong key usage, or is not valid yet */
 export function checkUsable({ roles, validAt }: Certificates, role: TlsRole): void {
   if (!roles.includes(role)) {
     const purpose = roles.length === 0 ? "neither for servers nor for clients" : `for ${roles[0]}s only`;
@@ -76,7 +78,7 @@ export function checkUsable({ roles, validAt }: Certificates, role: TlsRole): vo
 
 /**
  * Reads the files again every few seconds, and calls `changed` with new ones. Invalid files change nothing, and are
- * reported. The end of the certificate is reported too, and the last third of its time.
+ * reported. It also reports when a third of the certificate's lifetime is left, and when it has expired.
  *
  * @param used - the certificates that were read at the start
  * @returns a function that ends this

@@ -15,9 +15,11 @@ export function checkCredential(text: string, place: string, remedies: Remedies,
   warnOfQuotes(text, place, warn);
 }
 
-/** Decoders and encoders put one substitute for all letters that they lack, so different passphrases become equal. */
+/**
+ * Detects lossy encoding. It replaces all unknown characters with the same one, so different passphrases become equal.
+ */
 function encodingFault(text: string): string | undefined {
-  // Control characters other than white space are the rest of binary data, or of UTF-16 without a byte order mark.
+  // Control characters other than white space indicate binary data, or UTF-16 without a byte order mark.
   if (/[\uFFFD\p{Cs}]|(?!\s)\p{Cc}/u.test(text)) {
     return "is not UTF-8 text, or has control characters: save it as UTF-8, and encode random bytes in base64";
   }

@@ -25,7 +25,7 @@ export interface Exposure {
 export function isConfined(options: SecurityOptions): boolean {
   const { insecure = false } = options;
   if (typeof insecure === "boolean") return !isEncrypted(options) && !insecure;
-  // A text from the environment would count as true, even "false".
+  // A string from the environment would be truthy, even "false".
   throw new HearsayError("bad-option", `insecure must be true or false, not ${JSON.stringify(insecure)}`);
 }
 

@@ -1,16 +1,16 @@
-/** Reads files with secrets and certificates again while the program runs. Not every file system reports changes. */
+/** Polls secret and certificate files for changes, because not every file system supports watching. */
 import { stat } from "node:fs/promises";
 import type { Security } from "./security.js";
 
-/** Time between two looks at the files, in milliseconds. */
+/** The polling interval, in milliseconds. */
 const lookIntervalMs = 5_000;
 
 /**
- * Calls `look` every few seconds, but never twice at the same time. Does not keep the process running. Warns once if
+ * Calls `poll` every few seconds, but never twice at the same time. Does not keep the process running. Warns once if
  * every user of this machine can read the secret.
  *
  * @param secretFile - the file with the secret or private key
- * @param look - must not throw
+ * @param poll - must not throw
  * @returns a function that ends this
  */
 export function lookAgain(secretFile: string, security: Security, look: () => Promise<void>): () => void {
@@ -38,7 +38,7 @@ export function repeatLook(look: () => Promise<void>): () => void {
   return () => clearInterval(timer);
 }
 
-/** Access for a group is fine: keys are often shared like that. A key that is given as text has no file. */
+/** Whether a file is world-readable. Group access is common and allowed. False for inline PEM, which has no file. */
 async function isOpenToAll(file: string): Promise<boolean> {
   if (process.platform === "win32") return false;
   const found = await stat(file).catch(() => undefined);

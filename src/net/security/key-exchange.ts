@@ -30,19 +30,19 @@ export function preferredGroups(context: SecureContext): string | undefined {
   return reordered(groupsOf(clientHelloOf(context)));
 }
 
-/** An unknown group may be post-quantum, and must keep its place. */
+/** Moves X25519 to the front. Undefined if that is unnecessary, or if an unknown group might be post-quantum. */
 export function reordered(groups: readonly number[]): string | undefined {
   if (groups.indexOf(x25519) <= 0 || !groups.every((group) => group in groupNames)) return undefined;
   return [x25519, ...groups.filter((group) => group !== x25519)].map((group) => groupNames[group]).join(":");
 }
 
-/** Empty if the runtime does not write it at once. */
+/** Captures the ClientHello of a context. Empty if the runtime does not write it synchronously. */
 export function clientHelloOf(secureContext: SecureContext): Buffer {
   const chunks: Buffer[] = [];
   const socket = new Duplex({ read() {}, write: (chunk: Buffer, _encoding, done) => done(void chunks.push(chunk)) });
   const client = tls.connect({ socket, secureContext });
   client.on("error", () => {
-    // Nobody answers, and nobody waits for an answer.
+    // The client has no server and is destroyed at once, so errors are expected.
   });
   client.destroy();
   return Buffer.concat(chunks);

@@ -22,7 +22,7 @@ const paths: readonly RegExp[] = [
   /^(?:[\w.-]*[/\\])+[\w.-]*\.(?:key|secret|token)$/,
 ];
 
-/** Whether a text has the form of a path. Random secrets don't, although some have slashes. */
+/** Whether a string looks like a path. Random secrets don't, although some contain slashes. */
 export function isPathLike(text: string): boolean {
   return paths.some((pattern) => pattern.test(text));
 }
@@ -38,7 +38,7 @@ export function withoutKeys(message: string): string {
   return [...keys, urlCredential].reduce((text, key) => text.replace(key, "(not shown)"), message);
 }
 
-/** Whether a text certainly has a key or secret. */
+/** Whether a string certainly contains a key or secret. */
 export function hasKey(text: string): boolean {
   return keys.some((key) => text.search(key) >= 0) || bareKey.test(text.trim());
 }

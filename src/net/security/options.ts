@@ -45,7 +45,7 @@ export function tlsVariables(read: typeof readVariable = readVariable): Partial<
 /** Adds the secret or `tls` from the environment, if neither is given. */
 function withVariables(options: SecurityOptions): SecurityOptions {
   if ("tls" in options || "secret" in options) return options;
-  // With `insecure`, an ignored secret would send plain text to other machines. So Deno's denial must end the start.
+  // With `insecure`, ignoring an unreadable secret would send plaintext to other machines. So let Deno's denial throw.
   const read = options.insecure ? (name: string) => process.env[name] : readVariable;
   const secret = read("HEARSAY_SECRET") || undefined;
   const { cert, key, ca } = tlsVariables(read);

@@ -33,6 +33,6 @@ export function pemOf(label: string, base64: string): string {
   return `-----BEGIN ${label}-----\n${base64.replace(/.{1,64}/g, "$&\n")}-----END ${label}-----\n`;
 }
 
-/** The rest of a sentence about a key with a passphrase. */
+/** The error message for a key with a passphrase, to be appended to the option's name. */
 export const encryptedKeyFault =
   'is encrypted with a passphrase: decrypt it with "openssl pkey -in <file> -out <new file>"';

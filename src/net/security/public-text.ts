@@ -21,7 +21,7 @@ const placeholders: readonly RegExp[] = [
   /^(?:op:\/\/|vault:\w+\/|ref\+\w+:\/\/|arn:aws[\w-]*:|@Microsoft\.KeyVault\(|projects\/[\w-]+\/secrets\/)/,
 ];
 
-/** Files that are still encrypted, as they lie in a repository. */
+/** Matches values that Ansible Vault or SOPS has not decrypted. */
 const sealed = /^(?:\$ANSIBLE_VAULT;|ENC\[AES256_GCM,)/;
 
 /** What npx, Node.js, Docker and shells add to the output of `hearsay secret 2>&1`. */
@@ -36,12 +36,12 @@ const messages: readonly RegExp[] = [
 
 const publicKey = /^(?:ssh-(?:ed25519|rsa)|ecdsa-sha2-nistp\d+) AAAA/;
 
-/** Whether a line is the note that `hearsay secret > file 2>&1` puts beside the secret. */
+/** Whether a line is the note that `hearsay secret > file 2>&1` writes next to the secret. */
 export function isOwnNote(line: string): boolean {
   return note.test(line.trim());
 }
 
-/** Removes the note of `hearsay secret` from a text, and the white space around the rest. */
+/** Removes the note of `hearsay secret` from a string, and trims the rest. */
 export function withoutOwnNote(text: string): string {
   const lines = text.split("\n").filter((line) => !isOwnNote(line));
   return lines.join("\n").trim();
@@ -56,8 +56,8 @@ export interface Remedies {
 }
 
 /**
- * Why a text is no secret, and what to do: the rest of a sentence that begins with the text's place. It never repeats
- * the text. Undefined if the text may be a secret.
+ * Explains why a value is not secret, and what to do. The message is appended to the name of the value's source, and
+ * never quotes the value. Undefined if it may be a secret.
  */
 export function publicTextFault(given: string, remedies: Remedies): string | undefined {
   // Docker's --env-file keeps quotation marks.
@@ -75,7 +75,7 @@ export function publicTextFault(given: string, remedies: Remedies): string | und
   return undefined;
 }
 
-/** A whole private key on one line is as secret as any other text. */
+/** Whether a value is PEM that can't serve as a secret. A complete private key on a single line can. */
 function isPublicPem(text: string): boolean {
   const pem = pemIn(text);
   return pem !== undefined && (text.includes("\n") || !/PRIVATE KEY-----.{40,}-----END /s.test(pem));

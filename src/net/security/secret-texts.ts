@@ -19,7 +19,7 @@ const remedies: Remedies = {
  * @throws HearsayError `bad-option` for public text
  */
 export function secretIn(text: string, place: string, warn?: Warn): string {
-  // A note alone stays, and is refused as what it is.
+  // If there is nothing but the note, keep it, so that the error says "diagnostic output" instead of "too short".
   const secret = withoutOwnNote(text) || text;
   checkCredential(secret, place, remedies, warn);
   return secret;

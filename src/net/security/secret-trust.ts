@@ -25,7 +25,7 @@ export function trustSecrets(identity: Identity, authorities: readonly Authority
 }
 
 function judge(socket: TLSSocket, authorities: readonly Authority[]): Proof | Distrust {
-  // Not `getPeerX509Certificate`: Node.js 20 never frees the rest of the chain, whose size a stranger chooses.
+  // Avoid `getPeerX509Certificate`: on Node.js 20 it leaks the rest of the chain, whose size an attacker controls.
   const { raw } = socket.getPeerCertificate() ?? {};
   if (raw === undefined) return { why: "no-certificate" };
   for (const { mark, publicKey } of authorities) {

@@ -39,7 +39,7 @@ export function createSecret(): string {
  * The authority for a secret.
  *
  * @param secret - white space around it is ignored
- * @throws HearsayError `bad-option` for a text that is too short, or a generated secret with a typing error
+ * @throws HearsayError `bad-option` for a secret that is too short, or a generated secret with a typing error
  */
 export async function authorityOf(secret: string): Promise<Authority> {
   const privateKey = ed25519KeyOf(await keySeedOf(secret));
@@ -57,7 +57,7 @@ export async function authorityOf(secret: string): Promise<Authority> {
   };
 }
 
-/** The name of an authority in logs and records: 16 hex digits of its key's hash. */
+/** The fingerprint that identifies an authority in logs and records: 16 hex digits of its key's hash. */
 export function markOf(publicKey: KeyObject): string {
   return createHash("sha256")
     .update(publicKey.export({ format: "der", type: "spki" }))
@@ -65,7 +65,7 @@ export function markOf(publicKey: KeyObject): string {
     .slice(0, 16);
 }
 
-/** The authority's name in certificates. It contains the mark: of two equal names, TLS would check only one. */
+/** The authority's name in certificates. It includes the fingerprint, because TLS tries only one authority per name. */
 export function authorityName(mark: string): string {
   return `hearsay ${mark}`;
 }
@@ -76,7 +76,7 @@ async function keySeedOf(text: string): Promise<Buffer> {
   if (/\p{Cc}/u.test(secret)) {
     throw new HearsayError("bad-option", "a secret must be one line of UTF-8 text, without control characters");
   }
-  // Not only at the start: quotation marks around the secret are a typing error too.
+  // Look for the prefix anywhere, so that a generated secret in quotation marks is rejected, not used as a passphrase.
   if (secret.includes(secretPrefix)) return Buffer.from(hkdfSync("sha256", randomOf(secret), "", "hearsay secret", 32));
   if ([...secret].length >= secretMinLength) return slowHash(secret.normalize("NFC"), "hearsay secret", 32, scryptCost);
   throw new HearsayError(

@@ -1,6 +1,6 @@
 /** Who may link to a peer or seed. Users see these types, so they need no types of Node.js. */
 
-/** A certificate from your own authority. Each field is a PEM file, read again when it changes, or a PEM text. */
+/** A certificate from your own authority. Each field is a PEM file, read again when it changes, or a PEM string. */
 export interface TlsOptions {
   /** This program's certificate, followed by the intermediate ones. It must be valid for both servers and clients. */
   readonly cert: string;
@@ -13,8 +13,8 @@ export interface TlsOptions {
 /** Which peers and seeds may link to each other. */
 export interface SecurityOptions {
   /**
-   * The network's secret. Links are encrypted, and only peers with the secret get in. Use a text from `hearsay secret`,
-   * or any text of at least 16 characters. To change the secret, give several: the first is this peer's own, and all
+   * The network's secret. Links are encrypted, and only peers with the secret get in. Use a value from `hearsay secret`,
+   * or any string of at least 16 characters. To change the secret, give several: the first is this peer's own, and all
    * are accepted. Or name a file with one secret on each line, which is read again when it changes. Default:
    * `HEARSAY_SECRET`, else none.
    */

@@ -26,7 +26,9 @@ import { preferredGroups } from "./key-exchange.js";
 
 /** What a handshake has proven about the other side. */
 export interface Proof {
-  /** The mark of the secret, or those of all authorities accepted at the handshake. Valid while all are accepted. */
+  /**
+   * Fingerprints of the secret, or of all authorities trusted at the handshake. The proof holds while all are trusted.
+   */
   readonly marks: readonly string[];
   /** When the other side's certificate expires, in milliseconds since 1970; `Infinity` with a secret. */
   readonly expiresAt: number;
@@ -48,7 +50,7 @@ export interface Distrust {
 /** How a program proves its identity, and whom it trusts. */
 export interface Trust {
   readonly id: PeerId;
-  /** Marks of the accepted secrets or authorities: 16 hex digits of each key's hash. This program's own comes first. */
+  /** Fingerprints of the accepted secrets or authorities. This program's own comes first. */
   readonly marks: readonly string[];
   /** When this program's certificate expires, in milliseconds since 1970; undefined with a secret. */
   readonly expiresAt: number | undefined;
@@ -68,7 +70,7 @@ export interface Credentials {
 }
 
 /**
- * The rest of a sentence that begins with a dialed address: why the connection failed.
+ * Explains why authentication failed. The result is appended to the dialed address.
  *
  * @param isEncrypted - whether this program has a secret or certificate
  */
@@ -96,7 +98,12 @@ export function isOver(expiresAt: number | undefined): boolean {
   return expiresAt !== undefined && expiresAt <= Date.now();
 }
 
-/** All handshakes of one peer or seed. */
+/**
+ * The TLS configuration of one peer or seed. {@link replace} swaps it atomically when credentials rotate. No socket may
+ * carry messages before {@link verify} has accepted it.
+ *
+ * Specification: docs/internals/protocol/security.md, "TLS".
+ */
 export class Security {
   #trust: Trust;
   /** Shared by all dials, because creating it takes longer than a handshake. */
@@ -156,7 +163,8 @@ export class Security {
     const server = createServer({
       ...optionsOf(this.#trust),
       allowHalfOpen: true,
-      // No timer: the socket would keep it after the handshake, and refresh it at each read and write. 0 means 2 minutes.
+      // Disable Node's timeout, which would outlive the handshake and be refreshed at each read and write. 0 means 2
+      // minutes.
       handshakeTimeout: -1,
       requestCert: true,
       rejectUnauthorized: false,
@@ -195,7 +203,7 @@ export class Security {
   }
 }
 
-/** The dialer's first group counts, if the other side allows it. So only dials need a preference. */
+/** The dialer's first key exchange group is used if the other side allows it, so only dials need a preference. */
 function dialContextOf(trust: Trust): SecureContext {
   const context = createSecureContext(optionsOf(trust));
   const ecdhCurve = preferredGroups(context);
