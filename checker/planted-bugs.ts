@@ -77,7 +77,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     edits: [
       {
         file: "src/api/calls/providers.ts",
-        from: "missing: (reason: Miss) => this.unanswered(peer, reason)",
+        from: "missing: (reason: NoReplyReason) => this.unanswered(peer, reason)",
         to: "missing() {}",
       },
     ],
@@ -94,7 +94,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   "short-isolation": {
     violates: "poison fails alone",
-    edits: [{ file: "src/api/calls/runs.ts", from: "!run.hasBegun && question.credit", to: "question.credit" }],
+    edits: [{ file: "src/api/calls/runs.ts", from: "!run.hasBegun && request.credit", to: "request.credit" }],
   },
   "starved-stream": {
     violates: "progress",
@@ -121,7 +121,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
         from: 'mayPassBacklog: request.overflow !== "error"',
         to: "mayPassBacklog: false",
       },
-      { file: "src/api/subscribe/subscription.ts", from: "this.#gate.holdUp(waiting > 0)", to: "undefined" },
+      { file: "src/api/subscribe/subscription.ts", from: "this.#gate.delayCause(waiting > 0)", to: "undefined" },
     ],
   },
   "slow-last-replica": {

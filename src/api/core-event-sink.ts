@@ -4,32 +4,32 @@ import type { Batch } from "../core/model/batch.js";
 import type { PeerEvent } from "../core/peer-events.js";
 import type { Caller } from "./calls/caller.js";
 import type { Server } from "./calls/server.js";
-import type { ToldEvent } from "./events/peer-events.js";
+import type { ApplicationEvent } from "./events/peer-events.js";
 import type { SharedMaps, StorageEvent } from "./maps/shared-maps.js";
-import { isPart, type PartJoiner } from "./outbound/multipart.js";
+import { isPart, type MultipartAssembler } from "./outbound/multipart.js";
 import type { Publications } from "./outbound/publications.js";
-import type { RequestEvent, Requests } from "./outbound/unicast.js";
+import type { Unicast, UnicastEvent } from "./outbound/unicast.js";
 import type { Schedule } from "./scheduling/schedule.js";
-import type { Routes } from "./subscribe/subscription-index.js";
+import type { SubscriptionIndex } from "./subscribe/subscription-index.js";
 
 const memberEvents: ReadonlySet<string> = new Set(["joined", "join", "update", "alive", "dead", "leave"]);
 
 /** An incomplete multipart message is dropped after one or two idle intervals. Until then, repair may complete it. */
-const partPauseMs = 600_000;
+const multipartIdleMs = 600_000;
 
 /** The services that consume the core's events. */
 export interface EventConsumers {
   readonly schedule: Schedule;
-  readonly inOrder: Routes;
-  readonly inAnyOrder: Routes;
-  readonly parts: PartJoiner;
+  readonly inOrder: SubscriptionIndex;
+  readonly inAnyOrder: SubscriptionIndex;
+  readonly parts: MultipartAssembler;
   readonly publications: Publications;
-  readonly requests: Requests;
+  readonly unicast: Unicast;
   readonly maps: SharedMaps;
   readonly server: Server;
   readonly caller: Caller;
   onMembersChange(): void;
-  emit(event: ToldEvent): void;
+  emit(event: ApplicationEvent): void;
 }
 
 /**
@@ -54,7 +54,7 @@ export class CoreEventSink {
 
   /** A batch is next in the order of its publisher. */
   ordered(batch: Batch, arrivedAt: number): void {
-    if (isPart(batch)) this.#takePart(batch, arrivedAt, false);
+    if (isPart(batch)) this.#onPart(batch, arrivedAt, false);
     else this.#services.inOrder.deliver(batch, arrivedAt);
   }
 
@@ -66,17 +66,17 @@ export class CoreEventSink {
 
   /** Routes any event other than a published batch. */
   notify(event: PeerEvent | StorageEvent): void {
-    if (event.type === "published") this.#published(event);
+    if (event.type === "published") this.#onPublished(event);
     else if (event.type === "publish-failed") this.#services.publications.failed(event);
-    else if (event.type === "direct" && event.message.kind === "message") this.#direct(event.message.batch);
+    else if (event.type === "direct" && event.message.kind === "message") this.#onDirect(event.message.batch);
     else if (event.type === "direct") this.#services.server.take(event.message.batch);
-    else if (isOfRequests(event)) this.#services.requests.notify(event);
+    else if (isUnicastEvent(event)) this.#services.unicast.notify(event);
     else if (event.type === "entry") this.#services.maps.changed(event.entry);
     else if (event.type !== "state-known") this.#onApplicationEvent(event);
   }
 
   /** Calls and followers react to a change of membership before the listeners get its event. */
-  #onApplicationEvent(event: ToldEvent): void {
+  #onApplicationEvent(event: ApplicationEvent): void {
     if (event.type === "dead" && event.peer.id !== undefined) {
       this.#services.caller.providers.died(event.peer.id, event.peer.epoch);
     }
@@ -92,7 +92,7 @@ export class CoreEventSink {
   /**
    * Local listeners must see a message before its `publish` resolves, so the promise queues behind them if necessary.
    */
-  #published(event: Extract<PeerEvent, { type: "published" }>): void {
+  #onPublished(event: Extract<PeerEvent, { type: "published" }>): void {
     const { queue } = this.#services.schedule;
     const mayBeQueued = !queue.isEmpty && event.batch.topics.some((one) => this.#services.inOrder.has(one));
     const run = this.#services.publications.published(event);
@@ -101,15 +101,15 @@ export class CoreEventSink {
   }
 
   /** Delivers to all subscribers of the topic, whatever their `order`: direct messages are always in order. */
-  #direct(batch: Batch): void {
-    if (isPart(batch)) this.#takePart(batch, Number.POSITIVE_INFINITY, true);
+  #onDirect(batch: Batch): void {
+    if (isPart(batch)) this.#onPart(batch, Number.POSITIVE_INFINITY, true);
     else
-      for (const routes of [this.#services.inOrder, this.#services.inAnyOrder])
-        routes.deliver(batch, Number.POSITIVE_INFINITY, true);
+      for (const index of [this.#services.inOrder, this.#services.inAnyOrder])
+        index.deliver(batch, Number.POSITIVE_INFINITY, true);
   }
 
   /** Parts are collected also if nobody reads their topic: a subscription may begin before the last one. */
-  #takePart(part: Batch, arrivedAt: number, isDirect: boolean): void {
+  #onPart(part: Batch, arrivedAt: number, isDirect: boolean): void {
     const whole = this.#services.parts.take(part, arrivedAt, isDirect);
     if (!this.#isSweeping) this.#services.schedule.soon(() => this.#sweepParts());
     this.#isSweeping = true;
@@ -118,17 +118,17 @@ export class CoreEventSink {
         ? []
         : [this.#services.inOrder, this.#services.inAnyOrder].filter((one) => one.has(whole.topic));
     const batch = readers.length > 0 ? whole!.toBatch() : undefined;
-    for (const routes of readers) routes.deliver(batch!, whole!.arrivedAt, isDirect);
+    for (const index of readers) index.deliver(batch!, whole!.arrivedAt, isDirect);
   }
 
   #sweepParts(): void {
     this.#services.parts.sweep();
     this.#isSweeping = !this.#services.parts.isEmpty;
-    if (this.#isSweeping) this.#services.schedule.after(partPauseMs, () => this.#sweepParts());
+    if (this.#isSweeping) this.#services.schedule.after(multipartIdleMs, () => this.#sweepParts());
   }
 }
 
-function isOfRequests(event: PeerEvent | StorageEvent): event is RequestEvent {
+function isUnicastEvent(event: PeerEvent | StorageEvent): event is UnicastEvent {
   const { type } = event;
   return type === "answered" || type === "sent" || type === "unanswered" || type === "send-failed";
 }

@@ -8,7 +8,7 @@ import type { QueueTroubleEvent } from "./events/queue-trouble-event.js";
 import type { Interceptors } from "./interceptors.js";
 import type { StorageEvent } from "./maps/shared-maps.js";
 import type { Bytes } from "./messages/payload.js";
-import type { PeerInbox } from "./peer-services.js";
+import type { PeerServices } from "./peer-services.js";
 import type { Schedule } from "./scheduling/schedule.js";
 
 /** The property of a peer that has its hooks. In the global registry, because a module may be in another bundle. */
@@ -22,27 +22,27 @@ export class ExtensionHooks {
   /** Timers and time slices, which also work in virtual time. */
   readonly schedule: Schedule;
   readonly interceptors: Interceptors;
-  readonly #inbox: PeerInbox;
+  readonly #services: PeerServices;
 
   constructor(
-    inbox: PeerInbox,
+    services: PeerServices,
     { maxPayloadBytes, hasContacts = false }: { maxPayloadBytes: number; hasContacts?: boolean },
   ) {
     this.hasContacts = hasContacts;
     this.maxPayloadBytes = maxPayloadBytes;
-    this.schedule = inbox.schedule;
-    this.interceptors = inbox.interceptors;
-    this.#inbox = inbox;
+    this.schedule = services.schedule;
+    this.interceptors = services.interceptors;
+    this.#services = services;
   }
 
   /** Unlike `Peer.isDraining`, this stays false if the peer closes without a drain. */
   get hasDrainBegun(): boolean {
-    return this.#inbox.drainHooks.phase !== "idle";
+    return this.#services.drainHooks.phase !== "idle";
   }
 
   /** When the peer's drain times out, by `schedule.now`. Infinity until it begins. */
   get drainDeadline(): number {
-    return this.#inbox.drainHooks.deadline;
+    return this.#services.drainHooks.deadline;
   }
 
   /** Looks up a peer in the directory. */
@@ -52,12 +52,12 @@ export class ExtensionHooks {
 
   /** Whether any peer has called `Peer.work` for this topic. */
   hasTopicWorker(topic: string): boolean {
-    return this.#inbox.slips.isOffered("works", topic);
+    return this.#services.queueHints.isOffered("works", topic);
   }
 
   /** Like `Peer.answer`, but hidden from interceptors and from the topic table. */
   answer(topic: string, responder: QuestionHandler): () => void {
-    return this.#inbox.server.answer(topic, responder, "internal");
+    return this.#services.server.answer(topic, responder, "internal");
   }
 
   /** Asks one peer, hidden from interceptors. The payload is not copied. @returns undefined if there is no answer */
@@ -65,18 +65,18 @@ export class ExtensionHooks {
     return new Promise((resolve) => {
       if (this.schedule.isEnded) return resolve(undefined);
       const asked = { group: ExtensionHooks, answered: resolve, missing: () => resolve(undefined) };
-      this.#inbox.requests.question(to as PeerId, "none", { topic, payload, note: undefined }, timeoutMs, asked);
+      this.#services.unicast.question(to as PeerId, "none", { topic, payload, note: undefined }, timeoutMs, asked);
     });
   }
 
   /** Emits an event of the peer. Without a listener, `storage` becomes a warning. */
   emit(event: StorageEvent | AttemptFailedEvent | QueueTroubleEvent | HandlerErrorEvent): void {
-    if (event.type === "storage") this.#inbox.tellLoss(event);
-    else this.#inbox.events.emit(event.type, event, undefined);
+    if (event.type === "storage") this.#services.emitLoss(event);
+    else this.#services.events.emit(event.type, event, undefined);
   }
 
   /** Makes `close` await the hook first. Its error fails a `drain`. @returns a function that removes the hook */
   onClose(hook: () => Promise<void>): () => void {
-    return this.#inbox.drainHooks.addCloseHook(hook);
+    return this.#services.drainHooks.addCloseHook(hook);
   }
 }

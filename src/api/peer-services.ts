@@ -8,20 +8,20 @@ import { CoreEventSink } from "./core-event-sink.js";
 import { closedError } from "./errors.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./events/call-events.js";
 import { Emitter } from "./events/emitter.js";
-import { type PeerEventMap, senderOf, type ToldEvent } from "./events/peer-events.js";
+import { type ApplicationEvent, type PeerEventMap, senderOf } from "./events/peer-events.js";
 import { Interceptors } from "./interceptors.js";
 import { SharedMaps, type StorageEvent } from "./maps/shared-maps.js";
-import { PartJoiner } from "./outbound/multipart.js";
+import { MultipartAssembler } from "./outbound/multipart.js";
 import { Publications } from "./outbound/publications.js";
-import { QueueSlips } from "./outbound/queue-name-hints.js";
+import { QueueNameHints } from "./outbound/queue-name-hints.js";
 import { Sender, type UnsentEvent } from "./outbound/sender.js";
-import { Requests } from "./outbound/unicast.js";
+import { Unicast } from "./outbound/unicast.js";
 import type { PeerRunner } from "./runner.js";
 import { Schedule } from "./scheduling/schedule.js";
 import { DrainHooks } from "./shutdown/drain-hooks.js";
 import { Listeners } from "./subscribe/listeners.js";
 import { LiveSubscription, type SubscriptionRequest } from "./subscribe/subscription.js";
-import { onlookers, type Reader, Routes } from "./subscribe/subscription-index.js";
+import { adminReaders, type Reader, SubscriptionIndex } from "./subscribe/subscription-index.js";
 import { TopicCounts, type TopicState } from "./topics/topic-counts.js";
 
 /**
@@ -31,11 +31,11 @@ import { TopicCounts, type TopicState } from "./topics/topic-counts.js";
  * 2. Started, by the constructor of `Peer`. Only now can the services call the core.
  * 3. Ended, by `close` or a simulated crash. Pending calls have been rejected, and no timer fires any more.
  */
-export class PeerInbox {
+export class PeerServices {
   /** Listeners, and subscriptions with `order: "origin"`. */
-  readonly inOrder = new Routes();
+  readonly inOrder = new SubscriptionIndex();
   /** Subscriptions with `order: "any"`. */
-  readonly inAnyOrder = new Routes();
+  readonly inAnyOrder = new SubscriptionIndex();
   readonly schedule = new Schedule();
   readonly events = new Emitter<PeerEventMap>(this.schedule.queue);
   readonly interceptors = new Interceptors();
@@ -43,11 +43,11 @@ export class PeerInbox {
   readonly counts = new TopicCounts();
   readonly publications = new Publications(this.counts, this.schedule);
   /** Tracks this peer's direct messages, requests and replies. */
-  readonly requests = new Requests(this.schedule);
+  readonly unicast = new Unicast(this.schedule);
   readonly listeners: Listeners = new Listeners(this, this.inOrder);
-  readonly maps = new SharedMaps(this.schedule, (event) => this.tellLoss(event, event.lost !== undefined));
-  readonly parts = new PartJoiner((gap) => this.emit({ type: "gap", ...gap }));
-  readonly slips: QueueSlips = new QueueSlips(this);
+  readonly maps = new SharedMaps(this.schedule, (event) => this.emitLoss(event, event.lost !== undefined));
+  readonly parts = new MultipartAssembler((gap) => this.emit({ type: "gap", ...gap }));
+  readonly queueHints: QueueNameHints = new QueueNameHints(this);
   /** Receives the core's effects. */
   readonly sink: CoreEventSink = new CoreEventSink(this);
   /**
@@ -69,24 +69,24 @@ export class PeerInbox {
 
   /** Connects the services to the core, and creates those that need it. */
   start(runner: PeerRunner, id: PeerId, maxPayloadBytes: number): void {
-    const { schedule, requests, interceptors, counts } = this;
+    const { schedule, unicast, interceptors, counts } = this;
     const report = (event: HandlerErrorEvent | NoWorkerEvent): void =>
-      this.emit(event.type === "no-worker" ? this.slips.explain(event) : event);
+      this.emit(event.type === "no-worker" ? this.queueHints.explain(event) : event);
     schedule.runner = runner;
     this.events.isolated = runner.isolated;
     this.sender = new Sender(this, maxPayloadBytes);
     this.maps.start();
     const table = runner.call((core) => core.topics);
-    const context = { report, id, schedule, requests, interceptors, counts, table, maxPayloadBytes };
+    const context = { report, id, schedule, unicast, interceptors, counts, table, maxPayloadBytes };
     this.server = new Server({
       ...context,
-      changed: () => this.caller.providers.outdate(),
+      changed: () => this.caller.providers.invalidate(),
       subscribes: (topic) => this.inOrder.isWanted(topic) || this.inAnyOrder.isWanted(topic),
       topics: () => this.topics(),
       credit: (from, credit) => this.caller.credit(from, credit),
     });
     this.caller = new Caller(context, this.server);
-    table.onChange = (isOfPeers) => this.caller.providers.outdate(isOfPeers);
+    table.onChange = (isOfPeers) => this.caller.providers.invalidate(isOfPeers);
   }
 
   /** Schedules an announcement of ended subscriptions. Safe to call during a core input. */
@@ -110,7 +110,7 @@ export class PeerInbox {
   topics(): TopicState[] {
     const { answers, works } = this.server.list();
     return this.counts.list(
-      this.#readers.filter((reader) => !onlookers.has(reader)),
+      this.#readers.filter((reader) => !adminReaders.has(reader)),
       [
         ...answers.map((topic) => ({ topic, answers: true })),
         ...works.map(([topic]) => ({ topic, works: true })),
@@ -125,10 +125,10 @@ export class PeerInbox {
    *
    * @throws HearsayError `closed`
    */
-  subscribe(request: SubscriptionRequest, past: readonly Batch[]): LiveSubscription {
+  subscribe(request: SubscriptionRequest, replay: readonly Batch[]): LiveSubscription {
     if (this.schedule.isEnded) throw closedError();
-    return new LiveSubscription(request, past, {
-      routes: request.order === "origin" ? this.inOrder : this.inAnyOrder,
+    return new LiveSubscription(request, replay, {
+      index: request.order === "origin" ? this.inOrder : this.inAnyOrder,
       schedule: this.schedule,
       overflowed: (dropped) => this.emit({ type: "overflow", topic: request.topic, dropped }),
     });
@@ -138,7 +138,7 @@ export class PeerInbox {
   end(): void {
     this.schedule.end(() => {
       this.publications.end();
-      this.requests.end();
+      this.unicast.end();
       this.caller.end();
       this.sender.end();
       this.server.runs.abortAll(closedError());
@@ -149,14 +149,14 @@ export class PeerInbox {
   }
 
   /** Queues an event for the application's listeners. */
-  emit<Event extends ToldEvent>(event: Event): void {
+  emit<Event extends ApplicationEvent>(event: Event): void {
     this.events.emit(event.type, event as unknown as PeerEventMap[Event["type"]], senderOf(event));
   }
 
   /**
    * Emits an event. If it reports lost data and has no listener, prints a warning too, so that the loss is not silent.
    */
-  tellLoss(event: StorageEvent | UnsentEvent, isLoss = true): void {
+  emitLoss(event: StorageEvent | UnsentEvent, isLoss = true): void {
     if (isLoss && !this.events.has(event.type)) this.warn(event.message);
     this.emit(event);
   }

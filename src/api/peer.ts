@@ -54,11 +54,11 @@ import type { Published } from "./outbound/publications.js";
 import { inBursts, type Queued } from "./outbound/sender.js";
 import type { Answer, Answers } from "./outbound/unicast.js";
 import type { PeerCounters, PeerCounterValues } from "./peer-counters.js";
-import type { PeerInbox } from "./peer-services.js";
+import type { PeerServices } from "./peer-services.js";
 import type { PeerRunner } from "./runner.js";
 import { abortable } from "./scheduling/waiting.js";
 import type { DrainHook, DrainTasks } from "./shutdown/drain-hooks.js";
-import { LastWork } from "./shutdown/graceful-shutdown.js";
+import { GracefulShutdown } from "./shutdown/graceful-shutdown.js";
 import { watchedPromise } from "./shutdown/watched-promise.js";
 import { beginReading, type ReadingStart } from "./subscribe/begin-reading.js";
 import type { Listening, MessageHandler, MessageListenOptions } from "./subscribe/listeners.js";
@@ -118,30 +118,30 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   readonly #copies: PayloadCopies;
   readonly #traits: PeerTraits;
   readonly #runner: PeerRunner;
-  readonly #inbox: PeerInbox;
+  readonly #services: PeerServices;
   readonly #followers: Followers;
   #closing: Promise<void> | undefined;
   #draining: Promise<void> | undefined;
   /** Set by `close` when the responders have finished. Until then, they may still use this peer. */
   #refusesCalls = false;
 
-  /** For code that runs cores; see {@link PeerInbox}. Applications call `createPeer`. */
-  constructor(traits: PeerTraits, runner: PeerRunner, inbox: PeerInbox) {
+  /** For code that runs cores; see {@link PeerServices}. Applications call `createPeer`. */
+  constructor(traits: PeerTraits, runner: PeerRunner, services: PeerServices) {
     this.id = traits.id;
     this.network = traits.network;
     this.#copies = new PayloadCopies(traits.maxPayloadBytes);
     this.#traits = traits;
     this.#runner = runner;
-    this.#inbox = inbox;
+    this.#services = services;
     Object.defineProperty(this, "address", Peer.#addressProperty);
-    Object.defineProperty(this, extensionKey, { value: new ExtensionHooks(inbox, traits) });
+    Object.defineProperty(this, extensionKey, { value: new ExtensionHooks(services, traits) });
     this.#followers = new Followers({
-      schedule: inbox.schedule,
+      schedule: services.schedule,
       isClosed: () => this.#isClosed,
       candidates: () => this.#candidates(),
     });
-    inbox.onMembersChange = () => this.#followers.outdate();
-    inbox.start(runner, traits.id, traits.maxPayloadBytes);
+    services.onMembersChange = () => this.#followers.invalidate();
+    services.start(runner, traits.id, traits.maxPayloadBytes);
   }
 
   /**
@@ -175,7 +175,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     return this.#sending("publish", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.publish);
       this.#mayPublish(checked);
-      return this.#inbox.sender.publish(topic, payload, checked);
+      return this.#services.sender.publish(topic, payload, checked);
     });
   }
 
@@ -195,8 +195,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     return this.#sending("enqueue", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.enqueue);
       this.#mayPublish(checked);
-      const queued = this.#inbox.sender.enqueue(topic, payload, checked);
-      this.#inbox.slips.enqueued(topic);
+      const queued = this.#services.sender.enqueue(topic, payload, checked);
+      this.#services.queueHints.enqueued(topic);
       return queued;
     });
   }
@@ -219,9 +219,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ): Promise<void> {
     return this.#sending("send", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.send);
-      this.#mustBeOpen();
+      this.#requireOpen();
       if (typeof to !== "string") throw new HearsayError("gone", "the receiver must be the id of a native peer");
-      const send = (): Promise<void> => this.#inbox.sender.send(to, topic, payload, checked);
+      const send = (): Promise<void> => this.#services.sender.send(to, topic, payload, checked);
       if (checked.signal === undefined) return send();
       return abortable(checked.signal, ({ resolve, reject }) => void send().then(resolve, reject));
     });
@@ -248,8 +248,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   request(topic: string, payload: Uint8Array | string = "", options: RequestOptions = {}): Promise<Answer> {
     return this.#sending("request", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.request);
-      this.#mustKnowAll("request");
-      return this.#inbox.caller.request(topic, payload, checked);
+      this.#requireFullDirectory("request");
+      return this.#services.caller.request(topic, payload, checked);
     });
   }
 
@@ -270,8 +270,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     try {
       const first = await this.#sending("request", topic, payload, options, (checked) => {
         checkNames(checked, optionsOf.request);
-        this.#mustKnowAll("requestStream");
-        begun.push(this.#inbox.caller.begin(topic, payload, checked));
+        this.#requireFullDirectory("requestStream");
+        begun.push(this.#services.caller.begin(topic, payload, checked));
         return begun.at(-1)!;
       });
       if (first instanceof AnswerStream) yield* first.read(options.timeoutMs ?? defaultTimeoutMs);
@@ -302,8 +302,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   dispatch(topic: string, payload: Uint8Array | string = "", options: DispatchOptions = {}): Promise<Answer> {
     return this.#sending("dispatch", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.dispatch);
-      this.#mustKnowAll("dispatch");
-      return this.#inbox.caller.dispatch(topic, payload, checked);
+      this.#requireFullDirectory("dispatch");
+      return this.#services.caller.dispatch(topic, payload, checked);
     });
   }
 
@@ -322,9 +322,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     checkNames(options, { concurrency: true });
     // JSON has no Infinity.
     const concurrency = Math.min(limit("concurrency", options.concurrency ?? 1), Number.MAX_SAFE_INTEGER);
-    this.#mustKnowAll("work");
+    this.#requireFullDirectory("work");
     if (this.#traits.isObserver) throw new HearsayError("bad-option", "an observer can't run a worker");
-    return this.#inbox.server.work(topic, worker as unknown as Worker, concurrency);
+    return this.#services.server.work(topic, worker as unknown as Worker, concurrency);
   }
 
   /**
@@ -350,11 +350,11 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       const { to, where, timeoutMs = defaultTimeoutMs, signal } = checked;
       checkTopic(topic);
       timeLimit(timeoutMs);
-      this.#mustBeOpen();
+      this.#requireOpen();
       const wantsObservers = typeof where === "object" && where?.isObserver === true;
       const isAsked = ({ isSelf, isObserver }: PeerState) => !isSelf && isObserver === wantsObservers;
       const peers = to === undefined ? this.#present().filter(isAsked) : [to].flat().map((id) => this.#known(id));
-      const { requests, counts, schedule } = this.#inbox;
+      const { unicast, counts, schedule } = this.#services;
       const content = {
         topic,
         payload: this.#copies.copy(payload),
@@ -362,7 +362,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       };
       // Dashboards request reports on internal topics, which must not show up in the application's counters.
       if (!topic.startsWith("\u0001")) counts.of(topic).requested++;
-      return requests.ask(peers.filter(isWanted(where)), content, { timeoutMs, signal });
+      return unicast.ask(peers.filter(isWanted(where)), content, { timeoutMs, signal });
     });
   }
 
@@ -380,9 +380,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   findPeers(options: FindOptions): Promise<NativePeerState[]> {
     return this.#paced(async () => {
       checkNames(options, optionsOf.findPeers);
-      this.#mustBeOpen();
+      this.#requireOpen();
       const isListed = isWanted(options.where);
-      return findPeers(this.#inbox, () => this.#present().filter(isListed), options);
+      return findPeers(this.#services, () => this.#present().filter(isListed), options);
     });
   }
 
@@ -397,8 +397,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @throws HearsayError `bad-topic`, `closed`
    */
   mayAnswer(topic: string): NativePeerState[] {
-    this.#mustBeOpen();
-    return mayAnswer(this.#inbox, this.#present(), topic);
+    this.#requireOpen();
+    return mayAnswer(this.#services, this.#present(), topic);
   }
 
   /**
@@ -412,14 +412,14 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   topics(options: TopicsOptions = {}): Promise<TopicsSurvey> {
     return this.#paced(async () => {
       checkNames(options, optionsOf.topics);
-      this.#mustBeOpen();
-      return topicsOf(this.#inbox.requests, this.#present(), options);
+      this.#requireOpen();
+      return topicsOf(this.#services.unicast, this.#present(), options);
     });
   }
 
   /** What this peer does with each topic: at most 1,000, the most used first. It needs no network. */
   ownTopics(): TopicState[] {
-    return this.#inbox.topics();
+    return this.#services.topics();
   }
 
   /**
@@ -431,7 +431,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     // An interceptor may keep its state in fields. Only a function can be a misspelled hook.
     const hooks = Object.entries(interceptor ?? {}).filter(([, value]) => typeof value === "function");
     warnOfUnknown("intercept", Object.fromEntries(hooks), { sending: true, handling: true }, this.#runner.warn);
-    return this.#inbox.interceptors.add(interceptor);
+    return this.#services.interceptors.add(interceptor);
   }
 
   /**
@@ -451,7 +451,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   owner<State extends NativePeerState>(key: string, options?: OwnerOptions): NoInfer<State> | undefined;
   owner(key: string, options: OwnerOptions = {}): NativePeerState | undefined {
     warnOfUnknown("owner", options, { where: true }, this.#runner.warn);
-    this.#mustKnowAll("owner");
+    this.#requireFullDirectory("owner");
     return ownerOf(key, this.#candidates().filter(isWanted(options.where)));
   }
 
@@ -467,7 +467,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     options: { readonly where?: PeersWhere | undefined } = {},
   ): () => void {
     warnOfUnknown("follow", options, { where: true }, this.#runner.warn);
-    this.#mustKnowAll("follow");
+    this.#requireFullDirectory("follow");
     return this.#followers.add(key, isWanted(options.where), listener);
   }
 
@@ -489,8 +489,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     warnOfUnknown("answer", options, { awaitOnDrain: true }, this.#runner.warn);
     const awaitOnDrain = choice("awaitOnDrain", options?.awaitOnDrain ?? true, [true, false]);
     checkTopic(topic);
-    this.#mustBeOpen();
-    return this.#inbox.server.answer(topic, responder, "answer", awaitOnDrain);
+    this.#requireOpen();
+    return this.#services.server.answer(topic, responder, "answer", awaitOnDrain);
   }
 
   /**
@@ -502,8 +502,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   latest(name: string, options: LatestOptions = {}): Latest {
     warnOfUnknown("latest", options, { file: true }, this.#runner.warn);
-    this.#mustBeOpen();
-    return this.#inbox.maps.latest(name, options);
+    this.#requireOpen();
+    return this.#services.maps.latest(name, options);
   }
 
   /**
@@ -516,8 +516,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   presence(name: string): Presence;
   presence(name: string, options?: unknown): Presence {
     warnOfUnknown("presence", options, {}, this.#runner.warn);
-    this.#mustKnowAll("presence");
-    return this.#inbox.maps.presence(name);
+    this.#requireFullDirectory("presence");
+    return this.#services.maps.presence(name);
   }
 
   /**
@@ -541,8 +541,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     }
     checkNames(options, optionsOf.subscribe);
     const request = checkedRequest(topic, options);
-    const { past, ...start } = this.#beginReading("subscription", request, options.history ?? "retained");
-    return this.#inbox.subscribe({ ...request, ...start }, past);
+    const { replay, ...start } = this.#beginReading("subscription", request, options.history ?? "retained");
+    return this.#services.subscribe({ ...request, ...start }, replay);
   }
 
   /**
@@ -566,8 +566,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     if (filter.names.length === 0) throw new HearsayError("bad-topic", "listen needs at least one topic");
     if (typeof handler !== "function") throw new HearsayError("bad-option", "the handler must be a function");
     const muted = choice("echo", echo, [true, false]) ? undefined : this.id;
-    const { past, ...start } = this.#beginReading("listener", { filter, signal, order: "origin" }, history);
-    return this.#inbox.listeners.add({ filter, handler, muted, onError, signal, awaitOnDrain, ...start }, past);
+    const { replay, ...start } = this.#beginReading("listener", { filter, signal, order: "origin" }, history);
+    return this.#services.listeners.add({ filter, handler, muted, onError, signal, awaitOnDrain, ...start }, replay);
   }
 
   #beginReading(
@@ -576,9 +576,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     history: "retained" | "none",
   ): ReadingStart {
     choice("history", history, ["retained", "none"]);
-    this.#mustBeOpen();
+    this.#requireOpen();
     const until = (isDone: () => boolean): Promise<void> => this.#until(isDone, ["caught-up"], request.signal);
-    return beginReading({ runner: this.#runner, inbox: this.#inbox, until }, reader, request, history);
+    return beginReading({ runner: this.#runner, services: this.#services, until }, reader, request, history);
   }
 
   /**
@@ -594,12 +594,12 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ): () => void {
     checkEvent(type);
     warnOfUnknown("on", options, { signal: true }, this.#runner.warn);
-    return this.#inbox.events.on(type, listener, options);
+    return this.#services.events.on(type, listener, options);
   }
 
   /** Removes a listener that {@link on} has added. */
   off<Type extends keyof PeerEventMap>(type: Type, listener: Listener<PeerEventMap[Type]>): void {
-    this.#inbox.events.off(type, listener);
+    this.#services.events.off(type, listener);
   }
 
   /**
@@ -610,7 +610,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   once<Type extends keyof PeerEventMap>(type: Type, options?: ListenOptions): Promise<PeerEventMap[Type]> {
     checkEvent(type);
     warnOfUnknown("once", options, { signal: true }, this.#runner.warn);
-    return this.#inbox.schedule.pacing.paceUnordered(this.#inbox.events.once(type, options));
+    return this.#services.schedule.pacing.paceUnordered(this.#services.events.once(type, options));
   }
 
   /** True if no other peer is linked or known. False if this peer is closed. */
@@ -649,10 +649,10 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   setTags(tags: Tags): void {
     const checked = ownTags(tags, this.#traits.isObserver, this.#traits.maxPauseMs);
-    this.#mustBeOpen();
+    this.#requireOpen();
     this.#runner.call((core, now) => core.setProfile(now, { tags: checked }));
     // A change to the local record emits no membership event, so invalidate what depends on tags by hand.
-    this.#inbox.caller.providers.outdate();
+    this.#services.caller.providers.invalidate();
     this.#followers.update();
   }
 
@@ -668,7 +668,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       warnOfUnknown("ready", options, { atLeast: true, signal: true }, this.#runner.warn);
       const { atLeast = 2, signal } = options;
       checkedCount("atLeast", atLeast);
-      this.#mustBeOpen();
+      this.#requireOpen();
       // Check the cheap count first. Listing all peers at every join would be quadratic in the size of the network.
       const isEnough = () =>
         this.#isDirectoryKnown &&
@@ -690,9 +690,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     return this.#paced(async () => {
       warnOfUnknown("caughtUp", options, { signal: true }, this.#runner.warn);
       const { signal } = options;
-      this.#mustBeOpen();
+      this.#requireOpen();
       await this.#until(() => this.#runner.call((core) => core.isCaughtUp), ["caught-up"], signal);
-      const { schedule } = this.#inbox;
+      const { schedule } = this.#services;
       if (!schedule.queue.isBehind) return;
       await schedule.wait(signal, ({ resolve }) => {
         schedule.queue.push({ bytes: 0, run: () => void resolve() });
@@ -702,19 +702,19 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /** Waits until a condition is true. It is checked now, and at each of these events. */
-  #until(isSo: () => boolean, types: (keyof PeerEventMap)[], signal: AbortSignal | undefined): Promise<void> {
-    return this.#inbox.schedule.wait(signal, ({ resolve }) => {
-      const look = (): void => {
-        if (!this.#isClosed && isSo()) resolve();
+  #until(isMet: () => boolean, types: (keyof PeerEventMap)[], signal: AbortSignal | undefined): Promise<void> {
+    return this.#services.schedule.wait(signal, ({ resolve }) => {
+      const check = (): void => {
+        if (!this.#isClosed && isMet()) resolve();
       };
-      look();
-      return types.map((type) => this.#inbox.events.on(type, look));
+      check();
+      return types.map((type) => this.#services.events.on(type, check));
     });
   }
 
   /** This peer's clock, in milliseconds since 1970. Unlike `Date.now()`, it never goes back. */
   now(): number {
-    return this.#inbox.schedule.now;
+    return this.#services.schedule.now;
   }
 
   /** Counts since the start. All are 0 if this peer is closed. */
@@ -736,7 +736,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   close(options: CloseOptions = {}): Promise<void> {
     try {
-      this.#closing ??= new LastWork(this.#inbox, closeLimitOf(options)).close(() => {
+      this.#closing ??= new GracefulShutdown(this.#services, closeLimitOf(options)).close(() => {
         this.#refusesCalls = true;
       });
     } catch (error) {
@@ -757,8 +757,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     try {
       this.#draining ??=
         this.#closing ??
-        watchedPromise(new LastWork(this.#inbox, closeLimitOf(options) ?? drainTimeoutMs).drain(this), () =>
-          this.#inbox.drainHooks.awaited(),
+        watchedPromise(new GracefulShutdown(this.#services, closeLimitOf(options) ?? drainTimeoutMs).drain(this), () =>
+          this.#services.drainHooks.awaited(),
         );
     } catch (error) {
       return Promise.reject(error);
@@ -781,7 +781,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @throws HearsayError `bad-option`
    */
   onDrain(hook: DrainHook | { backlog(): number } | DrainTasks): () => void {
-    const { drainHooks } = this.#inbox;
+    const { drainHooks } = this.#services;
     const work = (typeof hook === "object" ? hook : undefined) as DrainTasks | undefined;
     const removers: (() => void)[] = [];
     if (typeof work?.backlog === "function") removers.push(drainHooks.addBacklog(() => work.backlog()));
@@ -821,7 +821,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     options: Options,
     send: (options: Options) => Promise<Result>,
   ): Promise<Result> {
-    const { interceptors, schedule } = this.#inbox;
+    const { interceptors, schedule } = this.#services;
     const promise = interceptors.sending(kind, topic, payload, options, send);
     // The messages of a burst share one promise, and pacing would allocate one for each.
     if (kind === "enqueue" && inBursts in Object(options)) return promise;
@@ -830,7 +830,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   #paced<Result>(call: () => Promise<Result>): Promise<Result> {
-    return this.#inbox.schedule.pacing.paceUnordered(call());
+    return this.#services.schedule.pacing.paceUnordered(call());
   }
 
   /** Native peers that are alive or suspect, this one included. */
@@ -854,23 +854,23 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   get #isClosed(): boolean {
-    return this.#refusesCalls || this.#inbox.schedule.isEnded;
+    return this.#refusesCalls || this.#services.schedule.isEnded;
   }
 
-  #mustBeOpen(): void {
+  #requireOpen(): void {
     if (this.#isClosed) throw closedError();
   }
 
   /** Guards methods that need the full directory. Peers that know only their neighbors would disagree on the result. */
-  #mustKnowAll(method: string): void {
-    this.#mustBeOpen();
+  #requireFullDirectory(method: string): void {
+    this.#requireOpen();
     if (this.#traits.directory === "full") return;
     throw new HearsayError("bad-option", `${method} needs to know all peers: start them with directory: "full"`);
   }
 
   #mayPublish({ retain = true }: Pick<PublishOptions, "retain">): void {
     if (typeof retain !== "boolean") throw new HearsayError("bad-option", "retain must be true or false");
-    if (retain) this.#mustBeOpen();
-    else this.#mustKnowAll("retain: false");
+    if (retain) this.#requireOpen();
+    else this.#requireFullDirectory("retain: false");
   }
 }

@@ -51,7 +51,7 @@ export interface PeerRunner {
    * Calls back when the code that runs now has returned or awaits. Under load it waits a little longer, so that batches
    * grow. `unconfirmed`: the earlier batches that wait for their acknowledgement.
    */
-  soon(callback: () => void, unconfirmed?: number): void;
+  soon(callback: () => void, unacked?: number): void;
   /**
    * Waits until the condition is true, for `limitMs` at most: a peer that leaves wants to finish its work.
    *
@@ -69,7 +69,7 @@ export interface PeerRunner {
   /** A monotonic clock that also moves while code computes. Virtual time has none. */
   readonly monotonicMs?: () => number;
   /** The CPU time of the process. Reading it takes a system call. */
-  readonly processorMs?: () => number;
+  readonly cpuMs?: () => number;
   /** The file of a map. Nothing is read or written before its `open`. */
   snapshot(path: string, map: SavedMap): Snapshot;
   /** Only in a virtual network, where they replace real files. */

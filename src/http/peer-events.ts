@@ -2,7 +2,7 @@
 
 import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
-import { markOnlooker } from "../api/subscribe/subscription.js";
+import { markAdminReader } from "../api/subscribe/subscription.js";
 import { now } from "../net/platform/clock.js";
 import { type ToldEvent, textsOf, watchEvents } from "../observe/events.js";
 import type { PeerWatch } from "../observe/peer-watch.js";
@@ -37,7 +37,7 @@ async function tellMessages(
     // `overflow`, which the application would take for its own.
     const limits = { bufferMax: Number.POSITIVE_INFINITY, bufferMaxBytes: Number.POSITIVE_INFINITY };
     const subscription = peer.subscribe(undefined, { history: "none", order: "any", signal, ...limits });
-    markOnlooker(subscription);
+    markAdminReader(subscription);
     for await (const message of subscription) {
       tell({
         type: "message",

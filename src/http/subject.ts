@@ -4,12 +4,12 @@
  */
 
 import type { TopicsOptions } from "../api/options/call-options.js";
-import type { PeerTopics } from "../api/topics/survey.js";
 import type { Peer } from "../api/peer.js";
+import type { PeerTopics } from "../api/topics/survey.js";
 import type { TopicState } from "../api/topics/topic-counts.js";
 import type { PeerId } from "../core/model/identity.js";
 import type { PeerCounters } from "../core/peer-events.js";
-import { isOver } from "../net/security/security.js";
+import { hasExpired } from "../net/security/security.js";
 import type { CustomMetrics } from "../observe/custom-metrics.js";
 import type { ReportQuestion } from "../observe/peer-report.js";
 import type { MapPages } from "./map-pages.js";
@@ -90,7 +90,7 @@ export interface NetworkActions {
 
 /** Why a program with this certificate is not ready; empty if it is. */
 export function certificateFaults(expiresAt: number | undefined): string[] {
-  return isOver(expiresAt) ? ["its certificate has expired"] : [];
+  return hasExpired(expiresAt) ? ["its certificate has expired"] : [];
 }
 
 /** A value for a key of a `latest` map; undefined deletes it. */

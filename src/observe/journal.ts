@@ -3,12 +3,12 @@
  * into a limited number of warnings.
  */
 import { join } from "node:path";
+import type { Refusal } from "../net/connections/refusals.js";
 import type { DriverOwner } from "../net/driver/driver.js";
 import { guarded } from "../net/platform/process-warning.js";
-import type { Turned } from "../net/connections/refusals.js";
 import type { JournalOptions } from "./journal-options.js";
 import { LogFile } from "./log-file.js";
-import { turnedWarning } from "./log-lines.js";
+import { refusalWarning } from "./log-lines.js";
 import { Warnings } from "./warnings.js";
 import { printable } from "./words.js";
 
@@ -70,8 +70,8 @@ export class Journal<Event> implements DriverOwner<Event> {
     this.#warnings.warn(line);
   }
 
-  turned(turned: Turned): void {
-    this.#warnings.warn(turnedWarning(turned));
+  onRefusal(refused: Refusal): void {
+    this.#warnings.warn(refusalWarning(refused));
   }
 
   /** Reports the warnings that were only counted so far, and closes the log. */

@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import type { ClassicPeerEvent } from "../classic/classic-peer-core.js";
 import type { ClassicMessage } from "../core/classic.js";
 import type { Address } from "../core/model/address.js";
-import type { Turned } from "../net/connections/refusals.js";
+import type { Refusal } from "../net/connections/refusals.js";
 import { causeOf, nuisances, seedCauses } from "../net/connections/refusals.js";
 import type { SeedEvent } from "../seed/seed-core.js";
 import { encodeClassic } from "../wire/classic.js";
@@ -126,15 +126,15 @@ export function seedWarning(event: SeedEvent): string | undefined {
 }
 
 /** The warning for a refused connection, or refused bytes. */
-export function turnedWarning(turned: Turned): string {
-  const { remote, refusal, nativeRefusal, why } = turned;
+export function refusalWarning(refused: Refusal): string {
+  const { remote, refusal, nativeRefusal, why } = refused;
   if (refusal !== undefined) {
     return `refused ${counted(refusal.bytes, "byte")} from ${remote} (${refusal.reason}): "${refusal.preview}"`;
   }
   if (nativeRefusal !== undefined) {
     return `closed the connection of ${remote} (${nativeRefusal.reason}): ${nativeRefusal.message}`;
   }
-  const cause = causeOf(turned);
+  const cause = causeOf(refused);
   if (why === "too-many-connections") return `refused a connection from ${remote}: ${cause}`;
   return why !== undefined && why in nuisances
     ? `closed the connection of ${remote}: ${cause}`

@@ -6,7 +6,7 @@ import { HearsayError } from "../api/errors.js";
 import { Emitter } from "../api/events/emitter.js";
 import type { PeerEventMap } from "../api/events/peer-events.js";
 import { Peer } from "../api/peer.js";
-import { PeerInbox } from "../api/peer-services.js";
+import { PeerServices } from "../api/peer-services.js";
 import type { PeerRunner } from "../api/runner.js";
 import type { AnyTopics } from "../api/topics/topic-types.js";
 import { bridgeWith } from "../classic/bridge.js";
@@ -14,7 +14,7 @@ import type { PeerId } from "../core/model/identity.js";
 import { PeerCore } from "../core/peer-core.js";
 import type { PeerEvent } from "../core/peer-events.js";
 import { isEverywhere, likelyIp, ownAddress } from "../net/addresses/socket-address.js";
-import { causeOf, Refusals, reasonOf, type Turned } from "../net/connections/refusals.js";
+import { causeOf, type Refusal, Refusals, reasonOf } from "../net/connections/refusals.js";
 import { Driver } from "../net/driver/driver.js";
 import { batchPace } from "../net/pacing/batch-pace.js";
 import { isolated } from "../net/platform/async-context.js";
@@ -75,7 +75,7 @@ export interface StartedPeer {
   /** Available before the join, for listeners and subscriptions that must not miss anything. */
   readonly peer: Peer;
   /** Holds events back until somebody listens. */
-  readonly events: Pick<PeerInbox["events"], "hold" | "release">;
+  readonly events: Pick<PeerServices["events"], "hold" | "release">;
   /** Joins the network like {@link createPeer}, with the same errors. Closes the peer if it fails. Call it once. */
   join(): Promise<void>;
   /** Ends the peer like a killed process, without telling others. The peer can't be used afterwards. */
@@ -101,12 +101,12 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   const { insecure = false, classic = security === undefined } = options;
   const witnesses = { id: identity.id, network, addresses: others, signal, security };
   const epoch = options.identity === undefined ? now() : await nextEpoch(options.identity, witnesses);
-  const inbox = new PeerInbox();
-  inbox.warn = (message) => process.emitWarning(printable(message), "HearsayWarning");
+  const services = new PeerServices();
+  services.warn = (message) => process.emitWarning(printable(message), "HearsayWarning");
   const refusals = new Refusals();
   const reporter = new PeerReporter();
   const { maxPauseMs = 0 } = options;
-  const warnOfPause = pauseWarning(config, maxPauseMs, (message) => inbox.warn(message));
+  const warnOfPause = pauseWarning(config, maxPauseMs, (message) => services.warn(message));
   const joining = new Joining(others, security !== undefined);
   const guessedIp = options.advertise === undefined && isEverywhere(host) ? likelyIp() : undefined;
   let setupBegunAt = 0;
@@ -127,14 +127,14 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
       event(event) {
         joining.heard(event);
         if (event.type === "turned-away") refusals.add(event.reason);
-        if (event.type === "duplicate-identity" && !inbox.events.has(event.type)) inbox.warn(event.message);
+        if (event.type === "duplicate-identity" && !services.events.has(event.type)) services.warn(event.message);
         reporter.heard(event, driver.core.inspection);
-        inbox.sink.notify(event);
+        services.sink.notify(event);
       },
-      turned(turned) {
-        joining.turned(turned);
-        refusals.add(reasonOf(turned));
-        inbox.sink.notify(turnedEvent(turned));
+      onRefusal(refused) {
+        joining.onRefusal(refused);
+        refusals.add(reasonOf(refused));
+        services.sink.notify(refusalEvent(refused));
       },
       late(forMs) {
         reporter.late(identity.id, forMs);
@@ -161,23 +161,23 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
       return new PeerCore(self, config, classicSide, systemRandom(options.randomSeed), {
         ...effects,
         clockMs: () => Math.floor(Date.now()),
-        brokenInvariant: bugWarning((message) => inbox.warn(message)),
+        brokenInvariant: bugWarning((message) => services.warn(message)),
         workLater: () => driver.callLater((core, at) => core.work(at)),
         arrived:
           onArrival === undefined
-            ? (batch, _round, arrivedAt) => inbox.sink.arrived(batch, arrivedAt)
+            ? (batch, _round, arrivedAt) => services.sink.arrived(batch, arrivedAt)
             : (batch, round, arrivedAt) => {
                 onArrival({ batch, round, from: driver.core.inspection.bringer(batch) });
-                inbox.sink.arrived(batch, arrivedAt);
+                services.sink.arrived(batch, arrivedAt);
               },
-        unretained: inbox.sink.unretained.bind(inbox.sink),
-        ordered: inbox.sink.ordered.bind(inbox.sink),
+        unretained: services.sink.unretained.bind(services.sink),
+        ordered: services.sink.ordered.bind(services.sink),
       });
     },
   );
   if (security !== undefined) {
     security.onMarks = () => driver.call((core, at) => core.setProfile(at, { secrets: security.secrets }));
-    security.onTrouble = (event) => inbox.sink.notify(event);
+    security.onTrouble = (event) => services.sink.notify(event);
   }
   const { id } = driver.core.self.contact;
   const runner: PeerRunner = {
@@ -186,7 +186,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     },
     call: (input) => driver.call((core, at) => input(core, at, Date.now())),
     soon: batchPace(driver.publishLoop),
-    warn: (message) => inbox.warn(message),
+    warn: (message) => services.warn(message),
     async settle(isSettled, limitMs) {
       const start = performance.now();
       while (!isSettled() && performance.now() - start < limitMs) await pause(partingStepMs);
@@ -196,7 +196,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     nextTurn,
     readBreak: (blockedMs) => driver.readBreak.take(blockedMs),
     monotonicMs: () => performance.now(),
-    processorMs() {
+    cpuMs() {
       const { user, system } = process.cpuUsage();
       return (user + system) / 1_000;
     },
@@ -220,7 +220,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
       hasContacts: others.length > 0,
     },
     runner,
-    inbox,
+    services,
   );
   const isOverloaded = now() - setupBegunAt > setupMaxMs;
   const join = async () => {
@@ -237,9 +237,9 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   };
   const crash = () => {
     driver.crash();
-    inbox.end();
+    services.end();
   };
-  const watch = watchOf(driver, inbox, security, refusals, (question) =>
+  const watch = watchOf(driver, services, security, refusals, (question) =>
     reporter.report(question, {
       peers: () => peer.peers(),
       counters: () => peer.counters(),
@@ -248,20 +248,20 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   );
   watches.set(peer, watch);
   if (options.logger !== undefined) {
-    inbox.warn = logTo(options.logger, peer, watch);
-    inbox.reportStall = inbox.warn;
+    services.warn = logTo(options.logger, peer, watch);
+    services.reportStall = services.warn;
   }
-  inbox.server.answer(
+  services.server.answer(
     reportTopic,
     (question) => JSON.stringify(watch.report(parseQuestion(question.text()))),
     "internal",
   );
-  return { peer, events: inbox.events, join, crash, watch };
+  return { peer, events: services.events, join, crash, watch };
 }
 
 function watchOf(
   driver: Driver<PeerCore, PeerEvent>,
-  inbox: PeerInbox,
+  services: PeerServices,
   security: Security | undefined,
   refusals: Refusals,
   report: PeerWatch["report"],
@@ -270,7 +270,7 @@ function watchOf(
     driver.core.inspection.links().find(({ contact }) => contact.id === neighbor)?.link;
   const events = new Emitter<PeerEventMap>();
   events.isolated = isolated;
-  inbox.events.mirror = events;
+  services.events.mirror = events;
   let isJoined = false;
   events.on("joined", () => {
     isJoined = true;
@@ -281,10 +281,10 @@ function watchOf(
       return isJoined;
     },
     get isEnded() {
-      return inbox.schedule.isEnded;
+      return services.schedule.isEnded;
     },
-    warn: (message) => inbox.warn(message),
-    whenEnded: (listener) => inbox.schedule.whenEnded(listener),
+    warn: (message) => services.warn(message),
+    whenEnded: (listener) => services.schedule.whenEnded(listener),
     port: driver.port,
     epoch: driver.core.self.epoch,
     refusals: refusals.counts,
@@ -322,6 +322,6 @@ async function identityOf(path: string | undefined): Promise<Identity> {
   return loadIdentity(path);
 }
 
-function turnedEvent(turned: Turned): PeerEvent {
-  return { type: "turned-away", remote: turned.remote, reason: reasonOf(turned), message: causeOf(turned) };
+function refusalEvent(refused: Refusal): PeerEvent {
+  return { type: "turned-away", remote: refused.remote, reason: reasonOf(refused), message: causeOf(refused) };
 }

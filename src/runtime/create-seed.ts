@@ -9,19 +9,19 @@ import { type OptionNames, warnOfUnknown } from "../api/options/unknown-options.
 import type { Dialect, Effects } from "../core/effects.js";
 import type { Address } from "../core/model/address.js";
 import { retiredOfSeed } from "../core/retired-tunables.js";
-import { now } from "../net/platform/clock.js";
+import { ownAddress } from "../net/addresses/socket-address.js";
 import type { AnyMessage } from "../net/connections/connection.js";
+import { Refusals, reasonOf } from "../net/connections/refusals.js";
 import { Driver } from "../net/driver/driver.js";
 import type { DriverOptions } from "../net/driver/driver-options.js";
+import { now } from "../net/platform/clock.js";
 import { warnOfFakeTimers } from "../net/platform/fake-timers.js";
 import { systemRandom } from "../net/platform/random.js";
-import { Refusals, reasonOf } from "../net/connections/refusals.js";
 import { interfaceFor, isConfined } from "../net/security/exposure.js";
 import { createIdentity } from "../net/security/keys.js";
 import { securityOf } from "../net/security/options.js";
 import type { Security } from "../net/security/security.js";
 import type { SecurityOptions } from "../net/security/security-options.js";
-import { ownAddress } from "../net/addresses/socket-address.js";
 import { Journal } from "../observe/journal.js";
 import type { JournalOptions } from "../observe/journal-options.js";
 import { seedLines, seedWarning } from "../observe/log-lines.js";
@@ -163,9 +163,9 @@ export class Seed {
       },
       {
         event: (event) => journal.event(event),
-        turned(turned) {
-          refusals.add(reasonOf(turned));
-          journal.turned(turned);
+        onRefusal(refused) {
+          refusals.add(reasonOf(refused));
+          journal.onRefusal(refused);
         },
       },
       make,

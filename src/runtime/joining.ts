@@ -3,15 +3,19 @@ import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import { abortable } from "../api/scheduling/waiting.js";
 import { type Address, isLoopback, splitAddress } from "../core/model/address.js";
 import type { PeerEvent } from "../core/peer-events.js";
-import type { Turned } from "../net/connections/refusals.js";
-import { distrustText } from "../net/security/security.js";
 import { isLocalIp } from "../net/addresses/socket-address.js";
+import type { Refusal } from "../net/connections/refusals.js";
+import { distrustText } from "../net/security/security.js";
 
 /** Longest delay of a timer, some 24 days. Node.js fires a timer with a longer delay at once. */
 const timerMaxMs = 2_147_483_647;
 
 /** Refusals that mean a wrong secret or certificate, on this side or the other. */
-const distrusts: ReadonlySet<Turned["why"]> = new Set(["wrong-secret", "bad-certificate", "handshake-failed"] as const);
+const distrusts: ReadonlySet<Refusal["why"]> = new Set([
+  "wrong-secret",
+  "bad-certificate",
+  "handshake-failed",
+] as const);
 
 /** Decides when the start is over, and whether it has failed. */
 export class Joining {
@@ -34,13 +38,13 @@ export class Joining {
     } else if (event.type === "joined") this.#settle?.(event.alone && this.#isHopeless ? this.#trouble : undefined);
   }
 
-  turned(turned: Turned): void {
-    const { remote, why, nativeRefusal } = turned;
+  onRefusal(refused: Refusal): void {
+    const { remote, why, nativeRefusal } = refused;
     // Other connections don't count: anybody may try a wrong secret here.
     if (!this.#dialed.has(remote)) return;
     const isDistrust = why !== undefined && distrusts.has(why);
     if (isDistrust || nativeRefusal?.reason === "untrusted") {
-      this.#refused(remote, "wrong-secret", distrustText(this.#isEncrypted, turned));
+      this.#refused(remote, "wrong-secret", distrustText(this.#isEncrypted, refused));
     }
   }
 

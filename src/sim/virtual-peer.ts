@@ -1,7 +1,7 @@
 /** A virtual peer with the public API. */
 
 import { Peer } from "../api/peer.js";
-import { PeerInbox } from "../api/peer-services.js";
+import { PeerServices } from "../api/peer-services.js";
 import type { PeerRunner } from "../api/runner.js";
 import type { ClassicMessage, MakeClassicSide } from "../core/classic.js";
 import type { PeerConfig } from "../core/config.js";
@@ -45,22 +45,22 @@ export interface VirtualPeerOptions {
 export class VirtualPeer {
   readonly peer: Peer;
   readonly process: VirtualProcess<PeerCore>;
-  readonly #inbox: PeerInbox;
+  readonly #services: PeerServices;
 
   /** Starts the peer. Throws like {@link VirtualNetwork.start}. */
   constructor(network: VirtualNetwork<AnyMessage>, options: VirtualPeerOptions) {
     const { self, config, makeClassic, beginning, onActivity, clockAheadMs = 0 } = options;
     const { clockMs = () => network.now + clockAheadMs } = options;
-    this.#inbox = new PeerInbox(clockMs);
+    this.#services = new PeerServices(clockMs);
     this.process = network.start<PeerCore, PeerEvent>(
       options.machine ?? self.contact.address,
       (effects, random, work) =>
         new PeerCore(signing(self, work), config, makeClassic, random, {
-          ...effectsOn(effects, this.#inbox, onActivity),
+          ...effectsOn(effects, this.#services, onActivity),
           clockMs,
         }),
       (event) => {
-        this.#inbox.sink.notify(event);
+        this.#services.sink.notify(event);
         onActivity();
       },
     );
@@ -75,19 +75,19 @@ export class VirtualPeer {
       hasContacts: beginning.seeds.length + beginning.peers.length > 0,
       maxPauseMs: maxPauseMsOf({ tags: self.tags ?? {} }),
     };
-    this.peer = new Peer(traits, { ...runnerOf(this.process, network, options), ...options.eventLoop }, this.#inbox);
+    this.peer = new Peer(traits, { ...runnerOf(this.process, network, options), ...options.eventLoop }, this.#services);
     this.process.call((core, now) => core.start(now, beginning));
   }
 
   /** Holds events back until the test has added listeners. */
-  get events(): Pick<PeerInbox["events"], "hold" | "release"> {
-    return this.#inbox.events;
+  get events(): Pick<PeerServices["events"], "hold" | "release"> {
+    return this.#services.events;
   }
 
   /** Kills the process. For the application, the peer is closed. */
   crash(): void {
     this.process.crash();
-    this.#inbox.end();
+    this.#services.end();
   }
 }
 
@@ -98,7 +98,11 @@ function signing(self: PeerSelf, work: Work | undefined): PeerSelf {
     : { ...self, signatures: chargedSignatures(self.signatures ?? trustingSignatures, work) };
 }
 
-function effectsOn(effects: Effects<AnyMessage, PeerEvent>, inbox: PeerInbox, onActivity: () => void): PeerEffects {
+function effectsOn(
+  effects: Effects<AnyMessage, PeerEvent>,
+  services: PeerServices,
+  onActivity: () => void,
+): PeerEffects {
   return {
     dial: (address, dialect) => effects.dial(address, dialect),
     send: (link, message) => effects.send(link, message),
@@ -110,15 +114,15 @@ function effectsOn(effects: Effects<AnyMessage, PeerEvent>, inbox: PeerInbox, on
     meetings: effects.meetings,
     fragments: effects.fragments,
     arrived(batch, _round, arrivedAt) {
-      inbox.sink.arrived(batch, arrivedAt);
+      services.sink.arrived(batch, arrivedAt);
       onActivity();
     },
     unretained(batch, arrivedAt) {
-      inbox.sink.unretained(batch, arrivedAt);
+      services.sink.unretained(batch, arrivedAt);
       onActivity();
     },
     ordered(batch, arrivedAt) {
-      inbox.sink.ordered(batch, arrivedAt);
+      services.sink.ordered(batch, arrivedAt);
       onActivity();
     },
   };

@@ -27,21 +27,21 @@ describe("events", () => {
   });
 
   test("that are held wait for listeners, the latest 10,000 of them; an end sets them free", async () => {
-    const { peer, tell, inbox } = scene();
-    inbox.events.hold();
+    const { peer, tell, services } = scene();
+    services.events.hold();
     tell(joined, ...Array.from({ length: 9_999 }, () => alone), gap);
     await settled();
     const heard: PeerEvent[] = [];
     for (const type of ["joined", "alone", "gap"] as const) peer.on(type, (event) => heard.push(event));
     await settled();
     expect(heard).toEqual([]);
-    inbox.events.release();
+    services.events.release();
     await settled();
     expect(heard).toHaveLength(10_000);
     expect(heard.at(-1)).toEqual(gap);
-    inbox.events.hold();
+    services.events.hold();
     tell(joined);
-    inbox.end();
+    services.end();
     await settled();
     expect(heard.at(-1)).toEqual(joined);
   });

@@ -34,8 +34,8 @@ describe("publishing", () => {
   });
 
   test("takes an answer that comes before the core returns", async () => {
-    const { peer, core, inbox } = scene();
-    core.answer = ({ token }) => inbox.sink.notify(published(token));
+    const { peer, core, services } = scene();
+    core.answer = ({ token }) => services.sink.notify(published(token));
     expect(await peer.publish("news", "hello", { allowAlone: true })).toMatchObject({ neighbors: 3 });
     expect(core.requests[0]).toMatchObject({ allowAlone: true });
   });

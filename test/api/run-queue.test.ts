@@ -114,7 +114,7 @@ test.each([
   const { slices } = Object.assign(new Schedule(), {
     runner: {
       monotonicMs: () => seen.now,
-      processorMs: () => seen.usedMs,
+      cpuMs: () => seen.usedMs,
       nextTurn: () => new Promise((resolve) => turns.push(resolve)),
     },
   });

@@ -1,7 +1,7 @@
 /** A peer whose core is a stand-in: tests say what the core tells, and see what it is asked. */
 
 import { Peer } from "../../src/api/peer.js";
-import { PeerInbox } from "../../src/api/peer-services.js";
+import { PeerServices } from "../../src/api/peer-services.js";
 import type { PeerRequests } from "../../src/api/runner.js";
 import type { Address } from "../../src/core/model/address.js";
 import { type Batch, type Envelope, NewBatch } from "../../src/core/model/batch.js";
@@ -86,7 +86,7 @@ export class CoreStandIn implements PeerRequests {
 
 export function scene() {
   const core = new CoreStandIn();
-  const inbox = new PeerInbox();
+  const services = new PeerServices();
   const life = { isBusy: false, settled: 0, closed: 0 };
   const runner = {
     address,
@@ -115,19 +115,19 @@ export function scene() {
   /** The core is fed something, and tells this. */
   const tell = (...events: PeerEvent[]) =>
     runner.call(() => {
-      for (const event of events) inbox.sink.notify(event);
+      for (const event of events) services.sink.notify(event);
     });
   /** Messages arrive, each at its turn. */
   const hear = (...envelopes: Envelope[]) =>
     runner.call((_core, now) => {
       for (const envelope of envelopes) {
         core.past.push(envelope);
-        inbox.sink.arrived(batchOf(envelope), now);
-        inbox.sink.ordered(batchOf(envelope), now);
+        services.sink.arrived(batchOf(envelope), now);
+        services.sink.ordered(batchOf(envelope), now);
       }
     });
-  const peer = new Peer({ id, network: "test", maxPayloadBytes: 1_000, directory: "full" }, runner, inbox);
-  return { core, inbox, life, runner, peer, tell, hear };
+  const peer = new Peer({ id, network: "test", maxPayloadBytes: 1_000, directory: "full" }, runner, services);
+  return { core, services, life, runner, peer, tell, hear };
 }
 
 export function envelopeOf(seq: number, change: Partial<Envelope> = {}): Envelope {

@@ -1,6 +1,6 @@
 /** A subscription costs what it reads. These tests count work, not time. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { PeerInbox } from "../../src/api/peer-services.js";
+import { PeerServices } from "../../src/api/peer-services.js";
 import { TopicFilter } from "../../src/api/subscribe/topic-filter.js";
 import { isWantedTopic } from "../../src/api/topics/topic.js";
 import { Sequencer } from "../../src/core/history/sequencer.js";
@@ -31,7 +31,7 @@ test.each(["new", "past"])("each subscriber of a %s batch holds its own copy of 
       { topic: "tick", payload: Uint8Array.of(7) },
     ]),
   );
-  const inbox = new PeerInbox();
+  const services = new PeerServices();
   const request = {
     order: "origin",
     signal: undefined,
@@ -42,9 +42,9 @@ test.each(["new", "past"])("each subscriber of a %s batch holds its own copy of 
     overflow: "error",
   } as const;
   const readers = ["tick", "tick", "t*"].map((topic) =>
-    inbox.subscribe({ ...request, topic, filter: new TopicFilter([topic]) }, when === "past" ? [mixed] : []),
+    services.subscribe({ ...request, topic, filter: new TopicFilter([topic]) }, when === "past" ? [mixed] : []),
   );
-  if (when === "new") inbox.sink.ordered(mixed, 0);
+  if (when === "new") services.sink.ordered(mixed, 0);
   for (const reader of readers) {
     const { seq, payload } = (await reader.next()).value!;
     expect([seq, payload[0], payload.buffer.byteLength, reader.buffered]).toEqual([2, 7, 1, 0]);

@@ -74,14 +74,14 @@ describe("a subscription", () => {
   });
 
   test("waits for a message's turn, unless any order will do", async () => {
-    const { peer, core, inbox } = scene();
+    const { peer, core, services } = scene();
     const [first, second, third] = envelopes(1, 3) as [Envelope, Envelope, Envelope];
     core.past = [second];
     core.early = [second];
     const [inOrder, any] = [peer.subscribe("news"), peer.subscribe("news", { order: "any" })];
-    inbox.sink.arrived(batchOf(third), 0);
-    inbox.sink.arrived(batchOf(first), 0);
-    for (const envelope of [first, second, third]) inbox.sink.ordered(batchOf(envelope), 0);
+    services.sink.arrived(batchOf(third), 0);
+    services.sink.arrived(batchOf(first), 0);
+    for (const envelope of [first, second, third]) services.sink.ordered(batchOf(envelope), 0);
     await peer.close();
     expect(await readAll(inOrder)).toEqual([1, 2, 3]);
     expect(await readAll(any)).toEqual([2, 3, 1]);

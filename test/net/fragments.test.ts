@@ -30,16 +30,16 @@ function side() {
     writes: { add() {} },
     stalls: { watch() {}, stalledMs: 0 },
     readBreak: { bulkRead() {} },
-    fragmentsAcked(_from, acks) {
+    onFragmentsAcked(_from, acks) {
       timings.push(...acks);
       for (const timing of acks) queue.acked(0, timing, 0);
       connection.flush(0);
     },
-    receiving: () => bulk.reports++,
+    onProgress: () => bulk.reports++,
     reads: { handled: () => bulk.reads++ },
-    received: (_from, messages) => got.push(...messages),
-    turned: ({ why, nativeRefusal }) => events.push(why ?? nativeRefusal.message),
-    ...Object.fromEntries(["congestionChanged", "lingers", "closed", "down"].map((name) => [name, () => {}])),
+    onMessages: (_from, messages) => got.push(...messages),
+    onRefusal: ({ why, nativeRefusal }) => events.push(why ?? nativeRefusal.message),
+    ...Object.fromEntries(["onCongestionChanged", "onLingering", "onClosed", "onDown"].map((name) => [name, () => {}])),
   };
   const limits = { maxPayloadBytes: undefined, queueMaxBytes: 1_500_000, queueHardMaxBytes: 5_000_000 };
   const connection = new NativeConnection(owner, limits, socket, 1, contact.address, false);

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { createServer, type Socket } from "node:net";
 import { expect, test } from "vitest";
-import { Meetings } from "../../src/net/connections/relay-sockets.js";
+import { RelaySockets } from "../../src/net/connections/relay-sockets.js";
 import { until } from "../patience.js";
 import { atEnd } from "../support/cleanup.js";
 import { serve } from "../support/ports.js";
@@ -10,7 +10,7 @@ import { serve } from "../support/ports.js";
 const name = "0123456789abcdef".repeat(2);
 
 async function scene() {
-  const [relay, guests] = [new Meetings(), new Meetings()];
+  const [relay, guests] = [new RelaySockets(), new RelaySockets()];
   atEnd(() => relay.destroy());
   const accept = (socket: Socket) => socket.once("data", (first) => relay.receive(socket, first));
   const port = await serve(createServer({ allowHalfOpen: true }, accept));

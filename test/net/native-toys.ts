@@ -9,9 +9,9 @@ import type { Address } from "../../src/core/model/address.js";
 import { NewBatch } from "../../src/core/model/batch.js";
 import type { PeerId } from "../../src/core/model/identity.js";
 import type { Message, NativeGossip } from "../../src/core/model/message.js";
+import type { Refusal } from "../../src/net/connections/refusals.js";
 import type { DialectOptions } from "../../src/net/driver/dialect-options.js";
 import { Driver } from "../../src/net/driver/driver.js";
-import type { Turned } from "../../src/net/connections/refusals.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
 import { until } from "../patience.js";
 import { atEnd } from "../support/cleanup.js";
@@ -71,7 +71,7 @@ export interface ToyOnStage {
   readonly core: ToyCore;
   readonly port: number;
   readonly address: Address;
-  readonly turned: Turned[];
+  readonly turned: Refusal[];
   /** Sends from outside, as an application does. */
   send(link: LinkId, ...messages: AnyMessage[]): void;
 }
@@ -81,8 +81,8 @@ export async function startToy(
   options: Partial<DialectOptions> = {},
   reaction: Reaction = () => {},
 ): Promise<ToyOnStage> {
-  const turned: Turned[] = [];
-  const owner = { event() {}, turned: (one: Turned) => void turned.push(one) };
+  const turned: Refusal[] = [];
+  const owner = { event() {}, onRefusal: (one: Refusal) => void turned.push(one) };
   const driver = await Driver.start<ToyCore, string>(
     { port: 0, host: "127.0.0.1", dialects: ["native", "classic"], ...options },
     owner,

@@ -106,7 +106,7 @@ test("batches that wait in a socket keep their bytes until they are sent", async
   const socket = connect(await serve(server), "127.0.0.1");
   const [other] = await once(server, "connection");
   const limits = { maxPayloadBytes: undefined, queueMaxBytes: 1e6, queueHardMaxBytes: 1e6 };
-  const owner = { writes: { add() {} }, stalls: { watch() {} }, ended() {}, closed() {}, down() {} };
+  const owner = { writes: { add() {} }, stalls: { watch() {} }, onEnded() {}, onClosed() {}, onDown() {} };
   const connection = new NativeConnection(owner as never, limits, socket, 1, "10.0.0.1:1" as Address, false);
   connection.block();
   const sent: Batch[] = [];

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { Peer } from "../../src/api/peer.js";
-import { PeerInbox } from "../../src/api/peer-services.js";
+import { PeerServices } from "../../src/api/peer-services.js";
 import { joinAddress } from "../../src/core/model/address.js";
 import { parsePeerId } from "../../src/core/model/identity.js";
 import type { PeerState } from "../../src/core/model/record.js";
@@ -23,7 +23,7 @@ const neighbor = {
 
 /** What is written down of these events. */
 async function written(events: readonly PeerEvent[]): Promise<{ lines: string[]; warnings: string[]; told: string[] }> {
-  const inbox = new PeerInbox();
+  const services = new PeerServices();
   const nothing = async () => {};
   const snapshot = () => undefined as never;
   const runner = {
@@ -37,14 +37,14 @@ async function written(events: readonly PeerEvent[]): Promise<{ lines: string[];
     unref() {},
     close: nothing,
   };
-  const peer = new Peer({ id, network: "hearsay", maxPayloadBytes: 1_000, directory: "full" }, runner, inbox);
+  const peer = new Peer({ id, network: "hearsay", maxPayloadBytes: 1_000, directory: "full" }, runner, services);
   const result = { lines: [] as string[], warnings: [] as string[], told: [] as string[] };
   journalOf(peer, {
     onLine: (line) => result.lines.push(line),
     onWarning: (line) => result.warnings.push(line),
     onEvent: ({ type }) => result.told.push(type),
   });
-  for (const event of events) inbox.sink.notify(event);
+  for (const event of events) services.sink.notify(event);
   await turn();
   return result;
 }

@@ -19,7 +19,7 @@ const loopback = "127.0.0.1";
 async function registering(index: number, seeds: readonly Address[]) {
   const driver = await Driver.start<RegisteringCore, never>(
     { port: await freePort(), host: loopback, dialects: ["native", "classic"] },
-    { event() {}, turned() {} },
+    { event() {}, onRefusal() {} },
     (effects, port) => {
       const contact = { id: idOf(index), address: joinAddress(loopback, port)! };
       const self = { contact, epoch: 1, network: environment.network };

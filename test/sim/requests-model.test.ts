@@ -40,7 +40,7 @@ const step = fc.oneof(
 type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never;
 
 /** All that the model knows of a question. */
-interface Asked {
+interface ReplyHandler {
   readonly ends: readonly [asker: VirtualPeer, responder: VirtualPeer];
   readonly question: Buffer;
   readonly bytes: number;
@@ -55,14 +55,14 @@ function answerTo(question: Uint8Array, responder: VirtualPeer, bytes: number): 
   return Buffer.concat([Buffer.from(responder.peer.id), question, Buffer.alloc(bytes, question)]);
 }
 
-function judged({ answers, missing }: Answers, { question, ends, bytes }: Asked): string {
+function judged({ answers, missing }: Answers, { question, ends, bytes }: ReplyHandler): string {
   if (answers[0] === undefined) return missing[0]!.reason;
   return answerTo(question, ends[1], bytes).equals(answers[0].payload) ? "right" : "wrong";
 }
 
-async function play(steps: readonly Step[], randomSeed: number): Promise<Asked[]> {
+async function play(steps: readonly Step[], randomSeed: number): Promise<ReplyHandler[]> {
   const world = new ApiWorld({ randomSeed, isSigning: false });
-  const model: Asked[] = [];
+  const model: ReplyHandler[] = [];
   const slow = new Map<() => void, VirtualPeer>();
   const serve = (one: VirtualPeer) =>
     one.peer.answer("q", async ({ payload }) => {
@@ -88,7 +88,7 @@ async function play(steps: readonly Step[], randomSeed: number): Promise<Asked[]
           const question = Buffer.concat([Buffer.alloc(4), step.payload]);
           question.writeUInt32BE(model.length);
           const ends = [one, world.members[step.to]!] as const;
-          const asked: Asked = {
+          const asked: ReplyHandler = {
             ends,
             question,
             bytes: step.size.bytes,

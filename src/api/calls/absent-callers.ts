@@ -3,16 +3,16 @@
  * that was already considered dead when its call arrived, or that was never in the directory.
  */
 import type { Schedule } from "../scheduling/schedule.js";
-import type { LiveQuestion } from "./inbound-call.js";
+import type { InboundCall } from "./inbound-call.js";
 
 /** How long jobs keep running after their dispatcher was declared dead for being silent. It may only be paused. */
 export const pausedDispatcherMs = 60_000;
 /** A caller can return and die again. Checking this often notices the return, which restarts its grace period. */
 const checkIntervalMs = 5_000;
 
-/** What the check needs of the runs. */
+/** What the check needs from the runs. */
 export interface CheckedRuns {
-  questions(): LiveQuestion[];
+  requests(): InboundCall[];
   abort(process: string): void;
 }
 
@@ -42,7 +42,7 @@ export class AbsentCallers {
 
   #check(): void {
     const { runner, now } = this.#schedule;
-    const callers = new Map(this.#runs.questions().map((question) => [question.process, question]));
+    const callers = new Map(this.#runs.requests().map((request) => [request.process, request]));
     const absentSince = new Map<string, number>();
     for (const [process, { origin, epoch }] of callers) {
       const state = runner.call((core) => core.peer(origin));

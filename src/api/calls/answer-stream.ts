@@ -9,14 +9,14 @@ import { abortError, HearsayError, withCurrentStack } from "../errors.js";
 import type { NativePeerState } from "../membership/peer-filter.js";
 import { type Note, writeNote } from "../messages/message-note.js";
 import { type Bytes, joined } from "../messages/payload.js";
-import { checkWhole } from "../outbound/multipart.js";
+import { checkMultipartSize } from "../outbound/multipart.js";
 import { Answer } from "../outbound/unicast.js";
 import { onAbort } from "../scheduling/waiting.js";
 import { type CallRequest, type CallSources, errorOf } from "./call.js";
 import { contentOf, streamEnded } from "./control.js";
 
 /** The initial window, as a multiple of the first chunk's size. It doubles whenever the reader has to wait. */
-const firstWindowPieces = 16;
+const initialWindowChunks = 16;
 /** Fits two chunks of the maximum size, so that one can be in flight while the other is read. */
 const windowMaxBytes = 2_097_152;
 /** One credit is in flight while the other is being used. Each may overshoot the window by one chunk. */
@@ -38,7 +38,7 @@ export class AnswerStream {
   readonly #request: CallRequest;
   readonly #sources: CallSources;
   readonly #peer: NativePeerState;
-  readonly #pieces = new Queue<{ readonly answer: Answer; readonly position: number }>();
+  readonly #chunks = new Queue<{ readonly answer: Answer; readonly position: number }>();
   readonly #credits = new Queue<Credit>();
   /** Release 0.3 sends one chunk per request, so this many are requested ahead. 0 for later releases. */
   readonly #pullsAhead: number;
@@ -57,7 +57,7 @@ export class AnswerStream {
     this.#sources = sources;
     this.#peer = peer;
     this.#pullsAhead = note.position === undefined ? pullsAheadOf(payload.length) : 0;
-    this.#windowBytes = Math.min(windowMaxBytes, firstWindowPieces * (note.position ?? 0));
+    this.#windowBytes = Math.min(windowMaxBytes, initialWindowChunks * (note.position ?? 0));
     this.#take(payload, note);
   }
 
@@ -72,11 +72,11 @@ export class AnswerStream {
   }
 
   /** @param chunkTimeoutMs - the timeout for each chunk */
-  async *read(pieceMaxMs: number): AsyncGenerator<Answer, void, void> {
+  async *read(chunkTimeoutMs: number): AsyncGenerator<Answer, void, void> {
     const { schedule } = this.#sources;
     const { signal } = this.#request;
     const stopWatching = onAbort(signal, () => {
-      this.#pieces.takeAll();
+      this.#chunks.takeAll();
       this.#end = undefined;
       this.fail(abortError(signal!));
       this.stop();
@@ -84,16 +84,16 @@ export class AnswerStream {
     try {
       for (;;) {
         if (schedule.isEnded) this.fail(errorOf("closed", "", "", this.#peer));
-        if (this.#pieces.size === 0) this.#windowBytes = Math.min(windowMaxBytes, 2 * this.#windowBytes);
+        if (this.#chunks.size === 0) this.#windowBytes = Math.min(windowMaxBytes, 2 * this.#windowBytes);
         while (this.#end === undefined && this.#needsCredit()) this.#grant(this.#readUpTo + this.#windowBytes);
-        const piece = this.#pieces.shift();
-        if (piece !== undefined) {
-          this.#readUpTo = piece.position;
-          yield piece.answer;
+        const chunk = this.#chunks.shift();
+        if (chunk !== undefined) {
+          this.#readUpTo = chunk.position;
+          yield chunk.answer;
         } else if (this.#end === "end") return;
         else if (this.#end !== undefined) throw withCurrentStack(this.#end.error);
         else {
-          const stopTimer = this.#timeOutAfter(pieceMaxMs);
+          const stopTimer = this.#timeOutAfter(chunkTimeoutMs);
           await new Promise<void>((resolve) => {
             this.#wake = resolve;
           });
@@ -108,25 +108,25 @@ export class AnswerStream {
 
   /** Concatenates all chunks into one answer, with the headers of the first. */
   async whole(withinMs: number): Promise<Answer> {
-    const pieces: Answer[] = [];
+    const chunks: Answer[] = [];
     let bytes = 0;
     const stopTimer = this.#timeOutAfter(withinMs);
     try {
-      for await (const piece of this.read(Number.POSITIVE_INFINITY)) {
-        pieces.push(piece);
-        bytes += piece.payload.length;
-        checkWhole(bytes);
+      for await (const chunk of this.read(Number.POSITIVE_INFINITY)) {
+        chunks.push(chunk);
+        bytes += chunk.payload.length;
+        checkMultipartSize(bytes);
       }
     } finally {
       stopTimer();
     }
-    return new Answer(this.#peer, joined(pieces.map(({ payload }) => payload)), pieces[0]);
+    return new Answer(this.#peer, joined(chunks.map(({ payload }) => payload)), chunks[0]);
   }
 
   #needsCredit(): boolean {
     const credits = this.#credits;
-    while (credits.first?.isUsed) this.#sources.requests.forget(credits.shift()!.token);
-    if (this.#pullsAhead > 0) return this.#pieces.size + credits.size < this.#pullsAhead;
+    while (credits.first?.isUsed) this.#sources.unicast.forget(credits.shift()!.token);
+    if (this.#pullsAhead > 0) return this.#chunks.size + credits.size < this.#pullsAhead;
     const aheadBytes = Math.max(this.#grantedUpTo, this.#receivedUpTo) - this.#readUpTo;
     // A credit costs as much as a small chunk, so grant one only after a quarter of the window has been read.
     return credits.size < creditsMax && aheadBytes <= 0.75 * this.#windowBytes;
@@ -137,7 +137,7 @@ export class AnswerStream {
     const { call } = note;
     // The responder uses the call number as its ordering key, which keeps chunks in order across credits.
     const content = { ...contentOf({ type: "next", call, upTo }), note: writeNote({ call }) };
-    const token = this.#sources.requests.question(this.#peer.id, "none", content, Number.POSITIVE_INFINITY, {
+    const token = this.#sources.unicast.question(this.#peer.id, "none", content, Number.POSITIVE_INFINITY, {
       isForApplication: true,
       staysOpen: this.#pullsAhead === 0,
       answered: (payload, itsNote) => {
@@ -160,14 +160,14 @@ export class AnswerStream {
     // Skip duplicates: a responder that wrongly declared this peer dead resends its unacknowledged chunks.
     else if (this.#end === undefined && (note?.position ?? Number.POSITIVE_INFINITY) > this.#receivedUpTo) {
       this.#receivedUpTo = note?.position ?? 0;
-      this.#pieces.push({ answer: new Answer(this.#peer, payload, note), position: this.#receivedUpTo });
+      this.#chunks.push({ answer: new Answer(this.#peer, payload, note), position: this.#receivedUpTo });
     }
     this.#wake?.();
   }
 
   #timeOutAfter(delayMs: number): () => void {
     const tokens = (): number[] => this.#credits.toArray().map(({ token }) => token);
-    return this.#sources.requests.timeout(delayMs, tokens, () => this.#timeOut());
+    return this.#sources.unicast.timeout(delayMs, tokens, () => this.#timeOut());
   }
 
   #timeOut(): void {
@@ -178,9 +178,9 @@ export class AnswerStream {
 
   /** Cancels the stream at its responder, unless it has ended. Must not be called during a core input. */
   stop(): void {
-    const { open, requests, providers } = this.#sources;
+    const { open, unicast, providers } = this.#sources;
     if (!open.current.delete(this.#request.note.call)) return;
-    for (const { token } of this.#credits.takeAll()) requests.forget(token);
+    for (const { token } of this.#credits.takeAll()) unicast.forget(token);
     if (this.#end !== "end") providers.cancel(this.#peer, { call: this.#request.note.call });
   }
 }

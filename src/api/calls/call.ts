@@ -7,7 +7,7 @@ import type { PeerState } from "../../core/model/record.js";
 import type { Random } from "../../core/random.js";
 import { abortError, closedError, HearsayError, type HearsayErrorCode, rejectionWithCaller } from "../errors.js";
 import type { Note } from "../messages/message-note.js";
-import type { Asked, Miss } from "../outbound/unicast.js";
+import type { NoReplyReason, ReplyHandler } from "../outbound/unicast.js";
 import { onAbort } from "../scheduling/waiting.js";
 import type { CallContext } from "./context.js";
 import type { Provider, Providers } from "./providers.js";
@@ -19,7 +19,7 @@ export interface OpenCall {
   awaits(id: PeerId): boolean;
 }
 
-/** What calls need of their peer. */
+/** What calls need from their peer. */
 export interface CallSources extends CallContext {
   readonly providers: Providers;
   /** All calls that are not settled, by number. */
@@ -47,7 +47,7 @@ export function withTimeout(note: Note | undefined, timeoutMs: number): Note | u
   return { ...note, timeoutMs: Math.min(timeoutMs, Number.MAX_SAFE_INTEGER) };
 }
 
-const codes: Readonly<Record<Miss, HearsayErrorCode>> = {
+const codes: Readonly<Record<NoReplyReason, HearsayErrorCode>> = {
   dead: "gone",
   left: "gone",
   timeout: "timeout",
@@ -60,7 +60,7 @@ const codes: Readonly<Record<Miss, HearsayErrorCode>> = {
 
 /** The error for an unanswered request. The message of a responder's own error is passed on unchanged. */
 export function errorOf(
-  reason: Miss,
+  reason: NoReplyReason,
   message: string,
   topic: string,
   { address }: PeerState,
@@ -77,7 +77,7 @@ export function errorOf(
  *
  * Specification: docs/internals/protocol/calls.md, "Requests and jobs".
  */
-export abstract class Call<Result> implements Asked {
+export abstract class Call<Result> implements ReplyHandler {
   readonly promise: Promise<Result>;
   readonly isMovable = true;
   readonly group: object = this.constructor;
@@ -100,8 +100,8 @@ export abstract class Call<Result> implements Asked {
     });
   }
 
-  abstract answered(...reply: Parameters<Asked["answered"]>): void;
-  abstract missing(...miss: Parameters<Asked["missing"]>): void;
+  abstract answered(...reply: Parameters<ReplyHandler["answered"]>): void;
+  abstract missing(...miss: Parameters<ReplyHandler["missing"]>): void;
 
   /** Cleans up after the call has settled. `provider` is where it was in flight, if anywhere. */
   protected abstract ended(provider: Provider | undefined): void;
@@ -122,7 +122,7 @@ export abstract class Call<Result> implements Asked {
   /** Cancels the request in flight. Must not be called during a core input. */
   protected cancelAt(provider: Provider): void {
     if (this.sources.schedule.isEnded) return;
-    this.sources.requests.forget(this.token);
+    this.sources.unicast.forget(this.token);
     if (!provider.isLegacy) this.sources.providers.cancel(provider.peer, { call: this.request.note.call });
   }
 
@@ -138,7 +138,7 @@ export abstract class Call<Result> implements Asked {
   #startTimer(): void {
     const { topic, timeoutMs } = this.request;
     const tokens = (): number[] => [this.token];
-    this.#stopTimer = this.sources.requests.timeout(timeoutMs, tokens, () => {
+    this.#stopTimer = this.sources.unicast.timeout(timeoutMs, tokens, () => {
       const who = this.provider === undefined ? "no peer has taken" : `${this.provider.peer.address} has not finished`;
       this.fail(new HearsayError("timeout", `${who} the call on ${JSON.stringify(topic)} within ${timeoutMs} ms`));
     });
@@ -146,7 +146,7 @@ export abstract class Call<Result> implements Asked {
 
   protected send(provider: Provider, content: Content, orderingKey: "job" | "none"): void {
     this.provider = provider;
-    this.token = this.sources.requests.question(provider.peer.id, orderingKey, content, Number.POSITIVE_INFINITY, this);
+    this.token = this.sources.unicast.question(provider.peer.id, orderingKey, content, Number.POSITIVE_INFINITY, this);
   }
 
   protected succeed(result: Result): void {

@@ -3,7 +3,7 @@
  *
  * The path of a request:
  * 1. A `Request` chooses a responder among the `Providers`, which read the topic table.
- * 2. `Requests` gives it to the reliable lane of that process's session. The lane takes its link or a
+ * 2. `Unicast` gives it to the reliable lane of that process's session. The lane takes its link or a
  *    neighbor: `core/session/remote-process.ts` says which. The request arrives once.
  * 3. There the `Server` finds the handler, and `Runs` calls it when the `RunQueue` has reached it.
  * 4. The reply comes back on the same session, and settles the promise. If it begins a stream, an `AnswerStream` grants
@@ -17,23 +17,23 @@
  */
 import { BusyMap } from "../../core/collections/busy-map.js";
 import { seededRandom } from "../../core/random.js";
-import { type DispatchOptions, limit, type RequestOptions, timeLimit } from "../options/call-options.js";
 import { abortError, closedError, HearsayError } from "../errors.js";
-import { noteOf } from "../messages/message-note.js";
-import { choice } from "../options/option-names.js";
-import { PayloadCopies } from "../messages/payload.js";
+import { DispatchedJob, defaultBackoff, type JobQueues } from "../jobs/dispatched-job.js";
+import { JobQueue } from "../jobs/job-queue.js";
 import { isWanted } from "../membership/peer-filter.js";
-import type { Answer } from "../outbound/unicast.js";
+import { noteOf } from "../messages/message-note.js";
+import { PayloadCopies } from "../messages/payload.js";
+import { type DispatchOptions, limit, type RequestOptions, timeLimit } from "../options/call-options.js";
+import { choice } from "../options/option-names.js";
 import { checkedBackoff } from "../options/retry-backoff.js";
+import type { Answer } from "../outbound/unicast.js";
 import { checkTopic } from "../topics/topic.js";
 import { AnswerStream } from "./answer-stream.js";
 import { type CallRequest, type CallSources, defaultTimeoutMs } from "./call.js";
 import type { CallContext } from "./context.js";
 import { type Credit, controlTopic } from "./control.js";
-import { DispatchedJob, defaultBackoff, type JobQueues } from "../jobs/dispatched-job.js";
-import { JobQueue } from "../jobs/job-queue.js";
+import type { InboundCall } from "./inbound-call.js";
 import { type Offers, Providers } from "./providers.js";
-import type { LiveQuestion } from "./inbound-call.js";
 import { Request } from "./requester.js";
 
 const attemptsDefault = 5;
@@ -65,7 +65,7 @@ export class Caller {
       ...sources,
       ownOffers,
       isWaiting: () => this.#sources.parked.size + this.#queues.size > 0,
-      changed: () => this.#goOn(),
+      changed: () => this.#advance(),
       returned: (provider) =>
         [...this.#sources.open.current].flatMap(([number, call]) => {
           if (call instanceof DispatchedJob) call.workerReturned(provider);
@@ -83,7 +83,7 @@ export class Caller {
   }
 
   /** Returns a predicate that becomes true once all currently open calls have finished. */
-  watermark(): () => boolean {
+  barrier(): () => boolean {
     const { open } = this.#sources;
     const numbers = [...open.current.keys()];
     return () => !numbers.some((number) => open.current.has(number));
@@ -98,7 +98,7 @@ export class Caller {
   }
 
   /** Uses a worker's credit. @returns the number of jobs that still wait for that worker */
-  credit(from: LiveQuestion, { topic, count, isIsolated }: Credit): number {
+  credit(from: InboundCall, { topic, count, isIsolated }: Credit): number {
     return this.#queues.get(topic)?.[isIsolated ? "isolated" : "ordinary"].credit(from, count) ?? 0;
   }
 
@@ -174,12 +174,12 @@ export class Caller {
     return call;
   }
 
-  #goOn(): void {
+  #advance(): void {
     const { parked } = this.#sources;
     for (const request of [...parked]) if (parked.delete(request)) request.place();
     for (const { ordinary, isolated } of this.#queues.values()) {
-      isolated.goOn();
-      ordinary.goOn();
+      isolated.advance();
+      ordinary.advance();
     }
   }
 }

@@ -17,7 +17,7 @@ interface Window {
  *
  * Specification: docs/internals/protocol/calls.md, "Streaming replies".
  */
-export class PieceWindows {
+export class ChunkWindows {
   readonly #schedule: Schedule;
   /** By reader. A window is removed when it has no bytes in flight. */
   readonly #windows = new Map<string, Window>();

@@ -66,7 +66,7 @@ export type Worker<Value = unknown, Payload = Uint8Array | string> = (
 ) => MaybePromise<Returned<Payload>>;
 
 /** Implements {@link Job} and {@link Question}, and adds what routing and cancellation need. An abort is final. */
-export class LiveQuestion extends ReceivedMessage implements Job {
+export class InboundCall extends ReceivedMessage implements Job {
   readonly #note: Note | undefined;
   #controller: AbortController | undefined;
   #reason: HearsayError | undefined;
@@ -79,10 +79,10 @@ export class LiveQuestion extends ReceivedMessage implements Job {
   }
 
   /** Decodes the calls in a batch. */
-  static allOf(batch: Batch): LiveQuestion[] {
+  static allOf(batch: Batch): InboundCall[] {
     return batch.open(
       (seq, topic, memory, offset, length, note) =>
-        new LiveQuestion(batch, seq, topic, viewOf(memory, offset, length), readNote(note)),
+        new InboundCall(batch, seq, topic, viewOf(memory, offset, length), readNote(note)),
     );
   }
 

@@ -9,7 +9,7 @@ import type { PeerId } from "../../core/model/identity.js";
 import type { Random } from "../../core/random.js";
 import type { TopicSet } from "../../core/topics/topic-set.js";
 import type { NativePeerState } from "../membership/peer-filter.js";
-import type { Miss } from "../outbound/unicast.js";
+import type { NoReplyReason } from "../outbound/unicast.js";
 import type { CallContext } from "./context.js";
 import { type Control, contentOf } from "./control.js";
 import { FailureAccrual } from "./failure-accrual.js";
@@ -83,7 +83,7 @@ export class Provider {
   }
 }
 
-/** What the providers need of their peer. */
+/** What the providers need from their peer. */
 interface ProviderSources extends CallContext {
   readonly ownOffers: Offers;
   /** Whether calls wait for a provider. */
@@ -113,16 +113,16 @@ export class Providers {
     answers: new Map<string, readonly Provider[]>(),
     works: new Map<string, readonly Provider[]>(),
   };
-  readonly #goOnSoon: () => void;
+  readonly #advanceSoon: () => void;
   #phase: "unused" | "joining" | "starting" | "running" = "unused";
   /** What has changed since the list was made. */
-  #outdated: "nothing" | "offers" | "peers" = "peers";
+  #stale: "nothing" | "offers" | "peers" = "peers";
   #isFresh = false;
   #lastTurn = 0;
 
   constructor(sources: ProviderSources) {
     this.#sources = sources;
-    this.#goOnSoon = sources.schedule.once(() => {
+    this.#advanceSoon = sources.schedule.once(() => {
       this.prepare();
       sources.changed();
     });
@@ -144,19 +144,19 @@ export class Providers {
     if (this.#phase === "unused") this.#phase = "joining";
     // Call the runner even if the cache seems current. After a long stall, that runs the timers that invalidate it.
     const peers = this.#sources.schedule.runner.call((core) => {
-      return this.#outdated === "peers" && core.isDirectoryKnown ? (core.peers() as NativePeerState[]) : undefined;
+      return this.#stale === "peers" && core.isDirectoryKnown ? (core.peers() as NativePeerState[]) : undefined;
     });
     if (peers !== undefined) this.#refreshPeers(peers);
-    if (peers !== undefined || this.#outdated === "offers") this.#refreshOffers();
+    if (peers !== undefined || this.#stale === "offers") this.#refreshOffers();
     return this.#phase === "running";
   }
 
   /** Marks the offers as stale, and with `isOfPeers` the list of peers too. Safe to call during a core input. */
-  outdate(isOfPeers = false): void {
-    if (this.#outdated !== "peers") this.#outdated = isOfPeers ? "peers" : "offers";
+  invalidate(isOfPeers = false): void {
+    if (this.#stale !== "peers") this.#stale = isOfPeers ? "peers" : "offers";
     if (this.#phase === "unused") return;
     const { isWaiting, table } = this.#sources;
-    if (isWaiting() || table.isMixed || (isOfPeers && this.#abandoned.size > 0)) this.#goOnSoon();
+    if (isWaiting() || table.isMixed || (isOfPeers && this.#abandoned.size > 0)) this.#advanceSoon();
   }
 
   /** A process counts as dead. If it comes back, it is a new provider. The core calls this. */
@@ -164,16 +164,16 @@ export class Providers {
     const provider = this.#byId.get(id);
     if (provider?.peer.epoch !== epoch) return;
     this.#byId.delete(id);
-    this.#outdated = "peers";
+    this.#stale = "peers";
     this.#replaced.push(provider);
   }
 
   /** Cancels calls at a process. Must not be called during a core input. */
   cancel(peer: NativePeerState, calls: Omit<Extract<Control, { type: "cancel" }>, "type">): void {
-    const { requests, schedule } = this.#sources;
+    const { unicast, schedule } = this.#sources;
     if (schedule.isEnded) return;
-    const asked = { answered() {}, missing: (reason: Miss) => this.unanswered(peer, reason) };
-    requests.question(peer.id, "none", contentOf({ type: "cancel", ...calls }), Number.POSITIVE_INFINITY, asked);
+    const asked = { answered() {}, missing: (reason: NoReplyReason) => this.unanswered(peer, reason) };
+    unicast.question(peer.id, "none", contentOf({ type: "cancel", ...calls }), Number.POSITIVE_INFINITY, asked);
   }
 
   /**
@@ -181,11 +181,11 @@ export class Providers {
    * failed here. So once it is back, all but the open calls are canceled, repeatedly until it confirms. Safe to call
    * during a core input.
    */
-  unanswered({ id, epoch }: NativePeerState, reason: Miss): void {
+  unanswered({ id, epoch }: NativePeerState, reason: NoReplyReason): void {
     const { schedule } = this.#sources;
     if ((reason !== "dead" && reason !== "timeout") || (this.#abandoned.get(id) ?? -1) >= epoch) return;
     lruSet(this.#abandoned, id, epoch, topicsMax);
-    schedule.soon(() => schedule.after(cancelAgainMs, () => this.outdate(true)));
+    schedule.soon(() => schedule.after(cancelAgainMs, () => this.invalidate(true)));
   }
 
   /** The next position in the round robin, which the job queues of all topics share. */
@@ -247,7 +247,7 @@ export class Providers {
 
   #refreshOffers(): void {
     const { table, ownOffers } = this.#sources;
-    this.#outdated = "nothing";
+    this.#stale = "nothing";
     this.#byTopic.answers.clear();
     this.#byTopic.works.clear();
     for (const provider of this.#byId.values()) {
@@ -266,7 +266,7 @@ export class Providers {
     schedule.runner.call(({ topics }, now) =>
       topics.refreshOnce(now, () => {
         this.#isFresh = true;
-        this.outdate();
+        this.invalidate();
       }),
     );
     schedule.after(startMaxMs, () => {
@@ -286,9 +286,9 @@ export class Providers {
   }
 
   #watch(provider: Provider): void {
-    const { schedule, requests, table } = this.#sources;
+    const { schedule, unicast, table } = this.#sources;
     if (table.isMixed) {
-      provider.watch ??= new OfferWatch(provider.peer.id, { schedule, requests, outdate: () => this.outdate() });
+      provider.watch ??= new OfferWatch(provider.peer.id, { schedule, unicast, invalidate: () => this.invalidate() });
       provider.watch.renew();
     } else {
       provider.watch?.end();

@@ -9,7 +9,7 @@ import { HearsayError } from "../errors.js";
 import { ownerOf } from "../membership/ownership.js";
 import { type Note, writeNote } from "../messages/message-note.js";
 import type { Bytes } from "../messages/payload.js";
-import { Answer, type Miss } from "../outbound/unicast.js";
+import { Answer, type NoReplyReason } from "../outbound/unicast.js";
 import type { PeerRequests } from "../runner.js";
 import { AnswerStream } from "./answer-stream.js";
 import { Call, type CallRequest, type CallSources, errorOf, withTimeout } from "./call.js";
@@ -119,7 +119,7 @@ export class Request extends Call<Answer | AnswerStream> {
     }
   }
 
-  missing(reason: Miss, message: string, note: Note | undefined): void {
+  missing(reason: NoReplyReason, message: string, note: Note | undefined): void {
     const provider = this.provider!;
     const { topic, retry } = this.request;
     provider.load.onEnded();
@@ -168,7 +168,7 @@ export class Request extends Call<Answer | AnswerStream> {
         // The application's `where` predicate has thrown.
         this.fail(error);
       }
-      if (this.isSettled || !this.sources.requests.withdraw(this.token)) return;
+      if (this.isSettled || !this.sources.unicast.withdraw(this.token)) return;
       provider.load.onEnded();
       this.provider = undefined;
       this.#needsLink = true;

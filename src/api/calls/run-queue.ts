@@ -100,19 +100,19 @@ export class RunQueue {
    *
    * @param onTurn - called when the position is reached, as the last chance to {@link add} its task
    */
-  reserve(question: object, sender: string, onTurn: () => void): void {
-    this.#reserved.set(question, this.#push({ question, sender, onTurn }));
+  reserve(request: object, sender: string, onTurn: () => void): void {
+    this.#reserved.set(request, this.#push({ request, sender, onTurn }));
   }
 
   /** Adds a task, or refuses it at once. It takes its request's reserved position, unless the queue is past that. */
-  add(task: Task, question?: object): QueuedTask | undefined {
+  add(task: Task, request?: object): QueuedTask | undefined {
     const now = this.#now();
     if (this.#size > 0 && this.#schedule.slices.isPaused) this.#backlogSince ??= now;
     if (this.#isFullFor(task, now)) {
       task.refuse();
       return undefined;
     }
-    const queued = (question && this.#reserved.get(question)) ?? this.#push();
+    const queued = (request && this.#reserved.get(request)) ?? this.#push();
     queued.task = task;
     queued.addedAt = now;
     queued.group = task.cost.isCheap ? task.cost : undefined;
@@ -148,7 +148,7 @@ export class RunQueue {
     return this.#schedule.runner.monotonicMs?.() ?? 0;
   }
 
-  #push(reservation?: { readonly question: object; readonly sender: string; onTurn(): void }): QueuedTask {
+  #push(reservation?: { readonly request: object; readonly sender: string; onTurn(): void }): QueuedTask {
     let cost: HandlerCost | undefined;
     let startedAt = 0;
     const queued: QueuedTask = {
@@ -168,7 +168,7 @@ export class RunQueue {
         // If the handler was replaced meanwhile, the request has just been rerouted, and has a new task at this
         // position.
         queued.hasMore = queued.task !== undefined;
-        if (reservation !== undefined && !queued.hasMore) this.#reserved.delete(reservation.question);
+        if (reservation !== undefined && !queued.hasMore) this.#reserved.delete(reservation.request);
         return outcome === "async" ? microtasksBetween : 0;
       },
       settle: () => void (cost && this.#measure(cost, this.#now() - startedAt)),

@@ -8,10 +8,10 @@ import { redactPayload } from "../messages/redaction.js";
 import { AnswerWait } from "../outbound/unicast.js";
 import { AbsentCallers } from "./absent-callers.js";
 import { defaultTimeoutMs } from "./call.js";
-import { PieceWindows } from "./chunk-windows.js";
+import { ChunkWindows } from "./chunk-windows.js";
 import type { CallContext } from "./context.js";
 import { streamEnded } from "./control.js";
-import type { LiveQuestion, QuestionHandler, Reply, Returned, Worker } from "./inbound-call.js";
+import type { InboundCall, QuestionHandler, Reply, Returned, Worker } from "./inbound-call.js";
 import { type ReturnedStream, streamOf } from "./returned-stream.js";
 import { HandlerCost, type QueuedTask, RunQueue, type Task } from "./run-queue.js";
 
@@ -26,28 +26,28 @@ export interface Handler {
   /** Whether a drain waits for its runs. Default: true. */
   readonly awaitOnDrain?: boolean;
   /** Calls `start` when there is a slot for the job, or `refuse` if it should look for another worker. */
-  admit?(job: LiveQuestion, start: () => void, refuse: () => void): void;
+  admit?(job: InboundCall, start: () => void, refuse: () => void): void;
   /** Called when a run has ended, begun or not. @returns the `state` for its reply */
-  ended?(job: LiveQuestion): "full" | undefined;
+  ended?(job: InboundCall): "full" | undefined;
   /** Called after `ended` for an isolated job, when a crash can no longer destroy its reply. */
-  settled?(job: LiveQuestion): void;
+  settled?(job: InboundCall): void;
 }
 
 /** A handler can be removed while a request is queued for it, so the route is checked again before it starts. */
 export interface Routing {
-  mayBegin(question: LiveQuestion, handler: Handler): boolean;
+  mayBegin(request: InboundCall, handler: Handler): boolean;
   /** Finds another handler, or refuses the request. */
-  route(question: LiveQuestion): void;
+  route(request: InboundCall): void;
 }
 
 /** One inbound request or job, from its arrival until its last reply. */
 class Run {
-  readonly question: LiveQuestion;
+  readonly request: InboundCall;
   readonly handler: Handler;
   /** Identifies the call for cancellation. Undefined for `ask`, which has no call number. */
   readonly key: string | undefined;
   /** The request to reply to: the original one, or a later `result` request for the same job. */
-  replyTo: LiveQuestion;
+  replyTo: InboundCall;
   queued: QueuedTask | undefined;
   stream: ReturnedStream | undefined;
   /** Resolves when the stream has used its earlier credits. */
@@ -59,14 +59,14 @@ class Run {
   isOver = false;
   isReported = false;
 
-  constructor(question: LiveQuestion, handler: Handler) {
-    this.question = this.replyTo = question;
+  constructor(request: InboundCall, handler: Handler) {
+    this.request = this.replyTo = request;
     this.handler = handler;
-    this.key = question.call === undefined ? undefined : keyOf(question, question.call);
+    this.key = request.call === undefined ? undefined : keyOf(request, request.call);
   }
 }
 
-interface Checked {
+interface ValidatedReply {
   readonly payload: Uint8Array;
   readonly note: Note | undefined;
 }
@@ -74,7 +74,7 @@ interface Checked {
 /** Maximum length of an error message that is sent to the asking peer, in characters. */
 const errorCharactersMax = 1_000;
 /** Added to the size of each chunk, so that limits in bytes also limit the number of chunks. */
-const pieceOverheadBytes = 1_024;
+const chunkOverheadBytes = 1_024;
 const noBytes = new Uint8Array(0);
 
 /**
@@ -92,9 +92,9 @@ export class Runs {
   readonly #copies: PayloadCopies;
   readonly #queue: RunQueue;
   /** Chunks are produced in a separate queue, or each would wait for the whole backlog of requests. */
-  readonly #pieces: RunQueue;
-  readonly #pieceCost = new HandlerCost();
-  readonly #windows: PieceWindows;
+  readonly #chunks: RunQueue;
+  readonly #chunkCost = new HandlerCost();
+  readonly #windows: ChunkWindows;
   readonly #results: RecentResults;
   readonly #absentCallers: AbsentCallers;
   readonly #runs = new Set<Run>();
@@ -107,11 +107,11 @@ export class Runs {
     this.#routing = routing;
     this.#copies = new PayloadCopies(sources.maxPayloadBytes);
     this.#queue = new RunQueue(sources.schedule);
-    this.#pieces = new RunQueue(sources.schedule);
-    this.#windows = new PieceWindows(sources.schedule);
+    this.#chunks = new RunQueue(sources.schedule);
+    this.#windows = new ChunkWindows(sources.schedule);
     this.#results = new RecentResults(sources.schedule);
     this.#absentCallers = new AbsentCallers(sources.schedule, {
-      questions: () => Array.from(this.#runs, ({ question }) => question),
+      requests: () => Array.from(this.#runs, ({ request }) => request),
       abort: (process) => this.abortAll(new HearsayError("gone", "the caller has died"), process),
     });
   }
@@ -139,57 +139,57 @@ export class Runs {
   }
 
   /** Replies that a request was not started, so that its caller may reroute it. */
-  refuse(question: LiveQuestion, state?: "full" | "busy"): void {
-    this.#sources.requests.reply(question, "no-handler", noBytes, state && writeNote({ state }));
+  refuse(request: InboundCall, state?: "full" | "busy"): void {
+    this.#sources.unicast.reply(request, "no-handler", noBytes, state && writeNote({ state }));
   }
 
   /** See {@link RunQueue.reserve}. */
-  reserve(question: LiveQuestion, onTurn: () => void): void {
-    this.#queue.reserve(question, question.origin, onTurn);
+  reserve(request: InboundCall, onTurn: () => void): void {
+    this.#queue.reserve(request, request.origin, onTurn);
   }
 
   /** Queues a request for its handler, and replies when that has finished. */
-  accept(question: LiveQuestion, handler: Handler): void {
-    const run = new Run(question, handler);
+  accept(request: InboundCall, handler: Handler): void {
+    const run = new Run(request, handler);
     const { key } = run;
     this.#runs.add(run);
     if (key !== undefined) {
       this.#byCall.set(key, run);
       if (handler.awaitOnDrain !== false) this.#calls++;
     }
-    if (this.#isDraining) question.drain();
+    if (this.#isDraining) request.drain();
     if (handler.kind === "internal") this.#begin(run);
     else if (handler.admit === undefined) this.#enqueue(run);
     else
       handler.admit(
-        question,
+        request,
         () => this.#enqueue(run),
         () => this.#refuseBusy(run),
       );
   }
 
   /** Answers a stream credit with chunks, until one reaches the offset `upTo`. */
-  next(credit: LiveQuestion, call: number, upTo: number): void {
+  next(credit: InboundCall, call: number, upTo: number): void {
     const run = this.#byCall.get(keyOf(credit, call));
     if (run?.turn === undefined) this.#reply(credit, this.#failure(streamEnded, undefined));
     else run.turn = run.turn.then(() => this.#push(run, credit, upTo));
   }
 
   /** Replies to `question` with the outcome of a job, when there is one. Refuses it if the job is unknown. */
-  result(question: LiveQuestion, call: number): void {
-    const key = keyOf(question, call);
+  result(request: InboundCall, call: number): void {
+    const key = keyOf(request, call);
     const run = this.#byCall.get(key);
     const result = this.#results.get(key);
-    if (result !== undefined) this.#reply(question, result);
-    else if (run?.handler.kind === "work") run.replyTo = question;
-    else this.refuse(question);
+    if (result !== undefined) this.#reply(request, result);
+    else if (run?.handler.kind === "work") run.replyTo = request;
+    else this.refuse(request);
   }
 
   /** Cancels one request or job of a caller. Without a call number, cancels all but those in `except`. */
-  cancel(asker: LiveQuestion, call?: number, except: ReadonlySet<unknown> = new Set()): void {
-    const runs = call === undefined ? [...this.#byCall.values()] : [this.#byCall.get(keyOf(asker, call))];
+  cancel(caller: InboundCall, call?: number, except: ReadonlySet<unknown> = new Set()): void {
+    const runs = call === undefined ? [...this.#byCall.values()] : [this.#byCall.get(keyOf(caller, call))];
     for (const run of runs) {
-      if (run?.question.origin === asker.origin && !except.has(run.question.call))
+      if (run?.request.origin === caller.origin && !except.has(run.request.call))
         this.#abort(run, new HearsayError("aborted", "the caller has canceled the call"));
     }
   }
@@ -198,7 +198,7 @@ export class Runs {
   abortAll(reason: HearsayError, process?: string, sparesJobs = false): boolean {
     let hasSpared = false;
     for (const run of this.#runs.values()) {
-      if (process !== undefined && run.question.process !== process) continue;
+      if (process !== undefined && run.request.process !== process) continue;
       if (sparesJobs && run.handler.kind === "work") hasSpared = true;
       else this.#abort(run, reason);
     }
@@ -209,21 +209,21 @@ export class Runs {
   drain(): void {
     this.#isDraining = true;
     this.#sources.schedule.runner.isolated(() => {
-      for (const { question } of this.#runs) question.drain();
+      for (const { request } of this.#runs) request.drain();
     });
   }
 
   #enqueue(run: Run): void {
-    const { question, handler } = run;
+    const { request, handler } = run;
     const task: Task = {
       cost: handler.cost,
-      bytes: question.payload.length,
+      bytes: request.payload.length,
       // Jobs are never shed, because the worker's slots already bound their number.
-      timeoutMs: handler.kind === "work" ? undefined : (question.timeoutMs ?? defaultTimeoutMs),
+      timeoutMs: handler.kind === "work" ? undefined : (request.timeoutMs ?? defaultTimeoutMs),
       begin: () => this.#begin(run),
       refuse: () => this.#refuseBusy(run),
     };
-    run.queued = this.#queue.add(task, question);
+    run.queued = this.#queue.add(task, request);
   }
 
   #refuseBusy(run: Run): void {
@@ -232,14 +232,14 @@ export class Runs {
   }
 
   #begin(run: Run): "done" | "async" | "skipped" {
-    const { question, handler } = run;
+    const { request, handler } = run;
     const { schedule } = this.#sources;
-    if (isExpired(question, schedule.clockMs)) {
+    if (isExpired(request, schedule.clockMs)) {
       this.#end(run, false);
       this.#reply(run.replyTo, this.#failure("", { state: "expired" }));
-    } else if (!this.#routing.mayBegin(question, handler)) {
+    } else if (!this.#routing.mayBegin(request, handler)) {
       this.#end(run, false);
-      if (run.replyTo === question) this.#routing.route(question);
+      if (run.replyTo === request) this.#routing.route(request);
       else this.refuse(run.replyTo);
     } else {
       run.hasBegun = true;
@@ -251,12 +251,12 @@ export class Runs {
   }
 
   #call(run: Run): void {
-    const { question, handler } = run;
+    const { request, handler } = run;
     const { kind, handle } = handler;
     const { interceptors } = this.#sources;
     try {
       const result =
-        kind === "internal" ? handle(question) : interceptors.handling(kind, question, handle as QuestionHandler);
+        kind === "internal" ? handle(request) : interceptors.handling(kind, request, handle as QuestionHandler);
       if (typeof (result as PromiseLike<unknown> | undefined)?.then !== "function") this.#returned(run, result);
       else {
         Promise.resolve(result)
@@ -270,30 +270,30 @@ export class Runs {
 
   /** Fires a run's signal. A running handler keeps its slot until it returns, but a stream is closed at once. */
   #abort(run: Run, reason: HearsayError): void {
-    run.question.abort(reason);
+    run.request.abort(reason);
     // Reply anyway: a caller that was wrongly declared dead is still waiting.
     if (!run.hasBegun) this.#refuseBusy(run);
-    else if (run.stream !== undefined && run.question.call === undefined) this.#fail(run, run.question, reason);
+    else if (run.stream !== undefined && run.request.call === undefined) this.#fail(run, run.request, reason);
     else if (run.stream !== undefined) this.#end(run, false);
   }
 
   #returned(run: Run, result: unknown): void {
-    const { question, handler } = run;
+    const { request, handler } = run;
     const onError = (error: unknown): void => this.#report(run, error);
     const stream = streamOf(result, onError);
     // A stream is invalid as a reply's payload, but must still be closed, or it leaks.
     run.stream = stream ?? streamOf((result as Partial<Reply> | undefined)?.payload, onError);
     // An aborted handler may return a partial result. A caller that was wrongly declared dead would take it as
     // complete.
-    if (question.isCutShort) throw question.signal.reason;
+    if (request.isCutShort) throw request.signal.reason;
     if (handler.kind === "work" || stream === undefined) this.#sendResult(run, result as Returned);
-    else if (question.isAborted) throw question.signal.reason;
-    else if (question.call !== undefined) run.turn = this.#push(run, question, 0);
-    else this.#sendWhole(run).catch((error) => run.isOver || this.#fail(run, question, error));
+    else if (request.isAborted) throw request.signal.reason;
+    else if (request.call !== undefined) run.turn = this.#push(run, request, 0);
+    else this.#sendWhole(run).catch((error) => run.isOver || this.#fail(run, request, error));
   }
 
   #sendResult(run: Run, result: Returned): void {
-    let reply: Checked;
+    let reply: ValidatedReply;
     try {
       reply = this.#checked(result);
     } catch (error) {
@@ -325,7 +325,7 @@ export class Runs {
   /**
    * Reads the next chunk within a time slice, because that runs application code. Undefined at the end of the stream.
    */
-  async #nextPiece(run: Run): Promise<Checked | undefined> {
+  async #nextChunk(run: Run): Promise<ValidatedReply | undefined> {
     const { done, value } = await new Promise<Awaited<ReturnType<ReturnedStream["next"]>>>((resolve) => {
       const next = async () => (run.isOver ? {} : run.stream!.next());
       const begin = (): "async" => {
@@ -333,28 +333,28 @@ export class Runs {
         return "async";
       };
       if (run.isOver || this.#sources.schedule.isEnded) resolve({});
-      else this.#pieces.add({ cost: this.#pieceCost, bytes: 0, timeoutMs: undefined, begin, refuse() {} });
+      else this.#chunks.add({ cost: this.#chunkCost, bytes: 0, timeoutMs: undefined, begin, refuse() {} });
     });
     // An aborted generator may return early, which must not be reported as the stream's normal end.
     if (run.isOver) throw new Error(streamEnded);
     return done ? undefined : this.#checked(value);
   }
 
-  async #push(run: Run, to: LiveQuestion, upTo: number): Promise<void> {
+  async #push(run: Run, to: InboundCall, upTo: number): Promise<void> {
     try {
-      for (let piece = await this.#nextPiece(run); piece !== undefined; piece = await this.#nextPiece(run)) {
-        await this.#sendPiece(run, to, piece);
+      for (let chunk = await this.#nextChunk(run); chunk !== undefined; chunk = await this.#nextChunk(run)) {
+        await this.#sendChunk(run, to, chunk);
         if (run.position >= upTo) return;
       }
       this.#end(run, false);
-      this.#sources.requests.reply(to, "answer", noBytes, writeNote({ state: "end" }));
+      this.#sources.unicast.reply(to, "answer", noBytes, writeNote({ state: "end" }));
     } catch (error) {
       this.#fail(run, to, error);
     }
   }
 
-  async #sendPiece(run: Run, to: LiveQuestion, { payload, note }: Checked): Promise<void> {
-    const bytes = payload.length + (writeNote(note)?.length ?? 0) + pieceOverheadBytes;
+  async #sendChunk(run: Run, to: InboundCall, { payload, note }: ValidatedReply): Promise<void> {
+    const bytes = payload.length + (writeNote(note)?.length ?? 0) + chunkOverheadBytes;
     run.position += bytes;
     run.unackedBytes += bytes;
     // A stream with little in flight skips the window, so that it is not stuck behind bulk streams to the same reader.
@@ -369,7 +369,7 @@ export class Runs {
       throw new Error(streamEnded);
     }
     const itsNote = writeNote({ ...note, state: "piece", position: run.position });
-    this.#sources.requests.reply(to, "answer", payload, itsNote, { wait: { resolve: settle, reject: settle }, isBulk });
+    this.#sources.unicast.reply(to, "answer", payload, itsNote, { wait: { resolve: settle, reject: settle }, isBulk });
   }
 
   /**
@@ -377,34 +377,34 @@ export class Runs {
    */
   async #sendWhole(run: Run): Promise<void> {
     const { maxPayloadBytes, schedule } = this.#sources;
-    const { timeoutMs = defaultTimeoutMs } = run.question;
+    const { timeoutMs = defaultTimeoutMs } = run.request;
     const timeOut = (): void => this.#abort(run, new HearsayError("timeout", "the caller's timeout has expired"));
     const stopTimer = schedule.after(timeoutMs, timeOut);
-    const pieces: Checked[] = [];
+    const chunks: ValidatedReply[] = [];
     let bytes = 0;
     try {
-      for (let piece = await this.#nextPiece(run); piece !== undefined; piece = await this.#nextPiece(run)) {
-        pieces.push(piece);
-        bytes += piece.payload.length;
+      for (let chunk = await this.#nextChunk(run); chunk !== undefined; chunk = await this.#nextChunk(run)) {
+        chunks.push(chunk);
+        bytes += chunk.payload.length;
         if (bytes > maxPayloadBytes) throw new Error(`its stream has more than ${maxPayloadBytes} bytes: use request`);
       }
     } finally {
       stopTimer();
     }
     this.#end(run, false);
-    const whole = joined(pieces.map(({ payload }) => payload));
-    this.#sources.requests.reply(run.question, "answer", whole, writeNote(pieces[0]?.note));
+    const whole = joined(chunks.map(({ payload }) => payload));
+    this.#sources.unicast.reply(run.request, "answer", whole, writeNote(chunks[0]?.note));
   }
 
   /** @throws HearsayError if it can't be sent */
-  #checked(result: Returned): Checked {
+  #checked(result: Returned): ValidatedReply {
     if (result === undefined || result === null) return { payload: noBytes, note: undefined };
     const isReply = typeof result === "object" && "payload" in result;
     const note = isReply ? noteOf(result, this.#sources.schedule.clockMs) : undefined;
     return { payload: this.#copies.copy(isReply ? result.payload : (result as Reply["payload"])), note };
   }
 
-  #fail(run: Run, to: LiveQuestion, error: unknown): void {
+  #fail(run: Run, to: InboundCall, error: unknown): void {
     const { handler, isOver } = run;
     const detail = detailOf(error);
     if (!isOver) this.#report(run, error);
@@ -416,13 +416,13 @@ export class Runs {
 
   /** Tells the application of a bug, once for each run. */
   #report(run: Run, error: unknown): void {
-    const { question, handler } = run;
+    const { request, handler } = run;
     const { kind } = handler;
-    if (kind === "internal" || run.isReported || detailOf(error) !== undefined || question.isAbort(error)) return;
+    if (kind === "internal" || run.isReported || detailOf(error) !== undefined || request.isAbort(error)) return;
     run.isReported = true;
-    const { topic, origin } = question;
+    const { topic, origin } = request;
     const who = kind === "work" ? "worker" : "responder";
-    const reason = redactPayload(textOf(error).slice(0, errorCharactersMax), question.payload);
+    const reason = redactPayload(textOf(error).slice(0, errorCharactersMax), request.payload);
     const message = `the ${who} for ${JSON.stringify(topic)} has failed: ${reason}`;
     this.#sources.report({ type: "handler-error", kind, topic, origin, error, message });
   }
@@ -433,19 +433,19 @@ export class Runs {
   }
 
   /** @param run - the run that has begun, and whose outcome this is */
-  #reply(to: LiveQuestion, { kind, payload, note }: SentReply, run?: Run): void {
-    const { requests, schedule } = this.#sources;
-    if (run?.question.credit !== "isolated") requests.reply(to, kind, payload, note);
+  #reply(to: InboundCall, { kind, payload, note }: SentReply, run?: Run): void {
+    const { unicast, schedule } = this.#sources;
+    if (run?.request.credit !== "isolated") unicast.reply(to, kind, payload, note);
     else {
-      const wait = new AnswerWait(() => schedule.soon(() => run.handler.settled?.(run.question)));
-      requests.reply(to, kind, payload, note, { wait });
+      const wait = new AnswerWait(() => schedule.soon(() => run.handler.settled?.(run.request)));
+      unicast.reply(to, kind, payload, note, { wait });
     }
   }
 
   #end(run: Run, hasFailed: boolean): "full" | undefined {
     if (run.isOver) return undefined;
     run.isOver = true;
-    const { key, handler, question, queued } = run;
+    const { key, handler, request, queued } = run;
     this.#runs.delete(run);
     if (key !== undefined && handler.awaitOnDrain !== false) this.#calls--;
     if (key !== undefined && this.#byCall.get(key) === run) this.#byCall.delete(key);
@@ -456,14 +456,14 @@ export class Runs {
       counts.handled++;
       if (hasFailed) counts.failed++;
     }
-    const state = handler.ended?.(question);
-    if (!run.hasBegun && question.credit === "isolated") handler.settled?.(question);
+    const state = handler.ended?.(request);
+    if (!run.hasBegun && request.credit === "isolated") handler.settled?.(request);
     return state;
   }
 }
 
 /** Identifies a call by its number and its caller's process. */
-function keyOf({ origin, epoch }: LiveQuestion, number: number): string {
+function keyOf({ origin, epoch }: InboundCall, number: number): string {
   return `${number} ${epoch} ${origin}`;
 }
 

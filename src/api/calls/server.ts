@@ -25,22 +25,22 @@ import {
   type OfferList,
   readControl,
 } from "./control.js";
-import { LiveQuestion, type QuestionHandler, type Worker } from "./inbound-call.js";
+import { InboundCall, type QuestionHandler, type Worker } from "./inbound-call.js";
 import { HandlerCost } from "./run-queue.js";
 import { type Handler, Runs } from "./runs.js";
 
-/** What the server needs of its peer. */
+/** What the server needs from its peer. */
 export interface ServerSources extends CallContext {
   /** The responders or workers have changed. */
   changed(): void;
   subscribes(topic: string): boolean;
   topics(): TopicState[];
   /** A worker gives this peer a credit. @returns the number of jobs that still wait for that worker */
-  credit(from: LiveQuestion, credit: Credit): number;
+  credit(from: InboundCall, credit: Credit): number;
 }
 
 /** A request, or a callback that must run in order with the requests from the same peer. */
-type Arrival = LiveQuestion | (() => void);
+type Arrival = InboundCall | (() => void);
 
 const noBytes = new Uint8Array(0);
 
@@ -79,10 +79,10 @@ export class Server {
       (run) => sources.schedule.runner.nextTurn().then(run),
     );
     this.runs = new Runs(sources, {
-      mayBegin: (question, handler) =>
-        (this.#phase !== "closing" || question.origin === sources.id) &&
+      mayBegin: (request, handler) =>
+        (this.#phase !== "closing" || request.origin === sources.id) &&
         (handler.kind === "work" ? this.#workers : this.#responders).get(handler.topic) === handler,
-      route: (question) => this.#route(question),
+      route: (request) => this.#route(request),
     });
     this.#isolation = new Isolation(sources.schedule);
     this.#tickets = new RoomTickets(sources.schedule, (ticket, slots) => this.#answer(ticket, slots));
@@ -91,7 +91,7 @@ export class Server {
         answers: sources.table.own.entries(["answers"]).map(({ topic }) => topic),
         works: sources.table.own.entries(["works"]).map(({ topic, value }) => [topic, value]),
       }),
-      (question, list) => this.#answer(question, list),
+      (request, list) => this.#answer(request, list),
     );
   }
 
@@ -169,9 +169,9 @@ export class Server {
   /** Receives requests from the core. They reserve their queue positions now, and are routed after the core's input. */
   take(batch: Batch): void {
     const arrivals = this.#arrivalsOf(batch.origin);
-    for (const question of LiveQuestion.allOf(batch)) {
-      arrivals.push(question);
-      if (question.topic !== controlTopic) this.runs.reserve(question, () => this.#routeAll(arrivals));
+    for (const request of InboundCall.allOf(batch)) {
+      arrivals.push(request);
+      if (request.topic !== controlTopic) this.runs.reserve(request, () => this.#routeAll(arrivals));
     }
   }
 
@@ -179,7 +179,7 @@ export class Server {
   peerEnded(id: PeerId, epoch: number, hasLeft: boolean): void {
     const { schedule } = this.#sources;
     const process = epochKey({ origin: id, epoch });
-    const mayReturn = !hasLeft && this.#isOnlySilent(id, epoch);
+    const mayReturn = !hasLeft && this.#mayBePaused(id, epoch);
     this.#offers.forget(id, epoch, !hasLeft);
     for (const worker of this.#workers.values()) worker.dismiss((one) => one === process, !hasLeft);
     this.#silent.get(process)?.();
@@ -233,7 +233,7 @@ export class Server {
   /**
    * Whether a process that was declared dead may only be paused: no dial to it was refused, and it has not restarted.
    */
-  #isOnlySilent(id: PeerId, epoch: number): boolean {
+  #mayBePaused(id: PeerId, epoch: number): boolean {
     return this.#sources.schedule.runner.call(
       (core) => core.peer(id)?.epoch === epoch && !core.inspection.accusationsOf(id).some(saysGone),
     );
@@ -261,36 +261,36 @@ export class Server {
     });
   }
 
-  #isWelcome({ origin }: LiveQuestion): boolean {
+  #isAdmitted({ origin }: InboundCall): boolean {
     return this.#phase === "open" || origin === this.#sources.id;
   }
 
-  #route(question: LiveQuestion): void {
-    const { topic, call, attempt } = question;
-    const isWelcome = this.#isWelcome(question);
-    if (topic === controlTopic) this.#control(question);
-    else if (!isWelcome && call !== undefined) this.runs.refuse(question);
+  #route(request: InboundCall): void {
+    const { topic, call, attempt } = request;
+    const isAdmitted = this.#isAdmitted(request);
+    if (topic === controlTopic) this.#control(request);
+    else if (!isAdmitted && call !== undefined) this.runs.refuse(request);
     // Ignore an `ask`, whose caller gets `left` when this peer leaves. If it were refused now, the caller would still
     // see this peer as the owner of its keys, and ask again.
-    else if (!isWelcome && this.#phase === "closing") return;
+    else if (!isAdmitted && this.#phase === "closing") return;
     else {
       const handler = attempt > 0 ? this.#workers.get(topic) : this.#responderOf(topic);
       const isJob = handler instanceof WorkerSlots;
-      const isPushed = isJob && question.credit === undefined;
-      if (handler === undefined) this.runs.refuse(question);
-      else if (isPushed && !this.#tickets.hasRoom(question, handler)) this.runs.refuse(question, "full");
-      else if (isJob && !isPushed && !this.#isolation.admits(question)) this.runs.refuse(question, "busy");
-      else this.runs.accept(question, handler);
+      const isPushed = isJob && request.credit === undefined;
+      if (handler === undefined) this.runs.refuse(request);
+      else if (isPushed && !this.#tickets.hasCapacity(request, handler)) this.runs.refuse(request, "full");
+      else if (isJob && !isPushed && !this.#isolation.admits(request)) this.runs.refuse(request, "busy");
+      else this.runs.accept(request, handler);
     }
   }
 
-  #demand(question: LiveQuestion, topic: string, jobs: number, isIsolated: boolean): void {
-    const { requests } = this.#sources;
-    const { origin, process } = question;
+  #demand(request: InboundCall, topic: string, jobs: number, isIsolated: boolean): void {
+    const { unicast } = this.#sources;
+    const { origin, process } = request;
     const worker = this.#workers.get(topic);
     // End a demand with an empty answer. After a refusal, the dispatcher would assume that this peer runs release 0.3.
-    const end = (): void => requests.reply(question, "answer", noBytes, undefined, { wait: false });
-    if (worker === undefined || !this.#isWelcome(question)) {
+    const end = (): void => unicast.reply(request, "answer", noBytes, undefined, { wait: false });
+    if (worker === undefined || !this.#isAdmitted(request)) {
       end();
       return;
     }
@@ -298,7 +298,7 @@ export class Server {
       // The credited jobs precede this reply, but may not be routed yet. Settle after them, or their slots would look
       // free.
       const settleInOrder = (left?: number): void => void this.#arrivalsOf(origin).push(() => settle(left));
-      requests.question(
+      unicast.question(
         origin,
         "none",
         contentOf({ type: "credit", topic, count, isIsolated }),
@@ -312,54 +312,54 @@ export class Server {
     worker.register({ dispatcher: process, jobs, isIsolated, credit, end });
   }
 
-  #control(question: LiveQuestion): void {
-    const control = Object(readControl(question.payload)) as Control;
+  #control(request: InboundCall): void {
+    const control = Object(readControl(request.payload)) as Control;
     switch (control.type) {
       case "offers":
-        if (control.isFirst) this.runs.cancel(question);
-        this.#offers.asked(question, control.version);
+        if (control.isFirst) this.runs.cancel(request);
+        this.#offers.asked(request, control.version);
         break;
       case "demand":
-        this.#demand(question, control.topic, countOf(control.jobs), control.isIsolated === true);
+        this.#demand(request, control.topic, countOf(control.jobs), control.isIsolated === true);
         break;
       case "credit":
-        this.#answer(question, this.#sources.credit(question, { ...control, count: countOf(control.count) }), "job");
+        this.#answer(request, this.#sources.credit(request, { ...control, count: countOf(control.count) }), "job");
         break;
       case "result":
-        this.runs.result(question, control.call);
+        this.runs.result(request, control.call);
         break;
       case "room":
-        if (this.#workers.has(control.topic)) this.#tickets.wait(question, this.#workers.get(control.topic)!);
-        else this.#answer(question, 0);
+        if (this.#workers.has(control.topic)) this.#tickets.wait(request, this.#workers.get(control.topic)!);
+        else this.#answer(request, 0);
         break;
       case "next":
-        this.runs.next(question, control.call, countOf(control.upTo));
+        this.runs.next(request, control.call, countOf(control.upTo));
         break;
       case "cancel":
-        this.runs.cancel(question, control.call, new Set(Array.isArray(control.except) ? control.except : []));
-        this.#answer(question, null);
+        this.runs.cancel(request, control.call, new Set(Array.isArray(control.except) ? control.except : []));
+        this.#answer(request, null);
         break;
       case "find":
-        this.#answer(question, this.can(control));
+        this.#answer(request, this.can(control));
         break;
       case "topics": {
         const topics = this.#sources.topics().slice(0, control.limit);
         while (json(topics).length > this.#sources.maxPayloadBytes && topics.length > 0) topics.length >>= 1;
-        this.#answer(question, topics);
+        this.#answer(request, topics);
         break;
       }
       default:
-        this.runs.refuse(question);
+        this.runs.refuse(request);
     }
   }
 
   /**
    * Answers a control request. `close` does not wait for the acknowledgement, because leaving ends the request anyway.
    */
-  #answer(question: LiveQuestion, value: unknown, orderingKey?: "job"): void {
+  #answer(request: InboundCall, value: unknown, orderingKey?: "job"): void {
     const payload = json(value);
-    if (payload.length > this.#sources.maxPayloadBytes) this.runs.refuse(question);
-    else this.#sources.requests.reply(question, "answer", payload, undefined, { wait: false, orderingKey });
+    if (payload.length > this.#sources.maxPayloadBytes) this.runs.refuse(request);
+    else this.#sources.unicast.reply(request, "answer", payload, undefined, { wait: false, orderingKey });
   }
 
   /** The responder for exactly this topic, or else the one with the longest matching prefix. */

@@ -23,6 +23,6 @@ export interface NoWorkerEvent {
   readonly type: "no-worker";
   readonly topic: string;
   readonly waitingJobs: number;
-  /** For people. */
+  /** A human-readable summary. */
   readonly message: string;
 }

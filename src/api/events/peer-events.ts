@@ -4,7 +4,7 @@ import { listenedEvents, type PeerEvent } from "../../core/peer-events.js";
 import { HearsayError } from "../errors.js";
 import type { StorageEvent } from "../maps/shared-maps.js";
 import type { UnsentEvent } from "../outbound/sender.js";
-import type { RequestEvent } from "../outbound/unicast.js";
+import type { UnicastEvent } from "../outbound/unicast.js";
 import type { AttemptFailedEvent } from "./attempt-failed-event.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./call-events.js";
 import type { QueueTroubleEvent } from "./queue-trouble-event.js";
@@ -21,10 +21,10 @@ export interface OverflowEvent {
 export type { StorageEvent };
 
 /** The events of the API, and those of the core that the API does not consume itself. */
-export type ToldEvent =
+export type ApplicationEvent =
   | Exclude<
       PeerEvent,
-      RequestEvent | { readonly type: "direct" | "published" | "publish-failed" | "entry" | "state-known" }
+      UnicastEvent | { readonly type: "direct" | "published" | "publish-failed" | "entry" | "state-known" }
     >
   | AttemptFailedEvent
   | HandlerErrorEvent
@@ -35,7 +35,9 @@ export type ToldEvent =
   | StorageEvent;
 
 /** All events of a peer, by name. Each event also has its name as `type`. */
-export type PeerEventMap = { readonly [Type in ToldEvent["type"]]: Extract<ToldEvent, { readonly type: Type }> };
+export type PeerEventMap = {
+  readonly [Type in ApplicationEvent["type"]]: Extract<ApplicationEvent, { readonly type: Type }>;
+};
 
 const eventNames: { readonly [Type in keyof PeerEventMap]: true } = {
   ...listenedEvents,
@@ -59,7 +61,7 @@ export function checkEvent(type: string): void {
 }
 
 /** The peer whose later calls and replies must not overtake this event. */
-export function senderOf(event: ToldEvent): string | undefined {
+export function senderOf(event: ApplicationEvent): string | undefined {
   if (event.type === "gap") return event.origin;
   return "peer" in event ? event.peer.id : undefined;
 }

@@ -11,6 +11,6 @@ export interface QueueTroubleEvent {
   readonly cause: QueueTroubleCause;
   /** False when the trouble is reported, and true when it has ended. */
   readonly isResolved: boolean;
-  /** For people: what is wrong, and what to do. */
+  /** A human-readable description of what is wrong, and what to do. */
   readonly message: string;
 }

@@ -2,15 +2,15 @@
 
 import type { PeerId } from "../../core/model/identity.js";
 import { backoffMs } from "../../core/timing/backoff.js";
+import { Call, type CallRequest, type CallSources, errorOf } from "../calls/call.js";
+import { contentOf } from "../calls/control.js";
+import type { Provider } from "../calls/providers.js";
 import { HearsayError } from "../errors.js";
 import { type Note, writeNote } from "../messages/message-note.js";
 import type { Bytes } from "../messages/payload.js";
-import { Answer, type Miss } from "../outbound/unicast.js";
 import { type Backoff, retryDelayMs } from "../options/retry-backoff.js";
-import { Call, type CallRequest, type CallSources, errorOf } from "../calls/call.js";
-import { contentOf } from "../calls/control.js";
+import { Answer, type NoReplyReason } from "../outbound/unicast.js";
 import type { JobQueue } from "./job-queue.js";
-import type { Provider } from "../calls/providers.js";
 import type { WaitingJob } from "./waiting-jobs.js";
 
 /** The pauses before a job is tried again after an error of its handler. */
@@ -59,10 +59,10 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   /** The workers that were declared dead while they had it. */
   #lostAt = noWorkers;
   /** Tokens of the pending requests for the results of earlier attempts, by worker. */
-  #recalls: Map<Provider, number> | undefined;
+  #resultRequests: Map<Provider, number> | undefined;
   /** Set when no attempt is left. */
   #lastError: HearsayError | undefined;
-  #stopPause: (() => void) | undefined;
+  #stopBackoff: (() => void) | undefined;
   #stopExpiry: (() => void) | undefined;
 
   constructor(request: DispatchArguments, sources: CallSources, queues: JobQueues) {
@@ -75,10 +75,10 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     if (expiresAt !== undefined) {
       this.#stopExpiry = sources.schedule.after(expiresAt - sources.schedule.clockMs(), () => {
         this.#stopExpiry = undefined;
-        this.#goOn();
+        this.#advance();
       });
     }
-    this.#goOn();
+    this.#advance();
   }
 
   get number(): number {
@@ -90,7 +90,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   }
 
   override awaits(id: PeerId): boolean {
-    return super.awaits(id) || [...(this.#recalls?.keys() ?? [])].some(({ peer }) => peer.id === id);
+    return super.awaits(id) || [...(this.#resultRequests?.keys() ?? [])].some(({ peer }) => peer.id === id);
   }
 
   sendTo(worker: Provider): void {
@@ -106,10 +106,10 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     this.succeed(new Answer(worker.peer, payload, note));
   }
 
-  missing(reason: Miss, message: string, note: Note | undefined): void {
+  missing(reason: NoReplyReason, message: string, note: Note | undefined): void {
     if (reason === "no-handler" || reason === "busy") {
       this.#release("refused");
-      this.#goOn();
+      this.#advance();
       return;
     }
     const isDone = note?.state === "done";
@@ -123,20 +123,20 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
       this.fail(error);
       return;
     }
-    if (reason === "dead") this.#died(worker);
-    else if (reason === "failed") this.#threw(worker);
+    if (reason === "dead") this.#onWorkerDied(worker);
+    else if (reason === "failed") this.#onHandlerError(worker);
     if (this.#attempts - this.#excused >= attempts || reason === "expired") this.#lastError = error;
     if (reason !== "failed") {
-      this.#goOn();
+      this.#advance();
       return;
     }
     schedule.soon(() => {
       if (this.isSettled) return;
       // A failure without a note comes from the worker's core, and not from the handler: the job ran, but its result
       // could not be delivered, for example because this process was paused. Fetch it instead of running the job again.
-      if (note === undefined && !worker.hasNoCredits) this.#recall(worker);
-      else if (this.#lastError !== undefined) this.#goOn();
-      else this.#pause();
+      if (note === undefined && !worker.hasNoCredits) this.#recoverResult(worker);
+      else if (this.#lastError !== undefined) this.#advance();
+      else this.#backOff();
     });
   }
 
@@ -144,7 +144,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   workerReturned(worker: Provider): void {
     const { id, epoch } = worker.peer;
     const hadIt = this.#lostAt.some(({ peer }) => peer.id === id && peer.epoch === epoch);
-    if (hadIt && !this.awaits(id)) this.#recall(worker);
+    if (hadIt && !this.awaits(id)) this.#recoverResult(worker);
   }
 
   override fail(error: unknown): void {
@@ -159,21 +159,21 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   }
 
   protected ended(worker: Provider | undefined): void {
-    const { schedule, requests, providers } = this.sources;
+    const { schedule, unicast, providers } = this.sources;
     // The worker may still run it, so the slot is not free.
     if (worker !== undefined) this.#queue.released(worker, "lost");
     this.#leaveQueue();
     this.#stopExpiry?.();
     this.#queues.count(-1, this.request.bytes);
-    for (const [{ peer }, token] of this.#recalls ?? []) {
+    for (const [{ peer }, token] of this.#resultRequests ?? []) {
       schedule.soon(() => {
-        requests.forget(token);
+        unicast.forget(token);
         providers.cancel(peer, { call: this.number });
       });
     }
   }
 
-  #died(worker: Provider): void {
+  #onWorkerDied(worker: Provider): void {
     const { attempts } = this.request;
     this.#lostAt = [...this.#lostAt, worker];
     if (this.#queue.isIsolated || attempts === 1) return;
@@ -185,7 +185,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   /**
    * The handler threw, but its process survived. So this job did not cause the earlier deaths, and they are excused.
    */
-  #threw(worker: Provider): void {
+  #onHandlerError(worker: Provider): void {
     this.#queue.handled(worker, "failed");
     if (!this.failedAt.includes(worker)) this.failedAt = [...this.failedAt, worker];
     this.#excused += this.#sharedDeaths;
@@ -193,18 +193,18 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   }
 
   /** Asks for the result of an earlier attempt. No further one begins meanwhile, and the first result counts. */
-  #recall(worker: Provider): void {
-    const { requests, schedule } = this.sources;
-    this.#recalls ??= new Map();
-    const recalls = this.#recalls;
+  #recoverResult(worker: Provider): void {
+    const { unicast, schedule } = this.sources;
+    this.#resultRequests ??= new Map();
+    const resultRequests = this.#resultRequests;
     const ended = (outcome: () => void): void =>
       schedule.soon(() => {
-        recalls.delete(worker);
+        resultRequests.delete(worker);
         if (!this.isSettled) outcome();
       });
     this.#leaveQueue();
     const content = contentOf({ type: "result", call: this.number });
-    const token = requests.question(worker.peer.id, "none", content, Number.POSITIVE_INFINITY, {
+    const token = unicast.question(worker.peer.id, "none", content, Number.POSITIVE_INFINITY, {
       isForApplication: true,
       answered: (payload, note) =>
         ended(() => {
@@ -216,11 +216,11 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
         this.sources.providers.unanswered(worker.peer, reason);
         ended(() => {
           if (note?.state === "done") this.fail(errorOf(reason, message, this.request.topic, worker.peer, note));
-          else this.#goOn();
+          else this.#advance();
         });
       },
     });
-    recalls.set(worker, token);
+    resultRequests.set(worker, token);
   }
 
   #release(slot: Parameters<JobQueue["released"]>[1]): Provider {
@@ -230,7 +230,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     return worker;
   }
 
-  #pause(): void {
+  #backOff(): void {
     this.#leaveQueue();
     const { backoff } = this.request;
     // Programs that don't set the option may rely on the documented delays, so they get no jitter.
@@ -238,15 +238,15 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
       backoff === defaultBackoff
         ? backoffMs(this.#attempts - 1, backoff.initialMs, backoff.maxMs)
         : retryDelayMs(backoff, this.#attempts, this.sources.random);
-    this.#stopPause = this.sources.schedule.after(pauseMs, () => this.#goOn());
+    this.#stopBackoff = this.sources.schedule.after(pauseMs, () => this.#advance());
   }
 
   /**
    * Queues the job for its next attempt, or fails it. Does nothing while an earlier attempt may still yield a result.
    */
-  #goOn(): void {
+  #advance(): void {
     const { topic, note } = this.request;
-    if (this.provider !== undefined || this.#recalls?.size) return;
+    if (this.provider !== undefined || this.#resultRequests?.size) return;
     this.#leaveQueue();
     if (this.#lastError !== undefined) this.fail(this.#lastError);
     else if (note.expiresAt !== undefined && this.#stopExpiry === undefined) {
@@ -260,7 +260,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   }
 
   #leaveQueue(): void {
-    this.#stopPause?.();
+    this.#stopBackoff?.();
     if (this.place >= 0) this.#queue.remove(this);
   }
 }

@@ -2,8 +2,9 @@
  * Lets a job that may crash this process run alone. A crash ends the jobs of all topics, so all workers of a peer share
  * this state.
  */
+
+import type { InboundCall } from "../calls/inbound-call.js";
 import type { Schedule } from "../scheduling/schedule.js";
-import type { LiveQuestion } from "../calls/inbound-call.js";
 
 /** How long slots stay empty before an isolated job, and again while it runs. Bounded, as jobs may run for hours. */
 const isolationMaxMs = 10_000;
@@ -26,7 +27,7 @@ export class Isolation {
   /**
    * The reservation. It lasts from the credit until the job's reply is acknowledged, or the credit is returned unused.
    */
-  #current: { readonly dispatcher: string; since: number; job: LiveQuestion | undefined } | undefined;
+  #current: { readonly dispatcher: string; since: number; job: InboundCall | undefined } | undefined;
   readonly #waiting = new Set<Wake>();
   #stopTimer: (() => void) | undefined;
 
@@ -72,21 +73,21 @@ export class Isolation {
   }
 
   /** Whether a job may come in. A credit that a paused dispatcher uses late must not break an isolation. */
-  admits({ credit, process }: LiveQuestion): boolean {
+  admits({ credit, process }: InboundCall): boolean {
     const current = this.#current;
     if (credit === "isolated") return current?.dispatcher === process && current.job === undefined;
     return current === undefined || this.#schedule.now >= current.since + isolationMaxMs;
   }
 
   /** The isolated job for which the peer is reserved has arrived. */
-  begin(job: LiveQuestion): void {
+  begin(job: InboundCall): void {
     this.#current = { dispatcher: job.process, since: this.#schedule.now, job };
   }
 
   /**
    * Ends the reservation when this job's reply is acknowledged. With `undefined`, ends it only if no job has arrived.
    */
-  end(job: LiveQuestion | undefined): void {
+  end(job: InboundCall | undefined): void {
     if (this.#current === undefined || this.#current.job !== job) return;
     this.#current = undefined;
     this.#wakeAll();

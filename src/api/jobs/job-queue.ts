@@ -10,7 +10,7 @@ import type { Provider } from "../calls/providers.js";
 import { type WaitingJob, WaitingJobs } from "./waiting-jobs.js";
 
 /** Delay before renewing a demand that has ended. Some failures are immediate, and would cause a busy loop. */
-const againMs = 100;
+const renewDelayMs = 100;
 /** A worker that has not reacted to a demand after this time may be blocked, so others are asked too. */
 const reactionMs = 100;
 /** Delay of the `no-worker` event. It is longer than most restarts of a worker. */
@@ -41,7 +41,7 @@ interface WorkerState {
  */
 export class JobQueue {
   readonly isIsolated: boolean;
-  readonly #goOnSoon: () => void;
+  readonly #advanceSoon: () => void;
   readonly #topic: string;
   readonly #sources: CallSources;
   readonly #states = new Map<Provider, WorkerState>();
@@ -49,13 +49,13 @@ export class JobQueue {
   /** Cancels the timer for when a retry may return to a worker where it has failed. */
   #stopRetryTimer: (() => void) | undefined;
   /** Cancels the `no-worker` timer. Set while jobs are waiting and no worker exists. */
-  #stopNotice: (() => void) | undefined;
+  #stopNoWorkerTimer: (() => void) | undefined;
 
   constructor(topic: string, isIsolated: boolean, sources: CallSources) {
     this.#topic = topic;
     this.isIsolated = isIsolated;
     this.#sources = sources;
-    this.#goOnSoon = sources.schedule.once(() => this.goOn());
+    this.#advanceSoon = sources.schedule.once(() => this.advance());
   }
 
   /** Number of jobs that wait for a worker. */
@@ -65,18 +65,18 @@ export class JobQueue {
 
   add(job: WaitingJob): void {
     this.#jobs.add(job);
-    this.#goOnSoon();
+    this.#advanceSoon();
   }
 
   remove(job: WaitingJob): void {
     this.#jobs.remove(job);
-    this.#goOnSoon();
+    this.#advanceSoon();
   }
 
   /** Brings the demand at each worker up to date. */
-  goOn(): void {
+  advance(): void {
     this.#stopRetryTimer?.();
-    if (this.#jobs.size + this.#states.size === 0 && this.#stopNotice === undefined) return;
+    if (this.#jobs.size + this.#states.size === 0 && this.#stopNoWorkerTimer === undefined) return;
     const workers = this.#workers();
     const { schedule } = this.#sources;
     const { now } = schedule;
@@ -87,7 +87,7 @@ export class JobQueue {
       if (state.open === 0 && !living.has(worker)) this.#states.delete(worker);
     }
     for (const [jobs, eligible] of this.#jobs.demands(now, workers)) this.#spread(jobs, eligible);
-    this.#stopRetryTimer = schedule.after(this.#jobs.nextChangeAt(now, workers) - now, () => this.goOn());
+    this.#stopRetryTimer = schedule.after(this.#jobs.nextChangeAt(now, workers) - now, () => this.advance());
     this.#watchForWorkers();
   }
 
@@ -96,7 +96,7 @@ export class JobQueue {
     const { now } = this.#sources.schedule;
     const workers = this.#workers();
     const worker = workers.find(({ peer }) => peer.id === from.origin && peer.epoch === from.epoch);
-    this.#goOnSoon();
+    this.#advanceSoon();
     if (worker === undefined) {
       // The credit is from a suspect or unknown worker, and answering 0 ends the demand there. End it here too, or it
       // would never be renewed if the worker recovers before the next update.
@@ -124,7 +124,7 @@ export class JobQueue {
     const state = this.#stateOf(worker);
     state.open--;
     state.pushed?.released(slot);
-    this.#goOnSoon();
+    this.#advanceSoon();
   }
 
   /** A worker's handler has returned a result, or has thrown. */
@@ -177,19 +177,19 @@ export class JobQueue {
 
   /** Tells a worker how many jobs are waiting. The request stays pending for as long as the demand is registered. */
   #demand(worker: Provider, jobs: number, isFull = false): void {
-    const { requests, schedule } = this.#sources;
+    const { unicast, schedule } = this.#sources;
     const state = this.#stateOf(worker);
-    if (state.token !== undefined) requests.forget(state.token);
+    if (state.token !== undefined) unicast.forget(state.token);
     if (jobs === 0) this.#endDemand(state);
     else if (state.demand === 0 && !isFull) {
       state.stopTimer = schedule.after(reactionMs, () => {
         state.isFull = true;
-        this.goOn();
+        this.advance();
       });
     }
     Object.assign(state, { demand: jobs, isFull });
     if (worker.hasNoCredits) {
-      this.#pushedTo(worker, state).goOnSoon();
+      this.#pushedTo(worker, state).advanceSoon();
       return;
     }
     const ended = (reason?: string): void =>
@@ -198,28 +198,28 @@ export class JobQueue {
         this.#endDemand(state);
         if (reason === "no-handler") worker.onCreditsUnsupported();
         else this.#pause(state);
-        this.goOn();
+        this.advance();
       });
     const content = contentOf({ type: "demand", topic: this.#topic, jobs, isIsolated: this.isIsolated });
-    const asked = { answered: () => ended(), missing: ended };
+    const handler = { answered: () => ended(), missing: ended };
     // Our reply to a credit also carries a demand, and is queued behind the jobs. Use the same ordering key, or that
     // stale demand could overwrite this one.
-    const token = requests.question(worker.peer.id, "job", content, Number.POSITIVE_INFINITY, asked);
+    const token = unicast.question(worker.peer.id, "job", content, Number.POSITIVE_INFINITY, handler);
     if (jobs > 0) state.token = token;
-    else requests.forget(token);
+    else unicast.forget(token);
   }
 
   #endDemand(state: WorkerState): void {
-    if (state.token !== undefined) this.#sources.requests.forget(state.token);
+    if (state.token !== undefined) this.#sources.unicast.forget(state.token);
     state.stopTimer?.();
     Object.assign(state, { demand: 0, token: undefined, isFull: false });
   }
 
   #pause(state: WorkerState): void {
     state.isPaused = true;
-    this.#sources.schedule.after(againMs, () => {
+    this.#sources.schedule.after(renewDelayMs, () => {
       state.isPaused = false;
-      this.goOn();
+      this.advance();
     });
   }
 
@@ -244,11 +244,11 @@ export class JobQueue {
     const { providers, schedule, report } = this.#sources;
     const topic = this.#topic;
     if (this.#jobs.size === 0 || providers.workers(topic).length > 0) {
-      this.#stopNotice?.();
-      this.#stopNotice = undefined;
+      this.#stopNoWorkerTimer?.();
+      this.#stopNoWorkerTimer = undefined;
       return;
     }
-    this.#stopNotice ??= schedule.after(noWorkerMs, () => {
+    this.#stopNoWorkerTimer ??= schedule.after(noWorkerMs, () => {
       const message = `jobs on ${JSON.stringify(topic)} wait, but no peer works on this topic: check its name, or start a worker`;
       report({ type: "no-worker", topic, waitingJobs: this.waiting, message });
     });

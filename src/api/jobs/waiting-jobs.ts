@@ -17,7 +17,7 @@ export interface WaitingJob {
 }
 
 /** Waiting jobs that are eligible for the same workers. Most jobs are in the group that has not failed anywhere. */
-interface Line extends Pick<WaitingJob, "failedAt" | "isLastAttempt"> {
+interface JobGroup extends Pick<WaitingJob, "failedAt" | "isLastAttempt"> {
   /** Ordered by job number, so that a retry goes ahead of newer jobs. */
   readonly jobs: Heap<WaitingJob>;
   /** Since when it waits for an untried worker. Set on first use, because `add` can't ask the core for the time. */
@@ -31,8 +31,8 @@ interface Line extends Pick<WaitingJob, "failedAt" | "isLastAttempt"> {
  */
 export class WaitingJobs {
   #size = 0;
-  /** By {@link lineOf}. None of them is empty. */
-  readonly #lines = new Map<string, Line>();
+  /** By {@link groupKeyOf}. None of them is empty. */
+  readonly #groups = new Map<string, JobGroup>();
   readonly #breakers = new WeakMap<Provider, RetryBreaker>();
 
   /** Number of waiting jobs. */
@@ -42,21 +42,21 @@ export class WaitingJobs {
 
   add(job: WaitingJob): void {
     const { failedAt, isLastAttempt } = job;
-    const line: Line = this.#lines.get(lineOf(job)) ?? {
+    const group: JobGroup = this.#groups.get(groupKeyOf(job)) ?? {
       failedAt,
       isLastAttempt,
       jobs: new Heap((a, b) => a.number < b.number),
       since: undefined,
     };
-    this.#lines.set(lineOf(job), line);
-    line.jobs.add(job);
+    this.#groups.set(groupKeyOf(job), group);
+    group.jobs.add(job);
     this.#size++;
   }
 
   remove(job: WaitingJob): void {
-    const { jobs } = this.#lines.get(lineOf(job))!;
+    const { jobs } = this.#groups.get(groupKeyOf(job))!;
     jobs.remove(job).place = -1;
-    if (jobs.items.length === 0) this.#lines.delete(lineOf(job));
+    if (jobs.items.length === 0) this.#groups.delete(groupKeyOf(job));
     this.#size--;
   }
 
@@ -67,23 +67,23 @@ export class WaitingJobs {
 
   /** Number of jobs that a worker may get. */
   countFor(now: number, worker: Provider, workers: readonly Provider[]): number {
-    return this.#linesFor(now, worker, workers).reduce((sum, { jobs }) => sum + jobs.items.length, 0);
+    return this.#groupsFor(now, worker, workers).reduce((sum, { jobs }) => sum + jobs.items.length, 0);
   }
 
   /** The number of jobs in each group, and the workers that may get them. */
   demands(now: number, workers: readonly Provider[]): [jobs: number, workers: Provider[]][] {
-    return Array.from(this.#lines.values(), (line) => [
-      line.jobs.items.length,
-      workers.filter((worker) => this.#admitsAt(now, line, worker, workers) <= now),
+    return Array.from(this.#groups.values(), (group) => [
+      group.jobs.items.length,
+      workers.filter((worker) => this.#admitsAt(now, group, worker, workers) <= now),
     ]);
   }
 
   /** When a further worker may get one of the jobs; Infinity if time changes nothing. */
   nextChangeAt(now: number, workers: readonly Provider[]): number {
     let next = Number.POSITIVE_INFINITY;
-    for (const line of this.#lines.values()) {
-      for (const worker of line.failedAt) {
-        const at = this.#admitsAt(now, line, worker, workers);
+    for (const group of this.#groups.values()) {
+      for (const worker of group.failedAt) {
+        const at = this.#admitsAt(now, group, worker, workers);
         if (at > now) next = Math.min(next, at);
       }
     }
@@ -92,38 +92,38 @@ export class WaitingJobs {
 
   /** Picks the oldest job that a worker may get. The caller must send it there. */
   pick(now: number, worker: Provider, workers: readonly Provider[]): WaitingJob | undefined {
-    const lines = this.#linesFor(now, worker, workers);
-    if (lines.length === 0) return undefined;
-    const line = lines.reduce((one, other) => (headOf(other).number < headOf(one).number ? other : one));
-    if (prefersOthers(line, worker, workers)) this.breakerOf(worker).probed(now);
-    for (const one of lines) if (one.isLastAttempt && !one.failedAt.includes(worker)) one.since = now;
-    return headOf(line);
+    const groups = this.#groupsFor(now, worker, workers);
+    if (groups.length === 0) return undefined;
+    const group = groups.reduce((one, other) => (headOf(other).number < headOf(one).number ? other : one));
+    if (prefersOthers(group, worker, workers)) this.breakerOf(worker).probed(now);
+    for (const one of groups) if (one.isLastAttempt && !one.failedAt.includes(worker)) one.since = now;
+    return headOf(group);
   }
 
-  #linesFor(now: number, worker: Provider, workers: readonly Provider[]): Line[] {
-    return [...this.#lines.values()].filter((line) => this.#admitsAt(now, line, worker, workers) <= now);
+  #groupsFor(now: number, worker: Provider, workers: readonly Provider[]): JobGroup[] {
+    return [...this.#groups.values()].filter((group) => this.#admitsAt(now, group, worker, workers) <= now);
   }
 
-  #admitsAt(now: number, line: Line, worker: Provider, workers: readonly Provider[]): number {
-    if (!prefersOthers(line, worker, workers)) return now;
+  #admitsAt(now: number, group: JobGroup, worker: Provider, workers: readonly Provider[]): number {
+    if (!prefersOthers(group, worker, workers)) return now;
     const breaker = this.breakerOf(worker);
-    line.since ??= now;
+    group.since ??= now;
     // A worker that seems broken is probed with jobs that can afford another failure.
-    const hasSpare = ({ isLastAttempt, failedAt }: Line): boolean => !isLastAttempt && failedAt.includes(worker);
-    const yields = line.isLastAttempt && breaker.isFailing && [...this.#lines.values()].some(hasSpare);
-    return yields ? Number.POSITIVE_INFINITY : breaker.admitsAt(line.since, line.isLastAttempt);
+    const hasSpare = ({ isLastAttempt, failedAt }: JobGroup): boolean => !isLastAttempt && failedAt.includes(worker);
+    const yields = group.isLastAttempt && breaker.isFailing && [...this.#groups.values()].some(hasSpare);
+    return yields ? Number.POSITIVE_INFINITY : breaker.admitsAt(group.since, group.isLastAttempt);
   }
 }
 
-function prefersOthers({ failedAt }: Line, worker: Provider, workers: readonly Provider[]): boolean {
+function prefersOthers({ failedAt }: JobGroup, worker: Provider, workers: readonly Provider[]): boolean {
   return failedAt.includes(worker) && workers.some((other) => !failedAt.includes(other));
 }
 
-function headOf({ jobs }: Line): WaitingJob {
+function headOf({ jobs }: JobGroup): WaitingJob {
   return jobs.items[0]!;
 }
 
-function lineOf({ failedAt, isLastAttempt }: WaitingJob): string {
+function groupKeyOf({ failedAt, isLastAttempt }: WaitingJob): string {
   if (failedAt.length === 0) return "";
   return [isLastAttempt, ...failedAt.map(({ peer }) => `${peer.id} ${peer.epoch}`).sort()].join();
 }

@@ -2,11 +2,12 @@
  * The slots of one worker, which all dispatchers share. A dispatcher registers its demand, and gets credits as slots
  * become free. So a job travels once, and does not wait behind a long one while another worker is free.
  */
-import type { Schedule } from "../scheduling/schedule.js";
-import type { Isolation } from "./isolation.js";
-import type { LiveQuestion, Worker } from "../calls/inbound-call.js";
+
+import type { InboundCall, Worker } from "../calls/inbound-call.js";
 import { HandlerCost } from "../calls/run-queue.js";
 import type { Handler } from "../calls/runs.js";
+import type { Schedule } from "../scheduling/schedule.js";
+import type { Isolation } from "./isolation.js";
 
 /**
  * A paused dispatcher must not block slots, so an unused credit releases them after this time and becomes *overdue*. It
@@ -44,7 +45,7 @@ export interface Demand {
 }
 
 /** A registered demand, with its state in the fair queue. */
-interface Place {
+interface QueuedDemand {
   demand: Demand;
   jobs: number;
   /** Slots of its unsettled credits. */
@@ -74,13 +75,13 @@ export class WorkerSlots implements Handler {
   readonly #schedule: Schedule;
   readonly #isolation: Isolation;
   readonly #shared: SharedByWorkers;
-  readonly #handOutSoon: () => void;
+  readonly #grantSoon: () => void;
   /** Waits a turn of the event loop before granting, so that the slots of jobs that end together share one credit. */
-  readonly #handOutAfterTurn: () => void;
+  readonly #grantAfterTurn: () => void;
   /** The registered demands by {@link keyOf}. Within a round, they are served in insertion order. */
-  readonly #line = new Map<string, Place>();
+  readonly #demands = new Map<string, QueuedDemand>();
   /** Jobs that have come on overdue credits, with the functions that start them. */
-  readonly #waiting = new Map<LiveQuestion, () => void>();
+  readonly #waiting = new Map<InboundCall, () => void>();
   /**
    * Dispatchers whose late job was returned. Their next credit never becomes overdue, or the job could bounce forever.
    */
@@ -100,8 +101,8 @@ export class WorkerSlots implements Handler {
     this.#schedule = schedule;
     this.#isolation = shared.isolation;
     this.#shared = shared;
-    this.#handOutSoon = schedule.once(() => this.#handOut());
-    this.#handOutAfterTurn = schedule.once(this.#handOutSoon, (run) => schedule.runner.nextTurn().then(run));
+    this.#grantSoon = schedule.once(() => this.#grantSlots());
+    this.#grantAfterTurn = schedule.once(this.#grantSoon, (run) => schedule.runner.nextTurn().then(run));
   }
 
   /** Slots that neither a job nor a credit has. */
@@ -109,7 +110,7 @@ export class WorkerSlots implements Handler {
     return this.concurrency - this.#running - this.#waiting.size - this.#held;
   }
 
-  admit(job: LiveQuestion, start: () => void, refuse: () => void): void {
+  admit(job: InboundCall, start: () => void, refuse: () => void): void {
     if (job.credit === "isolated") this.#isolation.begin(job);
     this.#isolation.occupy(1);
     this.#waiting.set(job, start);
@@ -120,26 +121,26 @@ export class WorkerSlots implements Handler {
   /**
    * Frees a job's slot. A dispatcher on release 0.3 would reuse it, so that one is told `full` if others are waiting.
    */
-  ended(job: LiveQuestion): "full" | undefined {
+  ended(job: InboundCall): "full" | undefined {
     if (!this.#waiting.delete(job)) this.#countRunning(-1);
     this.#isolation.occupy(-1);
     this.#startWaiting();
     const successor = this.#shared.workers.get(this.topic);
     if (successor !== undefined && successor !== this) {
       successor.#startWaiting();
-      successor.#handOutSoon();
+      successor.#grantSoon();
     }
-    if (this.#line.size === 0) return undefined;
-    if (this.#running > 0) this.#handOutAfterTurn();
+    if (this.#demands.size === 0) return undefined;
+    if (this.#running > 0) this.#grantAfterTurn();
     // Defer the grant after an isolated job, so that the workers of other topics, which it has blocked, go first.
-    else if (job.credit !== "credited" || this.#schedule.isEnded) this.#handOutSoon();
+    else if (job.credit !== "credited" || this.#schedule.isEnded) this.#grantSoon();
     // The worker is idle until the next job arrives, so send the credit ahead of the result.
-    else this.#handOut();
+    else this.#grantSlots();
     return job.credit === undefined ? "full" : undefined;
   }
 
   /** The next job may crash this process, so it must not start while the reply to an isolated one is on its way. */
-  settled(job: LiveQuestion): void {
+  settled(job: InboundCall): void {
     this.#isolation.end(job);
   }
 
@@ -147,23 +148,23 @@ export class WorkerSlots implements Handler {
   register(demand: Demand): void {
     const key = keyOf(demand);
     const { jobs } = demand;
-    const place = this.#line.get(key);
-    if (jobs === 0) this.#line.delete(key);
-    else if (place !== undefined) Object.assign(place, { demand, jobs, isNew: true });
+    const queued = this.#demands.get(key);
+    if (jobs === 0) this.#demands.delete(key);
+    else if (queued !== undefined) Object.assign(queued, { demand, jobs, isNew: true });
     else {
       const round = this.#round + 1;
-      this.#line.set(key, { demand, jobs, credited: 0, overdue: 0, round, isNew: true, emptyingSince: undefined });
+      this.#demands.set(key, { demand, jobs, credited: 0, overdue: 0, round, isNew: true, emptyingSince: undefined });
     }
-    this.#handOutSoon();
+    this.#grantSoon();
   }
 
   /** Drops the demands of matching dispatchers. Pass `notifies: false` if they have left, and need no reply. */
-  dismiss(isMeant: (dispatcher: string) => boolean, tells = true): void {
-    for (const dispatcher of this.#slow) if (isMeant(dispatcher)) this.#slow.delete(dispatcher);
-    for (const [key, { demand }] of this.#line) {
-      if (isMeant(demand.dispatcher) && this.#line.delete(key) && tells) demand.end();
+  dismiss(matches: (dispatcher: string) => boolean, notifies = true): void {
+    for (const dispatcher of this.#slow) if (matches(dispatcher)) this.#slow.delete(dispatcher);
+    for (const [key, { demand }] of this.#demands) {
+      if (matches(demand.dispatcher) && this.#demands.delete(key) && notifies) demand.end();
     }
-    this.#handOutSoon();
+    this.#grantSoon();
   }
 
   get #running(): number {
@@ -179,7 +180,7 @@ export class WorkerSlots implements Handler {
   /**
    * Returns a job that still has no slot after a while. The running jobs may take hours, while another worker is idle.
    */
-  #returnLater(job: LiveQuestion, refuse: () => void): void {
+  #returnLater(job: InboundCall, refuse: () => void): void {
     this.#schedule.after(lateJobMaxMs, () => {
       if (!this.#waiting.has(job)) return;
       if (!this.#hasOtherWorkers()) return this.#returnLater(job, refuse);
@@ -208,35 +209,35 @@ export class WorkerSlots implements Handler {
   }
 
   /** The next dispatcher gets all the free slots that it can use, so that quick jobs travel in groups. */
-  #handOut(): void {
+  #grantSlots(): void {
     const isolation = this.#isolation;
-    const wake = this.#handOutSoon;
+    const wake = this.#grantSoon;
     isolation.withdraw(wake);
     while (this.free > 0) {
-      const place = this.#nextPlace();
-      if (place === undefined || isolation.holdsBack(wake)) break;
-      if (place.demand.isIsolated) {
-        place.emptyingSince ??= this.#schedule.now;
-        if (!isolation.reserve(place.demand.dispatcher, place.emptyingSince, wake)) break;
-        place.emptyingSince = undefined;
-        this.#credit(place, 1);
-      } else this.#credit(place, Math.min(place.jobs - place.credited, this.free));
+      const queued = this.#nextDemand();
+      if (queued === undefined || isolation.holdsBack(wake)) break;
+      if (queued.demand.isIsolated) {
+        queued.emptyingSince ??= this.#schedule.now;
+        if (!isolation.reserve(queued.demand.dispatcher, queued.emptyingSince, wake)) break;
+        queued.emptyingSince = undefined;
+        this.#credit(queued, 1);
+      } else this.#credit(queued, Math.min(queued.jobs - queued.credited, this.free));
     }
-    for (const place of this.#line.values()) if (place.isNew) this.#credit(place, 0);
+    for (const queued of this.#demands.values()) if (queued.isNew) this.#credit(queued, 0);
   }
 
-  #nextPlace(): Place | undefined {
-    let next: Place | undefined;
-    for (const place of this.#line.values()) {
-      if (place.jobs <= place.credited || place.overdue > 0) continue;
-      if (place.demand.isIsolated && this.#isolation.isTaken(this.#handOutSoon)) continue;
-      if (next === undefined || place.round < next.round) next = place;
+  #nextDemand(): QueuedDemand | undefined {
+    let next: QueuedDemand | undefined;
+    for (const queued of this.#demands.values()) {
+      if (queued.jobs <= queued.credited || queued.overdue > 0) continue;
+      if (queued.demand.isIsolated && this.#isolation.isTaken(this.#grantSoon)) continue;
+      if (next === undefined || queued.round < next.round) next = queued;
     }
     return next;
   }
 
-  #credit(place: Place, count: number): void {
-    const { demand } = place;
+  #credit(queued: QueuedDemand, count: number): void {
+    const { demand } = queued;
     const key = keyOf(demand);
     const hold = (step: 1 | -1): void => {
       this.#held += step * count;
@@ -246,32 +247,32 @@ export class WorkerSlots implements Handler {
     const holdMs = count === 0 || this.#slow.delete(demand.dispatcher) ? Number.POSITIVE_INFINITY : creditHoldMs;
     const stopTimer = this.#schedule.after(holdMs, () => {
       isOverdue = true;
-      place.overdue++;
+      queued.overdue++;
       hold(-1);
-      this.#handOutSoon();
+      this.#grantSoon();
     });
     hold(1);
-    place.credited += count;
-    place.isNew = false;
-    if (count > 0 && this.#line.delete(key)) {
-      this.#line.set(key, place);
-      this.#round = Math.max(this.#round, place.round);
-      place.round = this.#round + count;
+    queued.credited += count;
+    queued.isNew = false;
+    if (count > 0 && this.#demands.delete(key)) {
+      this.#demands.set(key, queued);
+      this.#round = Math.max(this.#round, queued.round);
+      queued.round = this.#round + count;
     }
     demand.credit(count, (jobs) => {
       stopTimer();
-      if (isOverdue) place.overdue--;
+      if (isOverdue) queued.overdue--;
       else hold(-1);
       if (demand.isIsolated && count > 0) this.#isolation.end(undefined);
-      place.credited -= count;
+      queued.credited -= count;
       // The reply describes the dispatcher's current demand, which may have replaced the one that was credited.
-      const present = this.#line.get(key);
+      const present = this.#demands.get(key);
       // In release 0.4, a later demand can overtake this answer. A dispatcher that still waits must then ask again.
       const mayBeStale = jobs === 0 && present?.demand !== demand;
       if (jobs === undefined || mayBeStale) present?.demand.end();
-      if (!jobs) this.#line.delete(key);
+      if (!jobs) this.#demands.delete(key);
       else if (present !== undefined) present.jobs = jobs;
-      this.#handOutSoon();
+      this.#grantSoon();
     });
   }
 }

@@ -28,7 +28,7 @@ export class Changes<Value> implements AsyncIterableIterator<Change<Value>, unde
    * Changes that the handler queue has not reached. Merging them into `#pending` early would let them overtake
    * messages.
    */
-  readonly #gated = new Queue<{ readonly place: object; readonly change: Change<Value> }>();
+  readonly #gated = new Queue<{ readonly entry: object; readonly change: Change<Value> }>();
   /** Calls of `next` that wait. */
   readonly #waiting: (() => void)[] = [];
   #isEnded = false;
@@ -44,8 +44,8 @@ export class Changes<Value> implements AsyncIterableIterator<Change<Value>, unde
   }
 
   /** Adds a change. `place`: identifies the entry, because presence may have one key at several peers. */
-  add(place: object, change: Change<Value>, sender: string, bytes: number): void {
-    this.#gated.push({ place, change });
+  add(entry: object, change: Change<Value>, sender: string, bytes: number): void {
+    this.#gated.push({ entry, change });
     this.#gate.add(sender, bytes);
   }
 
@@ -59,8 +59,8 @@ export class Changes<Value> implements AsyncIterableIterator<Change<Value>, unde
     if (this.#schedule.slices.isOver() && this.#pending.size > 0) await this.#wait();
     while (this.#pending.size === 0 && (!this.#isEnded || this.#gated.size > 0)) await this.#wait();
     if (this.#pending.size === 0) return this.#done();
-    const [place, value] = this.#cursor.next().value!;
-    this.#pending.delete(place);
+    const [entry, value] = this.#cursor.next().value!;
+    this.#pending.delete(entry);
     this.#gate.markRead();
     return { done: false, value };
   }
@@ -71,9 +71,9 @@ export class Changes<Value> implements AsyncIterableIterator<Change<Value>, unde
 
   #open(count: number): void {
     for (let left = Math.min(count, this.#gated.size); left > 0; left--) {
-      const { place, change } = this.#gated.shift()!;
-      const earlier = this.#pending.get(place);
-      this.#pending.set(place, earlier === undefined ? change : { ...change, before: earlier.before });
+      const { entry, change } = this.#gated.shift()!;
+      const earlier = this.#pending.get(entry);
+      this.#pending.set(entry, earlier === undefined ? change : { ...change, before: earlier.before });
     }
   }
 

@@ -17,7 +17,7 @@ import type { Present, SharedValue } from "./values.js";
 
 type Kind = Entry["kind"];
 
-/** What a map needs of its peer. The map itself holds nothing, so an unused one costs nothing. */
+/** What a map needs from its peer. The map itself holds nothing, so an unused one costs nothing. */
 export interface MapSource {
   /** Where warnings go. Default: the process. */
   readonly warn?: ((message: string) => void) | undefined;

@@ -5,7 +5,7 @@ import type { Schedule } from "../scheduling/schedule.js";
 import { ownerOf } from "./ownership.js";
 import type { NativePeerState } from "./peer-filter.js";
 
-/** What followers need of their peer. */
+/** What followers need from their peer. */
 export interface FollowerSources {
   readonly schedule: Schedule;
   isClosed(): boolean;
@@ -46,7 +46,7 @@ export class Followers {
     const follower: Follower = { key, isWanted, listener, owner: "unreported" };
     this.#all.add(follower);
     try {
-      this.#tell(follower, this.#sources.candidates());
+      this.#notify(follower, this.#sources.candidates());
     } catch (error) {
       // The caller never receives the function that removes the follower, so remove it here.
       this.#all.delete(follower);
@@ -56,7 +56,7 @@ export class Followers {
   }
 
   /** Schedules a pass after a membership change. Safe to call during a core input. */
-  outdate(): void {
+  invalidate(): void {
     this.#needsPass = this.#all.size > 0;
     this.#candidates = undefined;
     this.#schedule();
@@ -64,7 +64,7 @@ export class Followers {
 
   /** Like {@link invalidate}, but calls the listeners synchronously until the slice is used up. */
   update(): void {
-    this.outdate();
+    this.invalidate();
     this.#work();
   }
 
@@ -82,7 +82,7 @@ export class Followers {
       }
       try {
         this.#candidates ??= this.#sources.candidates();
-        this.#tell(value, this.#candidates);
+        this.#notify(value, this.#candidates);
       } catch (error) {
         void Promise.reject(error);
       }
@@ -92,7 +92,7 @@ export class Followers {
     this.#schedule();
   }
 
-  #tell(follower: Follower, candidates: readonly NativePeerState[]): void {
+  #notify(follower: Follower, candidates: readonly NativePeerState[]): void {
     const owner = ownerOf(follower.key, candidates.filter(follower.isWanted));
     if (owner?.id === follower.owner) return;
     follower.owner = owner?.id;

@@ -109,10 +109,10 @@ export class PayloadCopies {
 
   #copyBytes(bytes: Uint8Array): Uint8Array {
     if (bytes.length > sharedBytesMax) return new Uint8Array(bytes);
-    const room = this.#room(bytes.length);
-    room.set(bytes);
+    const target = this.#allocate(bytes.length);
+    target.set(bytes);
     this.#used += bytes.length;
-    return room;
+    return target;
   }
 
   #encode(text: string): Uint8Array {
@@ -123,14 +123,14 @@ export class PayloadCopies {
       this.#mustFit(bytes.length);
       return bytes;
     }
-    const room = this.#room(most);
-    const { written } = encoder.encodeInto(text, room);
+    const target = this.#allocate(most);
+    const { written } = encoder.encodeInto(text, target);
     this.#mustFit(written);
     this.#used += written;
-    return room.subarray(0, written);
+    return target.subarray(0, written);
   }
 
-  #room(bytes: number): Uint8Array {
+  #allocate(bytes: number): Uint8Array {
     if (this.#used + bytes > this.#block.byteLength) {
       this.#block = new ArrayBuffer(blockBytes);
       this.#used = 0;

@@ -14,15 +14,15 @@ import { type Note, readNote, writeNote } from "../messages/message-note.js";
 import { joined } from "../messages/payload.js";
 
 /** Size limit of a multipart message. Each receiver briefly needs several times that much memory. */
-export const wholeMaxBytes = 67_108_864;
+export const multipartMaxBytes = 67_108_864;
 const partMaxBytes = 900_000;
 const headBytes = 2;
 const isFirst = 1;
 const isLast = 2;
 /** Limit for all incomplete messages at one reader. Beyond it, the oldest is given up. */
-const begunMaxBytes = 8 * wholeMaxBytes;
+const partialMaxBytes = 8 * multipartMaxBytes;
 /** Maximum number of senders for which an abandoned message is remembered. Most have died, and never clear theirs. */
-const givenUpMax = 10_000;
+const abandonedMax = 10_000;
 
 /** The largest payload that `inParts` does not split. */
 export function partBytesOf(maxPayloadBytes: number): number {
@@ -30,9 +30,9 @@ export function partBytesOf(maxPayloadBytes: number): number {
 }
 
 /** @throws HearsayError `too-large` */
-export function checkWhole(bytes: number): void {
-  if (bytes <= wholeMaxBytes) return;
-  throw new HearsayError("too-large", `the payload has ${bytes} bytes, and the limit in parts is ${wholeMaxBytes}`);
+export function checkMultipartSize(bytes: number): void {
+  if (bytes <= multipartMaxBytes) return;
+  throw new HearsayError("too-large", `the payload has ${bytes} bytes, and the limit in parts is ${multipartMaxBytes}`);
 }
 
 /** Copies a payload into parts. The first one has the note of the message. */
@@ -51,7 +51,7 @@ export function isPart({ notes }: Batch): boolean {
 }
 
 /** A message whose parts have all come. */
-export interface Whole {
+export interface AssembledMessage {
   readonly topic: string;
   /** When its first part came to the network. */
   readonly arrivedAt: number;
@@ -59,14 +59,14 @@ export interface Whole {
   toBatch(): Batch;
 }
 
-interface Begun {
+interface PartialMessage {
   readonly first: Batch;
   readonly note: Note;
   readonly arrivedAt: number;
   readonly payloads: Uint8Array[];
   bytes: number;
   lastSeq: number;
-  /** Whether a part has come since the last {@link PartJoiner.sweep}. */
+  /** Whether a part has come since the last {@link MultipartAssembler.sweep}. */
   isActive: boolean;
 }
 
@@ -76,10 +76,10 @@ interface Begun {
  *
  * Specification: docs/internals/protocol/calls.md, "Multipart messages".
  */
-export class PartJoiner {
-  readonly #begun = new Map<string, Begun>();
+export class MultipartAssembler {
+  readonly #partials = new Map<string, PartialMessage>();
   /** The number of the first part of each message that was given up. */
-  readonly #givenUp = new Map<string, number>();
+  readonly #abandoned = new Map<string, number>();
   readonly #lost: (gap: Gap) => void;
   #bytes = 0;
 
@@ -89,66 +89,66 @@ export class PartJoiner {
   }
 
   get isEmpty(): boolean {
-    return this.#begun.size === 0;
+    return this.#partials.size === 0;
   }
 
   /** The incomplete messages, each with its sender and a predicate for whether it is still incomplete. */
   incomplete(): { readonly origin: PeerId; isOpen(): boolean }[] {
-    return [...this.#begun].map(([way, one]) => ({
+    return [...this.#partials].map(([sequenceKey, one]) => ({
       origin: one.first.origin,
-      isOpen: () => this.#begun.get(way) === one,
+      isOpen: () => this.#partials.get(sequenceKey) === one,
     }));
   }
 
   /** Takes the next part. @returns the message after its last part */
-  take(batch: Batch, arrivedAt: number, isDirect = false): Whole | undefined {
+  take(batch: Batch, arrivedAt: number, isDirect = false): AssembledMessage | undefined {
     // A sender's direct, retained and unretained messages are three independent sequences, whose parts can interleave.
-    const way = `${batch.origin} ${batch.epoch} ${isDirect} ${batch.seq >= unretainedSeqMin}`;
+    const sequenceKey = `${batch.origin} ${batch.epoch} ${isDirect} ${batch.seq >= unretainedSeqMin}`;
     const note = readNote(batch.notes![0]) ?? {};
-    const before = this.#remove(way);
-    const first = this.#givenUp.get(way);
-    if (this.#givenUp.delete(way) && note.part !== 0 && !isDirect) {
+    const before = this.#remove(sequenceKey);
+    const first = this.#abandoned.get(sequenceKey);
+    if (this.#abandoned.delete(sequenceKey) && note.part !== 0 && !isDirect) {
       this.#lost({ origin: batch.origin, epoch: batch.epoch, first: first!, last: first!, count: 1 });
     }
-    const begun: Begun | undefined =
+    const partial: PartialMessage | undefined =
       note.part === 0 ? { first: batch, note, arrivedAt, payloads: [], bytes: 0, lastSeq: 0, isActive: true } : before;
-    if (begun === undefined || note.part !== begun.payloads.length) return undefined;
+    if (partial === undefined || note.part !== partial.payloads.length) return undefined;
     // After a gap, the next part may belong to a later message. Published parts have consecutive numbers.
-    if (note.part > 0 && !isDirect && batch.seq !== begun.lastSeq + 1) return undefined;
+    if (note.part > 0 && !isDirect && batch.seq !== partial.lastSeq + 1) return undefined;
     const payload = batch.messages[0]!.payload.subarray(headBytes);
-    begun.payloads.push(payload);
-    begun.bytes += payload.length;
-    begun.lastSeq = batch.seq;
-    begun.isActive = true;
-    if (begun.bytes > wholeMaxBytes) return undefined;
-    if (begun.payloads.length === begun.note.partCount) return wholeOf(begun);
-    this.#begun.set(way, begun);
-    this.#bytes += begun.bytes;
-    for (const oldest of this.#begun.keys()) if (this.#bytes > begunMaxBytes) this.#giveUp(oldest);
+    partial.payloads.push(payload);
+    partial.bytes += payload.length;
+    partial.lastSeq = batch.seq;
+    partial.isActive = true;
+    if (partial.bytes > multipartMaxBytes) return undefined;
+    if (partial.payloads.length === partial.note.partCount) return assemble(partial);
+    this.#partials.set(sequenceKey, partial);
+    this.#bytes += partial.bytes;
+    for (const oldest of this.#partials.keys()) if (this.#bytes > partialMaxBytes) this.#abandon(oldest);
     return undefined;
   }
 
   /** Drops the messages that have got no part since the last call. Their senders have died or given up. */
   sweep(): void {
-    for (const [way, begun] of this.#begun) {
-      if (!begun.isActive) this.#giveUp(way);
-      begun.isActive = false;
+    for (const [sequenceKey, partial] of this.#partials) {
+      if (!partial.isActive) this.#abandon(sequenceKey);
+      partial.isActive = false;
     }
   }
 
-  #giveUp(way: string): void {
-    lruSet(this.#givenUp, way, this.#remove(way)!.first.seq, givenUpMax);
+  #abandon(sequenceKey: string): void {
+    lruSet(this.#abandoned, sequenceKey, this.#remove(sequenceKey)!.first.seq, abandonedMax);
   }
 
-  #remove(way: string): Begun | undefined {
-    const begun = this.#begun.get(way);
-    this.#begun.delete(way);
-    this.#bytes -= begun?.bytes ?? 0;
-    return begun;
+  #remove(sequenceKey: string): PartialMessage | undefined {
+    const partial = this.#partials.get(sequenceKey);
+    this.#partials.delete(sequenceKey);
+    this.#bytes -= partial?.bytes ?? 0;
+    return partial;
   }
 }
 
-function wholeOf({ first, note, arrivedAt, payloads }: Begun): Whole {
+function assemble({ first, note, arrivedAt, payloads }: PartialMessage): AssembledMessage {
   const topic = first.topics[0]!;
   const toBatch = (): Batch =>
     new NewBatch(first, [{ topic, payload: joined(payloads), note: writeNote({ ...note, part: undefined }) }]);
@@ -156,9 +156,9 @@ function wholeOf({ first, note, arrivedAt, payloads }: Begun): Whole {
 }
 
 /** The same batches, with whole messages in place of parts. */
-export function withWholes(batches: readonly Batch[]): readonly Batch[] {
+export function reassembled(batches: readonly Batch[]): readonly Batch[] {
   if (!batches.some(isPart)) return batches;
-  const joiner = new PartJoiner();
+  const joiner = new MultipartAssembler();
   // With `order: "any"`, parts are listed in arrival order, but reassembly needs them in sequence.
   const parts = batches.filter(isPart).sort((one, other) => one.seq - other.seq);
   const wholes = new Map(parts.map((part) => [part, joiner.take(part, 0)]));

@@ -6,7 +6,6 @@
  * (`PeerCore.publishPauseMs`). It always closes at 64 KiB, or when the next message does not fit.
  */
 
-import type { PublishRequest } from "../../core/publish/publisher.js";
 import {
   type Batch,
   batchMax,
@@ -18,11 +17,12 @@ import {
 } from "../../core/model/batch.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { PeerEvent } from "../../core/peer-events.js";
+import type { PublishRequest } from "../../core/publish/publisher.js";
 import { closedError, HearsayError } from "../errors.js";
 import { printMessageId } from "../messages/received-message.js";
 import type { Schedule } from "../scheduling/schedule.js";
-import type { TopicCounts } from "../topics/topic-counts.js";
 import type { Wait } from "../scheduling/waiting.js";
+import type { TopicCounts } from "../topics/topic-counts.js";
 
 /** A published message. Subscribers see the same `origin`, `epoch` and `seq`. */
 export interface Published extends MessageId {
@@ -35,12 +35,12 @@ export interface Published extends MessageId {
 type Publication = Wait<Published>;
 
 /** Options that are the same for all messages of a batch. */
-export type HowToPublish = Required<Pick<PublishRequest, "allowAlone" | "ack" | "retain">>;
+export type BatchOptions = Required<Pick<PublishRequest, "allowAlone" | "ack" | "retain">>;
 
 /** A batch whose outcome is not known yet. */
-interface Pending {
+interface PendingBatch {
   readonly token: number;
-  readonly how: HowToPublish;
+  readonly options: BatchOptions;
   readonly contents: Content[];
   readonly topics: Set<string>;
   bytes: number;
@@ -55,11 +55,11 @@ interface Pending {
  * Specification: docs/internals/protocol/timing.md, "Publisher pacing".
  */
 export class Publications {
-  readonly #pending = new Map<number, Pending>();
+  readonly #pending = new Map<number, PendingBatch>();
   /** The batch that takes new messages. */
-  #open: Pending | undefined;
+  #open: PendingBatch | undefined;
   /** A retained batch that stays open while the network is overloaded. Unretained ones pass it. */
-  #paced: Pending | undefined;
+  #paced: PendingBatch | undefined;
   #lastToken = 0;
   readonly #counts: TopicCounts;
   readonly #schedule: Schedule;
@@ -79,15 +79,15 @@ export class Publications {
    *
    * @param content - must not change any more
    */
-  add(content: Content, how: HowToPublish, publication: Publication): void {
-    let batch = (how.retain ? this.#paced : undefined) ?? this.#open;
-    if (batch !== undefined && !hasRoom(batch, content, how)) {
-      if (how.retain) this.flush();
+  add(content: Content, options: BatchOptions, publication: Publication): void {
+    let batch = (options.retain ? this.#paced : undefined) ?? this.#open;
+    if (batch !== undefined && !hasCapacity(batch, content, options)) {
+      if (options.retain) this.flush();
       else this.#send(batch, true);
       batch = undefined;
     }
     const isFirst = batch === undefined;
-    if (batch === undefined) batch = this.#open = this.#begin(how);
+    if (batch === undefined) batch = this.#open = this.#begin(options);
     batch.contents.push(content);
     batch.topics.add(content.topic);
     batch.bytes += content.payload.length;
@@ -99,7 +99,7 @@ export class Publications {
         () => {
           if (this.#open === batch) this.#send(batch, true);
         },
-        how.retain ? this.size - 1 : Math.min(1, this.size - 1),
+        options.retain ? this.size - 1 : Math.min(1, this.size - 1),
       );
     }
   }
@@ -113,16 +113,16 @@ export class Publications {
   /**
    * @param mayWait - whether to hold a retained batch back while the core asks for a pause, which is then checked again
    */
-  #send(batch: Pending, mayWait = false): void {
+  #send(batch: PendingBatch, mayWait = false): void {
     if (this.#open === batch) this.#open = undefined;
     else this.#paced = undefined;
-    const { token, contents, how } = batch;
+    const { token, contents, options } = batch;
     try {
       const pauseMs = this.#schedule.runner.call((core, now, publishedAt) => {
-        const dueInMs = mayWait && how.retain ? core.publishPauseMs(now) : 0;
+        const dueInMs = mayWait && options.retain ? core.publishPauseMs(now) : 0;
         if (dueInMs > 0) return dueInMs;
         this.#count(batch);
-        core.publish(now, { token, contents, ...how, publishedAt });
+        core.publish(now, { token, contents, ...options, publishedAt });
         return 0;
       });
       if (pauseMs === 0) return;
@@ -133,7 +133,7 @@ export class Publications {
     }
   }
 
-  #count({ contents, topics, bytes }: Pending): void {
+  #count({ contents, topics, bytes }: PendingBatch): void {
     if (topics.size === 1) this.#counts.published(contents[0]!.topic, contents.length, bytes);
     else for (const { topic, payload } of contents) this.#counts.published(topic, 1, payload.length);
   }
@@ -159,9 +159,9 @@ export class Publications {
       for (const publication of this.#take(token)) publication.reject(closedError());
   }
 
-  #begin(how: HowToPublish): Pending {
+  #begin(options: BatchOptions): PendingBatch {
     const token = ++this.#lastToken;
-    const batch = { token, how, contents: [], topics: new Set<string>(), bytes: 0, noteBytes: 0, publications: [] };
+    const batch = { token, options, contents: [], topics: new Set<string>(), bytes: 0, noteBytes: 0, publications: [] };
     this.#pending.set(token, batch);
     return batch;
   }
@@ -196,14 +196,14 @@ class PublishedMessage implements Published {
 }
 
 /** Whether another message fits into a batch. A message that is too large for any batch gets one of its own. */
-function hasRoom(
-  batch: Pending,
+function hasCapacity(
+  batch: PendingBatch,
   { topic, payload, note }: Content,
-  { allowAlone, ack, retain }: HowToPublish,
+  { allowAlone, ack, retain }: BatchOptions,
 ): boolean {
-  const { how, contents, topics, bytes } = batch;
-  if (how.allowAlone !== allowAlone || how.ack !== ack || contents.length >= batchMax) return false;
-  if (how.retain !== retain) return false;
+  const { options, contents, topics, bytes } = batch;
+  if (options.allowAlone !== allowAlone || options.ack !== ack || contents.length >= batchMax) return false;
+  if (options.retain !== retain) return false;
   // An unretained batch goes only to its topic's subscribers, so it can't mix topics.
   if (topics.size >= (retain ? batchTopicsMax : 1) && !topics.has(topic)) return false;
   const noteBytes = batch.noteBytes + (note?.length ?? 0);

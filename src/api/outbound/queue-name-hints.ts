@@ -4,9 +4,9 @@
  */
 import type { TopicRole } from "../../core/model/message.js";
 import type { NoWorkerEvent } from "../events/call-events.js";
+import type { SharedMaps } from "../maps/shared-maps.js";
 import { warnOnce } from "../options/process-warning.js";
 import type { Schedule } from "../scheduling/schedule.js";
-import type { SharedMaps } from "../maps/shared-maps.js";
 import { isWantedTopic } from "../topics/topic.js";
 
 /** The prefix of a queue's internal presence list and topic. */
@@ -17,19 +17,19 @@ const checkDelayMs = 5_000;
 /** Bounds memory, because an application may use a topic per user. */
 const topicsMax = 1_000;
 
-/** What the checks need of their peer. */
-interface SlipSources {
+/** What the checks need from their peer. */
+interface HintSources {
   readonly schedule: Schedule;
   readonly maps: SharedMaps;
 }
 
 /** The checks of one peer. They use only local knowledge, send nothing, and warn at most once per topic. */
-export class QueueSlips {
-  readonly #sources: SlipSources;
+export class QueueNameHints {
+  readonly #sources: HintSources;
   readonly #unchecked = new Set<string>();
   readonly #reported = new Set<string>();
 
-  constructor(sources: SlipSources) {
+  constructor(sources: HintSources) {
     this.#sources = sources;
   }
 

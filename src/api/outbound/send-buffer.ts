@@ -23,9 +23,9 @@ import type { Published } from "./publications.js";
 /** Each message costs this much besides its payload, so that limits in bytes also limit the count. */
 const messageCost = 1_000;
 /** Limit for unacknowledged messages inside the core. It stays below the core's window of 4,096 batches and 4 MiB. */
-const openCostMax = 4_000_000;
+const inFlightCostMax = 4_000_000;
 /** The backpressure threshold: `enqueue` resolves once less than this is ahead of its message. */
-const roomCost = 16_777_216;
+const backpressureCost = 16_777_216;
 /** Beyond this a message is refused. It is enough for four of the largest messages. */
 const costMax = 268_435_456;
 /** The messages of a {@link Burst} share one promise, so their producer feels backpressure in steps of this size. */
@@ -45,18 +45,18 @@ export class Outgoing implements Wait<Published | undefined> {
   /** Its offset in the buffer: the total cost of all messages that were ever added before it. */
   position = 0;
   readonly cost: number;
-  readonly #line: SendLine;
+  readonly #buffer: SendBuffer;
   readonly #parts: (Content | undefined)[];
   readonly #transmit: Transmit;
   readonly #outcome: Wait<Published | undefined>;
   readonly #partCost: number;
   #sentParts = 0;
-  #confirmedParts = 0;
+  #ackedParts = 0;
   #first: Published | undefined;
   #hasFailed = false;
 
-  constructor(line: SendLine, parts: Content[], transmit: Transmit, outcome: Wait<Published | undefined>) {
-    this.#line = line;
+  constructor(buffer: SendBuffer, parts: Content[], transmit: Transmit, outcome: Wait<Published | undefined>) {
+    this.#buffer = buffer;
     this.#parts = parts;
     this.#transmit = transmit;
     this.#outcome = outcome;
@@ -68,8 +68,8 @@ export class Outgoing implements Wait<Published | undefined> {
   sendPart(): boolean {
     const part = this.#parts[this.#sentParts]!;
     this.#parts[this.#sentParts++] = undefined;
-    this.#line.opened(this.#partCost);
-    if (this.#hasFailed) this.#line.settled(this.#partCost);
+    this.#buffer.onSubmitted(this.#partCost);
+    if (this.#hasFailed) this.#buffer.onSettled(this.#partCost);
     else {
       try {
         this.#transmit(part, this.#parts.length > 1, this);
@@ -82,14 +82,14 @@ export class Outgoing implements Wait<Published | undefined> {
 
   /** A part has been acknowledged. */
   resolve(published: Published | undefined): void {
-    this.#line.settled(this.#partCost);
+    this.#buffer.onSettled(this.#partCost);
     if (this.#first === undefined || published!.seq < this.#first.seq) this.#first = published;
-    if (++this.#confirmedParts === this.#parts.length) this.#outcome.resolve(this.#first);
+    if (++this.#ackedParts === this.#parts.length) this.#outcome.resolve(this.#first);
   }
 
   /** A part has failed. */
   reject(error: unknown): void {
-    this.#line.settled(this.#partCost);
+    this.#buffer.onSettled(this.#partCost);
     this.fail(error);
   }
 
@@ -138,19 +138,19 @@ export class Burst {
  * A message is blocked by backpressure, then queued, then inside the core, and finally settled. Three running totals of
  * cost track this, with `#settledCost <= #submitted <= #added`.
  */
-export class SendLine {
+export class SendBuffer {
   #settledCost = 0;
-  readonly #goOnSoon: () => void;
+  readonly #advanceSoon: () => void;
   readonly #onEmpty: () => void;
   readonly #messages = new Queue<Outgoing | Burst>();
   /** The messages in `#messages` whose callers are still blocked by backpressure. */
-  readonly #outside = new Queue<Outgoing | Burst>();
+  readonly #blocked = new Queue<Outgoing | Burst>();
   /** Running totals of the cost that was added, and that was passed to the core. */
   #added = 0;
-  #opened = 0;
+  #submitted = 0;
 
   constructor(schedule: Schedule, onEmpty: () => void = () => {}) {
-    this.#goOnSoon = schedule.once(() => this.#goOn());
+    this.#advanceSoon = schedule.once(() => this.#advance());
     this.#onEmpty = onEmpty;
   }
 
@@ -165,8 +165,8 @@ export class SendLine {
   }
 
   /** Whether the next message would be accepted without backpressure. */
-  get hasRoom(): boolean {
-    return this.#added - this.#settledCost < roomCost;
+  get hasCapacity(): boolean {
+    return this.#added - this.#settledCost < backpressureCost;
   }
 
   /** @throws HearsayError `busy` */
@@ -178,7 +178,7 @@ export class SendLine {
       );
     }
     this.#push(message);
-    this.#goOn();
+    this.#advance();
   }
 
   /**
@@ -188,9 +188,9 @@ export class SendLine {
     let burst = this.#messages.at(this.#messages.size - 1);
     if (!(burst instanceof Burst) || burst.cost >= burstCostMax) {
       burst = begin();
-      if (this.hasRoom) burst.onQueued();
+      if (this.hasCapacity) burst.onQueued();
       this.#push(burst);
-      this.#goOnSoon();
+      this.#advanceSoon();
     }
     const cost = costOf(parts[0]!) * parts.length;
     burst.messages.push(parts);
@@ -198,35 +198,36 @@ export class SendLine {
     this.#added += cost;
   }
 
-  opened(cost: number): void {
-    this.#opened += cost;
+  onSubmitted(cost: number): void {
+    this.#submitted += cost;
   }
 
-  settled(cost: number): void {
+  onSettled(cost: number): void {
     this.#settledCost += cost;
-    if (this.#messages.size > 0) this.#goOnSoon();
+    if (this.#messages.size > 0) this.#advanceSoon();
     else if (this.#settledCost === this.#added) this.#onEmpty();
   }
 
   /** All waiting messages fail. */
   end(error: unknown): void {
-    this.#outside.takeAll();
+    this.#blocked.takeAll();
     for (const message of this.#messages.takeAll()) message.fail(error);
   }
 
   #push(message: Outgoing | Burst): void {
-    if (!this.hasRoom) this.#outside.push(message);
+    if (!this.hasCapacity) this.#blocked.push(message);
     message.position = this.#added;
     this.#added += message.cost;
     this.#messages.push(message);
   }
 
-  #goOn(): void {
+  #advance(): void {
     for (;;) {
-      const outside = this.#outside;
-      while (outside.first && outside.first.position - this.#settledCost < roomCost) outside.shift()!.onQueued?.();
+      const blocked = this.#blocked;
+      while (blocked.first && blocked.first.position - this.#settledCost < backpressureCost)
+        blocked.shift()!.onQueued?.();
       const message = this.#messages.first;
-      if (message === undefined || this.#opened - this.#settledCost >= openCostMax) break;
+      if (message === undefined || this.#submitted - this.#settledCost >= inFlightCostMax) break;
       if (message.sendPart()) this.#messages.shift();
     }
     if (this.#settledCost === this.#added) this.#onEmpty();

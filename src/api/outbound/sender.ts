@@ -1,11 +1,11 @@
 /**
  * Turns the calls `publish`, `send` and `enqueue` into messages, and keeps them in the order of the calls. A message
- * that can't go at once waits in the `SendLine` of its destination. From there:
+ * that can't go at once waits in the `SendBuffer` of its destination. From there:
  *
  * - **To all.** `Publications` collects a batch, and the core's `Publisher` numbers and signs it. It then takes the
  *   drop-oldest lane of each reader's session, or a tree: `core/fanout/direct-fanout.ts` says which. At a reader, the
  *   `Sequencer` puts retained batches in order, and the `CoreEventSink` finds the subscriptions.
- * - **To one.** `Requests` gives it to the reliable lane of that peer's session, which takes its link or a neighbor:
+ * - **To one.** `Unicast` gives it to the reliable lane of that peer's session, which takes its link or a neighbor:
  *   `core/session/remote-process.ts` says which. It arrives in order, and goes directly to the `CoreEventSink`.
  *
  * The first ack settles the promise. `calls/caller.ts` describes the path of requests and jobs.
@@ -14,18 +14,18 @@
 import { classicTopic } from "../../core/classic.js";
 import type { Content } from "../../core/model/batch.js";
 import type { PeerId } from "../../core/model/identity.js";
-import type { EnqueueOptions, PublishOptions, SendOptions } from "../options/call-options.js";
 import { abortError, closedError, HearsayError, rejectionWithCaller } from "../errors.js";
 import { noteOf, writeNote } from "../messages/message-note.js";
-import { choice } from "../options/option-names.js";
-import { checkWhole, partBytesOf, partsOf } from "./multipart.js";
 import { checkPayload, PayloadCopies, text } from "../messages/payload.js";
-import type { HowToPublish, Publications, Published } from "./publications.js";
-import type { Requests } from "./unicast.js";
+import type { EnqueueOptions, PublishOptions, SendOptions } from "../options/call-options.js";
+import { choice } from "../options/option-names.js";
 import type { Schedule } from "../scheduling/schedule.js";
-import { Burst, Outgoing, SendLine, type Transmit } from "./send-buffer.js";
-import { checkTopic } from "../topics/topic.js";
 import { abortable, deferred, type Wait } from "../scheduling/waiting.js";
+import { checkTopic } from "../topics/topic.js";
+import { checkMultipartSize, partBytesOf, partsOf } from "./multipart.js";
+import type { BatchOptions, Publications, Published } from "./publications.js";
+import { Burst, Outgoing, SendBuffer, type Transmit } from "./send-buffer.js";
+import type { Unicast } from "./unicast.js";
 
 /** A message in the queue of `Peer.enqueue`. */
 export interface Queued {
@@ -45,16 +45,16 @@ export interface UnsentEvent {
   readonly count: number;
   /** The error of the first of them. */
   readonly error: HearsayError;
-  /** For people: all of this in words. */
+  /** A human-readable summary. */
   readonly message: string;
 }
 
-/** What the sender needs of its peer. */
+/** What the sender needs from its peer. */
 export interface SenderSources {
   readonly publications: Publications;
-  readonly requests: Requests;
+  readonly unicast: Unicast;
   readonly schedule: Schedule;
-  tellLoss(event: UnsentEvent): void;
+  emitLoss(event: UnsentEvent): void;
 }
 
 type Payload = Uint8Array | string;
@@ -72,9 +72,9 @@ export class Sender {
   readonly #sources: SenderSources;
   readonly #copies: PayloadCopies;
   readonly #partBytes: number;
-  readonly #toAll: SendLine;
+  readonly #toAll: SendBuffer;
   /** The buffers for direct messages, by receiver. Empty ones are removed. */
-  readonly #toOne = new Map<string, SendLine>();
+  readonly #toOne = new Map<string, SendBuffer>();
   readonly #unsent = new Map<string, { topic: string; to: string | undefined; count: number; error: HearsayError }>();
   /** The result of the newest burst. */
   #burstQueued!: Promise<Queued>;
@@ -83,27 +83,27 @@ export class Sender {
     this.#sources = sources;
     this.#copies = new PayloadCopies(maxPayloadBytes, "pass inParts: true, or store it elsewhere and pass its address");
     this.#partBytes = partBytesOf(maxPayloadBytes);
-    this.#toAll = new SendLine(sources.schedule);
+    this.#toAll = new SendBuffer(sources.schedule);
   }
 
   /** Messages that the core does not have yet. */
   get waiting(): number {
-    return this.#lines.reduce((sum, { waiting }) => sum + waiting, 0);
+    return this.#buffers.reduce((sum, { waiting }) => sum + waiting, 0);
   }
 
   /** Changes whenever a buffered message is acknowledged or fails, so that `close` can detect a stall. */
   get progress(): number {
-    return this.#lines.reduce((sum, { settledCost }) => sum + settledCost, 0);
+    return this.#buffers.reduce((sum, { settledCost }) => sum + settledCost, 0);
   }
 
   publish(topic: string, payload: Payload, options: PublishOptions): Promise<Published> {
     const { allowAlone = false, ack = true, retain = true, signal } = options;
     const parts = this.#contentsOf(topic, payload, options, true);
-    const how = { allowAlone, ack, retain };
+    const batchOptions = { allowAlone, ack, retain };
     const { publications } = this.#sources;
     const begin = (wait: Wait<Published>): undefined => {
-      if (parts.length === 1 && this.#toAll.waiting === 0) publications.add(parts[0]!, how, wait);
-      else this.#toAll.add(new Outgoing(this.#toAll, parts, this.#publisher(how), wait as Wait<unknown>));
+      if (parts.length === 1 && this.#toAll.waiting === 0) publications.add(parts[0]!, batchOptions, wait);
+      else this.#toAll.add(new Outgoing(this.#toAll, parts, this.#publisher(batchOptions), wait as Wait<unknown>));
     };
     if (signal === undefined) {
       return new Promise((resolve) => begin({ resolve, reject: (error) => resolve(rejectionWithCaller(error)) }));
@@ -125,8 +125,8 @@ export class Sender {
       };
       if (parts.length === 1 && !this.#toOne.get(to)?.waiting) this.#sendTo(to)(parts[0]!, false, wait);
       else {
-        const line = this.#lineTo(to);
-        line.add(new Outgoing(line, parts, this.#sendTo(to), wait));
+        const buffer = this.#bufferFor(to);
+        buffer.add(new Outgoing(buffer, parts, this.#sendTo(to), wait));
       }
     });
   }
@@ -139,24 +139,24 @@ export class Sender {
       this.#toAll.addToBurst(parts, () => this.#beginBurst({ allowAlone: true, ack, retain }));
       return this.#burstQueued;
     }
-    const line = to === undefined ? this.#toAll : this.#lineTo(to);
+    const buffer = to === undefined ? this.#toAll : this.#bufferFor(to);
     const transmit = to === undefined ? this.#publisher({ allowAlone: true, ack, retain }) : this.#sendTo(to);
     const queued = new QueuedMessage((error) => this.#failed(topic, to, error as HearsayError));
-    const message = new Outgoing(line, parts, transmit, queued);
-    if (line.hasRoom) {
-      line.add(message);
+    const message = new Outgoing(buffer, parts, transmit, queued);
+    if (buffer.hasCapacity) {
+      buffer.add(message);
       return Promise.resolve(queued);
     }
     return abortable(signal, ({ resolve, reject }) => {
-      const { onUnheard } = queued;
+      const { onUnobservedError } = queued;
       let isQueued = false;
-      queued.onUnheard = reject;
+      queued.onUnobservedError = reject;
       message.onQueued = () => {
         isQueued = true;
-        queued.onUnheard = onUnheard;
+        queued.onUnobservedError = onUnobservedError;
         resolve(queued);
       };
-      line.add(message);
+      buffer.add(message);
       return () => {
         if (!isQueued) message.fail(closedError());
       };
@@ -166,47 +166,50 @@ export class Sender {
   /** The core has ended. */
   end(): void {
     const error = closedError();
-    for (const line of this.#lines) line.end(error);
+    for (const buffer of this.#buffers) buffer.end(error);
     this.#reportUnsent();
   }
 
-  #beginBurst(how: HowToPublish): Burst {
+  #beginBurst(batchOptions: BatchOptions): Burst {
     const { promise, resolve } = deferred<Queued>();
-    const transmit = this.#publisher(how);
+    const transmit = this.#publisher(batchOptions);
     const last = new QueuedMessage(() => {});
     const open = (parts: Content[], isLast: boolean): Outgoing => {
       const { topic } = parts[0]!;
-      const queued = isLast ? last : new QueuedMessage(last.onUnheard);
-      queued.onUnheard = (error) => this.#failed(topic, undefined, error as HearsayError);
+      const queued = isLast ? last : new QueuedMessage(last.onUnobservedError);
+      queued.onUnobservedError = (error) => this.#failed(topic, undefined, error as HearsayError);
       return new Outgoing(this.#toAll, parts, transmit, queued);
     };
     this.#burstQueued = promise;
     return new Burst(open, () => resolve(last));
   }
 
-  get #lines(): SendLine[] {
+  get #buffers(): SendBuffer[] {
     return [this.#toAll, ...this.#toOne.values()];
   }
 
-  #lineTo(to: string): SendLine {
+  #bufferFor(to: string): SendBuffer {
     const known = this.#toOne.get(to);
     if (known !== undefined) return known;
-    const line = new SendLine(this.#sources.schedule, () => this.#toOne.get(to) === line && this.#toOne.delete(to));
-    this.#toOne.set(to, line);
-    return line;
+    const buffer = new SendBuffer(
+      this.#sources.schedule,
+      () => this.#toOne.get(to) === buffer && this.#toOne.delete(to),
+    );
+    this.#toOne.set(to, buffer);
+    return buffer;
   }
 
-  #publisher(how: HowToPublish): Transmit {
+  #publisher(batchOptions: BatchOptions): Transmit {
     const { publications } = this.#sources;
     return (content, isPart, wait) => {
       if (isPart) publications.flush();
-      publications.add(content, how, wait);
+      publications.add(content, batchOptions, wait);
       if (isPart) publications.flush();
     };
   }
 
   #sendTo(to: string): Transmit {
-    return (content, _isPart, wait) => this.#sources.requests.send(to as PeerId, content, wait);
+    return (content, _isPart, wait) => this.#sources.unicast.send(to as PeerId, content, wait);
   }
 
   /** Checks a message, and copies it. */
@@ -219,11 +222,11 @@ export class Sender {
     let small = payload;
     if (options.inParts !== undefined && choice("inParts", options.inParts, [true, false])) {
       checkPayload(payload);
-      checkWhole(payload.length);
+      checkMultipartSize(payload.length);
       // UTF-8 needs at most three bytes for each UTF-16 unit.
       if (typeof payload === "string" && 3 * payload.length > this.#partBytes) small = text(payload);
       if (typeof small !== "string" && small.length > this.#partBytes) {
-        checkWhole(small.length);
+        checkMultipartSize(small.length);
         return partsOf(topic, small, note, this.#partBytes);
       }
     }
@@ -242,7 +245,7 @@ export class Sender {
     for (const { topic, to, count, error } of this.#unsent.values()) {
       const what = `${count} of the queued messages on ${JSON.stringify(topic)}${to === undefined ? "" : ` to ${to}`}`;
       const message = `${what} failed: ${error.message}`;
-      this.#sources.tellLoss({ type: "unsent", topic, to, count, error, message });
+      this.#sources.emitLoss({ type: "unsent", topic, to, count, error, message });
     }
     this.#unsent.clear();
   }
@@ -251,12 +254,12 @@ export class Sender {
 /** Makes the promise `sent` only when it is read. */
 class QueuedMessage implements Queued, Wait<unknown> {
   /** Called with a failure if the application has not read `sent`. */
-  onUnheard: (error: unknown) => void;
+  onUnobservedError: (error: unknown) => void;
   #sent: ReturnType<typeof deferred<void>> | undefined;
   #outcome: "sent" | { readonly error: unknown } | undefined;
 
-  constructor(onUnheard: (error: unknown) => void) {
-    this.onUnheard = onUnheard;
+  constructor(onUnobservedError: (error: unknown) => void) {
+    this.onUnobservedError = onUnobservedError;
   }
 
   get sent(): Promise<void> {
@@ -275,7 +278,7 @@ class QueuedMessage implements Queued, Wait<unknown> {
 
   reject(error: unknown): void {
     this.#outcome = { error };
-    if (this.#sent === undefined) this.onUnheard(error);
+    if (this.#sent === undefined) this.onUnobservedError(error);
     else this.#sent.reject(error);
   }
 }

@@ -17,7 +17,7 @@ import type { PeerState } from "../../core/model/record.js";
 import type { DirectFailure, PeerEvent, UnansweredReason } from "../../core/peer-events.js";
 import type { OrderingKey, ReliableMessages } from "../../core/session/reliable-sender.js";
 import { controlTopic } from "../calls/control.js";
-import type { LiveQuestion } from "../calls/inbound-call.js";
+import type { InboundCall } from "../calls/inbound-call.js";
 import { closedError, type ErrorDetail, HearsayError } from "../errors.js";
 import type { NativePeerState } from "../membership/peer-filter.js";
 import { isExpired, type MessageHeaders, type Note, noHeaders, readNote } from "../messages/message-note.js";
@@ -26,7 +26,7 @@ import type { Schedule } from "../scheduling/schedule.js";
 import { abortable, type Wait } from "../scheduling/waiting.js";
 
 /** Events of a core about direct messages that this peer has sent. */
-export type RequestEvent = Extract<PeerEvent, { readonly type: "answered" | "unanswered" | "sent" | "send-failed" }>;
+export type UnicastEvent = Extract<PeerEvent, { readonly type: "answered" | "unanswered" | "sent" | "send-failed" }>;
 
 /** The answer of one peer. `Value`: the type of its JSON. */
 export class Answer<Value = unknown> extends WithPayload<Value> {
@@ -65,7 +65,7 @@ export interface MissingAnswer {
    *   it, it is overloaded, or this peer was closed.
    */
   readonly reason: "dead" | "left" | "timeout" | "no-handler" | "failed";
-  /** For people: what went wrong. */
+  /** A human-readable description of what went wrong. */
   readonly message: string;
   /** With `failed`: the code and data of the `AnswerError` that its responder has thrown. */
   readonly detail?: ErrorDetail;
@@ -79,10 +79,10 @@ export interface Answers<Value = unknown> {
 }
 
 /** Why a request has no answer. */
-export type Miss = Exclude<UnansweredReason, "recalled"> | "no-handler" | "failed" | "expired";
+export type NoReplyReason = Exclude<UnansweredReason, "recalled"> | "no-handler" | "failed" | "expired";
 
 /** Receives the outcome of one request. It may be called during a core input, so it must not call the core. */
-export interface Asked {
+export interface ReplyHandler {
   /** Whether it accepts several replies, as a stream does, until `Unicast.forget` is called. */
   readonly staysOpen?: boolean;
   /**
@@ -97,23 +97,23 @@ export interface Asked {
   readonly isForApplication?: boolean;
   answered(payload: Bytes, note: Note | undefined): void;
   /** @param message - for people: what went wrong */
-  missing(reason: Miss, message: string, note: Note | undefined): void;
+  missing(reason: NoReplyReason, message: string, note: Note | undefined): void;
 }
 
-interface OpenQuestion {
-  readonly asked: Asked;
+interface PendingRequest {
+  readonly handler: ReplyHandler;
   readonly to: PeerId;
   readonly isOrdered: boolean;
   /** Number of its replies that are waiting in the `HandlerQueue`. */
   queued: number;
 }
 
-interface HowToAsk {
+interface AskLimits {
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
 }
 
-interface HowToReply extends Pick<ReliableMessages, "isBulk"> {
+interface ReplyOptions extends Pick<ReliableMessages, "isBulk"> {
   /** Default: the number of the call, so that its replies keep their order. */
   readonly orderingKey?: OrderingKey | undefined;
   /** Settled when the reply is acknowledged. With `false` it is not tracked, and `close` does not wait for it. */
@@ -140,10 +140,10 @@ const ignored = new AnswerWait(() => {});
  *
  * Specification: docs/internals/protocol/sessions.md, "Direct messages".
  */
-export class Requests {
+export class Unicast {
   #lostAnswers = 0;
   readonly #sending = new Map<number, Wait<undefined>>();
-  readonly #asked = new BusyMap<number, OpenQuestion>();
+  readonly #pending = new BusyMap<number, PendingRequest>();
   readonly #schedule: Schedule;
   #lastToken = 0;
 
@@ -157,7 +157,7 @@ export class Requests {
   }
 
   /** Number of unacknowledged messages and replies. */
-  get unconfirmed(): number {
+  get unacked(): number {
     return this.#sending.size;
   }
 
@@ -179,10 +179,16 @@ export class Requests {
   }
 
   /** Asks one peer. The reply may come before this returns. @returns a token for {@link forget} */
-  question(to: PeerId, orderingKey: OrderingKey, content: Content, answerWithinMs: number, asked: Asked): number {
+  question(
+    to: PeerId,
+    orderingKey: OrderingKey,
+    content: Content,
+    answerWithinMs: number,
+    handler: ReplyHandler,
+  ): number {
     const token = ++this.#lastToken;
     const isControl = content.topic === controlTopic;
-    this.#asked.set(token, { asked, to, isOrdered: !isControl || asked.isForApplication === true, queued: 0 });
+    this.#pending.set(token, { handler, to, isOrdered: !isControl || handler.isForApplication === true, queued: 0 });
     this.#schedule.runner.call((core, now, publishedAt) =>
       core.send(now, {
         token,
@@ -193,8 +199,8 @@ export class Requests {
         publishedAt,
         answerWithinMs,
         isControl,
-        staysOpen: asked.staysOpen,
-        isMovable: asked.isMovable,
+        staysOpen: handler.staysOpen,
+        isMovable: handler.isMovable,
         orderingKey,
       }),
     );
@@ -203,7 +209,7 @@ export class Requests {
 
   /** Stops waiting for a reply. The other peer is not told. */
   forget(token: number): void {
-    if (this.#asked.current.delete(token)) this.#schedule.runner.call((core) => core.questions.delete(token));
+    if (this.#pending.current.delete(token)) this.#schedule.runner.call((core) => core.questions.delete(token));
   }
 
   /**
@@ -214,7 +220,7 @@ export class Requests {
     let isCancelled = false;
     const cancel = this.#schedule.after(delayMs, () => {
       const replied = tokens()
-        .map((token) => this.#asked.current.get(token))
+        .map((token) => this.#pending.current.get(token))
         .find((open) => open?.queued);
       if (replied === undefined) code();
       else this.#schedule.queue.resume(replied.to, () => isCancelled || code());
@@ -227,28 +233,28 @@ export class Requests {
 
   /** Withdraws a request that is still waiting for a connection. @returns false if it may have been sent */
   withdraw(token: number): boolean {
-    return this.#schedule.runner.call((core) => core.questions.withdraw(token)) && this.#asked.current.delete(token);
+    return this.#schedule.runner.call((core) => core.questions.withdraw(token)) && this.#pending.current.delete(token);
   }
 
   /** Sends a reply. If it can't be delivered, the core reports a failure to the caller. */
-  reply(question: LiveQuestion, kind: DirectKind, payload: Uint8Array, note?: string, how?: HowToReply): void {
+  reply(question: InboundCall, kind: DirectKind, payload: Uint8Array, note?: string, options?: ReplyOptions): void {
     // No reply is needed after the end, because the caller learns that this peer has left or died.
     if (this.#schedule.isEnded) return;
     const { origin: to, epoch, address, seq: about, topic } = question;
     const token = ++this.#lastToken;
-    if (how?.wait !== false) this.#sending.set(token, how?.wait ?? ignored);
+    if (options?.wait !== false) this.#sending.set(token, options?.wait ?? ignored);
     // A closing peer takes the refusal of its `ask` as proof that our earlier requests have arrived. The refusal
     // therefore shares their ordering key.
-    const orderingKey = how?.orderingKey ?? question.call ?? (kind === "no-handler" ? "question" : "none");
+    const orderingKey = options?.orderingKey ?? question.call ?? (kind === "no-handler" ? "question" : "none");
     const contents = [{ topic, payload, note }];
     const asker = { id: to, epoch, address };
     this.#schedule.runner.call((core, now, publishedAt) =>
-      core.send(now, { token, to, kind, about, contents, publishedAt, asker, orderingKey, isBulk: how?.isBulk }),
+      core.send(now, { token, to, kind, about, contents, publishedAt, asker, orderingKey, isBulk: options?.isBulk }),
     );
   }
 
   /** Asks these peers. Resolves when each has answered, or can't answer any more. */
-  ask(peers: readonly NativePeerState[], content: Content, { timeoutMs, signal }: HowToAsk): Promise<Answers> {
+  ask(peers: readonly NativePeerState[], content: Content, { timeoutMs, signal }: AskLimits): Promise<Answers> {
     return abortable(signal, ({ resolve }) => {
       const answers: Answer[] = [];
       const missing: MissingAnswer[] = [];
@@ -258,7 +264,7 @@ export class Requests {
       settle();
       const tokens = peers.map((peer) =>
         this.question(peer.id, "none", content, timeoutMs, {
-          group: Requests,
+          group: Unicast,
           answered(payload, note) {
             answers.push(new Answer(peer, payload, note));
             settle();
@@ -280,22 +286,22 @@ export class Requests {
     });
   }
 
-  notify(event: RequestEvent): void {
+  notify(event: UnicastEvent): void {
     switch (event.type) {
       case "answered": {
         const { token, message } = event;
         const note = readNote(message.batch.notes?.[0]);
         const hasExpired = isExpired(note, this.#schedule.clockMs);
         const isPlain = message.kind === "answer" && note?.state === undefined && !hasExpired;
-        this.#inOrder(token, isPlain, () => this.#answered(token, message, note, hasExpired));
+        this.#deliverInOrder(token, isPlain, () => this.#onReply(token, message, note, hasExpired));
         break;
       }
       case "unanswered": {
         const { token, reason } = event;
-        const tell = (): void =>
+        const deliver = (): void =>
           this.#take(token)?.missing(reason === "recalled" ? "no-handler" : reason, unanswered[reason], undefined);
-        if (reason === "dead" || reason === "left") this.#inOrder(token, false, tell);
-        else tell();
+        if (reason === "dead" || reason === "left") this.#deliverInOrder(token, false, deliver);
+        else deliver();
         break;
       }
       default: {
@@ -311,46 +317,46 @@ export class Requests {
   end(): void {
     for (const wait of this.#sending.values()) wait.reject(closedError());
     this.#sending.clear();
-    for (const token of [...this.#asked.current.keys()])
+    for (const token of [...this.#pending.current.keys()])
       this.#take(token)?.missing("closed", unanswered.closed, undefined);
   }
 
   /** Delivers the outcome of a request after everything that the same peer has sent before it. */
-  #inOrder(token: number, isPlain: boolean, tell: () => void): void {
-    const open = this.#asked.current.get(token);
+  #deliverInOrder(token: number, isPlain: boolean, deliver: () => void): void {
+    const open = this.#pending.current.get(token);
     if (!open?.isOrdered) {
-      tell();
+      deliver();
       return;
     }
     const settle = (): void => {
       open.queued--;
-      tell();
+      deliver();
     };
     open.queued++;
-    this.#schedule.queue.resume(open.to, settle, isPlain ? open.asked.group : undefined);
+    this.#schedule.queue.resume(open.to, settle, isPlain ? open.handler.group : undefined);
   }
 
-  #take(token: number): Asked | undefined {
-    const asked = this.#asked.current.get(token)?.asked;
-    this.#asked.current.delete(token);
-    return asked;
+  #take(token: number): ReplyHandler | undefined {
+    const handler = this.#pending.current.get(token)?.handler;
+    this.#pending.current.delete(token);
+    return handler;
   }
 
-  #answered(token: number, { kind, batch }: Direct, note: Note | undefined, hasExpired: boolean): void {
-    const asked = this.#asked.current.get(token)?.asked;
-    if (asked === undefined) return;
-    if (!asked.staysOpen) this.#asked.current.delete(token);
+  #onReply(token: number, { kind, batch }: Direct, note: Note | undefined, hasExpired: boolean): void {
+    const handler = this.#pending.current.get(token)?.handler;
+    if (handler === undefined) return;
+    if (!handler.staysOpen) this.#pending.current.delete(token);
     const payload = batch.open((_seq, _topic, memory, offset, length) => viewOf(memory, offset, length))[0]!;
-    if (note?.state === "busy") asked.missing("busy", "it is overloaded, and has not started the call", note);
-    else if (kind === "no-handler") asked.missing("no-handler", "it has no responder for this topic", note);
-    else if (note?.state === "expired") asked.missing("expired", "the request had expired when it arrived", note);
-    else if (kind !== "answer") asked.missing("failed", new TextDecoder().decode(payload), note);
-    else if (hasExpired) asked.missing("expired", "its answer had expired", note);
-    else asked.answered(payload, note);
+    if (note?.state === "busy") handler.missing("busy", "it is overloaded, and has not started the call", note);
+    else if (kind === "no-handler") handler.missing("no-handler", "it has no responder for this topic", note);
+    else if (note?.state === "expired") handler.missing("expired", "the request had expired when it arrived", note);
+    else if (kind !== "answer") handler.missing("failed", new TextDecoder().decode(payload), note);
+    else if (hasExpired) handler.missing("expired", "its answer had expired", note);
+    else handler.answered(payload, note);
   }
 }
 
-function publicReasonOf(miss: Miss): MissingAnswer["reason"] {
+function publicReasonOf(miss: NoReplyReason): MissingAnswer["reason"] {
   if (miss === "expired") return "timeout";
   return miss === "busy" || miss === "closed" ? "failed" : miss;
 }

@@ -28,11 +28,11 @@ export interface OrderedCall {
 }
 
 /** A call's position in the queue. */
-export interface Place<Call> {
+export interface QueueEntry<Call> {
   /** Undefined once the call has finished. */
   call: Call | undefined;
   /** The next entry from the same sender. */
-  next: Place<Call> | undefined;
+  next: QueueEntry<Call> | undefined;
   /** Whether it may overtake other senders' calls. */
   mayPass: boolean;
 }
@@ -45,14 +45,14 @@ export interface Place<Call> {
  */
 export class CallOrder<Call extends OrderedCall> {
   /** All entries, in arrival order. */
-  readonly #places = new Queue<Place<Call>>();
+  readonly #entries = new Queue<QueueEntry<Call>>();
   /** Entries that keep their order across senders. */
-  readonly #ordered = new Queue<Place<Call>>();
+  readonly #ordered = new Queue<QueueEntry<Call>>();
   /** Passing entries that are ready to run, because their sender has no earlier one. */
-  readonly #passing = new Queue<Place<Call>>();
-  readonly #bySender = new Map<string, { first: Place<Call>; last: Place<Call> }>();
+  readonly #passing = new Queue<QueueEntry<Call>>();
+  readonly #bySender = new Map<string, { first: QueueEntry<Call>; last: QueueEntry<Call> }>();
   /** Entries that become passing once there is a backlog. */
-  #awaitingBacklog: Place<Call>[] = [];
+  #awaitingBacklog: QueueEntry<Call>[] = [];
   #hasBacklog = false;
   #finished = 0;
   /** Which kind the running call's time is charged to. Undefined if no other call competed with it. */
@@ -62,17 +62,17 @@ export class CallOrder<Call extends OrderedCall> {
   /** Which kind runs next. It alternates when both have had equal time, which is always so in virtual time. */
   #isPassingNext = false;
   /** The passing call that continues its sender's turn, and the length of that turn so far. */
-  #inTurn: Place<Call> | undefined;
+  #inTurn: QueueEntry<Call> | undefined;
   #turnMs = 0;
 
   /** Number of entries, including finished ones behind an unfinished one. */
   get size(): number {
-    return this.#places.size;
+    return this.#entries.size;
   }
 
   /** The call that was pushed last, unless it is done. */
   get last(): Call | undefined {
-    return this.#places.at(this.#places.size - 1)?.call;
+    return this.#entries.at(this.#entries.size - 1)?.call;
   }
 
   /** Whether {@link next} has had to choose between two calls. */
@@ -86,47 +86,47 @@ export class CallOrder<Call extends OrderedCall> {
   }
 
   /** Returns a predicate that becomes true once all currently queued calls have finished. */
-  watermark(): () => boolean {
-    const count = this.#finished + this.#places.size;
+  barrier(): () => boolean {
+    const count = this.#finished + this.#entries.size;
     return () => this.#finished >= count;
   }
 
   push(call: Call): void {
     const { sender, mayPass = false } = call;
-    const place: Place<Call> = { call, next: undefined, mayPass };
+    const entry: QueueEntry<Call> = { call, next: undefined, mayPass };
     const earlier = sender === undefined ? undefined : this.#bySender.get(sender);
     if (earlier !== undefined) {
-      earlier.last.next = place;
-      earlier.last = place;
+      earlier.last.next = entry;
+      earlier.last = entry;
     } else {
-      if (sender !== undefined) this.#bySender.set(sender, { first: place, last: place });
-      if (mayPass) this.#passing.push(place);
+      if (sender !== undefined) this.#bySender.set(sender, { first: entry, last: entry });
+      if (mayPass) this.#passing.push(entry);
     }
-    if (!mayPass || sender === undefined) this.#ordered.push(place);
-    this.#places.push(place);
+    if (!mayPass || sender === undefined) this.#ordered.push(entry);
+    this.#entries.push(entry);
     if (!call.mayPassBacklog) return;
-    if (this.#hasBacklog) this.#letPass(place);
-    else this.#awaitingBacklog.push(place);
+    if (this.#hasBacklog) this.#letPass(entry);
+    else this.#awaitingBacklog.push(entry);
   }
 
   /** The slice has ended, so the calls that are left are a backlog. */
   markBacklog(): void {
     if (this.size === 0) return;
     this.#hasBacklog = true;
-    for (const place of this.#awaitingBacklog.splice(0)) this.#letPass(place);
+    for (const entry of this.#awaitingBacklog.splice(0)) this.#letPass(entry);
   }
 
   /**
    * Moves a passing call that has used up a slice to the back, so that other senders need not wait for the rest of it.
    */
-  requeue(place: Place<Call>): void {
-    if (this.#passing.first !== place) return;
+  requeue(entry: QueueEntry<Call>): void {
+    if (this.#passing.first !== entry) return;
     this.#passing.push(this.#passing.shift()!);
     dropDone(this.#passing);
   }
 
   /** Chooses a call. Report its time, including that of the rest of its group, to {@link charge}. */
-  next(): Place<Call> | undefined {
+  next(): QueueEntry<Call> | undefined {
     if (this.#inTurn?.call === undefined || this.#turnMs >= sliceMs) {
       this.#inTurn = undefined;
       this.#turnMs = 0;
@@ -140,17 +140,17 @@ export class CallOrder<Call extends OrderedCall> {
   }
 
   /** A call of the same group that can run right after this one. */
-  nextOfGroup(place: Place<Call>): Place<Call> | undefined {
-    const { group } = place.call!;
-    if (place.next?.call?.group === group) return place.next;
-    const other = this.#passing.at(this.#passing.first === place ? 1 : 0);
+  nextOfGroup(entry: QueueEntry<Call>): QueueEntry<Call> | undefined {
+    const { group } = entry.call!;
+    if (entry.next?.call?.group === group) return entry.next;
+    const other = this.#passing.at(this.#passing.first === entry ? 1 : 0);
     return other?.call?.group === group ? other : undefined;
   }
 
-  finish(place: Place<Call>): void {
-    const { sender } = place.call!;
-    const { next } = place;
-    place.call = place.next = undefined;
+  finish(entry: QueueEntry<Call>): void {
+    const { sender } = entry.call!;
+    const { next } = entry;
+    entry.call = entry.next = undefined;
     if (next !== undefined) this.#bySender.get(sender!)!.first = next;
     else if (sender !== undefined) this.#bySender.delete(sender);
     if (next?.mayPass) {
@@ -159,7 +159,7 @@ export class CallOrder<Call extends OrderedCall> {
     }
     dropDone(this.#passing);
     dropDone(this.#ordered);
-    this.#finished += dropDone(this.#places);
+    this.#finished += dropDone(this.#entries);
     if (this.size > 0) return;
     this.#hasBacklog = false;
     if (this.#awaitingBacklog.length > 0) this.#awaitingBacklog = [];
@@ -176,24 +176,24 @@ export class CallOrder<Call extends OrderedCall> {
   }
 
   /** Makes an entry passing. It also stays in the ordered queue, and runs from whichever queue reaches it first. */
-  #letPass(place: Place<Call>): void {
-    if (place.call === undefined) return;
-    place.mayPass = true;
-    if (this.#bySender.get(place.call.sender!)!.first === place) this.#passing.push(place);
+  #letPass(entry: QueueEntry<Call>): void {
+    if (entry.call === undefined) return;
+    entry.mayPass = true;
+    if (this.#bySender.get(entry.call.sender!)!.first === entry) this.#passing.push(entry);
   }
 
   /** The oldest ordered call, or the first call that it waits for. Without any, the oldest call of all. */
-  #nextOrdered(): Place<Call> | undefined {
-    const place = this.#ordered.first;
-    const call = place?.call;
+  #nextOrdered(): QueueEntry<Call> | undefined {
+    const entry = this.#ordered.first;
+    const call = entry?.call;
     if (call?.sender !== undefined) return this.#bySender.get(call.sender)!.first;
-    return call?.mayPass ? place : this.#places.first;
+    return call?.mayPass ? entry : this.#entries.first;
   }
 }
 
 /** Removes finished entries from the front. @returns how many */
-function dropDone<Call>(places: Queue<Place<Call>>): number {
-  const { size } = places;
-  while (places.first !== undefined && places.first.call === undefined) places.shift();
-  return size - places.size;
+function dropDone<Call>(entries: Queue<QueueEntry<Call>>): number {
+  const { size } = entries;
+  while (entries.first !== undefined && entries.first.call === undefined) entries.shift();
+  return size - entries.size;
 }

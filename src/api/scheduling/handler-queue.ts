@@ -2,7 +2,7 @@
  * The one path from the network to the application's code: messages, events, changes of maps, requests and replies.
  * `call-order.ts` decides their order.
  */
-import { CallOrder, type OrderedCall, type Place } from "./call-order.js";
+import { CallOrder, type OrderedCall, type QueueEntry } from "./call-order.js";
 import { type HandlerSlices, sliceMs } from "./handler-slices.js";
 
 /** A queued call into the application. */
@@ -67,8 +67,8 @@ export class HandlerQueue {
   }
 
   /** Returns a predicate that becomes true once all currently queued calls have run. */
-  watermark(): () => boolean {
-    return this.#order.watermark();
+  barrier(): () => boolean {
+    return this.#order.barrier();
   }
 
   /** Resolves when all calls that wait now have been made. */
@@ -130,7 +130,7 @@ export class HandlerQueue {
 
   readonly #work = async (): Promise<void> => {
     let grouped = 0;
-    let follower: Place<QueuedCall> | undefined;
+    let follower: QueueEntry<QueuedCall> | undefined;
     let chosenAt = 0;
     let isOver = false;
     const usedBeforeMs = this.usedMs;
@@ -138,14 +138,14 @@ export class HandlerQueue {
     // Calls that the handlers themselves cause wait for the next task.
     for (let left = this.#order.size; left > 0 || follower !== undefined; left--) {
       if (follower === undefined) chosenAt = this.#slices.checkedAt;
-      const place = follower ?? this.#order.next();
-      if (place === undefined) break;
-      const call = place.call!;
+      const entry = follower ?? this.#order.next();
+      if (entry === undefined) break;
+      const call = entry.call!;
       this.#isCalling = true;
       this.begun++;
       let microtasks = call.run();
       const mayGroup = call.group !== undefined && !call.hasMore && ++grouped < groupMax;
-      follower = mayGroup ? this.#order.nextOfGroup(place) : undefined;
+      follower = mayGroup ? this.#order.nextOfGroup(entry) : undefined;
       if (follower !== undefined && this.#slices.now - chosenAt >= sliceMs) follower = undefined;
       if (follower === undefined) grouped = 0;
       else microtasks = 0;
@@ -157,14 +157,14 @@ export class HandlerQueue {
         microtasks = call.settle?.();
       } while (microtasks);
       this.#isCalling = false;
-      if (!call.hasMore) this.#finish(place, call);
+      if (!call.hasMore) this.#finish(entry, call);
       if (follower !== undefined) continue;
       isOver = this.#slices.isOver();
       const tookMs = this.#slices.checkedAt - chosenAt;
       this.#order.charge(tookMs);
       this.usedMs += tookMs;
       call.charge?.(tookMs);
-      if (isOver && call.hasMore) this.#order.requeue(place);
+      if (isOver && call.hasMore) this.#order.requeue(entry);
       if (isOver) break;
     }
     this.#slices.setCalling(false);
@@ -178,8 +178,8 @@ export class HandlerQueue {
     this.#schedule();
   };
 
-  #finish(place: Place<QueuedCall>, { mayPass, bytes }: QueuedCall): void {
-    this.#order.finish(place);
+  #finish(entry: QueueEntry<QueuedCall>, { mayPass, bytes }: QueuedCall): void {
+    this.#order.finish(entry);
     if (!mayPass) this.addBacklog(-1, -bytes);
   }
 }

@@ -45,7 +45,7 @@ export class HandlerSlices {
   /** Time spent outside of handlers during the last slice's turn of the event loop. */
   #othersMs = 0;
   /** CPU time at the start of the slice. Measured only after a slow turn. */
-  #processorMs: number | undefined;
+  #cpuMs: number | undefined;
   /** Undefined if the event loop has turned since the last slice began. */
   #sliceBegunAt: number | undefined;
   #sliceMs = sliceMs;
@@ -162,8 +162,8 @@ export class HandlerSlices {
   }
 
   #wasPreempted(): boolean {
-    if (this.#processorMs === undefined || 2 * this.#handlersMs >= this.#othersMs) return false;
-    return this.#host.runner!.processorMs!() - this.#processorMs < sliceMaxMs;
+    if (this.#cpuMs === undefined || 2 * this.#handlersMs >= this.#othersMs) return false;
+    return this.#host.runner!.cpuMs!() - this.#cpuMs < sliceMaxMs;
   }
 
   /** @param usedMs - the time that handlers have already had */
@@ -171,7 +171,7 @@ export class HandlerSlices {
     const runner = this.#host.runner!;
     const begunAt = now - usedMs;
     this.#handlersMs = usedMs;
-    this.#processorMs = this.#othersMs >= slowTurnMs ? runner.processorMs?.() : undefined;
+    this.#cpuMs = this.#othersMs >= slowTurnMs ? runner.cpuMs?.() : undefined;
     this.#sliceBegunAt = begunAt;
     this.#sliceMs = sliceMs;
     this.#turn = runner.nextTurn();

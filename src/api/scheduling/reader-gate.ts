@@ -6,7 +6,7 @@ import { type QueuedCall, resumeMicrotasks } from "./handler-queue.js";
 import { sliceMs } from "./handler-slices.js";
 import type { Schedule } from "./schedule.js";
 
-/** What a gate needs of its iterator. */
+/** What a gate needs from its iterator. */
 export interface GatedReader {
   /** Whether its items may pass the backlog of other senders. They then become readable out of their order. */
   readonly mayPassBacklog?: boolean;
@@ -77,7 +77,7 @@ export class ReaderGate {
    * @returns `idle` if the loop would have read them all; `slowed` if it awaits I/O, and other handlers make each turn
    *   of the event loop long; undefined if the loop is slow by itself
    */
-  holdUp(isWaiting: boolean): "idle" | "slowed" | undefined {
+  delayCause(isWaiting: boolean): "idle" | "slowed" | undefined {
     const { queue } = this.#schedule;
     const isPassedOver = this.#closedBursts > 0 && this.#openBursts === 0 && queue.begun > this.#begunBefore;
     if (isWaiting && isPassedOver && !this.#isLagging) return "idle";

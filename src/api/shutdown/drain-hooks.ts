@@ -108,7 +108,7 @@ export class DrainHooks {
   }
 
   /** Returns a predicate that becomes true once all currently unfinished hooks have finished. */
-  watermark(): () => boolean {
+  barrier(): () => boolean {
     const open = [...this.#waiting, ...this.#running];
     return () => !open.some((entry) => this.#waiting.has(entry) || this.#running.has(entry));
   }

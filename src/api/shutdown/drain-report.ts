@@ -1,6 +1,7 @@
 /** Says in words what a drain is waiting for. */
+
+import type { PeerServices } from "../peer-services.js";
 import type { DrainTask } from "./drain-hooks.js";
-import type { PeerInbox } from "../peer-services.js";
 
 /** Thousands of tasks may be open, and a line of the log must stay readable. */
 const namesMax = 5;
@@ -15,7 +16,7 @@ export function describeTasks(tasks: readonly DrainTask[]): string {
 }
 
 /** All the work that is open in a peer. If there is none, the peer is waiting for others. */
-export function describeOpenWork({ server, caller, listeners, drainHooks, directBacklog }: PeerInbox): string {
+export function describeOpenWork({ server, caller, listeners, drainHooks, directBacklog }: PeerServices): string {
   const counts = {
     "responders and workers": server.running - server.runs.unawaited,
     "own requests and jobs": caller.open,

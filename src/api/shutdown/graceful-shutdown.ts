@@ -2,18 +2,18 @@
 
 import { HearsayError } from "../errors.js";
 import type { CloseOptions } from "../options/call-options.js";
-import type { PeerInbox } from "../peer-services.js";
+import type { PeerServices } from "../peer-services.js";
 import type { PeerRunner } from "../runner.js";
 import { describeOpenWork, describeTasks } from "./drain-report.js";
 
 /** Default timeout for running responders, and for each further acknowledgement. */
-const patienceMs = 500;
+const stepTimeoutMs = 500;
 
 /**
  * Timeout for callers to acknowledge the drain. A frozen caller is declared dead sooner. It restarts while data is
  * arriving, because a caller's acknowledgement is queued behind its earlier messages.
  */
-const watchersMaxMs = 5_000;
+const callersTimeoutMs = 5_000;
 
 /** A backlog may never empty, so the drain moves on if it has not shrunk for this long. */
 const stallMaxMs = 3_000;
@@ -30,16 +30,16 @@ const reportIntervalMs = 5_000;
  *
  * Specification: docs/internals/protocol/calls.md, "Draining".
  */
-export class LastWork {
+export class GracefulShutdown {
   readonly #runner: PeerRunner;
-  readonly #inbox: PeerInbox;
+  readonly #services: PeerServices;
   /** What remains of the caller's timeout. Undefined if none was given, and each step then uses its own default. */
-  #leftMs: number | undefined;
+  #remainingMs: number | undefined;
 
-  constructor(inbox: PeerInbox, limitMs: number | undefined) {
-    this.#runner = inbox.schedule.runner;
-    this.#inbox = inbox;
-    this.#leftMs = limitMs;
+  constructor(services: PeerServices, limitMs: number | undefined) {
+    this.#runner = services.schedule.runner;
+    this.#services = services;
+    this.#remainingMs = limitMs;
   }
 
   /**
@@ -48,8 +48,8 @@ export class LastWork {
    * @throws HearsayError `timeout` if some are unfinished at the timeout
    */
   async drain(peer: { close(options: CloseOptions): Promise<void> }): Promise<void> {
-    const limitMs = this.#leftMs;
-    const { server, caller, listeners, requests, schedule, drainHooks } = this.#inbox;
+    const limitMs = this.#remainingMs;
+    const { server, caller, listeners, unicast, schedule, drainHooks } = this.#services;
     const calls = (): number => server.runs.calls + caller.open + drainHooks.unfinished;
     drainHooks.begin(limitMs!);
     server.withdraw("draining");
@@ -58,7 +58,7 @@ export class LastWork {
     const isCutOff = await this.#finishDownloads();
     // Running handlers may depend on state that listeners update, so listeners stay subscribed until those finish. Only
     // the calls that are open now are awaited, because listeners could keep starting new ones forever.
-    const begun = [caller.watermark(), drainHooks.watermark()];
+    const begun = [caller.barrier(), drainHooks.barrier()];
     const begunTasks = new Set(drainHooks.tasks);
     await this.#finishStep(
       () => server.runs.calls === 0 && begun.every((isDone) => isDone()),
@@ -66,28 +66,28 @@ export class LastWork {
     );
     listeners.unsubscribe();
     this.#admitMessages((topic) => listeners.admits(topic));
-    const areCalled = schedule.queue.watermark();
+    const areCalled = schedule.queue.barrier();
     const hasTasks = (): boolean => drainHooks.tasks.length > 0;
     await this.#finishStep(() => areCalled() && calls() + listeners.pending === 0, hasTasks);
     await this.#finishBacklog(() => drainHooks.backlog);
-    if (callersMs > 0) await this.#settle(() => server.isWithdrawalKnown, callersMs, callersMs);
+    if (callersMs > 0) await this.#waitUntil(() => server.isWithdrawalKnown, callersMs, callersMs);
     // A task may be waiting for a reply that comes to its adapter's listener.
     this.#admitMessages((topic) => hasTasks() && listeners.isUnawaited(topic));
-    await this.#finishBacklog(() => this.#inbox.directBacklog);
+    await this.#finishBacklog(() => this.#services.directBacklog);
     const running = (): number => (schedule.isEnded ? 0 : calls() + listeners.running);
-    await this.#settle(() => running() === 0, Number.POSITIVE_INFINITY);
+    await this.#waitUntil(() => running() === 0, Number.POSITIVE_INFINITY);
     let unfinished = schedule.isEnded ? 0 : running() + Number(isCutOff);
     if (hasTasks()) {
-      await this.#settle(() => !hasTasks() && running() === 0, Number.POSITIVE_INFINITY);
+      await this.#waitUntil(() => !hasTasks() && running() === 0, Number.POSITIVE_INFINITY);
       // A task that is abandoned may be in the middle of a call, which must not fail the drain either.
       if (!hasTasks()) unfinished = Math.max(unfinished, running());
       else if (!schedule.isEnded) {
-        this.#inbox.warn(`drain has given up after ${limitMs} ms on ${describeTasks(drainHooks.tasks)}`);
+        this.#services.warn(`drain has given up after ${limitMs} ms on ${describeTasks(drainHooks.tasks)}`);
       }
     }
     drainHooks.finish();
-    await peer.close({ timeoutMs: Math.max(this.#leftMs!, patienceMs) });
-    unfinished += requests.lostAnswers;
+    await peer.close({ timeoutMs: Math.max(this.#remainingMs!, stepTimeoutMs) });
+    unfinished += unicast.lostAnswers;
     if (drainHooks.errors.length > 0) throw drainHooks.errors[0];
     if (unfinished === 0) return;
     throw new HearsayError("timeout", `the peer was closed after ${limitMs} ms, with ${unfinished} calls unfinished`);
@@ -95,32 +95,32 @@ export class LastWork {
 
   /** @param refuseCalls - is called when responders and listeners no longer need the peer */
   async close(refuseCalls: () => void): Promise<void> {
-    const { publications, server, maps, schedule, drainHooks } = this.#inbox;
+    const { publications, server, maps, schedule, drainHooks } = this.#services;
     const { closeHooks } = drainHooks;
     try {
       server.withdraw("closing");
       const awaited = (): number => server.running - (drainHooks.phase === "finished" ? server.runs.unawaited : 0);
-      if (awaited() > 0) await this.#settle(() => awaited() === 0, patienceMs);
+      if (awaited() > 0) await this.#waitUntil(() => awaited() === 0, stepTimeoutMs);
       // A responder that has started the drain may be about to answer.
       if (drainHooks.phase === "finished" && server.runs.unawaited > 0) {
-        await this.#settle(() => server.running === 0, patienceMs, patienceMs);
+        await this.#waitUntil(() => server.running === 0, stepTimeoutMs, stepTimeoutMs);
       }
       this.#admitMessages(() => false);
       if (schedule.queue.isBehind) await this.#finishListeners();
       refuseCalls();
       if (closeHooks.size > 0) await Promise.all([...closeHooks].map((hook) => hook()));
       // A simulated crash may have ended the core during the waits above, and then nothing can be sent.
-      if (!this.#inbox.schedule.isEnded) {
+      if (!this.#services.schedule.isEnded) {
         publications.flush();
         // Map flushes have their own timeout.
-        if (maps.isUsed) await maps.close((isDone) => this.#settle(isDone, Number.POSITIVE_INFINITY));
-        if (this.#unconfirmed > 0) await this.#flushMessages();
+        if (maps.isUsed) await maps.close((isDone) => this.#waitUntil(isDone, Number.POSITIVE_INFINITY));
+        if (this.#unacked > 0) await this.#flushMessages();
         // Deliver the replies that have already arrived, or their calls would be rejected with `closed`.
         if (schedule.queue.isBehind) await this.#finishListeners();
       }
-      if (!this.#inbox.schedule.isEnded) this.#runner.call((core, now) => core.leave(now));
+      if (!this.#services.schedule.isEnded) this.#runner.call((core, now) => core.leave(now));
     } finally {
-      this.#inbox.end();
+      this.#services.end();
       await this.#runner.close();
     }
     // More messages and events may have been queued during the waits above.
@@ -129,10 +129,12 @@ export class LastWork {
 
   /** Periodically logs what the drain is waiting for, until the peer has ended. */
   #reportLater(afterMs: number): void {
-    const { schedule } = this.#inbox;
+    const { schedule } = this.#services;
     if (schedule.isEnded) return;
     schedule.after(reportIntervalMs, () => {
-      this.#inbox.reportStall(`drain is still waiting after ${afterMs / 1_000} s for ${describeOpenWork(this.#inbox)}`);
+      this.#services.reportStall(
+        `drain is still waiting after ${afterMs / 1_000} s for ${describeOpenWork(this.#services)}`,
+      );
       this.#reportLater(afterMs + reportIntervalMs);
     });
   }
@@ -142,9 +144,9 @@ export class LastWork {
    * the later steps would fail the drain, so it gets only half of the time that is left.
    */
   async #finishStep(isDone: () => boolean, hasTasks: () => boolean): Promise<void> {
-    await this.#settle(isDone, Number.POSITIVE_INFINITY);
+    await this.#waitUntil(isDone, Number.POSITIVE_INFINITY);
     if (!hasTasks()) return;
-    await this.#settle(() => !hasTasks() && isDone(), Number.POSITIVE_INFINITY, Math.floor(this.#leftMs! / 2));
+    await this.#waitUntil(() => !hasTasks() && isDone(), Number.POSITIVE_INFINITY, Math.floor(this.#remainingMs! / 2));
   }
 
   /**
@@ -153,17 +155,17 @@ export class LastWork {
    * @returns how much longer to wait for callers, once the handlers have had their time
    */
   async #sync(): Promise<number> {
-    const isKnown = (): boolean => this.#inbox.server.isWithdrawalKnown;
+    const isKnown = (): boolean => this.#services.server.isWithdrawalKnown;
     const { isDone, limitMs } = this.#runner.call((core, now) => core.syncBeforeLeaving(now));
     // A frozen publisher must not use up the time that handlers need.
-    const syncMs = Math.min(limitMs, Math.floor(this.#leftMs! / 2));
-    await this.#settle(() => isKnown() && isDone(), syncMs, syncMs);
-    return isKnown() ? 0 : watchersMaxMs - syncMs;
+    const syncMs = Math.min(limitMs, Math.floor(this.#remainingMs! / 2));
+    await this.#waitUntil(() => isKnown() && isDone(), syncMs, syncMs);
+    return isKnown() ? 0 : callersTimeoutMs - syncMs;
   }
 
   /** Makes the core acknowledge direct messages only on these topics. The senders of all others get `gone`. */
   #admitMessages(admits: (topic: string) => boolean): void {
-    if (!this.#inbox.schedule.isEnded) this.#runner.call((core) => core.admitMessages(admits));
+    if (!this.#services.schedule.isEnded) this.#runner.call((core) => core.admitMessages(admits));
   }
 
   /**
@@ -173,7 +175,11 @@ export class LastWork {
   async #finishBacklog(count: () => number): Promise<void> {
     for (let before = Number.POSITIVE_INFINITY; count() > 0 && count() < before; ) {
       before = count();
-      await this.#settle(() => count() < before, stallMaxMs, Math.min(stallMaxMs, Math.floor(this.#leftMs! / 2)));
+      await this.#waitUntil(
+        () => count() < before,
+        stallMaxMs,
+        Math.min(stallMaxMs, Math.floor(this.#remainingMs! / 2)),
+      );
     }
   }
 
@@ -182,48 +188,48 @@ export class LastWork {
    * out
    */
   async #finishDownloads(): Promise<boolean> {
-    const { server, parts, schedule } = this.#inbox;
+    const { server, parts, schedule } = this.#services;
     const runner = this.#runner;
     const isDone = (): boolean => server.isWithdrawalKnown;
     while (!schedule.isEnded && !isDone() && runner.call((core, now) => core.isDownloading(now))) {
-      if (this.#leftMs! <= 0) return true;
-      await this.#settle(isDone, watchersMaxMs, watchersMaxMs);
+      if (this.#remainingMs! <= 0) return true;
+      await this.#waitUntil(isDone, callersTimeoutMs, callersTimeoutMs);
     }
     // The remaining parts of a multipart message are still in the sender's send buffer, so its acknowledgement of the
     // drain can overtake them. Wait for them separately.
     const begun = parts.incomplete();
     const isMoving = (): boolean =>
       begun.some(({ origin, isOpen }) => isOpen() && runner.call((core) => core.hasBacklogWith(origin)));
-    if (begun.length > 0) await this.#settle(() => !isMoving(), Number.POSITIVE_INFINITY);
+    if (begun.length > 0) await this.#waitUntil(() => !isMoving(), Number.POSITIVE_INFINITY);
     return !schedule.isEnded && isMoving();
   }
 
   /** Number of unacknowledged messages and replies. As a side effect, it asks fan-out receivers to acknowledge. */
-  get #unconfirmed(): number {
-    const { publications, requests, sender, schedule } = this.#inbox;
+  get #unacked(): number {
+    const { publications, unicast, sender, schedule } = this.#services;
     if (schedule.isEnded) return 0;
     const fanout = this.#runner.call((core, now) => core.fanout.drain(now));
-    return sender.waiting + publications.size + requests.unconfirmed + fanout;
+    return sender.waiting + publications.size + unicast.unacked + fanout;
   }
 
   /** Lets listeners get the messages and events that wait for a slice. These also come after the core has ended. */
   async #finishListeners(): Promise<void> {
-    const { queue, slices } = this.#inbox.schedule;
+    const { queue, slices } = this.#services.schedule;
     // In virtual time the queue empties within microtasks, while a timed wait would hang if nobody advances the clock.
     if (!slices.hasClock) return queue.flush();
-    const isDone = queue.watermark();
-    const waitedMs = await this.#runner.settle(isDone, this.#leftMs ?? Number.POSITIVE_INFINITY);
-    if (this.#leftMs !== undefined) this.#leftMs -= waitedMs;
+    const isDone = queue.barrier();
+    const waitedMs = await this.#runner.settle(isDone, this.#remainingMs ?? Number.POSITIVE_INFINITY);
+    if (this.#remainingMs !== undefined) this.#remainingMs -= waitedMs;
   }
 
   async #flushMessages(): Promise<void> {
     // The count also rises when a buffered batch is sent, so any change counts as progress, not only a decrease.
-    const state = (): string => `${this.#unconfirmed} ${this.#inbox.sender.progress}`;
+    const state = (): string => `${this.#unacked} ${this.#services.sender.progress}`;
     const isUploading = (): boolean =>
-      this.#leftMs === undefined && this.#runner.call((core, now) => core.isUploading(now));
-    for (let before = ""; this.#unconfirmed > 0 && (state() !== before || (isUploading() && !this.#haveAllLeft)); ) {
+      this.#remainingMs === undefined && this.#runner.call((core, now) => core.isUploading(now));
+    for (let before = ""; this.#unacked > 0 && (state() !== before || (isUploading() && !this.#haveAllLeft)); ) {
       before = state();
-      await this.#settle(() => state() !== before || this.#haveAllLeft, patienceMs);
+      await this.#waitUntil(() => state() !== before || this.#haveAllLeft, stepTimeoutMs);
     }
   }
 
@@ -238,10 +244,10 @@ export class LastWork {
   }
 
   /** Waits for a condition, and deducts the wait from the caller's timeout. @returns whether it timed out */
-  async #settle(isDone: () => boolean, defaultMs: number, mostMs = Number.POSITIVE_INFINITY): Promise<boolean> {
-    const limitMs = Math.min(this.#leftMs ?? defaultMs, mostMs);
-    const waitedMs = await this.#runner.settle(() => this.#inbox.schedule.isEnded || isDone(), limitMs);
-    if (this.#leftMs !== undefined) this.#leftMs -= waitedMs;
+  async #waitUntil(isDone: () => boolean, defaultMs: number, maxMs = Number.POSITIVE_INFINITY): Promise<boolean> {
+    const limitMs = Math.min(this.#remainingMs ?? defaultMs, maxMs);
+    const waitedMs = await this.#runner.settle(() => this.#services.schedule.isEnded || isDone(), limitMs);
+    if (this.#remainingMs !== undefined) this.#remainingMs -= waitedMs;
     return waitedMs >= limitMs;
   }
 }

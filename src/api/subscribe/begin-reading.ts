@@ -3,8 +3,8 @@
 import type { Batch } from "../../core/model/batch.js";
 import { abortError, HearsayError } from "../errors.js";
 import { warnOfUnknown } from "../options/unknown-options.js";
-import { withWholes } from "../outbound/multipart.js";
-import type { PeerInbox } from "../peer-services.js";
+import { reassembled } from "../outbound/multipart.js";
+import type { PeerServices } from "../peer-services.js";
 import type { PeerRunner } from "../runner.js";
 import { deferred } from "../scheduling/waiting.js";
 import type { ReaderInterest, SubscriptionRequest } from "./subscription.js";
@@ -12,7 +12,7 @@ import type { ReaderInterest, SubscriptionRequest } from "./subscription.js";
 /** What a new reader needs from its peer. */
 export interface ReadingSources {
   readonly runner: PeerRunner;
-  readonly inbox: Pick<PeerInbox, "schedule" | "announceSoon">;
+  readonly services: Pick<PeerServices, "schedule" | "announceSoon">;
   /** Waits for a condition, which is checked now and at each `caught-up` event. */
   until(isDone: () => boolean): Promise<void>;
 }
@@ -20,12 +20,12 @@ export interface ReadingSources {
 /** Where a new reader starts. */
 export interface ReadingStart extends Pick<SubscriptionRequest, "interest" | "since"> {
   /** The retained messages to replay first. */
-  readonly past: readonly Batch[];
+  readonly replay: readonly Batch[];
 }
 
 /** Subscribes and reads the retained messages in one input, so that no message is missed or repeated in between. */
 export function beginReading(
-  { runner, inbox, until }: ReadingSources,
+  { runner, services, until }: ReadingSources,
   reader: "subscription" | "listener",
   { filter, order, signal }: Pick<SubscriptionRequest, "filter" | "order" | "signal">,
   history: "retained" | "none",
@@ -40,7 +40,7 @@ export function beginReading(
       ready?.reject(signal?.aborted ? abortError(signal) : new HearsayError("closed", `the ${reader} has ended`));
     const unsubscribe = (): void => {
       for (const topic of interests) fanout.unsubscribed(topic, isExact);
-      inbox.announceSoon();
+      services.announceSoon();
     };
     for (const topic of interests) fanout.subscribed(now, topic, isExact);
     const interest: ReaderInterest = {
@@ -58,7 +58,7 @@ export function beginReading(
         warnOfUnknown(`${reader}.ready`, options, {}, runner.warn);
         if (ready !== undefined) return ready.promise;
         ready = deferred();
-        const onKnown = inbox.schedule.resuming(() => {
+        const onKnown = services.schedule.resuming(() => {
           if (!core.isSkippingHistory) ready!.resolve();
           else until(() => !core.isSkippingHistory).then(ready!.resolve, failReady);
         });
@@ -67,9 +67,9 @@ export function beginReading(
         return ready.promise;
       },
     };
-    if (history === "none") return { interest, since: now, past: [] };
+    if (history === "none") return { interest, since: now, replay: [] };
     const kept = core.retained(order, interests.length === 1 && interests[0] !== "*" ? interests[0] : undefined);
-    const past = withWholes(kept.filter(({ topics }) => topics.some((topic) => filter.matches(topic))));
-    return { interest, since: Number.NEGATIVE_INFINITY, past };
+    const replay = reassembled(kept.filter(({ topics }) => topics.some((topic) => filter.matches(topic))));
+    return { interest, since: Number.NEGATIVE_INFINITY, replay };
   });
 }

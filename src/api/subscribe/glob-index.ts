@@ -44,7 +44,7 @@ export class GlobIndex<Value> {
 
   /** Adds a value under a pattern, unless it is there. */
   add(pattern: string, value: Value): void {
-    (this.#entries.get(pattern) ?? this.#file(pattern)).values.add(value);
+    (this.#entries.get(pattern) ?? this.#insert(pattern)).values.add(value);
   }
 
   /** Removes a value from under a pattern. */
@@ -84,11 +84,11 @@ export class GlobIndex<Value> {
     return values;
   }
 
-  #file(pattern: string): Entry<Value> {
-    const crowdOf = ({ text, place }: GlobLiteral): number =>
+  #insert(pattern: string): Entry<Value> {
+    const bucketSizeOf = ({ text, place }: GlobLiteral): number =>
       this.#tables[place].get(text.length)?.get(text)?.size ?? 0;
     // A literal in the middle forces a scan of each name, so it wins only if fewer patterns share it.
-    const costOf = (literal: GlobLiteral): number => crowdOf(literal) + (literal.place === "inside" ? 0.5 : 0);
+    const costOf = (literal: GlobLiteral): number => bucketSizeOf(literal) + (literal.place === "inside" ? 0.5 : 0);
     const literals = pattern.length > patternLengthMax ? [] : globLiterals(pattern).flatMap(shortened);
     const literal = literals.reduce((best, one) => (costOf(one) < costOf(best) ? one : best), literals[0] ?? anywhere);
     const matches = globMatcher(this.#bytesOf(pattern));

@@ -13,11 +13,11 @@ import type { Added } from "../added.js";
 import type { Interceptors } from "../interceptors.js";
 import { isExpired } from "../messages/message-note.js";
 import { copiesOf, type ReceivedMessage } from "../messages/received-message.js";
-import type { Reader, Routes } from "./subscription-index.js";
 import type { Schedule } from "../scheduling/schedule.js";
-import type { SubscriptionRequest } from "./subscription.js";
-import type { TopicMatch } from "./topic-filter.js";
 import { onAbort } from "../scheduling/waiting.js";
+import type { SubscriptionRequest } from "./subscription.js";
+import type { Reader, SubscriptionIndex } from "./subscription-index.js";
+import type { TopicMatch } from "./topic-filter.js";
 
 /** Gets each message. The next call does not wait for a promise that it returns. */
 export type MessageHandler<Value = unknown> = (message: ReceivedMessage<Value>, delivery: Delivery) => unknown;
@@ -71,7 +71,7 @@ export interface ListenRequest extends Pick<SubscriptionRequest, "filter" | "sig
   readonly muted: PeerId | undefined;
 }
 
-/** What listeners need of their peer. */
+/** What listeners need from their peer. */
 export interface ListenerSources {
   readonly interceptors: Interceptors;
   readonly schedule: Schedule;
@@ -96,16 +96,16 @@ interface LiveListener extends Reader {
  */
 export class Listeners {
   readonly #sources: ListenerSources;
-  readonly #routes: Routes;
+  readonly #index: SubscriptionIndex;
   readonly #all = new Set<LiveListener>();
   #queued = 0;
   #pending = 0;
   /** The part of the open promises that a drain does not wait for. */
   #unawaited = 0;
 
-  constructor(sources: ListenerSources, routes: Routes) {
+  constructor(sources: ListenerSources, index: SubscriptionIndex) {
     this.#sources = sources;
-    this.#routes = routes;
+    this.#index = index;
   }
 
   /** Calls that are queued, or {@link pending}. */
@@ -119,7 +119,7 @@ export class Listeners {
   }
 
   /** Starts a listener. It first gets the retained messages in `replay`. */
-  add(request: ListenRequest, past: readonly Batch[]): Listening {
+  add(request: ListenRequest, replay: readonly Batch[]): Listening {
     const { filter, muted, since, interest, signal } = request;
     let isCancelled = false;
     let stopWatching: (() => void) | undefined;
@@ -150,7 +150,7 @@ export class Listeners {
       },
       end: () => {
         if (!this.#all.delete(reader)) return;
-        this.#routes.remove(reader);
+        this.#index.remove(reader);
         stopWatching?.();
         reader.unsubscribe();
       },
@@ -165,8 +165,8 @@ export class Listeners {
       reader.end();
     };
     this.#all.add(reader);
-    this.#routes.add(reader);
-    for (const batch of past) {
+    this.#index.add(reader);
+    for (const batch of replay) {
       for (const message of copiesOf(batch.messages.filter(({ topic }) => filter.matches(topic)))) {
         reader.take(message, Number.POSITIVE_INFINITY);
       }

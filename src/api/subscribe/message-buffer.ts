@@ -44,9 +44,9 @@ export class MessageBuffer {
   readonly #isWanted: (topic: string) => boolean;
   readonly #startMs: number;
   /** Retained batches that have yet to be replayed. The newest is first, so that `pop` takes the oldest. */
-  #past: Batch[];
+  #replay: Batch[];
   /** Number of matching messages in `#replay` and `#opened`. */
-  #pastCount = 0;
+  #replayCount = 0;
   #opened: ReceivedMessage[] = [];
   readonly #readable = new Queue<ReceivedMessage>();
   /** Messages that are not readable yet, by burst number, oldest first. No queue is empty. */
@@ -62,13 +62,13 @@ export class MessageBuffer {
   #bytes = 0;
 
   /** Replays the messages in `replay` that match the filter, and have not expired at `startMs`. */
-  constructor(limits: BufferLimits, past: readonly Batch[], filter: TopicFilter, startMs: number) {
+  constructor(limits: BufferLimits, replay: readonly Batch[], filter: TopicFilter, startMs: number) {
     this.#limits = limits;
     this.#isWanted = (topic) => filter.matches(topic);
     this.#startMs = startMs;
-    this.#past = past.filter(({ topics }) => topics.some(this.#isWanted)).reverse();
-    for (const batch of this.#past) {
-      this.#pastCount += this.#isAllWanted(batch) ? batch.count : this.#wanted(batch.messages).length;
+    this.#replay = replay.filter(({ topics }) => topics.some(this.#isWanted)).reverse();
+    for (const batch of this.#replay) {
+      this.#replayCount += this.#isAllWanted(batch) ? batch.count : this.#wanted(batch.messages).length;
     }
   }
 
@@ -79,12 +79,12 @@ export class MessageBuffer {
 
   /** Number of waiting messages, with those from history. */
   get size(): number {
-    return this.#pastCount + this.#count;
+    return this.#replayCount + this.#count;
   }
 
   /** Whether {@link shift} has a message. */
   get hasReadable(): boolean {
-    return this.#pastCount > 0 || this.#readable.size > 0;
+    return this.#replayCount > 0 || this.#readable.size > 0;
   }
 
   /** True after a loss with the overflow `error`. The buffer then accepts no more messages. */
@@ -95,7 +95,7 @@ export class MessageBuffer {
   /** How many messages are left to finish, up to the last direct one. `begun`: those that were read, but not finished. */
   directBacklog(begun: number): number {
     if (this.#gatedDirects > 0) return this.size + begun;
-    return Math.max(0, this.#pastCount + this.#readable.size + begun - this.#sinceDirect);
+    return Math.max(0, this.#replayCount + this.#readable.size + begun - this.#sinceDirect);
   }
 
   /**
@@ -168,9 +168,9 @@ export class MessageBuffer {
 
   /** Takes the oldest readable message. */
   shift(): ReceivedMessage | undefined {
-    if (this.#pastCount > 0) {
-      while (this.#opened.length === 0) this.#opened = this.#open(this.#past.pop()!).reverse();
-      this.#pastCount--;
+    if (this.#replayCount > 0) {
+      while (this.#opened.length === 0) this.#opened = this.#open(this.#replay.pop()!).reverse();
+      this.#replayCount--;
       return this.#opened.pop();
     }
     if (this.#readable.size === 0) return undefined;
@@ -181,11 +181,11 @@ export class MessageBuffer {
   }
 
   clear(): void {
-    this.#past = [];
+    this.#replay = [];
     this.#opened = [];
     this.#readable.takeAll();
     this.#gated.clear();
-    this.#pastCount = this.#count = this.#gatedDirects = this.#bytes = 0;
+    this.#replayCount = this.#count = this.#gatedDirects = this.#bytes = 0;
   }
 
   #open(batch: Batch): ReceivedMessage[] {

@@ -1,7 +1,7 @@
 /** Finds the subscriptions and listeners that get the messages of a batch. */
 import type { Batch, Envelope } from "../../core/model/batch.js";
-import { GlobIndex } from "./glob-index.js";
 import { copiesOf, messagesOf, type ReceivedMessage } from "../messages/received-message.js";
+import { GlobIndex } from "./glob-index.js";
 import type { TopicFilter } from "./topic-filter.js";
 
 /** A subscription or a listener. */
@@ -16,7 +16,7 @@ export interface Reader {
 }
 
 /** The subscriptions of admin endpoints. They read all topics, and must not count as readers of the application. */
-export const onlookers = new WeakSet<object>();
+export const adminReaders = new WeakSet<object>();
 
 type Table = Map<string, Set<Reader>>;
 
@@ -27,7 +27,7 @@ const cachedMax = 4_096;
  * Indexes readers with the same `order` by exact topic, prefix and glob. A reader gets each message once, even if
  * several of its patterns match, and never shares a payload with another reader.
  */
-export class Routes {
+export class SubscriptionIndex {
   readonly all = new Set<Reader>();
   readonly #byTopic: Table = new Map();
   /** Readers of several topics, such as `config/*`, or of all. */
@@ -44,14 +44,14 @@ export class Routes {
     this.all.add(reader);
     for (const { length } of reader.filter.prefixes) this.#prefixLengths.add(length);
     for (const glob of reader.filter.globs) this.#globs.add(glob, reader);
-    for (const [table, key] of this.#placesOf(reader)) table.set(key, (table.get(key) ?? new Set()).add(reader));
+    for (const [table, key] of this.#keysOf(reader)) table.set(key, (table.get(key) ?? new Set()).add(reader));
   }
 
   remove(reader: Reader): void {
     if (!this.all.delete(reader)) return;
     this.#clearCache();
     for (const glob of reader.filter.globs) this.#globs.delete(glob, reader);
-    for (const [table, key] of this.#placesOf(reader)) {
+    for (const [table, key] of this.#keysOf(reader)) {
       table.get(key)!.delete(reader);
       if (table.get(key)!.size === 0) table.delete(key);
     }
@@ -59,39 +59,39 @@ export class Routes {
 
   /** Whether anybody reads this topic. */
   has(topic: string): boolean {
-    return this.#takersOf(topic).length > 0;
+    return this.#readersOf(topic).length > 0;
   }
 
   /** Whether the application reads this topic. */
   isWanted(topic: string): boolean {
-    return this.#takersOf(topic).some((reader) => !onlookers.has(reader));
+    return this.#readersOf(topic).some((reader) => !adminReaders.has(reader));
   }
 
   /** Delivers the messages of a batch. `arrivedAt`: when the batch came to the network, by this peer's clock. */
   deliver(batch: Batch, arrivedAt: number, isDirect = false): void {
     if (this.all.size === 0) return;
     const { topics } = batch;
-    const takers = this.#takersOf(topics[0]!);
-    if (topics.length > 1 && !topics.every((topic) => areSame(this.#takersOf(topic), takers))) {
-      const byTopic = new Map(topics.map((topic) => [topic, this.#takersOf(topic)]));
+    const readers = this.#readersOf(topics[0]!);
+    if (topics.length > 1 && !topics.every((topic) => areSame(this.#readersOf(topic), readers))) {
+      const byTopic = new Map(topics.map((topic) => [topic, this.#readersOf(topic)]));
       deliverShares(batch.messages, byTopic, arrivedAt, isDirect);
       batch.release?.();
       return;
     }
     // Each subscriber gets a copy of its own.
     const copies: ReceivedMessage[][] = [];
-    while (copies.length < takers.length) copies.push(messagesOf(batch, isDirect));
+    while (copies.length < readers.length) copies.push(messagesOf(batch, isDirect));
     for (let i = 0; i < batch.count; i++) {
-      for (let taker = 0; taker < takers.length; taker++) takers[taker]!.take(copies[taker]![i]!, arrivedAt);
+      for (let reader = 0; reader < readers.length; reader++) readers[reader]!.take(copies[reader]![i]!, arrivedAt);
     }
   }
 
-  *#placesOf({ filter }: Reader): Iterable<[table: Table, key: string]> {
+  *#keysOf({ filter }: Reader): Iterable<[table: Table, key: string]> {
     for (const topic of filter.topics) yield [this.#byTopic, topic];
     for (const prefix of filter.prefixes) yield [this.#byPrefix, prefix];
   }
 
-  #takersOf(topic: string): readonly Reader[] {
+  #readersOf(topic: string): readonly Reader[] {
     return this.#cache.get(topic) ?? this.#lookUp(topic);
   }
 
@@ -102,10 +102,10 @@ export class Routes {
       for (const one of this.#byPrefix.get(topic.slice(0, length)) ?? []) found.add(one);
     for (const one of this.#byTopic.get(topic) ?? []) found.add(one);
     if (this.#cached > cachedMax) this.#clearCache();
-    const takers = [...found];
-    this.#cache.set(topic, takers);
-    this.#cached += 1 + takers.length;
-    return takers;
+    const readers = [...found];
+    this.#cache.set(topic, readers);
+    this.#cached += 1 + readers.length;
+    return readers;
   }
 
   #clearCache(): void {
@@ -115,27 +115,27 @@ export class Routes {
 }
 
 function areSame(one: readonly Reader[], other: readonly Reader[]): boolean {
-  return one === other || (one.length === other.length && one.every((taker, i) => taker === other[i]));
+  return one === other || (one.length === other.length && one.every((reader, i) => reader === other[i]));
 }
 
 /** Gives each subscriber copies of its own topics only. Waiting subscribers wake in the order of the messages. */
 function deliverShares(
   messages: readonly Envelope[],
-  takersByTopic: ReadonlyMap<string, readonly Reader[]>,
+  readersByTopic: ReadonlyMap<string, readonly Reader[]>,
   arrivedAt: number,
   isDirect: boolean,
 ): void {
   const shares = new Map<Reader, Envelope[]>();
   for (const message of messages) {
-    for (const taker of takersByTopic.get(message.topic)!) {
-      const share = shares.get(taker);
-      if (share === undefined) shares.set(taker, [message]);
+    for (const reader of readersByTopic.get(message.topic)!) {
+      const share = shares.get(reader);
+      if (share === undefined) shares.set(reader, [message]);
       else share.push(message);
     }
   }
   const copies = new Map<Reader, ReceivedMessage[]>();
-  for (const [taker, share] of shares) copies.set(taker, copiesOf(share, isDirect).reverse());
+  for (const [reader, share] of shares) copies.set(reader, copiesOf(share, isDirect).reverse());
   for (const { topic } of messages) {
-    for (const taker of takersByTopic.get(topic)!) taker.take(copies.get(taker)!.pop()!, arrivedAt);
+    for (const reader of readersByTopic.get(topic)!) reader.take(copies.get(reader)!.pop()!, arrivedAt);
   }
 }

@@ -10,14 +10,14 @@
 
 import type { Batch } from "../../core/model/batch.js";
 import { abortError, HearsayError } from "../errors.js";
-import { type BufferLimits, MessageBuffer, type Overflow } from "./message-buffer.js";
 import { isExpired } from "../messages/message-note.js";
-import { ReaderGate } from "../scheduling/reader-gate.js";
 import type { ReceivedMessage } from "../messages/received-message.js";
-import { onlookers, type Routes, type Reader as TopicReader } from "./subscription-index.js";
+import { ReaderGate } from "../scheduling/reader-gate.js";
 import type { Schedule } from "../scheduling/schedule.js";
-import type { TopicFilter, TopicMatch } from "./topic-filter.js";
 import { onAbort, type Wait } from "../scheduling/waiting.js";
+import { type BufferLimits, MessageBuffer, type Overflow } from "./message-buffer.js";
+import { adminReaders, type SubscriptionIndex, type Reader as TopicReader } from "./subscription-index.js";
+import type { TopicFilter, TopicMatch } from "./topic-filter.js";
 
 /** Options of `peer.subscribe`. */
 export interface SubscribeOptions {
@@ -116,9 +116,9 @@ export interface ReaderInterest {
   markApproximate(): void;
 }
 
-/** What a subscription needs of its peer. */
+/** What a subscription needs from its peer. */
 export interface SubscriptionSources {
-  readonly routes: Routes;
+  readonly index: SubscriptionIndex;
   readonly schedule: Schedule;
   /** Reports how many messages were dropped since the last call. */
   overflowed(dropped: number): void;
@@ -144,27 +144,27 @@ export class LiveSubscription implements Subscription, TopicReader {
   /** Whether a loop reads it. Only then does a call of `next` mark the end of the previous message. */
   #isIterated = false;
   #stopListening: (() => void) | undefined;
-  #untoldLosses = 0;
+  #unreportedLosses = 0;
   /** No more messages will come. Those in the buffer can still be read. */
   #isEnded = false;
   /** The error for the next call of `next`. */
   #failure: HearsayError | undefined;
   /** The buffer was cleared. After that, no `overflow` error is reported. */
-  #isOver = false;
+  #isDiscarded = false;
 
   /** First replays the batches in `replay`, and then receives new messages from the index until it ends. */
-  constructor(request: SubscriptionRequest, past: readonly Batch[], sources: SubscriptionSources) {
+  constructor(request: SubscriptionRequest, replay: readonly Batch[], sources: SubscriptionSources) {
     this.request = request;
     this.#sources = sources;
     this.filter = request.filter;
-    this.#buffer = new MessageBuffer(request, past, request.filter, sources.schedule.clockMs());
+    this.#buffer = new MessageBuffer(request, replay, request.filter, sources.schedule.clockMs());
     this.#gate = new ReaderGate(sources.schedule, {
       mayPassBacklog: request.overflow !== "error",
       open: (_count, burst) => this.#buffer.release(burst),
       canWake: () => this.#readers.length > 0 && this.#buffer.hasReadable,
       wake: () => this.#wake(),
     });
-    sources.routes.add(this);
+    sources.index.add(this);
     const { signal } = request;
     this.#stopListening = onAbort(signal, () => this.#fail(abortError(signal!)));
   }
@@ -194,9 +194,9 @@ export class LiveSubscription implements Subscription, TopicReader {
     if (arrivedAt < this.request.since || isExpired(message, this.#sources.schedule.clockMs)) return;
     const buffer = this.#buffer;
     const waiting = this.#readers.length;
-    const holdUp = this.#gate.holdUp(waiting > 0);
+    const delayCause = this.#gate.delayCause(waiting > 0);
     const awaitsSlice = waiting > 0 && this.#sources.schedule.slices.isPaused;
-    if (holdUp !== undefined || awaitsSlice || waiting > buffer.size) buffer.exempt(message, holdUp === "idle");
+    if (delayCause !== undefined || awaitsSlice || waiting > buffer.size) buffer.exempt(message, delayCause === "idle");
     const lost = buffer.add(message, this.#gate.burstOf(message.origin));
     if (lost === 0 || this.request.overflow === "drop-oldest") this.#gate.add(message.origin, message.payload.length);
     if (lost > 0) this.#countLosses(lost);
@@ -207,7 +207,7 @@ export class LiveSubscription implements Subscription, TopicReader {
     if (this.#isEnded) return;
     this.#isEnded = true;
     this.#stopListening?.();
-    this.#sources.routes.remove(this);
+    this.#sources.index.remove(this);
     this.request.interest.end();
     this.#finishIfEmpty();
   }
@@ -227,7 +227,7 @@ export class LiveSubscription implements Subscription, TopicReader {
       this.#failure = undefined;
       return this.#paced(Promise.reject(failure));
     }
-    if (this.#isEnded && this.#buffer.size === 0 && (this.#isOver || !this.#buffer.isBroken)) {
+    if (this.#isEnded && this.#buffer.size === 0 && (this.#isDiscarded || !this.#buffer.isBroken)) {
       return this.#paced(Promise.resolve(done));
     }
     return new Promise((resolve, reject) => {
@@ -262,13 +262,13 @@ export class LiveSubscription implements Subscription, TopicReader {
 
   /** One event reports all losses of a burst. */
   #countLosses(lost: number): void {
-    if (this.#untoldLosses === 0) void Promise.resolve().then(() => this.#reportLosses());
-    this.#untoldLosses += lost;
+    if (this.#unreportedLosses === 0) void Promise.resolve().then(() => this.#reportLosses());
+    this.#unreportedLosses += lost;
   }
 
   #reportLosses(): void {
-    this.#sources.overflowed(this.#untoldLosses);
-    this.#untoldLosses = 0;
+    this.#sources.overflowed(this.#unreportedLosses);
+    this.#unreportedLosses = 0;
   }
 
   /** The oldest message that has not expired, if its turn has come. */
@@ -294,12 +294,12 @@ export class LiveSubscription implements Subscription, TopicReader {
   /** Tells the waiting calls of `next` if no message will come for them. */
   #finishIfEmpty(): void {
     if (this.#readers.length === 0 || this.#buffer.size > 0) return;
-    if (this.#buffer.isBroken && !this.#isOver) this.#fail(this.#overflowError());
+    if (this.#buffer.isBroken && !this.#isDiscarded) this.#fail(this.#overflowError());
     if (this.#isEnded) for (const reader of this.#readers.splice(0)) reader.resolve(done);
   }
 
   #stop(): void {
-    this.#isOver = true;
+    this.#isDiscarded = true;
     this.#failure = undefined;
     this.#buffer.clear();
     this.end();
@@ -308,7 +308,7 @@ export class LiveSubscription implements Subscription, TopicReader {
 
   /** Rejects the first waiting call of `next`, or else the next one. */
   #fail(error: HearsayError): void {
-    this.#isOver = true;
+    this.#isDiscarded = true;
     this.#buffer.clear();
     const reader = this.#readers.shift();
     if (reader !== undefined) reader.reject(error);
@@ -328,7 +328,7 @@ export class LiveSubscription implements Subscription, TopicReader {
 const done: IteratorReturnResult<undefined> = { done: true, value: undefined };
 
 /** Adds a subscription to {@link adminReaders}. Call it in the same turn that created the subscription. */
-export function markOnlooker(subscription: object): void {
-  onlookers.add(subscription);
+export function markAdminReader(subscription: object): void {
+  adminReaders.add(subscription);
   if (subscription instanceof LiveSubscription) subscription.request.interest.markApproximate();
 }

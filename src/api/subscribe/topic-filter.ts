@@ -1,7 +1,8 @@
 /** The topics that one subscription or listener reads. */
+
+import { checkTopic } from "../topics/topic.js";
 import { globPrefix } from "./glob.js";
 import { GlobIndex } from "./glob-index.js";
-import { checkTopic } from "../topics/topic.js";
 
 /**
  * How a name stands for topics:
@@ -25,7 +26,7 @@ export class TopicFilter {
   /** Whether {@link interests} match exactly the filter's topics, and not a superset. */
   readonly isExact: boolean;
   readonly #prefixLengths: readonly number[];
-  /** Made on demand: only messages from history are compared here, and new ones in `Routes`. */
+  /** Made on demand: only messages from history are compared here, and new ones in `SubscriptionIndex`. */
   #globIndex: GlobIndex<true> | undefined;
 
   /** @throws HearsayError `bad-topic` */

@@ -3,14 +3,14 @@
 import { topicRoles } from "../../core/model/message.js";
 import { approximate, type TopicSet } from "../../core/topics/topic-set.js";
 import type { Added } from "../added.js";
-import { checkedCount, type FindOptions, type TopicsOptions, timeLimit } from "../options/call-options.js";
+import { type Abilities, contentOf, readControl } from "../calls/control.js";
 import { closedError, HearsayError } from "../errors.js";
-import type { PeerInbox } from "../peer-services.js";
 import type { NativePeerState } from "../membership/peer-filter.js";
-import type { MissingAnswer, Requests } from "../outbound/unicast.js";
+import { checkedCount, type FindOptions, type TopicsOptions, timeLimit } from "../options/call-options.js";
+import type { MissingAnswer, Unicast } from "../outbound/unicast.js";
+import type { PeerServices } from "../peer-services.js";
 import { checkTopic } from "./topic.js";
 import { noCounts, type TopicState } from "./topic-counts.js";
-import { type Abilities, contentOf, readControl } from "../calls/control.js";
 
 /** What one peer does with topics. */
 export interface PeerTopics {
@@ -47,7 +47,7 @@ const surveyTimeoutMs = 1_000;
 
 /** Implements `Peer.findPeers`. `peers` is called once the topic table is up to date. */
 export async function findPeers(
-  { schedule, requests, server }: PeerInbox,
+  { schedule, unicast, server }: PeerServices,
   peers: () => NativePeerState[],
   options: FindOptions,
 ): Promise<NativePeerState[]> {
@@ -79,11 +79,11 @@ export async function findPeers(
     verdict === "likely" || verdict === "unknown" || (table.isMixed && !peer.isSelf) ? [peer] : [],
   );
   const how = { timeoutMs: Math.max(1, deadline - schedule.now), signal };
-  const said = await requests.ask(asked, contentOf({ type: "find", ...abilities }), how);
-  for (const { peer, payload } of said.answers) {
+  const replies = await unicast.ask(asked, contentOf({ type: "find", ...abilities }), how);
+  for (const { peer, payload } of replies.answers) {
     verdicts.set(peer as NativePeerState, readControl(payload) === true ? "yes" : "no");
   }
-  for (const { peer, reason } of said.missing) {
+  for (const { peer, reason } of replies.missing) {
     if (reason === "dead" || reason === "left") verdicts.delete(peer as NativePeerState);
     else if (reason === "timeout" && verdicts.get(peer as NativePeerState) === "unknown" && peer.status === "alive") {
       throw new HearsayError("timeout", `${peer.address} has not reported its topics within ${timeoutMs} ms`);
@@ -93,7 +93,11 @@ export async function findPeers(
 }
 
 /** The peers that the topic table does not rule out as responders. */
-export function mayAnswer({ schedule, server }: PeerInbox, peers: NativePeerState[], topic: string): NativePeerState[] {
+export function mayAnswer(
+  { schedule, server }: PeerServices,
+  peers: NativePeerState[],
+  topic: string,
+): NativePeerState[] {
   checkTopic(topic);
   const table = schedule.runner.call(({ topics }) => topics);
   const abilities = { answers: topic };
@@ -120,16 +124,16 @@ function verdictOf(topics: TopicSet | undefined, abilities: Abilities): Verdict 
 
 /** Implements `Peer.topics`. The counters change with every message, so they are requested instead of gossiped. */
 export async function topicsOf(
-  requests: Requests,
+  unicast: Unicast,
   peers: NativePeerState[],
   { limit, timeoutMs = surveyTimeoutMs, signal }: TopicsOptions,
 ): Promise<TopicsSurvey> {
   if (limit !== undefined) checkedCount("limit", limit);
   const how = { timeoutMs: timeLimit(timeoutMs), signal };
-  const { answers, missing } = await requests.ask(peers, contentOf({ type: "topics", limit }), how);
-  const said = new Map(answers.map(({ peer, payload }) => [peer, readControl(payload)]));
+  const { answers, missing } = await unicast.ask(peers, contentOf({ type: "topics", limit }), how);
+  const replies = new Map(answers.map(({ peer, payload }) => [peer, readControl(payload)]));
   const survey = peers.flatMap((peer) => {
-    const topics = said.get(peer);
+    const topics = replies.get(peer);
     return Array.isArray(topics) ? { peer, topics: topics.map(withJobOutcomes).filter(isTopicState) } : [];
   });
   return Object.defineProperty(survey, "missing", { value: missing });

@@ -5,7 +5,7 @@
 
 import type { CallContext } from "../../api/calls/context.js";
 import { contentOf, isOfferList, type OfferList, readControl } from "../../api/calls/control.js";
-import type { Asked } from "../../api/outbound/unicast.js";
+import type { ReplyHandler } from "../../api/outbound/unicast.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { TopicEntry } from "../../core/model/message.js";
 import { exact, TopicSet } from "../../core/topics/topic-set.js";
@@ -16,9 +16,9 @@ const againMs = 1_000;
 const checkMaxMs = 250;
 
 /** What a watch needs of its peer. */
-interface WatchSources extends Pick<CallContext, "schedule" | "requests"> {
+interface WatchSources extends Pick<CallContext, "schedule" | "unicast"> {
   /** The offers have changed, or the next question is due. The core may call this. */
-  outdate(): void;
+  invalidate(): void;
 }
 
 /** The offers of one process. */
@@ -53,23 +53,23 @@ export class OfferWatch {
     this.#sources.schedule.after(checkMaxMs, () => {
       if (this.#asking !== token) return;
       this.isAwaited = false;
-      this.#sources.outdate();
+      this.#sources.invalidate();
     });
   }
 
   end(): void {
-    if (this.#asking !== undefined) this.#sources.requests.forget(this.#asking);
+    if (this.#asking !== undefined) this.#sources.unicast.forget(this.#asking);
   }
 
   #ask(version: number): number {
-    const { schedule, requests, outdate } = this.#sources;
+    const { schedule, unicast, invalidate } = this.#sources;
     this.end();
     const ended = (): void => {
       this.#asking = undefined;
-      outdate();
+      invalidate();
     };
     const content = contentOf({ type: "offers", version, isFirst: false });
-    const asked: Asked = {
+    const asked: ReplyHandler = {
       answered: (payload) => {
         const list = readControl(payload);
         if (isOfferList(list)) this.#told(list);
@@ -86,7 +86,7 @@ export class OfferWatch {
       },
     };
     // It tells a peer that drains that the earlier requests have come.
-    this.#asking = requests.question(this.#id, "question", content, Number.POSITIVE_INFINITY, asked);
+    this.#asking = unicast.question(this.#id, "question", content, Number.POSITIVE_INFINITY, asked);
     return this.#asking;
   }
 

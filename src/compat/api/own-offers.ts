@@ -4,18 +4,18 @@
  */
 
 import type { OfferList } from "../../api/calls/control.js";
-import type { LiveQuestion } from "../../api/calls/inbound-call.js";
+import type { InboundCall } from "../../api/calls/inbound-call.js";
 import type { PeerId } from "../../core/model/identity.js";
 
 /** The offers of one peer, and the peers that watch them. */
 export class OwnOffers {
   /** The open question of each watcher. Undefined from its answer until its next one. */
-  readonly #watchers = new Map<PeerId, LiveQuestion | undefined>();
+  readonly #watchers = new Map<PeerId, InboundCall | undefined>();
   readonly #list: () => Omit<OfferList, "version">;
-  readonly #reply: (question: LiveQuestion, list: OfferList) => void;
+  readonly #reply: (question: InboundCall, list: OfferList) => void;
   #version = 1;
 
-  constructor(list: () => Omit<OfferList, "version">, reply: (question: LiveQuestion, list: OfferList) => void) {
+  constructor(list: () => Omit<OfferList, "version">, reply: (question: InboundCall, list: OfferList) => void) {
     this.#list = list;
     this.#reply = reply;
   }
@@ -30,7 +30,7 @@ export class OwnOffers {
   }
 
   /** A peer knows this version, and asks for the next. */
-  asked(question: LiveQuestion, version: number): void {
+  asked(question: InboundCall, version: number): void {
     if (version === this.#version) this.#watchers.set(question.origin, question);
     else this.#tell(question);
   }
@@ -48,7 +48,7 @@ export class OwnOffers {
     this.#watchers.delete(id);
   }
 
-  #tell(question: LiveQuestion): void {
+  #tell(question: InboundCall): void {
     this.#watchers.set(question.origin, undefined);
     this.#reply(question, { version: this.#version, ...this.#list() });
   }

@@ -24,7 +24,7 @@ export interface PushTarget {
 /** What one queue knows of such a worker's slots. */
 export class PushedJobs {
   /** To be called when the demand has changed. */
-  readonly goOnSoon: () => void;
+  readonly advanceSoon: () => void;
   readonly #target: PushTarget;
   readonly #sources: CallSources;
   /** How many more jobs it may send now. */
@@ -35,7 +35,7 @@ export class PushedJobs {
     this.#target = target;
     this.#sources = sources;
     this.#room = this.#roomMax;
-    this.goOnSoon = sources.schedule.once(() => this.#goOn());
+    this.advanceSoon = sources.schedule.once(() => this.#advance());
   }
 
   get #roomMax(): number {
@@ -51,28 +51,28 @@ export class PushedJobs {
 
   #addRoom(more: number): void {
     this.#room = Math.max(0, Math.min(this.#room + more, this.#roomMax));
-    this.goOnSoon();
+    this.advanceSoon();
   }
 
-  #goOn(): void {
+  #advance(): void {
     const { state } = this.#target;
     if (state.demand === 0) return;
     const count = Math.min(this.#room, state.demand);
     this.#room -= count;
     this.#target.credit(count);
-    if (this.#room > 0) this.goOnSoon();
+    if (this.#room > 0) this.advanceSoon();
     else if (state.demand > 0 && this.#roomMax > 0 && !this.#hasTicket) this.#askForRoom();
   }
 
   #askForRoom(): void {
-    const { requests, schedule } = this.#sources;
+    const { unicast, schedule } = this.#sources;
     const { worker, topic } = this.#target;
     this.#hasTicket = true;
     const ended = (room: number): void => {
       this.#hasTicket = false;
       this.#addRoom(room);
     };
-    requests.question(worker.peer.id, "none", contentOf({ type: "room", topic }), ticketMs, {
+    unicast.question(worker.peer.id, "none", contentOf({ type: "room", topic }), ticketMs, {
       answered: (payload) => ended(Number(readControl(payload)) || 0),
       // Some failures come at once, and would repeat without end.
       missing: () => schedule.soon(() => schedule.after(againMs, () => ended(0))),

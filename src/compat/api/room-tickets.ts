@@ -3,7 +3,7 @@
  * and then ask for `room`. Such a ticket waits in the worker's line like any demand.
  */
 
-import type { LiveQuestion } from "../../api/calls/inbound-call.js";
+import type { InboundCall } from "../../api/calls/inbound-call.js";
 import type { WorkerSlots } from "../../api/jobs/worker-slots.js";
 import type { Schedule } from "../../api/scheduling/schedule.js";
 
@@ -13,23 +13,23 @@ const promiseMs = 100;
 /** The tickets at one peer's workers. */
 export class RoomTickets {
   readonly #schedule: Schedule;
-  readonly #answer: (ticket: LiveQuestion, slots: number) => void;
+  readonly #answer: (ticket: InboundCall, slots: number) => void;
   /** Functions that end a promise, by dispatcher and topic. */
   readonly #promises = new Map<string, () => void>();
 
-  constructor(schedule: Schedule, answer: (ticket: LiveQuestion, slots: number) => void) {
+  constructor(schedule: Schedule, answer: (ticket: InboundCall, slots: number) => void) {
     this.#schedule = schedule;
     this.#answer = answer;
   }
 
   /** Whether a job without a credit gets a slot. */
-  hasRoom(job: LiveQuestion, worker: WorkerSlots): boolean {
+  hasCapacity(job: InboundCall, worker: WorkerSlots): boolean {
     this.#promises.get(keyOf(job, worker))?.();
     return worker.free > 0;
   }
 
   /** A dispatcher asks for room. */
-  wait(ticket: LiveQuestion, worker: WorkerSlots): void {
+  wait(ticket: InboundCall, worker: WorkerSlots): void {
     const key = keyOf(ticket, worker);
     let isAnswered = false;
     this.#promises.get(key)?.();
@@ -55,6 +55,6 @@ export class RoomTickets {
   }
 }
 
-function keyOf({ process }: LiveQuestion, { topic }: WorkerSlots): string {
+function keyOf({ process }: InboundCall, { topic }: WorkerSlots): string {
   return `${process} ${topic}`;
 }

@@ -10,13 +10,13 @@ import { once } from "node:events";
 import { isIP } from "node:net";
 import { canonicalIp, isLoopback } from "../../core/model/address.js";
 import { isolated } from "../platform/async-context.js";
-import { knownInterfaces } from "./interfaces.js";
 import { netDenial } from "../platform/permissions.js";
+import { knownInterfaces } from "./interfaces.js";
 import { isBridgeIp, isEverywhere, isLocalIp, likelyIp } from "./socket-address.js";
 
 const discardPort = 9;
 /** An IP change must be noticed before the neighbors suspect this peer, which takes them at least two seconds. */
-const lookMs = 500;
+const pollIntervalMs = 500;
 /** Without a route to watch, the IP is guessed again from the interface list once in this many polls. */
 const guessEvery = 10;
 
@@ -35,7 +35,7 @@ export interface Ends {
 export class OwnIp {
   #ip: string;
   readonly #isIPv4Only: boolean;
-  readonly #moved: (ip: string, before: string) => void;
+  readonly #onChange: (ip: string, before: string) => void;
   readonly #timer: NodeJS.Timeout;
   /** The remote IP whose route is watched. Undefined while the local IP is a guess. */
   #reference: string | undefined;
@@ -43,21 +43,21 @@ export class OwnIp {
   /** Whether a connection has had this IP. */
   #isUsed = false;
   #guess: string;
-  #looks = 0;
+  #polls = 0;
   #isStopped = false;
 
-  /** @param moved - never called during a call of the core */
-  constructor(guess: string, isIPv4Only: boolean, moved: (ip: string, before: string) => void) {
+  /** @param onChange - never called during a call of the core */
+  constructor(guess: string, isIPv4Only: boolean, onChange: (ip: string, before: string) => void) {
     this.#ip = this.#guess = guess;
     this.#isIPv4Only = isIPv4Only;
-    this.#moved = moved;
-    this.#timer = isolated(() => setTimeout(() => this.#look(), lookMs).unref());
+    this.#onChange = onChange;
+    this.#timer = isolated(() => setTimeout(() => this.#poll(), pollIntervalMs).unref());
   }
 
   /** A connection to a peer or seed is up, and has not carried a hello yet. */
   connected({ localAddress = "", remoteAddress = "" }: Ends): void {
     const [local, remote] = [canonicalIp(localAddress), canonicalIp(remoteAddress)];
-    if (local === undefined || remote === undefined || !this.#isOfUse(local)) return;
+    if (local === undefined || remote === undefined || !this.#isUsable(local)) return;
     if (local !== this.#ip && (this.#hasRoute || isBridgeIp(local))) return;
     // A connection within this machine says nothing about routes, so it may only replace a guess that was never used.
     if (local === remote && local !== this.#ip && this.#isUsed) return;
@@ -66,7 +66,7 @@ export class OwnIp {
       this.#hasRoute = true;
     }
     this.#isUsed = true;
-    this.#take(local);
+    this.#setIp(local);
   }
 
   stop(): void {
@@ -74,35 +74,35 @@ export class OwnIp {
     clearTimeout(this.#timer);
   }
 
-  #look(): void {
+  #poll(): void {
     this.#timer.refresh();
     const reference = this.#reference;
     if (reference !== undefined) {
       void routeTo(reference).then((local) => {
         if (reference !== this.#reference) return;
-        const isKnown = local !== undefined && this.#isOfUse(local);
+        const isKnown = local !== undefined && this.#isUsable(local);
         // If the route is unknown, keep the IP while an interface has it. After that, the next connection decides.
         this.#hasRoute = isKnown || isLocalIp(this.#ip) || knownInterfaces() === undefined;
         this.#isUsed &&= this.#hasRoute;
-        if (isKnown) this.#take(local);
+        if (isKnown) this.#setIp(local);
       });
-    } else if (++this.#looks % guessEvery === 0) {
+    } else if (++this.#polls % guessEvery === 0) {
       const guess = likelyIp();
       if (guess === this.#guess) return;
       this.#guess = guess;
       this.#isUsed = false;
-      this.#take(guess);
+      this.#setIp(guess);
     }
   }
 
-  #isOfUse(ip: string): boolean {
+  #isUsable(ip: string): boolean {
     return !isLoopback(ip) && !isEverywhere(ip) && !(this.#isIPv4Only && isIP(ip) === 6);
   }
 
-  #take(ip: string): void {
+  #setIp(ip: string): void {
     const before = this.#ip;
     this.#ip = ip;
-    if (ip !== before && !this.#isStopped) this.#moved(ip, before);
+    if (ip !== before && !this.#isStopped) this.#onChange(ip, before);
   }
 }
 

@@ -17,9 +17,9 @@ export interface ClassicOwner extends ConnectionOwner {
   /**
    * The input so far may be a complete message. Call {@link ClassicConnection.onSilence} if nothing follows shortly.
    */
-  settling(connection: ClassicConnection): void;
-  /** Cancels the wait that {@link settling} started. */
-  settled(connection: ClassicConnection): void;
+  awaitSilence(connection: ClassicConnection): void;
+  /** Cancels the wait that {@link awaitSilence} started. */
+  cancelSilence(connection: ClassicConnection): void;
 }
 
 /**
@@ -41,14 +41,14 @@ export class ClassicConnection extends Connection {
   }
 
   take(bytes: Uint8Array): void {
-    if (!this.isKnown || this.#reader === undefined) return;
-    this.#owner.settled(this);
+    if (!this.isAttached || this.#reader === undefined) return;
+    this.#owner.cancelSilence(this);
     this.#read(this.#reader.push(bytes));
-    if (this.isKnown && this.#reader.waiting) this.#owner.settling(this);
+    if (this.isAttached && this.#reader.waiting) this.#owner.awaitSilence(this);
   }
 
   /** Nothing has arrived for a moment, so the buffered input is taken as a complete message. */
-  quiet(): void {
+  onSilence(): void {
     if (this.#reader !== undefined) this.#read(this.#reader.quiet());
   }
 
@@ -63,8 +63,8 @@ export class ClassicConnection extends Connection {
     this.socket.write(encodeClassic(message));
     if (this.socket.writableLength > maxUnreadBytes) {
       // Answers pile up because the other side does not read. 'close' follows, and tells the core.
-      this.#owner.turned({ remote: this.remote, why: "does-not-read" });
-      this.doom("reset");
+      this.#owner.onRefusal({ remote: this.remote, why: "does-not-read" });
+      this.abort("reset");
     }
   }
 
@@ -73,18 +73,18 @@ export class ClassicConnection extends Connection {
   }
 
   close(): void {
-    this.#owner.settled(this);
+    this.#owner.cancelSilence(this);
     if (this.socket.connecting) this.socket.destroy();
     else this.socket.destroySoon();
   }
 
   expire(): void {
-    if (this.isKnown && this.isInbound) {
+    if (this.isAttached && this.isInbound) {
       const why = this.#hasSpoken ? "stayed-too-long" : "took-too-long";
-      this.#owner.turned({ remote: this.remote, why });
+      this.#owner.onRefusal({ remote: this.remote, why });
     }
-    this.#owner.closed(this);
-    this.#owner.down(this, "timeout");
+    this.#owner.onClosed(this);
+    this.#owner.onDown(this, "timeout");
     this.socket.destroy();
   }
 
@@ -96,12 +96,12 @@ export class ClassicConnection extends Connection {
   }
 
   protected remoteEnded(): void {
-    this.#owner.settled(this);
-    if (this.isKnown && this.#reader !== undefined) this.#read(this.#reader.end());
-    if (!this.isKnown) this.socket.destroySoon();
-    else if (this.isInbound) this.#owner.ended(this);
+    this.#owner.cancelSilence(this);
+    if (this.isAttached && this.#reader !== undefined) this.#read(this.#reader.end());
+    if (!this.isAttached) this.socket.destroySoon();
+    else if (this.isInbound) this.#owner.onEnded(this);
     else {
-      this.#owner.down(this, "closed");
+      this.#owner.onDown(this, "closed");
       this.socket.destroySoon();
     }
   }
@@ -109,12 +109,12 @@ export class ClassicConnection extends Connection {
   #read(reading: ClassicReading): void {
     if (reading.messages.length > 0) {
       this.#hasSpoken = true;
-      this.#owner.received(this, reading.messages);
+      this.#owner.onMessages(this, reading.messages);
     }
     if (reading.refusal === undefined || !this.isOpen) return;
-    this.#owner.turned({ remote: this.remote, refusal: reading.refusal });
-    this.#owner.settled(this);
-    this.#owner.down(this, "garbage");
+    this.#owner.onRefusal({ remote: this.remote, refusal: reading.refusal });
+    this.#owner.cancelSilence(this);
+    this.#owner.onDown(this, "garbage");
     this.socket.destroySoon();
   }
 }

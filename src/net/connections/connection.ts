@@ -17,21 +17,21 @@ import { isDenial } from "../platform/permissions.js";
 import { warnOnce } from "../platform/process-warning.js";
 import type { Proof } from "../security/security.js";
 import { onBytes } from "./direct-reads.js";
-import type { Turned } from "./refusals.js";
+import type { Refusal } from "./refusals.js";
 
 /** A message on a link: native or classic, like the dialect of the link. */
 export type AnyMessage = Message | ClassicMessage;
 
-/** Receives the events of a connection. `received`, `ended`, `down` and `closed` never come during a core's input. */
+/** Receives the events of a connection. Only `onRefusal` can be called during a core input. */
 export interface ConnectionOwner {
   /** Messages that arrived together. Feed them to the core while the link {@link Connection.isOpen | is open}. */
-  received(from: Connection, messages: readonly AnyMessage[]): void;
+  onMessages(from: Connection, messages: readonly AnyMessage[]): void;
   /** The other side will send nothing more. */
-  ended(connection: Connection): void;
+  onEnded(connection: Connection): void;
   /** The link is gone. The owner tells the core, if the core still knows the link. */
-  down(connection: Connection, reason: DownReason): void;
-  closed(connection: Connection): void;
-  turned(turned: Turned): void;
+  onDown(connection: Connection, reason: DownReason): void;
+  onClosed(connection: Connection): void;
+  onRefusal(refused: Refusal): void;
 }
 
 /**
@@ -56,11 +56,11 @@ export abstract class Connection {
   #failure: DownReason | undefined;
   #isBlocked = false;
   /** Delayed until {@link unblock}: the dial, and the report that the socket has closed. */
-  #undone: (() => void) | undefined;
-  #untold: (() => void) | undefined;
+  #deferredDial: (() => void) | undefined;
+  #deferredClose: (() => void) | undefined;
 
   constructor(
-    owner: Pick<ConnectionOwner, "closed" | "down">,
+    owner: Pick<ConnectionOwner, "onClosed" | "onDown">,
     socket: Socket,
     link: LinkId,
     remote: Address,
@@ -77,12 +77,12 @@ export abstract class Connection {
       if (isDenial(error)) warnOnce("the runtime denied a connection: --allow-net must cover all peers and seeds");
     });
     socket.on("close", () => {
-      const tell = () => {
-        owner.closed(this);
-        owner.down(this, this.#failure ?? "closed");
+      const reportClose = () => {
+        owner.onClosed(this);
+        owner.onDown(this, this.#failure ?? "closed");
       };
-      if (this.#isBlocked) this.#untold = tell;
-      else tell();
+      if (this.#isBlocked) this.#deferredClose = reportClose;
+      else reportClose();
     });
   }
 
@@ -99,7 +99,7 @@ export abstract class Connection {
   }
 
   /** Whether the core uses this link, or is still waiting for its dial. */
-  get isKnown(): boolean {
+  get isAttached(): boolean {
     return this.#isAttached;
   }
 
@@ -110,7 +110,7 @@ export abstract class Connection {
 
   /** Whether TCP has not connected yet. */
   get isConnecting(): boolean {
-    return this.socket.connecting || this.#undone !== undefined;
+    return this.socket.connecting || this.#deferredDial !== undefined;
   }
 
   /** The IP of this side; undefined before the socket has one. */
@@ -157,7 +157,7 @@ export abstract class Connection {
    * @param later - called by {@link unblock}
    */
   block(later?: () => void): void {
-    this.#undone ??= later;
+    this.#deferredDial ??= later;
     if (this.#isBlocked) return;
     this.#isBlocked = true;
     this.socket.cork();
@@ -168,11 +168,11 @@ export abstract class Connection {
   unblock(): void {
     if (!this.#isBlocked) return;
     this.#isBlocked = false;
-    this.#undone?.();
-    this.#undone = undefined;
+    this.#deferredDial?.();
+    this.#deferredDial = undefined;
     this.socket.uncork();
     this.socket.resume();
-    this.#tell();
+    this.#reportClose();
   }
 
   pauseReading(): void {
@@ -191,20 +191,20 @@ export abstract class Connection {
   destroy(): void {
     this.#isBlocked = false;
     this.socket.destroy();
-    this.#tell();
+    this.#reportClose();
   }
 
   /** Destroys the socket without calling the core, so it is safe during a core input. */
-  protected doom(reason: DownReason): void {
+  protected abort(reason: DownReason): void {
     this.#failure = reason;
     this.#isAborted = true;
     this.#isBlocked = false;
     this.socket.destroy();
   }
 
-  #tell(): void {
-    const untold = this.#untold;
-    this.#untold = undefined;
-    untold?.();
+  #reportClose(): void {
+    const deferredClose = this.#deferredClose;
+    this.#deferredClose = undefined;
+    deferredClose?.();
   }
 }

@@ -2,9 +2,9 @@
  * Deadlines of items that all have the same timeout. They expire in insertion order, so this needs neither a heap nor a
  * timer per item.
  */
-export class Deadlines<Thing> {
+export class Deadlines<Item> {
   readonly #spanMs: number;
-  readonly #endsAt = new Map<Thing, number>();
+  readonly #endsAt = new Map<Item, number>();
 
   constructor(spanMs: number) {
     this.#spanMs = spanMs;
@@ -17,23 +17,23 @@ export class Deadlines<Thing> {
   }
 
   /** Starts or restarts an item's timeout. */
-  start(thing: Thing, now: number): void {
-    this.#endsAt.delete(thing);
-    this.#endsAt.set(thing, now + this.#spanMs);
+  start(item: Item, now: number): void {
+    this.#endsAt.delete(item);
+    this.#endsAt.set(item, now + this.#spanMs);
   }
 
   /** Cancels an item's deadline, if it has one. */
-  stop(thing: Thing): void {
-    this.#endsAt.delete(thing);
+  stop(item: Item): void {
+    this.#endsAt.delete(item);
   }
 
   /** Removes and returns the items that have timed out. */
-  takeDue(now: number): Thing[] {
-    const due: Thing[] = [];
-    for (const [thing, endsAt] of this.#endsAt) {
+  takeDue(now: number): Item[] {
+    const due: Item[] = [];
+    for (const [item, endsAt] of this.#endsAt) {
       if (endsAt > now) break;
-      this.#endsAt.delete(thing);
-      due.push(thing);
+      this.#endsAt.delete(item);
+      due.push(item);
     }
     return due;
   }

@@ -37,7 +37,7 @@ const progressPauseMs = 10;
 const streamWritesMin = 8;
 const streamPauseMaxMs = 2;
 
-const isStraight = ({ type }: Message): boolean => type === "straight";
+const isFanout = ({ type }: Message): boolean => type === "straight";
 
 type TlsInternals = { readonly _handle?: { readonly _parent?: { readonly bytesRead?: number } } };
 
@@ -63,13 +63,13 @@ export interface NativeOwner extends ConnectionOwner {
   /** Whether the application awaits each `publish` in a loop. */
   readonly isInPublishLoop: boolean;
   /** See `Core.fragmentAcked`. */
-  fragmentsAcked(connection: NativeConnection, acks: readonly (AckTiming | undefined)[]): void;
+  onFragmentsAcked(connection: NativeConnection, acks: readonly (AckTiming | undefined)[]): void;
   /** See `Core.receiving`. */
-  receiving(connection: NativeConnection): void;
+  onProgress(connection: NativeConnection): void;
   /** The link has become congested, or is no longer. May be called during a flush. */
-  congestionChanged(connection: NativeConnection): void;
+  onCongestionChanged(connection: NativeConnection): void;
   /** The core has closed the link. Call {@link NativeConnection.expire} if the other side does not end it soon. */
-  lingers(connection: NativeConnection): void;
+  onLingering(connection: NativeConnection): void;
 }
 
 /**
@@ -101,10 +101,10 @@ export class NativeConnection extends Connection {
   /** Sent with the first frames. */
   #preamble: Uint8Array | undefined = nativePreamble();
   /** Whether the first message has arrived. It says who the other side is. */
-  #isIntroduced = false;
+  #hasFirstMessage = false;
   #isFlushDue = false;
   #isCongested = false;
-  #isCongestionTold = false;
+  #reportedCongestion = false;
   #streamWrites = 0;
   #collectedBatches = 0;
   /** When the last new batch was sent, by the clock of the core. */
@@ -114,7 +114,7 @@ export class NativeConnection extends Connection {
   #hasReadSincePoll = false;
   #reportedAt = Number.NEGATIVE_INFINITY;
   /** Whether a message waits to be written that must not be delayed. */
-  isAwaited = false;
+  hasUrgent = false;
   /**
    * Whether the last write came from a publish loop: one was detected, or it had more than one batch per millisecond.
    */
@@ -158,8 +158,8 @@ export class NativeConnection extends Connection {
 
   /** Whether {@link isCongested} has changed since the last call. The core must be told then. */
   takeCongestion(): boolean {
-    if (!this.isOpen || this.#isCongested === this.#isCongestionTold) return false;
-    this.#isCongestionTold = this.#isCongested;
+    if (!this.isOpen || this.#isCongested === this.#reportedCongestion) return false;
+    this.#reportedCongestion = this.#isCongested;
     return true;
   }
 
@@ -183,21 +183,21 @@ export class NativeConnection extends Connection {
     const { messages } = reading;
     if (this.#owesAck) this.#write();
     if (messages.length > 0) {
-      if (!this.#isIntroduced && !this.#introduce(messages)) return;
+      if (!this.#hasFirstMessage && !this.#verifyHello(messages)) return;
       if (messages[0]!.type === "straight") this.#streamWrites = 0;
       this.#isReadingBulk = isBulk;
-      this.#owner.received(this, messages);
+      this.#owner.onMessages(this, messages);
       this.#isReadingBulk = false;
       // Don't throttle direct fan-out. It needs no signature checks, and late acks would look like a slow uplink.
-      if (isBulk && !messages.some(isStraight)) this.#owner.reads.handled(this, begunAt);
+      if (isBulk && !messages.some(isFanout)) this.#owner.reads.handled(this, begunAt);
     }
     this.#unreportedBytes += bytes.length;
-    if (this.#acks.length > 0) this.#owner.fragmentsAcked(this, this.#acks.splice(0));
-    const isPartial = messages.length === 0 && !this.#hasReadAck && this.#isIntroduced;
+    if (this.#acks.length > 0) this.#owner.onFragmentsAcked(this, this.#acks.splice(0));
+    const isPartial = messages.length === 0 && !this.#hasReadAck && this.#hasFirstMessage;
     if (isPartial || this.#unreportedBytes >= progressBytes) this.#reportProgress(begunAt || performance.now());
     if (reading.refusal === undefined || !this.isOpen) return;
-    this.#owner.turned({ remote: this.remote, nativeRefusal: reading.refusal });
-    this.#owner.down(this, reading.refusal.reason === "untrusted" ? "untrusted" : "garbage");
+    this.#owner.onRefusal({ remote: this.remote, nativeRefusal: reading.refusal });
+    this.#owner.onDown(this, reading.refusal.reason === "untrusted" ? "untrusted" : "garbage");
     this.#endSoon();
   }
 
@@ -208,14 +208,14 @@ export class NativeConnection extends Connection {
     const isArriving = bytes > this.#encryptedBytes && !this.#hasReadSincePoll;
     this.#encryptedBytes = bytes;
     this.#hasReadSincePoll = false;
-    return isArriving && this.#isIntroduced && this.isOpen && !this.socket.isPaused();
+    return isArriving && this.#hasFirstMessage && this.isOpen && !this.socket.isPaused();
   }
 
   #reportProgress(at: number): void {
     this.#unreportedBytes %= progressBytes;
     if (at - this.#reportedAt < progressPauseMs) return;
     this.#reportedAt = at;
-    this.#owner.receiving(this);
+    this.#owner.onProgress(this);
   }
 
   /**
@@ -223,18 +223,18 @@ export class NativeConnection extends Connection {
    *
    * @returns false if that message does not prove who the other side is. The link has then ended
    */
-  #introduce(messages: Message[]): boolean {
+  #verifyHello(messages: Message[]): boolean {
     const { proof } = this;
     const first = messages[0]!;
-    this.#isIntroduced = true;
+    this.#hasFirstMessage = true;
     this.#writer.hasNoteFields = first.type === "hello" && (first.capabilities & sessionCapability) !== 0;
     if (proof === undefined) return true;
     if (first.type === "hello" && proof.confirms(first)) {
       if (proof.names.length > 0) messages[0] = { ...first, self: { ...first.self, names: proof.names } };
       return true;
     }
-    this.#owner.turned({ remote: this.remote, why: "impostor" });
-    this.#owner.down(this, "untrusted");
+    this.#owner.onRefusal({ remote: this.remote, why: "impostor" });
+    this.#owner.onDown(this, "untrusted");
     this.#write();
     this.socket.write(distrustNotice());
     this.#endSoon();
@@ -250,7 +250,7 @@ export class NativeConnection extends Connection {
     } catch (error) {
       // The core has made a message that no reader would accept. Only this message is lost.
       if (!(error instanceof RangeError)) throw error;
-      this.#owner.turned({ remote: this.remote, why: "unwritable", error });
+      this.#owner.onRefusal({ remote: this.remote, why: "unwritable", error });
       return;
     }
     if (writer.bytes - bytesBefore >= referencedBytes && "batch" in message) {
@@ -268,10 +268,10 @@ export class NativeConnection extends Connection {
       }
       this.#collectedBatches++;
     }
-    const isAwaited = !this.isAwaited && this.#isUrgent(message);
-    if (isAwaited) this.isAwaited = true;
+    const hasUrgent = !this.hasUrgent && this.#isUrgent(message);
+    if (hasUrgent) this.hasUrgent = true;
     // Register an urgent message even if a flush is already due, so that it skips the coalescing delay.
-    if (isAwaited || !this.#isFlushDue) this.#owner.writes.add(this);
+    if (hasUrgent || !this.#isFlushDue) this.#owner.writes.add(this);
     this.#isFlushDue = true;
     if (writer.bytes >= flushAtBytes) this.#write();
   }
@@ -288,7 +288,7 @@ export class NativeConnection extends Connection {
       this.#beginFragment().write(message as Message, from, to);
     } catch (error) {
       if (!(error instanceof RangeError)) throw error;
-      this.#owner.turned({ remote: this.remote, why: "unwritable", error });
+      this.#owner.onRefusal({ remote: this.remote, why: "unwritable", error });
     }
     // Write each fragment separately. If two shared a TLS record, the first could not be acknowledged before the
     // second.
@@ -299,8 +299,8 @@ export class NativeConnection extends Connection {
   requestAck(): void {
     if (!this.isOpen) return;
     this.#beginFragment().requestAck();
-    if (!this.isAwaited) this.#owner.writes.add(this);
-    this.isAwaited = this.#isFlushDue = true;
+    if (!this.hasUrgent) this.#owner.writes.add(this);
+    this.hasUrgent = this.#isFlushDue = true;
   }
 
   #beginFragment(): Fragmenter {
@@ -336,7 +336,7 @@ export class NativeConnection extends Connection {
   /** Writes the collected messages. `at`: now, by `performance.now()`. */
   flush(at: number): void {
     this.#isFlushDue = false;
-    this.isAwaited = false;
+    this.hasUrgent = false;
     this.isInLoop = this.#collectedBatches > (this.#owner.isInPublishLoop ? 0 : Math.max(1, at - this.writtenAt));
     this.#collectedBatches = 0;
     this.#streamWrites = this.isInLoop || at - this.writtenAt < streamPauseMaxMs ? this.#streamWrites + 1 : 0;
@@ -345,14 +345,14 @@ export class NativeConnection extends Connection {
   }
 
   expire(): void {
-    this.#owner.closed(this);
-    this.#owner.down(this, "timeout");
+    this.#owner.onClosed(this);
+    this.#owner.onDown(this, "timeout");
     this.socket.destroy();
   }
 
   protected remoteEnded(): void {
     // A truncated last frame is not reported as a protocol error, because the other side was probably killed.
-    if (this.isKnown) this.#owner.ended(this);
+    if (this.isAttached) this.#owner.onEnded(this);
   }
 
   /**
@@ -362,7 +362,7 @@ export class NativeConnection extends Connection {
   #endSoon(): void {
     this.#write();
     this.socket.end();
-    this.#owner.lingers(this);
+    this.#owner.onLingering(this);
   }
 
   #write(): void {
@@ -382,7 +382,7 @@ export class NativeConnection extends Connection {
     }
     const last = pieces.length - 1;
     if (last < 0) {
-      if (mayCongest) this.#congest();
+      if (mayCongest) this.#checkCongestion();
       return;
     }
     if (last > 0) {
@@ -395,27 +395,27 @@ export class NativeConnection extends Connection {
       const held = this.#held.splice(0);
       socket.write(pieces[last]!, (error) => {
         if (!error) for (const batch of held) batch.release?.();
-        this.#written();
+        this.#onWritten();
       });
     }
     if (last > 0) socket.uncork();
-    if (mayCongest) this.#congest();
+    if (mayCongest) this.#checkCongestion();
   }
 
-  #congest(): void {
+  #checkCongestion(): void {
     if (this.socket.writableLength <= this.#limits.queueMaxBytes) return;
     if (this.socket.writableLength > this.#limits.queueHardMaxBytes) {
-      this.#owner.turned({ remote: this.remote, why: "does-not-read" });
-      this.doom("reset");
+      this.#owner.onRefusal({ remote: this.remote, why: "does-not-read" });
+      this.abort("reset");
     } else if (!this.#isCongested) {
       this.#isCongested = true;
-      this.#owner.congestionChanged(this);
+      this.#owner.onCongestionChanged(this);
     }
   }
 
-  #written(): void {
+  #onWritten(): void {
     if (!this.#isCongested || !this.isOpen || this.socket.writableLength >= this.#limits.queueMaxBytes / 4) return;
     this.#isCongested = false;
-    this.#owner.congestionChanged(this);
+    this.#owner.onCongestionChanged(this);
   }
 }

@@ -47,7 +47,7 @@ export const seedCauses: Readonly<Record<Extract<SeedEvent, { type: "refused" }>
 };
 
 /** A refusal: of bytes that are not a message, or of a connection. */
-export interface Turned {
+export interface Refusal {
   /** Address of the other side, or `unknown`. */
   readonly remote: string;
   /** Refused classic bytes. */
@@ -61,12 +61,12 @@ export interface Turned {
 }
 
 /** The reason in one word. */
-export function reasonOf({ why, nativeRefusal, refusal }: Turned): string {
+export function reasonOf({ why, nativeRefusal, refusal }: Refusal): string {
   return why ?? nativeRefusal?.reason ?? refusal?.reason ?? "unknown";
 }
 
 /** The reason, for people. */
-export function causeOf({ why, nativeRefusal, refusal, error }: Turned): string {
+export function causeOf({ why, nativeRefusal, refusal, error }: Refusal): string {
   if (why === undefined) return nativeRefusal?.message ?? refusal?.preview ?? "unknown";
   if (error === undefined) return causes[why];
   // Errors of OpenSSL have a reason in words, and a message full of numbers.

@@ -15,7 +15,7 @@ const waitMs = 3_000;
 const waitingMax = 256;
 
 /** A socket at this relay that is waiting for its counterpart. */
-interface Guest {
+interface WaitingSocket {
   readonly socket: Socket;
   readonly timer: NodeJS.Timeout;
   /** The meeting's name. Undefined until the whole preamble has arrived. */
@@ -30,15 +30,15 @@ interface Guest {
  *
  * Specification: docs/internals/protocol/connections.md, "Relayed connections".
  */
-export class Meetings {
+export class RelaySockets {
   readonly #sockets = new Set<Socket>();
   /** Oldest first. */
-  readonly #guests = new Set<Guest>();
+  readonly #waiters = new Set<WaitingSocket>();
   /**
    * Meetings that members have requested over established links. Only these are paired, so this is not an open relay.
    */
   readonly #announced = new Set<string>();
-  readonly #joined = new Map<Socket, Socket>();
+  readonly #paired = new Map<Socket, Socket>();
   #isUnref = false;
 
   /** Number of sockets held here, which are not in the driver's connection table. */
@@ -50,17 +50,21 @@ export class Meetings {
   host(name: string): void {
     this.#announced.add(name);
     if (this.#announced.size > waitingMax) this.#announced.delete(this.#announced.values().next().value!);
-    this.#join(name);
+    this.#pair(name);
   }
 
   /** Takes an accepted socket whose first bytes are those of a meeting. */
   receive(socket: Socket, first: Uint8Array): void {
-    this.#keep(socket);
-    const guest: Guest = { socket, name: undefined, timer: setTimeout(() => socket.destroy(), waitMs).unref() };
-    this.#guests.add(guest);
-    socket.once("close", () => this.#remove(guest));
-    if (this.#guests.size > waitingMax) {
-      const oldest = this.#guests.values().next().value!;
+    this.#track(socket);
+    const waiter: WaitingSocket = {
+      socket,
+      name: undefined,
+      timer: setTimeout(() => socket.destroy(), waitMs).unref(),
+    };
+    this.#waiters.add(waiter);
+    socket.once("close", () => this.#remove(waiter));
+    if (this.#waiters.size > waitingMax) {
+      const oldest = this.#waiters.values().next().value!;
       this.#remove(oldest);
       oldest.socket.destroy();
     }
@@ -70,8 +74,8 @@ export class Meetings {
       if (held.length < meetingBytes) return;
       socket.off("data", take).pause();
       if (held.length > meetingBytes) socket.unshift(held.subarray(meetingBytes));
-      guest.name = meetingNameOf(held);
-      this.#join(guest.name);
+      waiter.name = meetingNameOf(held);
+      this.#pair(waiter.name);
     };
     socket.on("data", take).resume();
     take(first);
@@ -92,29 +96,29 @@ export class Meetings {
       clearTimeout(timer);
       done(failure);
     };
-    const met = () => {
+    const onReady = () => {
       clearTimeout(timer);
       this.#sockets.delete(socket);
       done(socket.off("end", ended).off("close", closed));
     };
-    this.#keep(socket);
+    this.#track(socket);
     socket.on("end", ended).on("close", closed);
     socket.on("error", (error) => {
       failure = error;
     });
     socket.write(meetingPreamble(name), (error) => {
-      if (!error && speaksFirst && !socket.destroyed) met();
+      if (!error && speaksFirst && !socket.destroyed) onReady();
     });
     if (speaksFirst) return;
     socket.once("data", (first: Uint8Array) => {
       socket.pause().unshift(first);
-      met();
+      onReady();
     });
   }
 
   /** Pauses or resumes relaying, to simulate a frozen process. */
   setFrozen(isFrozen: boolean): void {
-    for (const [from, to] of this.#joined) isFrozen ? from.unpipe(to) : from.pipe(to);
+    for (const [from, to] of this.#paired) isFrozen ? from.unpipe(to) : from.pipe(to);
   }
 
   unref(): void {
@@ -126,30 +130,30 @@ export class Meetings {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  #join(name: string): void {
-    const [one, other] = [...this.#guests].filter((guest) => guest.name === name && !guest.socket.destroyed);
+  #pair(name: string): void {
+    const [one, other] = [...this.#waiters].filter((waiter) => waiter.name === name && !waiter.socket.destroyed);
     if (one === undefined || other === undefined || !this.#announced.delete(name)) return;
     this.#copy(one, other.socket);
     this.#copy(other, one.socket);
   }
 
-  #copy(guest: Guest, to: Socket): void {
-    const from = guest.socket;
-    this.#remove(guest);
-    this.#joined.set(from, to);
+  #copy(waiter: WaitingSocket, to: Socket): void {
+    const from = waiter.socket;
+    this.#remove(waiter);
+    this.#paired.set(from, to);
     from.pipe(to);
     from.once("close", (hadError) => {
-      this.#joined.delete(from);
+      this.#paired.delete(from);
       if (hadError || !from.readableEnded) to.destroy();
     });
   }
 
-  #remove(guest: Guest): void {
-    clearTimeout(guest.timer);
-    this.#guests.delete(guest);
+  #remove(waiter: WaitingSocket): void {
+    clearTimeout(waiter.timer);
+    this.#waiters.delete(waiter);
   }
 
-  #keep(socket: Socket): void {
+  #track(socket: Socket): void {
     this.#sockets.add(socket);
     if (this.#isUnref) socket.unref();
     // 'close' follows each error.

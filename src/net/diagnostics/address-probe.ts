@@ -14,11 +14,11 @@ import {
   straightCapability,
 } from "../../core/model/message.js";
 import { distrustNotice, encodeNative, NativeReader, nativePreamble } from "../../wire/native.js";
-import { askerHello } from "./directory-query.js";
+import { lookupAll, sharedLookup } from "../addresses/shared-lookup.js";
 import { endWith } from "../connections/end-with.js";
 import { authorityName } from "../security/secret.js";
 import type { Proof, Security } from "../security/security.js";
-import { lookupAll, sharedLookup } from "../addresses/shared-lookup.js";
+import { clientHello } from "./directory-query.js";
 
 /** How the probe connects and identifies itself. */
 export interface ProbeOptions {
@@ -157,24 +157,24 @@ function greet(
   let proof: Proof | undefined;
   const sayHello = (): void => {
     const capabilities = toDial === undefined ? 0 : straightCapability | relayCapability;
-    const asker = askerHello(network, security?.id);
+    const client = clientHello(network, security?.id);
     // A peer dials only the address that the hello names.
-    const own = { ...asker, capabilities, self: { ...asker.self, address: toDial ?? asker.self.address } };
+    const own = { ...client, capabilities, self: { ...client.self, address: toDial ?? client.self.address } };
     socket.write(Buffer.concat([nativePreamble(), encodeNative(proof?.sign(own) ?? own)]));
   };
   if (security === undefined) sayHello();
   socket.once("secureConnect", () => {
-    const judged = security!.judge(socket as TLSSocket, false, security!.marks);
-    if ("why" in judged) {
-      end(untrusted(socket as TLSSocket, judged.error?.message ?? "it has another secret"));
+    const verdict = security!.verify(socket as TLSSocket, false, security!.marks);
+    if ("why" in verdict) {
+      end(untrusted(socket as TLSSocket, verdict.error?.message ?? "it has another secret"));
       endWith(socket, distrustNotice());
     } else {
-      proof = judged;
+      proof = verdict;
       sayHello();
     }
   });
   let isGreeted = false;
-  const heard = (message: Message): void => {
+  const onMessage = (message: Message): void => {
     if (message.type === "dial-report" && toDial !== undefined) end({ type: "report", outcome: message.outcome });
     else if (isGreeted) return;
     else if (message.type !== "hello" || proof?.confirms(message) === false)
@@ -186,7 +186,7 @@ function greet(
   };
   socket.on("data", (bytes: Buffer) => {
     const { messages, refusal } = reader.push(bytes);
-    for (const message of messages) heard(message);
+    for (const message of messages) onMessage(message);
     if (refusal?.reason === "untrusted") end({ type: "refuses-us" });
     else if (refusal?.reason === "other-version") end({ type: "other-version", message: refusal.message });
     else if (refusal !== undefined) end(foreign(bytes));

@@ -18,11 +18,11 @@ import {
   seedCapability,
 } from "../../core/model/message.js";
 import { distrustNotice, encodeNative, NativeReader, nativePreamble } from "../../wire/native.js";
-import { now } from "../platform/clock.js";
-import { endWith } from "../connections/end-with.js";
-import { distrustText, type Proof, type Security } from "../security/security.js";
 import { sharedLookup } from "../addresses/shared-lookup.js";
 import { downReasonOf } from "../addresses/socket-address.js";
+import { endWith } from "../connections/end-with.js";
+import { now } from "../platform/clock.js";
+import { distrustText, type Proof, type Security } from "../security/security.js";
 
 /** The address to ask, and how. */
 export interface DirectoryQuery {
@@ -92,7 +92,7 @@ function readPages(
     let isDistrusted = false;
     const settle = (error?: Error, isComplete = false) => {
       isDistrusted = error instanceof HearsayError && error.code === "wrong-secret";
-      if (error !== undefined || theirs === undefined) reject(error ?? stranger(address));
+      if (error !== undefined || theirs === undefined) reject(error ?? wrongProtocol(address));
       else resolve({ isSeed: (theirs.capabilities & seedCapability) !== 0, asked: theirs.self.id, isComplete });
     };
     const timer = setTimeout(() => {
@@ -106,7 +106,7 @@ function readPages(
       socket.write(encodeNative({ type: "directory-request", after }));
     };
     let proof: Proof | undefined;
-    const heard = (message: Message) => {
+    const onMessage = (message: Message) => {
       if (isSettled) return;
       if (message.type === "hello" && theirs === undefined) {
         if (proof?.confirms(message) === false) return settle(distrusted(query));
@@ -123,16 +123,16 @@ function readPages(
       } else settle(new HearsayError("alone", `${address} does not answer questions about its directory`));
     };
     socket.once(security === undefined ? "connect" : "secureConnect", () => {
-      const judged = security?.judge(socket as TLSSocket, false, marks);
-      if (judged !== undefined && "why" in judged) return settle(distrusted(query, judged));
-      proof = judged;
-      const own = askerHello(network, security?.id);
+      const verdict = security?.verify(socket as TLSSocket, false, marks);
+      if (verdict !== undefined && "why" in verdict) return settle(distrusted(query, verdict));
+      proof = verdict;
+      const own = clientHello(network, security?.id);
       socket.write(Buffer.concat([nativePreamble(), encodeNative(proof?.sign(own) ?? own)]));
     });
     socket.on("data", (bytes) => {
       const { messages, refusal } = reader.push(bytes);
-      for (const message of messages) heard(message);
-      if (refusal !== undefined) settle(refusal.reason === "untrusted" ? distrusted(query) : stranger(address));
+      for (const message of messages) onMessage(message);
+      if (refusal !== undefined) settle(refusal.reason === "untrusted" ? distrusted(query) : wrongProtocol(address));
     });
     socket.once("error", (cause) => {
       const isDistrust = downReasonOf(cause) === "untrusted";
@@ -153,7 +153,7 @@ function readPages(
   });
 }
 
-function stranger(address: Address): HearsayError {
+function wrongProtocol(address: Address): HearsayError {
   return new HearsayError("alone", `${address} does not speak this protocol`);
 }
 
@@ -189,6 +189,6 @@ function wrongNetwork(address: Address, theirs: string, ours: string): HearsayEr
 }
 
 /** The hello of this program. Its address is not real, because nobody dials a program that only asks. */
-export function askerHello(network: string, id = parsePeerId(randomBytes(16).toString("hex"))!): Hello {
+export function clientHello(network: string, id = parsePeerId(randomBytes(16).toString("hex"))!): Hello {
   return helloOf({ contact: { id, address: joinAddress("0.0.0.0", 1)! }, epoch: now(), network });
 }

@@ -89,13 +89,13 @@ export class ConnectionDeadlines {
 
   /** Delivers the classic messages that a silence has completed. Call it first, or a timeout would discard them. */
   expireSilences(at: number): void {
-    for (const connection of this.#silence.takeDue(at)) connection.quiet();
+    for (const connection of this.#silence.takeDue(at)) connection.onSilence();
   }
 
   /** Closes the connections that have timed out. */
   expireConnections(at: number): void {
     for (const connection of this.#tls.takeDue(at)) {
-      if (connection.isKnown && this.#mayExtend) this.#extendedTls.start(connection, at);
+      if (connection.isAttached && this.#mayExtend) this.#extendedTls.start(connection, at);
       else connection.expire();
     }
     for (const connection of this.#extendedTls.takeDue(at)) connection.expire();

@@ -31,7 +31,7 @@ export class ConnectionTable {
   /** The connection of a link that the core still uses. */
   attached(link: LinkId): Connection | undefined {
     const connection = this.#connections.get(link);
-    return connection?.isKnown ? connection : undefined;
+    return connection?.isAttached ? connection : undefined;
   }
 
   add(connection: Connection): void {

@@ -1,7 +1,7 @@
 /** What the inbound and the outbound side of a driver share. */
 
 import type { OwnIp } from "../addresses/own-ip.js";
-import type { Meetings } from "../connections/relay-sockets.js";
+import type { RelaySockets } from "../connections/relay-sockets.js";
 import type { FaultInjection } from "../faults/fault-injection.js";
 import type { ConnectionDeadlines } from "./connection-deadlines.js";
 import type { ConnectionTable } from "./connection-table.js";
@@ -20,7 +20,7 @@ export interface DriverContext {
   readonly table: ConnectionTable;
   readonly deadlines: ConnectionDeadlines;
   readonly faults: Readonly<FaultInjection>;
-  readonly relays: Meetings;
+  readonly relays: RelaySockets;
   /** Undefined if the advertised address is fixed. */
   readonly ownIp: OwnIp | undefined;
 }

@@ -17,8 +17,8 @@ import { listen } from "../addresses/listen.js";
 import { OwnIp } from "../addresses/own-ip.js";
 import { remoteAddress } from "../addresses/socket-address.js";
 import type { AnyMessage, Connection } from "../connections/connection.js";
-import type { Turned } from "../connections/refusals.js";
-import { Meetings } from "../connections/relay-sockets.js";
+import type { Refusal } from "../connections/refusals.js";
+import { RelaySockets } from "../connections/relay-sockets.js";
 import { FaultInjection, type FaultTarget } from "../faults/fault-injection.js";
 import type { PublishLoop } from "../pacing/publish-loop.js";
 import type { ReadBreak } from "../pacing/read-break.js";
@@ -38,7 +38,7 @@ import { SocketDialer } from "./socket-dialer.js";
 export interface DriverOwner<Event> {
   /** An event of the core. Must not call the driver: the core is still handling an input. */
   event(event: Event): void;
-  turned(turned: Turned): void;
+  onRefusal(refused: Refusal): void;
   /** This process was stopped or blocked for this many milliseconds. */
   late?(forMs: number): void;
 }
@@ -59,7 +59,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
   readonly #owner: DriverOwner<Event>;
   readonly #server: Server;
   readonly #table = new ConnectionTable();
-  readonly #relays = new Meetings();
+  readonly #relays = new RelaySockets();
   readonly #deadlines: ConnectionDeadlines;
   readonly #loop: Readonly<CoreLoop<C>>;
   readonly #links: LinkEvents;
@@ -90,7 +90,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
     const shared = { loop: this.#loop, table: this.#table, deadlines: this.#deadlines };
     this.#links = new LinkEvents(options, {
       ...shared,
-      onRefusal: (refusal) => owner.turned(refusal),
+      onRefusal: (refusal) => owner.onRefusal(refusal),
       onClosed: (connection) => this.#onConnectionClosed(connection),
     });
     this.call = this.#loop.call.bind(this.#loop);
@@ -144,7 +144,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
     driver.#loop.start(make(driver.#effects(), driver.port));
     server.on("connection", (socket) => driver.#acceptor.accept(socket));
     server.on("drop", (dropped) => {
-      owner.turned({ remote: remoteAddress(dropped ?? {}) ?? "unknown", why: "too-many-connections" });
+      owner.onRefusal({ remote: remoteAddress(dropped ?? {}) ?? "unknown", why: "too-many-connections" });
     });
     server.on("error", () => {
       // Accepting failed for lack of sockets. The kernel keeps the connection waiting, and Node.js tries again.
@@ -207,7 +207,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
     });
     this.#acceptor.destroyUndetected();
     for (const connection of this.#table.byLink.values()) {
-      if (!connection.isKnown && !this.#dialer.isHandshaking(connection)) continue;
+      if (!connection.isAttached && !this.#dialer.isHandshaking(connection)) continue;
       connection.detach();
       connection.unblock();
       connection.close();
@@ -300,7 +300,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
     const stale = [...this.#table.byLink.values()].filter(({ localIp }) => localIp === before);
     this.#loop.call((core, at) => core.moved?.(at, joinAddress(ip, this.port)!));
     for (const connection of stale) {
-      this.#links.down(connection, "local");
+      this.#links.onDown(connection, "local");
       connection.destroy();
     }
   }
@@ -312,7 +312,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
   #renew(connection: Connection, isLate: boolean): void {
     if (this.faults.isFrozen) return;
     if (isLate || this.#loop.core.renew?.(this.#loop.inputTime(), connection.link) !== true) {
-      this.#links.down(connection, "closed");
+      this.#links.onDown(connection, "closed");
       connection.close();
     }
     this.#loop.flush();

@@ -8,7 +8,7 @@ import { defaultMaxPayloadBytes } from "../../wire/native.js";
 import { ClassicConnection, type ClassicOwner } from "../connections/classic-connection.js";
 import type { AnyMessage, Connection } from "../connections/connection.js";
 import { NativeConnection, type NativeLimits, type NativeOwner } from "../connections/native-connection.js";
-import type { Turned } from "../connections/refusals.js";
+import type { Refusal } from "../connections/refusals.js";
 import { PublishLoop } from "../pacing/publish-loop.js";
 import { ReadBreak } from "../pacing/read-break.js";
 import { ReadSlices } from "../pacing/read-slices.js";
@@ -25,7 +25,7 @@ export interface LinkEventSources {
   readonly loop: Readonly<CoreLoop>;
   readonly table: ConnectionTable;
   readonly deadlines: ConnectionDeadlines;
-  onRefusal(refusal: Turned): void;
+  onRefusal(refusal: Refusal): void;
   /** A socket has closed, and its connection has been removed from the table. */
   onClosed(connection: Connection): void;
 }
@@ -76,9 +76,9 @@ export class LinkEvents implements ClassicOwner, NativeOwner {
     return connection;
   }
 
-  up(connection: Connection): void {
+  onUp(connection: Connection): void {
     const at = this.#loop.inputTime();
-    if (this.#loop.isStopped || !connection.isKnown) return;
+    if (this.#loop.isStopped || !connection.isAttached) return;
     if (connection instanceof NativeConnection) {
       this.#sources.deadlines.stopHandshake(connection);
       connection.open();
@@ -87,7 +87,7 @@ export class LinkEvents implements ClassicOwner, NativeOwner {
     this.#loop.flush();
   }
 
-  received(from: Connection, messages: readonly AnyMessage[]): void {
+  onMessages(from: Connection, messages: readonly AnyMessage[]): void {
     if (this.#loop.isStopped) return;
     const core = this.#loop.core;
     const { link } = from;
@@ -104,60 +104,60 @@ export class LinkEvents implements ClassicOwner, NativeOwner {
     else this.#loop.flush();
   }
 
-  fragmentsAcked(connection: NativeConnection, acks: readonly (AckTiming | undefined)[]): void {
+  onFragmentsAcked(connection: NativeConnection, acks: readonly (AckTiming | undefined)[]): void {
     if (this.#loop.isStopped) return;
     const at = this.#loop.inputTime();
     for (const timing of acks) if (connection.isOpen) this.#loop.core.fragmentAcked?.(at, connection.link, timing);
     this.#loop.flush();
   }
 
-  receiving(connection: NativeConnection): void {
+  onProgress(connection: NativeConnection): void {
     if (!this.#loop.isStopped)
       this.#loop.call((core, at) => connection.isOpen && core.receiving?.(at, connection.link));
   }
 
-  ended(connection: Connection): void {
+  onEnded(connection: Connection): void {
     const at = this.#loop.inputTime();
-    if (this.#loop.isStopped || !connection.isKnown) return;
+    if (this.#loop.isStopped || !connection.isAttached) return;
     this.#loop.core.linkEnded(at, connection.link);
     this.#loop.flush();
   }
 
-  down(connection: Connection, reason: DownReason): void {
+  onDown(connection: Connection, reason: DownReason): void {
     const at = this.#loop.inputTime();
-    if (!connection.isKnown) return;
+    if (!connection.isAttached) return;
     connection.detach();
     if (this.#loop.isStopped) return;
     this.#loop.core.linkDown(at, connection.link, reason);
     this.#loop.flush();
   }
 
-  closed(connection: Connection): void {
+  onClosed(connection: Connection): void {
     this.#sources.table.remove(connection);
     this.#sources.deadlines.stopAll(connection);
     this.#sources.onClosed(connection);
   }
 
-  settling(connection: ClassicConnection): void {
+  awaitSilence(connection: ClassicConnection): void {
     if (this.#loop.isStopped) return;
     this.#sources.deadlines.startSilence(connection, now());
     this.#loop.onDeadlineStarted();
   }
 
-  settled(connection: ClassicConnection): void {
+  cancelSilence(connection: ClassicConnection): void {
     this.#sources.deadlines.stopSilence(connection);
   }
 
-  lingers(connection: NativeConnection): void {
+  onLingering(connection: NativeConnection): void {
     this.#sources.deadlines.startLinger(connection, now());
     this.#loop.onDeadlineStarted();
   }
 
-  congestionChanged(connection: NativeConnection): void {
+  onCongestionChanged(connection: NativeConnection): void {
     this.#loop.onCongestionChanged(connection);
   }
 
-  turned(refusal: Turned): void {
+  onRefusal(refusal: Refusal): void {
     this.#sources.onRefusal(refusal);
   }
 }

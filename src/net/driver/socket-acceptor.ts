@@ -9,7 +9,7 @@ import { distrustNotice } from "../../wire/native.js";
 import { remoteAddress } from "../addresses/socket-address.js";
 import type { Connection } from "../connections/connection.js";
 import { endWith } from "../connections/end-with.js";
-import type { Turned } from "../connections/refusals.js";
+import type { Refusal } from "../connections/refusals.js";
 import { type DetectionOwner, ProtocolDetection } from "../handshakes/protocol-detection.js";
 import { TlsAcceptor, type TlsAcceptorOwner } from "../handshakes/tls-acceptor.js";
 import { now } from "../platform/clock.js";
@@ -88,19 +88,19 @@ export class SocketAcceptor implements DetectionOwner, TlsAcceptorOwner {
     });
   }
 
-  decided(socket: Socket, remote: Address, dialect: Dialect | "tls" | "meeting", first: Uint8Array): void {
+  onDetected(socket: Socket, remote: Address, dialect: Dialect | "tls" | "meeting", first: Uint8Array): void {
     if (this.#context.faults.isFrozen) socket.pause();
     this.#context.faults.run(() => this.#route(socket, remote, dialect, first));
   }
 
-  proven(socket: TLSSocket, remote: Address, proof: Proof): void {
+  onAuthenticated(socket: TLSSocket, remote: Address, proof: Proof): void {
     if (this.#loop.isStopped) socket.destroy();
-    else if (this.#context.faults.isFrozen) this.#context.faults.run(() => this.proven(socket, remote, proof));
+    else if (this.#context.faults.isFrozen) this.#context.faults.run(() => this.onAuthenticated(socket, remote, proof));
     else this.#establish(socket, remote, "native", proof);
   }
 
-  turned(refusal: Turned): void {
-    this.#links.turned(refusal);
+  onRefusal(refusal: Refusal): void {
+    this.#links.onRefusal(refusal);
   }
 
   #route(socket: Socket, remote: Address, dialect: Dialect | "tls" | "meeting", first: Uint8Array): void {
@@ -113,7 +113,10 @@ export class SocketAcceptor implements DetectionOwner, TlsAcceptorOwner {
     } else if (dialect !== "tls" && dialects?.includes(dialect) && (!isPlain || acceptsPlain)) {
       this.#establish(socket, remote, dialect).take(first);
     } else {
-      this.#links.turned({ remote, why: isPlain ? "not-encrypted" : dialect === "tls" ? "encrypted" : "not-spoken" });
+      this.#links.onRefusal({
+        remote,
+        why: isPlain ? "not-encrypted" : dialect === "tls" ? "encrypted" : "not-spoken",
+      });
       if (isPlain || dialect === "tls") endWith(socket, distrustNotice());
       else socket.destroy();
     }
@@ -124,7 +127,7 @@ export class SocketAcceptor implements DetectionOwner, TlsAcceptorOwner {
     const connection = this.#links.open(this.#context.table.nextLink(), socket, remote, dialect, true);
     if (proof !== undefined) connection.authenticate(proof);
     if (dialect === "classic") this.#context.deadlines.startLifetime(connection, now());
-    this.#links.up(connection);
+    this.#links.onUp(connection);
     this.#loop.onDeadlineStarted();
     return connection;
   }

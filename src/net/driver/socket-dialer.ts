@@ -128,14 +128,14 @@ export class SocketDialer {
     const socket = security?.dial(plain === undefined ? to : { socket: plain }) ?? plain!;
     const connection = this.#links.open(link, socket, address, dialect, false);
     const isForbidden = this.#isForbidden(ip);
-    if (isForbidden) this.#links.turned({ remote: address, why: "other-machine" });
+    if (isForbidden) this.#links.onRefusal({ remote: address, why: "other-machine" });
     if (isForbidden || !this.#context.options.dialects?.includes(dialect)) {
       // With a secret, the classic dialect is off. Otherwise attackers could break encrypted links to force plain text.
-      process.nextTick(() => this.#links.down(connection, "untrusted"));
+      process.nextTick(() => this.#links.onDown(connection, "untrusted"));
       socket.destroy();
       return;
     }
-    if (isCut) connection.block(() => (connection.isKnown ? plain!.connect(to) : socket.destroy()));
+    if (isCut) connection.block(() => (connection.isAttached ? plain!.connect(to) : socket.destroy()));
     else if (relayed === undefined) plain?.connect(to);
     // This must follow `connect`. Before it the socket has no handle, and `unref` would take effect only once
     // connected.
@@ -160,22 +160,23 @@ export class SocketDialer {
     }
     socket.once("secureConnect", () => {
       this.#onHandshakeComplete(connection);
-      const verdict = security.judge(socket, false, marks);
+      const verdict = security.verify(socket, false, marks);
       if (!("why" in verdict)) {
         connection.authenticate(verdict);
         this.#onConnected(connection, socket);
       } else {
-        this.#links.turned({ remote: address, ...verdict });
+        this.#links.onRefusal({ remote: address, ...verdict });
         // Ends without a reset, so that the other side gets this side's certificate, and can name the cause too.
-        this.#links.down(connection, "untrusted");
+        this.#links.onDown(connection, "untrusted");
         endWith(socket, distrustNotice());
       }
       this.dialQueued(connection);
     });
     socket.once("error", (error) => {
       if (downReasonOf(error) !== "untrusted") return;
-      if (!this.#context.options.acceptsPlain) this.#links.turned({ remote: address, why: "handshake-failed", error });
-      else if (!isRelayed && connection.isKnown && connection.proof === undefined && !this.#loop.isStopped) {
+      if (!this.#context.options.acceptsPlain)
+        this.#links.onRefusal({ remote: address, why: "handshake-failed", error });
+      else if (!isRelayed && connection.isAttached && connection.proof === undefined && !this.#loop.isStopped) {
         // The other side does not encrypt, and that is allowed. For the core, the link stays the same.
         connection.detach();
         this.#connect(link, address, dialect, undefined);
@@ -212,7 +213,7 @@ export class SocketDialer {
         socket.setKeepAlive(true, keepAliveMs);
         this.#context.ownIp?.connected(socket);
       }
-      if (connection.isKnown) this.#links.up(connection);
+      if (connection.isAttached) this.#links.onUp(connection);
       else connection.close();
     });
   }

@@ -9,7 +9,7 @@
 
 /** Paths that can be cut. Drivers with the same object are on the same network. */
 export class Wires {
-  readonly #looks = new Map<number, () => void>();
+  readonly #listeners = new Map<number, () => void>();
   /** Listening port of the dialer, by the port that its connection comes from. */
   readonly #dialers = new Map<number, number>();
   #isCut: ((a: number, b: number) => boolean) | undefined;
@@ -17,7 +17,7 @@ export class Wires {
   /** Sets which paths are cut from now on; undefined for none. The order of the two ports must not matter. */
   change(isCut: ((a: number, b: number) => boolean) | undefined): void {
     this.#isCut = isCut;
-    for (const look of this.#looks.values()) look();
+    for (const onChange of this.#listeners.values()) onChange();
   }
 
   isCut(a: number, b: number | undefined): boolean {
@@ -25,18 +25,18 @@ export class Wires {
   }
 
   /** Adds a program that listens on `port`. `onChange` is called when paths have changed. */
-  attach(port: number, look: () => void): void {
-    this.#looks.set(port, look);
+  attach(port: number, onChange: () => void): void {
+    this.#listeners.set(port, onChange);
   }
 
   detach(port: number): void {
-    this.#looks.delete(port);
+    this.#listeners.delete(port);
   }
 
   /** The program that listens on `port` has dialed. Its connection comes from the port `from`. */
   dialed(from: number, port: number): void {
     this.#dialers.set(from, port);
-    if (this.#isCut !== undefined) for (const look of this.#looks.values()) look();
+    if (this.#isCut !== undefined) for (const onChange of this.#listeners.values()) onChange();
   }
 
   /** The connection that came from this port is closed. */

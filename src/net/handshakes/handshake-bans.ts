@@ -37,7 +37,7 @@ export class HandshakeBans {
   }
 
   /** A member has completed a handshake from this IP. */
-  proven(ip: string): void {
+  onAuthenticated(ip: string): void {
     this.#memberIps.delete(ip);
     this.#memberIps.add(ip);
     if (this.#memberIps.size <= memberIpsMax) return;

@@ -14,12 +14,12 @@ export const handshakeMaxMs = 30_000;
  *
  * Specification: docs/internals/protocol/timing.md, "Local load".
  */
-export class HandshakeDeadlines<Thing> {
+export class HandshakeDeadlines<Item> {
   readonly #timeoutMs: number;
   readonly #maxMs: number;
   readonly #load: LocalLoad;
   /** Oldest first. */
-  readonly #startedAt = new Map<Thing, number>();
+  readonly #startedAt = new Map<Item, number>();
 
   /** @param maxMs - the longest timeout under overload. Time in which this process was stalled counts toward neither */
   constructor(timeoutMs: number, load: LocalLoad, maxMs: number = handshakeMaxMs) {
@@ -33,7 +33,7 @@ export class HandshakeDeadlines<Thing> {
   }
 
   /** The item that has waited longest. */
-  get first(): Thing | undefined {
+  get first(): Item | undefined {
     return this.#startedAt.keys().next().value;
   }
 
@@ -45,23 +45,23 @@ export class HandshakeDeadlines<Thing> {
     return Number.POSITIVE_INFINITY;
   }
 
-  start(thing: Thing, now: number): void {
-    this.#startedAt.delete(thing);
-    this.#startedAt.set(thing, now);
+  start(item: Item, now: number): void {
+    this.#startedAt.delete(item);
+    this.#startedAt.set(item, now);
   }
 
   /** Cancels an item's deadline, if it has one. */
-  stop(thing: Thing): void {
-    this.#startedAt.delete(thing);
+  stop(item: Item): void {
+    this.#startedAt.delete(item);
   }
 
   /** Removes and returns the items that have timed out. */
-  takeDue(now: number): Thing[] {
-    const due: Thing[] = [];
-    for (const thing of this.#startedAt.keys()) {
+  takeDue(now: number): Item[] {
+    const due: Item[] = [];
+    for (const item of this.#startedAt.keys()) {
       if (this.next > now) break;
-      this.#startedAt.delete(thing);
-      due.push(thing);
+      this.#startedAt.delete(item);
+      due.push(item);
     }
     return due;
   }

@@ -10,24 +10,24 @@ import type { Dialect } from "../../core/effects.js";
 import type { Address } from "../../core/model/address.js";
 import type { LocalLoad } from "../../core/timing/local-load.js";
 import { dialectBytes, dialectOf } from "../../wire/dialect.js";
+import type { Refusal } from "../connections/refusals.js";
 import { HandshakeDeadlines } from "./handshake-deadlines.js";
-import type { Turned } from "../connections/refusals.js";
 
 /** A connection that has not shown its dialect yet. */
-interface Stranger {
+interface PendingSocket {
   readonly socket: Socket;
   readonly remote: Address;
   /** The first bytes, still too few to tell the dialect: fewer than {@link dialectBytes}. */
   held: Uint8Array;
   /** Removes all listeners from the socket. */
-  readonly leave: () => void;
+  readonly removeListeners: () => void;
 }
 
 /** Receives the events of a {@link ProtocolDetection}. */
 export interface DetectionOwner {
   /** The dialect is known. `first` has been read from the socket. The owner must now listen to the socket. */
-  decided(socket: Socket, remote: Address, dialect: Dialect | "tls" | "meeting", first: Uint8Array): void;
-  turned(turned: Turned): void;
+  onDetected(socket: Socket, remote: Address, dialect: Dialect | "tls" | "meeting", first: Uint8Array): void;
+  onRefusal(refused: Refusal): void;
 }
 
 /**
@@ -37,8 +37,8 @@ export interface DetectionOwner {
  */
 export class ProtocolDetection {
   readonly #owner: DetectionOwner;
-  readonly #most: number;
-  readonly #strangers: HandshakeDeadlines<Stranger>;
+  readonly #socketsMax: number;
+  readonly #sockets: HandshakeDeadlines<PendingSocket>;
 
   constructor(
     owner: DetectionOwner,
@@ -46,66 +46,66 @@ export class ProtocolDetection {
     load: LocalLoad,
   ) {
     this.#owner = owner;
-    this.#most = limits.undecidedMax;
-    this.#strangers = new HandshakeDeadlines(limits.undecidedLifeMs, load);
+    this.#socketsMax = limits.undecidedMax;
+    this.#sockets = new HandshakeDeadlines(limits.undecidedLifeMs, load);
   }
 
   get size(): number {
-    return this.#strangers.size;
+    return this.#sockets.size;
   }
 
   /** When the oldest socket times out; `Infinity` if there is none. */
   get next(): number {
-    return this.#strangers.next;
+    return this.#sockets.next;
   }
 
   add(socket: Socket, remote: Address, now: number): void {
-    const took = (bytes: Uint8Array) => this.#take(stranger, bytes);
-    const gone = () => this.#remove(stranger);
-    const ended = () => this.#turn(stranger, undefined);
-    const failed = () => {
+    const onData = (bytes: Uint8Array) => this.#take(pending, bytes);
+    const onClose = () => this.#remove(pending);
+    const onEnd = () => this.#refuse(pending, undefined);
+    const onError = () => {
       // 'close' follows.
     };
-    const stranger: Stranger = {
+    const pending: PendingSocket = {
       socket,
       remote,
       held: new Uint8Array(0),
-      leave: () => socket.off("data", took).off("end", ended).off("close", gone).off("error", failed),
+      removeListeners: () => socket.off("data", onData).off("end", onEnd).off("close", onClose).off("error", onError),
     };
-    socket.on("data", took).on("end", ended).on("close", gone).on("error", failed);
-    this.#strangers.start(stranger, now);
-    if (this.#strangers.size > this.#most) this.#turn(this.#strangers.first!, "too-many-silent");
+    socket.on("data", onData).on("end", onEnd).on("close", onClose).on("error", onError);
+    this.#sockets.start(pending, now);
+    if (this.#sockets.size > this.#socketsMax) this.#refuse(this.#sockets.first!, "too-many-silent");
   }
 
   /** Closes the sockets that have timed out. */
   expire(now: number): void {
-    for (const stranger of this.#strangers.takeDue(now)) this.#turn(stranger, "took-too-long");
+    for (const pending of this.#sockets.takeDue(now)) this.#refuse(pending, "took-too-long");
   }
 
   clear(): void {
-    for (const { socket } of this.#strangers.takeDue(Number.POSITIVE_INFINITY)) socket.destroy();
+    for (const { socket } of this.#sockets.takeDue(Number.POSITIVE_INFINITY)) socket.destroy();
   }
 
-  #take(stranger: Stranger, bytes: Uint8Array): void {
-    const first = stranger.held.length === 0 ? bytes : Buffer.concat([stranger.held, bytes]);
+  #take(pending: PendingSocket, bytes: Uint8Array): void {
+    const first = pending.held.length === 0 ? bytes : Buffer.concat([pending.held, bytes]);
     const dialect = dialectOf(first);
     if (dialect === "unknown-yet") {
-      stranger.held = first;
+      pending.held = first;
       return;
     }
-    this.#remove(stranger);
-    this.#owner.decided(stranger.socket, stranger.remote, dialect, first);
+    this.#remove(pending);
+    this.#owner.onDetected(pending.socket, pending.remote, dialect, first);
   }
 
-  #turn(stranger: Stranger, why: Turned["why"]): void {
-    this.#strangers.stop(stranger);
-    if (why !== undefined) this.#owner.turned({ remote: stranger.remote, why });
+  #refuse(pending: PendingSocket, why: Refusal["why"]): void {
+    this.#sockets.stop(pending);
+    if (why !== undefined) this.#owner.onRefusal({ remote: pending.remote, why });
     // Its listeners stay: an 'error' event without a listener would end the process.
-    stranger.socket.destroy();
+    pending.socket.destroy();
   }
 
-  #remove(stranger: Stranger): void {
-    this.#strangers.stop(stranger);
-    stranger.leave();
+  #remove(pending: PendingSocket): void {
+    this.#sockets.stop(pending);
+    pending.removeListeners();
   }
 }

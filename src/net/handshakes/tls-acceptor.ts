@@ -4,14 +4,14 @@ import type { Server, TLSSocket } from "node:tls";
 import { type Address, splitAddress } from "../../core/model/address.js";
 import type { LocalLoad } from "../../core/timing/local-load.js";
 import { distrustNotice } from "../../wire/native.js";
-import { now } from "../platform/clock.js";
-import { HandshakeDeadlines } from "./handshake-deadlines.js";
-import { endWith } from "../connections/end-with.js";
-import { inNextTurn } from "../platform/next-turn.js";
-import type { Turned } from "../connections/refusals.js";
 import { remoteAddress } from "../addresses/socket-address.js";
-import { HandshakeBans, type HandshakeFailure } from "./handshake-bans.js";
+import { endWith } from "../connections/end-with.js";
+import type { Refusal } from "../connections/refusals.js";
+import { now } from "../platform/clock.js";
+import { inNextTurn } from "../platform/next-turn.js";
 import type { Proof, Security } from "../security/security.js";
+import { HandshakeBans, type HandshakeFailure } from "./handshake-bans.js";
+import { HandshakeDeadlines } from "./handshake-deadlines.js";
 
 /** Time for the dialer's part of a handshake: one round trip, with room for retransmissions. */
 const handshakeTimeoutMs = 5_000;
@@ -23,12 +23,12 @@ const unfinishedMax = 1_024;
 /** Receives the events of a {@link TlsAcceptor}. */
 export interface TlsAcceptorOwner {
   /** The other side has proven its identity. The owner must now listen to the socket. */
-  proven(socket: TLSSocket, remote: Address, proof: Proof): void;
+  onAuthenticated(socket: TLSSocket, remote: Address, proof: Proof): void;
   /** A handshake has failed, and the socket is closed. */
-  turned(turned: Turned): void;
+  onRefusal(refused: Refusal): void;
 }
 
-interface Unproven {
+interface PendingHandshake {
   readonly socket: Socket;
   readonly remote: Address;
   /** The marks that were accepted when the handshake began. */
@@ -48,7 +48,7 @@ export class TlsAcceptor {
   /** All sockets, from the first byte of the handshake until they are closed. */
   readonly #sockets = new Set<Socket>();
   /** Unfinished handshakes by {@link keyOf}, oldest first. */
-  readonly #unproven = new Map<string, Unproven>();
+  readonly #pending = new Map<string, PendingHandshake>();
   readonly #deadlines: HandshakeDeadlines<string>;
   /** Sockets that wait for their handshake. */
   readonly #queue: Socket[] = [];
@@ -73,7 +73,7 @@ export class TlsAcceptor {
   /** Closes the handshakes whose time is over. */
   expire(at: number): void {
     for (const key of this.#deadlines.takeDue(at)) {
-      const socket = this.#unproven.get(key)?.socket;
+      const socket = this.#pending.get(key)?.socket;
       this.#refuse(key, "abandoned", { why: "handshake-failed", error: new Error("TLS handshake timeout") });
       socket?.destroy();
     }
@@ -87,15 +87,15 @@ export class TlsAcceptor {
     }
     this.#sockets.add(socket);
     const key = keyOf(socket);
-    this.#unproven.set(key, { socket, remote, marks: this.#security.marks });
+    this.#pending.set(key, { socket, remote, marks: this.#security.marks });
     this.#deadlines.start(key, now());
     socket.once("close", () => {
       this.#sockets.delete(socket);
-      if (this.#unproven.get(key)?.socket !== socket) return;
+      if (this.#pending.get(key)?.socket !== socket) return;
       this.#refuse(key, "abandoned", { why: "handshake-failed", error: new Error("it hung up during the handshake") });
     });
-    if (this.#unproven.size > unfinishedMax) {
-      const [oldest, { socket: silent }] = this.#unproven.entries().next().value!;
+    if (this.#pending.size > unfinishedMax) {
+      const [oldest, { socket: silent }] = this.#pending.entries().next().value!;
       this.#refuse(oldest, "rejected", { why: "too-many-silent" });
       silent.destroy();
     }
@@ -133,32 +133,32 @@ export class TlsAcceptor {
 
   #secured(socket: TLSSocket): void {
     const key = keyOf(socket);
-    const { remote, marks } = this.#unproven.get(key) ?? {};
+    const { remote, marks } = this.#pending.get(key) ?? {};
     if (remote === undefined || marks === undefined) {
       socket.destroy();
       return;
     }
-    const judged = this.#security.judge(socket, true, marks);
-    if ("why" in judged) {
-      this.#refuse(key, "rejected", judged);
+    const verdict = this.#security.verify(socket, true, marks);
+    if ("why" in verdict) {
+      this.#refuse(key, "rejected", verdict);
       endWith(socket, distrustNotice());
     } else {
-      this.#unproven.delete(key);
+      this.#pending.delete(key);
       this.#deadlines.stop(key);
-      this.#bans.proven(splitAddress(remote).ip);
-      this.#owner.proven(socket, remote, judged);
+      this.#bans.onAuthenticated(splitAddress(remote).ip);
+      this.#owner.onAuthenticated(socket, remote, verdict);
     }
   }
 
   /** Reports once why a handshake has failed, and counts it. */
-  #refuse(key: string, failure: HandshakeFailure, cause: Omit<Turned, "remote">): void {
-    const remote = this.#unproven.get(key)?.remote;
+  #refuse(key: string, failure: HandshakeFailure, cause: Omit<Refusal, "remote">): void {
+    const remote = this.#pending.get(key)?.remote;
     if (remote === undefined) return;
-    this.#unproven.delete(key);
+    this.#pending.delete(key);
     this.#deadlines.stop(key);
-    this.#owner.turned({ remote, ...cause });
+    this.#owner.onRefusal({ remote, ...cause });
     if (this.#bans.failed(splitAddress(remote).ip, failure, now())) {
-      this.#owner.turned({ remote, why: "too-many-handshakes" });
+      this.#owner.onRefusal({ remote, why: "too-many-handshakes" });
     }
   }
 }

@@ -64,7 +64,7 @@ export class TlsHandshakes {
     const handshake = this.#of(connection);
     if (handshake === undefined) return undefined;
     handshake.state = "complete";
-    const [link] = connection.isKnown ? [] : handshake.queued;
+    const [link] = connection.isAttached ? [] : handshake.queued;
     handshake.queued.delete(link!);
     return link;
   }

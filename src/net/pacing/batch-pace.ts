@@ -12,28 +12,29 @@ const burstMax = 32;
 /** The pause between two batches above the rate limit. */
 const pauseMinMs = 1;
 /** Each unacknowledged batch beyond this many lengthens the pause by `stepMs`. */
-const unconfirmedFree = 4;
+const unackedWithoutPause = 4;
 const stepMs = 0.5;
 const pauseMaxMs = 50;
 
 /** See {@link PeerRunner.soon}. */
 export function batchPace(loop: Readonly<PublishLoop>): PeerRunner["soon"] {
-  const budget = new TokenBucket(perSecondMax, burstMax);
+  const rateLimit = new TokenBucket(perSecondMax, burstMax);
   let closedAt = Number.NEGATIVE_INFINITY;
-  return (callback, unconfirmed = 0) => {
+  return (callback, unacked = 0) => {
     loop.batchOpened();
     const close = (): void => {
       callback();
       closedAt = performance.now();
     };
     const at = performance.now();
-    const isInBudget = budget.take(at, 1);
+    const isWithinRate = rateLimit.take(at, 1);
     // With nothing unacknowledged, the caller probably awaits each message, so a pause would not grow the batch.
-    const budgetMs = isInBudget || unconfirmed === 0 ? 0 : pauseMinMs;
-    const leftMs = closedAt + Math.min(pauseMaxMs, Math.max(budgetMs, (unconfirmed - unconfirmedFree) * stepMs)) - at;
+    const rateLimitMs = isWithinRate || unacked === 0 ? 0 : pauseMinMs;
+    const leftMs =
+      closedAt + Math.min(pauseMaxMs, Math.max(rateLimitMs, (unacked - unackedWithoutPause) * stepMs)) - at;
     if (leftMs > 0) setTimeout(close, Math.ceil(leftMs)).unref();
-    else if (!isInBudget) setImmediate(close);
-    else if (unconfirmed > 0) void Promise.resolve().then(close);
+    else if (!isWithinRate) setImmediate(close);
+    else if (unacked > 0) void Promise.resolve().then(close);
     else {
       // Without load no pause depends on the exact closing time, so save the second clock read.
       closedAt = at;

@@ -48,7 +48,7 @@ export class WriteCoalescing {
     for (let i = 0; i < unflushed.length; i++) {
       const connection = unflushed[i]!;
       const itsMs = connection.isInLoop ? loopPauseMs : pauseMs;
-      const mayWait = !connection.isAwaited && at - connection.writtenAt < itsMs && connection.isOpen;
+      const mayWait = !connection.hasUrgent && at - connection.writtenAt < itsMs && connection.isOpen;
       if (mayWait && connection.collectedBytes < worthwhileBytes) {
         this.#waiting.push(connection);
         waitMs = Math.min(waitMs, itsMs);

@@ -3,11 +3,11 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { HearsayError } from "../../api/errors.js";
 import type { CredentialsEvent } from "../../core/peer-events.js";
 import { readTextFile } from "../platform/text-file.js";
+import { pollCredentials } from "./file-polling.js";
 import { hasKey, pemIn, shownFileName } from "./key-text.js";
-import { lookAgain } from "./file-polling.js";
 import { encryptedKeyFault, pemBlocks, privateKeyBlock } from "./pem.js";
 import { markOf } from "./secret.js";
-import { type Credentials, isOver, type Security } from "./security.js";
+import { type Credentials, hasExpired, type Security } from "./security.js";
 import type { TlsOptions } from "./security-options.js";
 import { anchorsOf, isIssuedBy } from "./trust-anchors.js";
 
@@ -92,11 +92,11 @@ export function followCertificates(
   let current = used;
   let fault: string | undefined;
   let stage: "expiring" | "expired" | undefined;
-  const tell = (state: CredentialsEvent["state"], message: string) =>
+  const report = (state: CredentialsEvent["state"], message: string) =>
     security.onTrouble?.({ type: "credentials", state, message });
-  return lookAgain(options.key, security, async () => {
+  return pollCredentials(options.key, security, async () => {
     // Certificates of other peers may have expired.
-    security.onDoubt?.();
+    security.onRevalidate?.();
     const before = fault;
     fault = undefined;
     try {
@@ -107,14 +107,14 @@ export function followCertificates(
       }
     } catch (error) {
       fault = (error as Error).message;
-      if (fault !== before) tell("unread", `the earlier certificate stays in use: ${fault}`);
+      if (fault !== before) report("unread", `the earlier certificate stays in use: ${fault}`);
     }
     const lastStage = stage;
-    stage = isOver(current.expiresAt) ? "expired" : isOver(current.renewAt) ? "expiring" : undefined;
+    stage = hasExpired(current.expiresAt) ? "expired" : hasExpired(current.renewAt) ? "expiring" : undefined;
     if (stage === undefined || stage === lastStage) return;
     const end = new Date(current.expiresAt).toISOString();
     const then = stage === "expired" ? `has expired at ${end}: others refuse it` : `expires at ${end}: renew it`;
-    tell(stage, `this program's certificate ${then}`);
+    report(stage, `this program's certificate ${then}`);
   });
 }
 

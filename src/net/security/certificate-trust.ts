@@ -10,7 +10,7 @@ import type { TLSSocket } from "node:tls";
 import type { Hello } from "../../core/model/message.js";
 import type { Certificates } from "./certificate-files.js";
 import type { Identity } from "./keys.js";
-import type { Distrust, Proof, Trust } from "./security.js";
+import type { AuthFailure, Proof, Trust } from "./security.js";
 import { isProven, proofOf } from "./signatures.js";
 
 const signedText = Buffer.from("hearsay hello");
@@ -23,11 +23,16 @@ export function trustCertificates(identity: Identity, certificates: Certificates
     marks,
     expiresAt,
     credentials: certificates,
-    judge: (socket, isInbound, marksThen) => judge(socket, isInbound, identity, marksThen),
+    verify: (socket, isInbound, marksThen) => verify(socket, isInbound, identity, marksThen),
   };
 }
 
-function judge(socket: TLSSocket, isInbound: boolean, identity: Identity, marks: readonly string[]): Proof | Distrust {
+function verify(
+  socket: TLSSocket,
+  isInbound: boolean,
+  identity: Identity,
+  marks: readonly string[],
+): Proof | AuthFailure {
   const { raw } = socket.getPeerCertificate() ?? {};
   if (raw === undefined) return { why: "no-certificate" };
   if (!socket.authorized) return { why: "bad-certificate", error: new Error(faultText(socket.authorizationError)) };

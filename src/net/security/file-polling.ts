@@ -3,7 +3,7 @@ import { stat } from "node:fs/promises";
 import type { Security } from "./security.js";
 
 /** The polling interval, in milliseconds. */
-const lookIntervalMs = 5_000;
+const pollIntervalMs = 5_000;
 
 /**
  * Calls `poll` every few seconds, but never twice at the same time. Does not keep the process running. Warns once if
@@ -13,28 +13,28 @@ const lookIntervalMs = 5_000;
  * @param poll - must not throw
  * @returns a function that ends this
  */
-export function lookAgain(secretFile: string, security: Security, look: () => Promise<void>): () => void {
-  let isExposureTold = false;
-  return repeatLook(async () => {
-    if (!isExposureTold && (await isOpenToAll(secretFile))) {
-      isExposureTold = true;
+export function pollCredentials(secretFile: string, security: Security, poll: () => Promise<void>): () => void {
+  let isExposureReported = false;
+  return pollPeriodically(async () => {
+    if (!isExposureReported && (await isOpenToAll(secretFile))) {
+      isExposureReported = true;
       const message = `every user of this machine can read ${secretFile}: run chmod 600 on it, or set defaultMode in Kubernetes`;
       security.onTrouble?.({ type: "credentials", state: "exposed", message });
     }
-    await look();
+    await poll();
   });
 }
 
-/** Like {@link lookAgain}, without the warning. */
-export function repeatLook(look: () => Promise<void>): () => void {
-  let isLooking = false;
+/** Like {@link pollCredentials}, without the warning. */
+export function pollPeriodically(poll: () => Promise<void>): () => void {
+  let isPolling = false;
   const timer = setInterval(() => {
-    if (isLooking) return;
-    isLooking = true;
-    void look().finally(() => {
-      isLooking = false;
+    if (isPolling) return;
+    isPolling = true;
+    void poll().finally(() => {
+      isPolling = false;
     });
-  }, lookIntervalMs).unref();
+  }, pollIntervalMs).unref();
   return () => clearInterval(timer);
 }
 

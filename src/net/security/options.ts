@@ -7,14 +7,14 @@ import { warnOfUnknown } from "../../api/options/unknown-options.js";
 import { readVariable } from "../platform/read-variable.js";
 import { checkUsable, followCertificates, readCertificates, type TlsRole } from "./certificate-files.js";
 import { trustCertificates } from "./certificate-trust.js";
+import { pollCredentials } from "./file-polling.js";
 import type { Identity } from "./keys.js";
-import { lookAgain } from "./file-polling.js";
 import type { Warn } from "./quotes.js";
 import { checkRuntime } from "./runtime-support.js";
 import { authorityOf } from "./secret.js";
 import { readSecrets, secretIn } from "./secret-texts.js";
 import { trustSecrets } from "./secret-trust.js";
-import { isOver, Security, type Trust } from "./security.js";
+import { hasExpired, Security, type Trust } from "./security.js";
 import type { SecurityOptions, TlsOptions } from "./security-options.js";
 
 /** A start waits this long for a certificate to become valid: the clock of its authority may be a little ahead. */
@@ -96,7 +96,7 @@ async function certifiedSecurity(
   checkNames(tls, { cert: true, key: true, ca: true });
   checkRuntime("tls");
   const certificates = await readCertificates(tls);
-  if (isOver(certificates.expiresAt)) {
+  if (hasExpired(certificates.expiresAt)) {
     const end = new Date(certificates.expiresAt).toISOString();
     throw new HearsayError(
       "bad-option",
@@ -129,7 +129,7 @@ function follow(
 ): () => void {
   let current = used.join("\n");
   let fault: string | undefined;
-  return lookAgain(file, security, async () => {
+  return pollCredentials(file, security, async () => {
     const before = fault;
     fault = undefined;
     try {

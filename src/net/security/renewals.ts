@@ -18,15 +18,15 @@ export interface RenewalsOwner {
   renew(connection: Connection, isLate: boolean): void;
 }
 
-/** Replaces the invalid links of one port whenever {@link Security.onDoubt} is called. */
+/** Replaces the invalid links of one port whenever {@link Security.onRevalidate} is called. */
 export function renewLinks(security: Security, owner: RenewalsOwner): void {
   /** The link that is being replaced, and since when. */
   let next: { readonly connection: Connection; readonly since: number } | undefined;
   let isPausing = false;
-  const look = () => {
+  const poll = () => {
     if (isPausing) return;
     const connection = [...owner.links()].find(
-      ({ isKnown, proof }) => isKnown && proof !== undefined && !security.accepts(proof),
+      ({ isAttached, proof }) => isAttached && proof !== undefined && !security.accepts(proof),
     );
     if (connection === undefined) return;
     const at = performance.now();
@@ -35,8 +35,8 @@ export function renewLinks(security: Security, owner: RenewalsOwner): void {
     isPausing = true;
     setTimeout(() => {
       isPausing = false;
-      look();
+      poll();
     }, pauseMs).unref();
   };
-  security.onDoubt = look;
+  security.onRevalidate = poll;
 }

@@ -11,7 +11,7 @@ import type { PeerId } from "../../core/model/identity.js";
 import { certifiedKeyOf, issueCertificate } from "./certificate.js";
 import { type Identity, idOfKey, idOfKeyBytes } from "./keys.js";
 import { type Authority, authorityName } from "./secret.js";
-import type { Credentials, Distrust, Proof, Trust } from "./security.js";
+import type { AuthFailure, Credentials, Proof, Trust } from "./security.js";
 
 /** Trusts peers certified by one of these authorities. There must be at least one: the first certifies this peer. */
 export function trustSecrets(identity: Identity, authorities: readonly Authority[]): Trust {
@@ -20,11 +20,11 @@ export function trustSecrets(identity: Identity, authorities: readonly Authority
     marks: authorities.map(({ mark }) => mark),
     expiresAt: undefined,
     credentials: credentialsOf(identity, authorities[0]!),
-    judge: (socket) => judge(socket, authorities),
+    verify: (socket) => verify(socket, authorities),
   };
 }
 
-function judge(socket: TLSSocket, authorities: readonly Authority[]): Proof | Distrust {
+function verify(socket: TLSSocket, authorities: readonly Authority[]): Proof | AuthFailure {
   // Avoid `getPeerX509Certificate`: on Node.js 20 it leaks the rest of the chain, whose size an attacker controls.
   const { raw } = socket.getPeerCertificate() ?? {};
   if (raw === undefined) return { why: "no-certificate" };

@@ -2,7 +2,7 @@
  * Mutual TLS 1.3 between peers. A {@link Trust} decides whom to trust: peers with the same secret, or with a
  * certificate of an authority.
  *
- * TLS accepts every certificate. {@link Security.judge} then checks it, and untrusted connections are closed. So both
+ * TLS accepts every certificate. {@link Security.verify} then checks it, and untrusted connections are closed. So both
  * sides can name the cause. Host names are not checked.
  */
 
@@ -41,7 +41,7 @@ export interface Proof {
 }
 
 /** Why the other side is not trusted. */
-export interface Distrust {
+export interface AuthFailure {
   /** See `../refusals.ts`. */
   readonly why: "no-certificate" | "wrong-secret" | "bad-certificate";
   readonly error?: Error;
@@ -55,8 +55,8 @@ export interface Trust {
   /** When this program's certificate expires, in milliseconds since 1970; undefined with a secret. */
   readonly expiresAt: number | undefined;
   readonly credentials: Credentials;
-  /** See {@link Security.judge}. */
-  judge(socket: TLSSocket, isInbound: boolean, marks: readonly string[]): Proof | Distrust;
+  /** See {@link Security.verify}. */
+  verify(socket: TLSSocket, isInbound: boolean, marks: readonly string[]): Proof | AuthFailure;
 }
 
 /** This program's key and certificates, in PEM. */
@@ -87,14 +87,14 @@ export function distrustText(
 
 /** Receives the events of inbound handshakes. */
 export interface SecurityOwner {
-  /** A handshake is complete. This proves nothing yet: see {@link Security.judge}. */
+  /** A handshake is complete. This proves nothing yet: see {@link Security.verify}. */
   secured(socket: TLSSocket): void;
   /** A handshake has failed, or took too long. The socket is closed afterwards. */
   failed(socket: TLSSocket, error: Error): void;
 }
 
 /** Whether a certificate has expired, by the system's clock, as in TLS. That clock may be set back. */
-export function isOver(expiresAt: number | undefined): boolean {
+export function hasExpired(expiresAt: number | undefined): boolean {
   return expiresAt !== undefined && expiresAt <= Date.now();
 }
 
@@ -110,7 +110,7 @@ export class Security {
   #context: SecureContext;
   #server: Server | undefined;
   /** Called when existing links may no longer be accepted: see {@link accepts}. */
-  onDoubt: (() => void) | undefined;
+  onRevalidate: (() => void) | undefined;
   /** Called afterwards if the {@link marks} have changed, to tell other peers. */
   onMarks: (() => void) | undefined;
   /** Called if this program's own secret or certificate has a problem. */
@@ -149,13 +149,13 @@ export class Security {
     this.#context = dialContextOf(trust);
     this.#trust = trust;
     this.#server?.setSecureContext(optionsOf(trust));
-    this.onDoubt?.();
+    this.onRevalidate?.();
     if (this.marks.join() !== marks) this.onMarks?.();
   }
 
   /** Whether a link with this proof may stay. */
   accepts({ marks, expiresAt }: Proof): boolean {
-    return !isOver(expiresAt) && marks.every((mark) => this.marks.includes(mark));
+    return !hasExpired(expiresAt) && marks.every((mark) => this.marks.includes(mark));
   }
 
   /** Makes a server for handshakes. Give it each socket as its `connection` event, and limit its time. */
@@ -196,9 +196,9 @@ export class Security {
    * @param marks - the {@link marks} when the handshake began, by which TLS has checked the certificate. They may have
    *   changed since: the other side decides how long a handshake takes
    */
-  judge(socket: TLSSocket, isInbound: boolean, marks: readonly string[]): Proof | Distrust {
-    const judged = this.#trust.judge(socket, isInbound, marks);
-    if ("why" in judged || this.accepts(judged)) return judged;
+  verify(socket: TLSSocket, isInbound: boolean, marks: readonly string[]): Proof | AuthFailure {
+    const verdict = this.#trust.verify(socket, isInbound, marks);
+    if ("why" in verdict || this.accepts(verdict)) return verdict;
     return { why: "bad-certificate", error: new Error("secrets or certificates changed during the handshake") };
   }
 }

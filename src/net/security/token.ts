@@ -2,8 +2,8 @@
 import { HearsayError } from "../../api/errors.js";
 import { readTextFile, type TextFileError } from "../platform/text-file.js";
 import { checkCredential } from "./credential.js";
+import { pollPeriodically } from "./file-polling.js";
 import { shownFileName } from "./key-text.js";
-import { repeatLook } from "./file-polling.js";
 import { type Remedies, withoutOwnNote } from "./public-text.js";
 
 /** Shortest accepted token, in characters. Shorter ones can be guessed. */
@@ -57,7 +57,7 @@ export interface FollowedToken {
 export function followTokenFile(file: string, used: string, warn: (message: string) => void): FollowedToken {
   let token = used;
   let fault: string | undefined;
-  const close = repeatLook(async () => {
+  const close = pollPeriodically(async () => {
     const before = fault;
     fault = undefined;
     try {

@@ -201,10 +201,10 @@ test("a link is closed when the other side's certificate expires", async () => {
   const from = await certified(ours.issue("short", { to: end }));
   const to = await certified(ours.issue("to"));
   await linked(from, to);
-  to.security.onDoubt?.();
+  to.security.onRevalidate?.();
   expect(to.core.told).toEqual(["up 1 native"]);
   await until(() => {
-    to.security.onDoubt?.();
+    to.security.onRevalidate?.();
     return to.core.told.includes("down 1 closed");
   }, "the link is closed");
   expect(Date.now()).toBeGreaterThanOrEqual(end);

@@ -1,7 +1,7 @@
 /** Demands and credits around large jobs: no job may wait next to an idle worker. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Job } from "../../../src/api/calls/inbound-call.js";
-import { Requests } from "../../../src/api/outbound/unicast.js";
+import { Unicast } from "../../../src/api/outbound/unicast.js";
 import { stateOf } from "../../support/api-world.js";
 import { codeOf, peersOf } from "./scene.js";
 
@@ -19,8 +19,8 @@ test("a job that is dispatched during an upload follows it without a pause", asy
 
 test("a worker serves a dispatcher whose demand overtakes its upload, as in release 0.4", async () => {
   const { world, peers } = await peersOf(2, slowLinks);
-  const { question } = Requests.prototype;
-  const unordered = vi.spyOn(Requests.prototype, "question").mockImplementation(function (this: Requests, ...all) {
+  const { question } = Unicast.prototype;
+  const unordered = vi.spyOn(Unicast.prototype, "question").mockImplementation(function (this: Unicast, ...all) {
     if (all[2].topic !== "t") all[1] = "none";
     return question.apply(this, all);
   });
