@@ -7,7 +7,7 @@ const joined: PeerEvent = { type: "joined", alone: false };
 const gap: PeerEvent = { type: "gap", origin: id, epoch: 1, first: 3, last: 5, count: 3 };
 
 describe("events", () => {
-  test("reach the listeners of their kind, in order, a moment later", async () => {
+  test("events reach the listeners of their type asynchronously and in order", async () => {
     const { peer, tell } = scene();
     const heard: unknown[] = [];
     peer.on("gap", (event) => heard.push(event));
@@ -18,7 +18,7 @@ describe("events", () => {
     expect(heard).toEqual([joined, gap]);
   });
 
-  test("let listeners call the peer: the core is done by then", async () => {
+  test("an event listener may call the peer, because the core's input has finished", async () => {
     const { peer, tell, core } = scene();
     peer.on("joined", () => void peer.publish("news", "I am here"));
     tell(joined);
@@ -26,7 +26,7 @@ describe("events", () => {
     expect(core.requests).toHaveLength(1);
   });
 
-  test("that are held wait for listeners, the latest 10,000 of them; an end sets them free", async () => {
+  test("the latest 10,000 held events are delivered on release, or when the peer ends", async () => {
     const { peer, tell, services } = scene();
     services.events.hold();
     tell(joined, ...Array.from({ length: 9_999 }, () => alone), gap);
@@ -46,7 +46,7 @@ describe("events", () => {
     expect(heard.at(-1)).toEqual(joined);
   });
 
-  test("stop when the listener is taken off, by any of three ways", async () => {
+  test("each of the three ways to remove a listener stops its events", async () => {
     const { peer, tell } = scene();
     const heard: string[] = [];
     const control = new AbortController();
@@ -65,7 +65,7 @@ describe("events", () => {
     expect(heard).toEqual(["first", "second", "third"]);
   });
 
-  test("spare a listener that was taken off by an earlier one of the same event", async () => {
+  test("a listener that is removed during an event is not called for it", async () => {
     const { peer, tell } = scene();
     const heard: string[] = [];
     peer.on("alone", () => {
@@ -78,7 +78,7 @@ describe("events", () => {
     expect(heard).toEqual(["first"]);
   });
 
-  test("are not harmed by a listener that throws: it becomes an unhandled rejection", async () => {
+  test("a listener's error becomes an unhandled rejection, and other listeners still run", async () => {
     const { peer, tell } = scene();
     const heard: string[] = [];
     const rejections: unknown[] = [];
@@ -100,14 +100,14 @@ describe("events", () => {
     }
   });
 
-  test("can be awaited", async () => {
+  test("once() resolves with the next event", async () => {
     const { peer, tell } = scene();
     const next = peer.once("gap");
     tell(gap, { ...gap, first: 6 } as PeerEvent);
     expect(await next).toEqual(gap);
   });
 
-  test("that are awaited end with the signal, or with the peer", async () => {
+  test("once() rejects when its signal fires or the peer closes", async () => {
     const { peer, tell } = scene();
     const control = new AbortController();
     const first = peer.once("gap", { signal: control.signal });
@@ -125,7 +125,7 @@ describe("events", () => {
     expect(peer.on("gap", () => {})).toBeTypeOf("function");
   });
 
-  test("leave no listener at a signal that lives longer", async () => {
+  test("event listeners leave nothing attached to a long-lived signal", async () => {
     const { peer, tell } = scene();
     let listening = 0;
     const signal = {
@@ -147,7 +147,7 @@ describe("events", () => {
     expect(listening).toBe(0);
   });
 
-  test("name neighbors", () => {
+  test("a peer reports its neighbors", () => {
     const { peer, core } = scene();
     core.neighborStates = [{ id, address, dialect: "native", names: [], since: 1, rttMs: 2, isCongested: false }];
     expect(peer.neighbors()).toEqual(core.neighborStates);

@@ -4,16 +4,16 @@ import { json, PayloadCopies, readJson, readText, text } from "../../src/api/mes
 import { checkTopic } from "../../src/api/topics/topic.js";
 
 describe("a payload", () => {
-  test("of text is UTF-8, and is read as what was written", () => {
+  test("a string payload round-trips as UTF-8", () => {
     expect(text("é🙂")).toEqual(new Uint8Array([0xc3, 0xa9, 0xf0, 0x9f, 0x99, 0x82]));
     for (const one of ["", "plain", "é🙂", "\ufeffmark", "\0"]) expect(readText(text(one))).toBe(one);
   });
 
-  test("of JSON is read as what was written", () => {
+  test("a JSON payload round-trips", () => {
     for (const value of [null, 0, "é", [1, { a: [] }], { b: false }]) expect(readJson(json(value))).toEqual(value);
   });
 
-  test("can't be made of what JSON has no words for", () => {
+  test("json() rejects values that JSON can't represent", () => {
     const circle: { self?: unknown } = {};
     circle.self = circle;
     for (const value of [undefined, () => 1, Symbol("s"), 1n, circle]) {
@@ -22,7 +22,7 @@ describe("a payload", () => {
     expect(() => json(undefined)).toThrow("the value can't be written as JSON: it is undefined");
   });
 
-  test("that is not what it is read as is an error with a code", () => {
+  test("decoding a payload in the wrong format throws a coded error", () => {
     expect(() => readText(new Uint8Array([0xff]))).toThrow(expect.objectContaining({ code: "bad-payload" }));
     expect(() => readJson(new Uint8Array([0xff]))).toThrow(expect.objectContaining({ code: "bad-payload" }));
     expect(() => readJson(text("{"))).toThrow(expect.objectContaining({ code: "bad-payload" }));
@@ -30,7 +30,7 @@ describe("a payload", () => {
     expect(readText(text("fine"))).toBe("fine");
   });
 
-  test("is copied when it is published, also out of a Buffer of the pool", () => {
+  test("a payload is copied on publish, also from a pooled Buffer", () => {
     const bytes = new Uint8Array([1, 2, 3]);
     const buffer = Buffer.from("abc");
     const payloads = new PayloadCopies(10);
@@ -40,13 +40,13 @@ describe("a payload", () => {
     expect(copies).toEqual([new Uint8Array([1, 2, 3]), text("abc")]);
   });
 
-  test("may be bytes of another realm, as in the sandbox of a test runner", () => {
+  test("a payload may be bytes of another realm, as in the sandbox of a test runner", () => {
     const payloads = new PayloadCopies(10);
     expect(payloads.copy(runInNewContext("new Uint8Array([1, 2])"))).toEqual(new Uint8Array([1, 2]));
     expect(() => payloads.copy(runInNewContext("[1, 2]"))).toThrow("a payload can't be an array");
   });
 
-  test("keeps its bytes, whatever is published after it", () => {
+  test("a payload keeps its bytes, whatever is published after it", () => {
     const payloads = new PayloadCopies(100_000);
     const sizes = [1, 0, 300, 2_048, 2_049, 9_000];
     const given: (Uint8Array | string)[] = [];
@@ -61,7 +61,7 @@ describe("a payload", () => {
     }
   });
 
-  test("is measured in bytes, not in characters", () => {
+  test("a payload is measured in bytes, not in characters", () => {
     const payloads = new PayloadCopies(10);
     expect(payloads.copy("é".repeat(5))).toHaveLength(10);
     const tooLarge = expect.objectContaining({ code: "too-large" });
@@ -70,7 +70,7 @@ describe("a payload", () => {
     expect(() => payloads.copy(new Uint8Array(11))).toThrow(tooLarge);
   });
 
-  test("is bytes or text, and nothing that merely looks like it", () => {
+  test("a payload must be bytes or a string", () => {
     for (const wrong of [undefined, null, 1, {}, [1, 2], new ArrayBuffer(2), new Uint16Array(2)]) {
       expect(() => new PayloadCopies(10).copy(wrong as never)).toThrow(
         expect.objectContaining({ code: "bad-payload" }),
@@ -80,7 +80,7 @@ describe("a payload", () => {
 });
 
 describe("a topic", () => {
-  test("has 1 to 255 bytes of UTF-8", () => {
+  test("a topic has 1 to 255 bytes of UTF-8", () => {
     for (const topic of ["a", "prices/eu", "é".repeat(127), "e".repeat(255), "🙂", "tab\t"]) checkTopic(topic);
     for (const topic of ["", "é".repeat(128), "e".repeat(256), "half \ud83d", undefined, null, 1]) {
       expect(() => checkTopic(topic as string)).toThrow(expect.objectContaining({ code: "bad-topic" }));

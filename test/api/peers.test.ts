@@ -30,7 +30,7 @@ async function complete(network: TestNetwork, count = network.peers.length): Pro
 }
 
 describe("the directory", () => {
-  test("comes to name everybody, with tags, and which of them is the asking peer", async () => {
+  test("the directory lists all peers with their tags, and marks the local one", async () => {
     await using network = await createTestNetwork({ peers: 6 });
     const worker = network.addPeer({ tags: { role: "worker", zone: "eu" } });
     await complete(network);
@@ -45,7 +45,7 @@ describe("the directory", () => {
     expect(state!.since).toBe(state!.epoch);
   });
 
-  test("is told of in order: a join, other tags, and a leave that was never a death", async () => {
+  test("join, update and leave events arrive in order, without a dead event", async () => {
     await using network = await createTestNetwork({ peers: 5 });
     const [watcher] = network.peers as [Peer];
     const guest = network.addPeer({ tags: { load: "1" } });
@@ -62,7 +62,7 @@ describe("the directory", () => {
     expect(guest.peers()).toEqual([]);
   });
 
-  test("calls a killed peer suspect and then dead, at everybody, within two seconds", async () => {
+  test("all peers mark a killed peer suspect and then dead within two seconds", async () => {
     await using network = await createTestNetwork({ peers: 8 });
     await complete(network);
     const [victim, ...others] = network.peers as [Peer, ...Peer[]];
@@ -76,7 +76,7 @@ describe("the directory", () => {
     expect(others[0]!.peers({ where: { status: ["dead", "left"] } })).toHaveLength(1);
   });
 
-  test("calls a frozen peer dead within six seconds, and alive again when it goes on", async () => {
+  test("a frozen peer is declared dead within six seconds, and alive when it resumes", async () => {
     await using network = await createTestNetwork({ peers: 8 });
     await complete(network);
     const [victim, ...others] = network.peers as [Peer, ...Peer[]];
@@ -90,7 +90,7 @@ describe("the directory", () => {
     expect(victim.peers({ where: { status: "alive" } })).toHaveLength(8);
   });
 
-  test("forgets the dead after ten minutes or so, for good", async () => {
+  test("the directory forgets dead peers after about ten minutes", async () => {
     await using network = await createTestNetwork({ peers: 4 });
     await complete(network);
     const [victim, ...others] = network.peers as [Peer, ...Peer[]];
@@ -138,7 +138,7 @@ describe("peers({ where })", () => {
       ({ epoch, status }: PeerState) => epoch === 1 && status === "alive",
       [alive, classic],
     ],
-  ])("chooses by what they have in common: %s", (_name, where, expected) => {
+  ])("where filters peers: %s", (_name, where, expected) => {
     const { peer, core } = scene();
     core.peerStates = [alive, dead, classic];
     expect(peer.peers({ where })).toEqual(expected);
@@ -152,7 +152,7 @@ describe("peers({ where })", () => {
     [{ status: ["alive", "gone"] }, `status must be one of alive, suspect, dead, left; not "gone"`],
     [{ dialect: "klingon" }, `dialect must be one of native, classic; not "klingon"`],
     [{ tags: "worker" }, "tags must be an object of strings"],
-  ])("names a mistake: %j", (where, message) => {
+  ])("an invalid where filter is rejected: %j", (where, message) => {
     const { peer } = scene();
     expect(() => peer.peers({ where: where as never })).toThrow(
       expect.objectContaining({ code: "bad-option", message }),
@@ -160,7 +160,7 @@ describe("peers({ where })", () => {
   });
 });
 
-test("a trait beside where is a mistake, and not ignored", () => {
+test("a filter outside of where is rejected", () => {
   const { peer } = scene();
   const message = "there is no option status: pass filters as { where: { … } }";
   expect(() => peer.peers({ status: "alive" } as never)).toThrow(
@@ -183,14 +183,14 @@ describe("setTags", () => {
     ["a value of 256 bytes", { a: `${long}x` }, "a tag's name or value has 256 bytes; the limit is 255"],
     ["a name of 256 bytes", { [`${"é".repeat(128)}`]: "" }, "a tag's name or value has 256 bytes; the limit is 255"],
     ["1,025 bytes in all", { a: long, b: long, c: long, d: long, e: "" }, "1025 bytes of tags; the limit is 1024"],
-  ])("refuses %s, and keeps what was said before", (_name, tags, message) => {
+  ])("setTags rejects %s, and keeps the previous tags", (_name, tags, message) => {
     const { peer, core } = scene();
     peer.setTags({ role: "worker" });
     expect(() => peer.setTags(tags as Tags)).toThrow(expect.objectContaining({ code: "bad-option", message }));
     expect(core.tags).toEqual({ role: "worker" });
   });
 
-  test("takes just as much as is allowed, and a copy of it", () => {
+  test("setTags accepts tags up to the limit, and copies them", () => {
     const { peer, core } = scene();
     const most = { a: long, b: long, c: long, d: long };
     const tags: Record<string, string> = { ...most };
@@ -202,13 +202,13 @@ describe("setTags", () => {
     ).not.toThrow();
   });
 
-  test("is of no use after the end", async () => {
+  test("setTags throws after close", async () => {
     const { peer } = scene();
     await peer.close();
     expect(() => peer.setTags({})).toThrow(expect.objectContaining({ code: "closed" }));
   });
 
-  test("replaces all: a tag that is left out is gone everywhere", async () => {
+  test("setTags replaces all tags, so an omitted one disappears everywhere", async () => {
     await using network = await createTestNetwork({ peers: 3 });
     const [one, ...others] = network.peers as [Peer, ...Peer[]];
     await complete(network);
@@ -221,7 +221,7 @@ describe("setTags", () => {
 });
 
 describe("ready", () => {
-  test("waits until so many are alive, and names them", async () => {
+  test("ready() waits until enough peers are alive, and returns them", async () => {
     await using network = await createTestNetwork({ peers: 1 });
     const [first] = network.peers as [Peer];
     expect(await network.until(first.ready({ atLeast: 1 }))).toMatchObject([{ id: first.id, isSelf: true }]);
@@ -237,7 +237,7 @@ describe("ready", () => {
     expect(idsOf(await network.until(three))).toEqual(network.peers.map((one) => one.id as string).sort());
   });
 
-  test("does not count the dead", async () => {
+  test("ready() does not count the dead", async () => {
     await using network = await createTestNetwork({ peers: 3 });
     await complete(network);
     const [one, victim] = network.peers as [Peer, Peer];
@@ -247,7 +247,7 @@ describe("ready", () => {
     await expect(three).rejects.toMatchObject({ code: "aborted", cause: "enough" });
   });
 
-  test("ends with the signal, however late, and leaves no listener behind", async () => {
+  test("ready() ends with the signal, however late, and leaves no listener behind", async () => {
     const { peer, tell } = scene();
     const control = new AbortController();
     const ready = peer.ready({ signal: control.signal });
@@ -257,7 +257,7 @@ describe("ready", () => {
     await expect(ready).rejects.toMatchObject({ name: "AbortError", code: "aborted", cause: new Error("no more") });
   });
 
-  test("ends when the peer is closed, and is refused after it", async () => {
+  test("ready() ends when the peer is closed, and is refused after it", async () => {
     const { peer } = scene();
     const ready = peer.ready({ atLeast: 2 });
     const rejection = expect(ready).rejects.toMatchObject({ code: "closed" });
@@ -266,7 +266,7 @@ describe("ready", () => {
     await expect(peer.ready()).rejects.toMatchObject({ code: "closed" });
   });
 
-  test("ends when the process is killed under it", async () => {
+  test("ready() rejects when the peer is killed", async () => {
     await using network = await createTestNetwork({ peers: 2 });
     const [one] = network.peers as [Peer];
     const many = one.ready({ atLeast: 100 });

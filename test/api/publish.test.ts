@@ -14,7 +14,7 @@ function published(token: number, seq = token): PeerEvent {
 }
 
 describe("publishing", () => {
-  test("resolves when the core says that a neighbor has the message", async () => {
+  test("publish resolves when the core says that a neighbor has the message", async () => {
     const { peer, core, tell } = scene();
     const publishing = peer.publish("news", "hello");
     expect(core.requests).toEqual([
@@ -33,14 +33,14 @@ describe("publishing", () => {
     expect(result.id).toBe("1704067200.042:10.0.0.1:5000:#7");
   });
 
-  test("takes an answer that comes before the core returns", async () => {
+  test("publish handles a synchronous acknowledgement from the core", async () => {
     const { peer, core, services } = scene();
     core.answer = ({ token }) => services.sink.notify(published(token));
     expect(await peer.publish("news", "hello", { allowAlone: true })).toMatchObject({ neighbors: 3 });
     expect(core.requests[0]).toMatchObject({ allowAlone: true });
   });
 
-  test("keeps the promises of several calls apart, and the order of the calls", async () => {
+  test("publish keeps the promises of several calls apart, and the order of the calls", async () => {
     const { peer, core, tell } = scene();
     const all = [peer.publish("a", "1"), peer.publish("a", "2"), peer.publish("a", "3")];
     expect(core.requests.map(({ contents }) => new TextDecoder().decode(contents[0]!.payload))).toEqual([
@@ -60,14 +60,14 @@ describe("publishing", () => {
     ["busy", "busy"],
     ["too-large", "too-large"],
     ["left", "closed"],
-  ])("that fails with %s rejects with code %s", async (failure, code) => {
+  ])("a publish that fails with %s rejects with code %s", async (failure, code) => {
     const { peer, tell } = scene();
     const publishing = peer.publish("news", "hello");
     tell({ type: "publish-failed", token: 1, code: failure, message: "because" });
     await expect(publishing).rejects.toMatchObject({ name: "HearsayError", code });
   });
 
-  test("rejects what can't be published without asking the core, never throwing at once", async () => {
+  test("publish rejects what can't be published without asking the core, never throwing at once", async () => {
     const { peer, core } = scene();
     await expect(peer.publish("", "x")).rejects.toMatchObject({ code: "bad-topic" });
     await expect(peer.publish("a", "x".repeat(1_001))).rejects.toMatchObject({ code: "too-large" });
@@ -75,7 +75,7 @@ describe("publishing", () => {
     expect(core.requests).toEqual([]);
   });
 
-  test("copies the bytes, so that the caller may change them at once", () => {
+  test("publish copies the bytes, so that the caller may change them at once", () => {
     const { peer, core } = scene();
     const bytes = new Uint8Array([1, 2, 3]);
     void peer.publish("a", bytes);
@@ -83,7 +83,7 @@ describe("publishing", () => {
     expect(core.requests[0]!.contents[0]!.payload).toEqual(new Uint8Array([1, 2, 3]));
   });
 
-  test("stops waiting when its signal fires; a late answer is nobody's", async () => {
+  test("an aborted publish stops waiting, and ignores a late acknowledgement", async () => {
     const { peer, tell } = scene();
     const control = new AbortController();
     const publishing = peer.publish("a", "x", { signal: control.signal });
@@ -92,13 +92,13 @@ describe("publishing", () => {
     tell(published(1));
   });
 
-  test("with a signal that has fired asks nothing", async () => {
+  test("publish with an aborted signal never reaches the core", async () => {
     const { peer, core } = scene();
     await expect(peer.publish("a", "x", { signal: AbortSignal.abort() })).rejects.toMatchObject({ code: "aborted" });
     expect(core.requests).toEqual([]);
   });
 
-  test("is unharmed by a signal that fires afterwards", async () => {
+  test("a completed publish ignores a later abort", async () => {
     const { peer, tell } = scene();
     const control = new AbortController();
     const publishing = peer.publish("a", "x", { signal: control.signal });
@@ -108,7 +108,7 @@ describe("publishing", () => {
     await settled();
   });
 
-  test("passes on what the driver throws", async () => {
+  test("publish passes on what the driver throws", async () => {
     const { peer, core } = scene();
     core.answer = () => {
       throw new TypeError("broken");
@@ -116,7 +116,7 @@ describe("publishing", () => {
     await expect(peer.publish("a", "x")).rejects.toThrow("broken");
   });
 
-  test("ends with the peer: open promises and later ones are rejected as closed", async () => {
+  test("close rejects pending and later publishes as closed", async () => {
     const { peer, life, core } = scene();
     const publishing = peer.publish("a", "x");
     const closing = peer.close();

@@ -435,7 +435,7 @@ test.each(Object.entries(readers))("%s that is quick lets the event loop turn in
   expect(loop.longestMs).toBeLessThan(55);
 });
 
-test("caughtUp resolves only after a listener has got the past, also if that takes many slices", async () => {
+test("caughtUp resolves only after a listener's replay, even if that takes many slices", async () => {
   const { peer, hear, loop, compute } = slicedScene();
   const end = peer.listen("news", () => compute(), { history: "retained" });
   for (const envelope of envelopes(1, 20)) hear(envelope);

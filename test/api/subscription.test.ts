@@ -27,7 +27,7 @@ async function readAll(subscription: Subscription): Promise<number[]> {
 const over = { done: true, value: undefined };
 
 describe("a subscription", () => {
-  test("begins when it is made, not when it is first read", async () => {
+  test("a subscription begins when it is made, not when it is first read", async () => {
     const { peer, hear } = scene();
     const subscription = peer.subscribe("news");
     hear(...envelopes(1, 3));
@@ -35,7 +35,7 @@ describe("a subscription", () => {
     expect(await read(subscription, 3)).toEqual([1, 2, 3]);
   });
 
-  test("has room, by default, for all that a hole sets free when it closes", async () => {
+  test("the default buffer holds all messages that a repaired gap releases", async () => {
     const { peer, hear } = scene();
     const subscription = peer.subscribe("news");
     const { reorderMax } = peerDefaults.history;
@@ -43,7 +43,7 @@ describe("a subscription", () => {
     expect([subscription.buffered, subscription.dropped]).toEqual([reorderMax + 5_000, 0]);
   });
 
-  test("gets each message once, with what the peer remembered first", async () => {
+  test("a subscription gets each message once, starting with the retained ones", async () => {
     const { peer, hear } = scene();
     hear(...envelopes(1, 3));
     const subscription = peer.subscribe("news");
@@ -53,7 +53,7 @@ describe("a subscription", () => {
     expect(subscription.buffered).toBe(0);
   });
 
-  test("gets only what comes from now on, when it wants no history", async () => {
+  test("a subscription gets only what comes from now on, when it wants no history", async () => {
     const { peer, hear } = scene();
     hear(...envelopes(1, 3));
     const subscription = peer.subscribe("news", { history: "none" });
@@ -62,7 +62,7 @@ describe("a subscription", () => {
     expect(await readAll(subscription)).toEqual([4]);
   });
 
-  test("gets its topic, or every topic", async () => {
+  test("a subscription gets its topic, or every topic", async () => {
     const { peer, hear } = scene();
     hear(envelopeOf(1, { topic: "sports" }), envelopeOf(2));
     const [news, all] = [peer.subscribe("news"), peer.subscribe()];
@@ -73,7 +73,7 @@ describe("a subscription", () => {
     expect(await readAll(all)).toEqual([1, 2, 3, 4]);
   });
 
-  test("waits for a message's turn, unless any order will do", async () => {
+  test("a subscription delivers in publisher order, unless its order is any", async () => {
     const { peer, core, services } = scene();
     const [first, second, third] = envelopes(1, 3) as [Envelope, Envelope, Envelope];
     core.past = [second];
@@ -87,7 +87,7 @@ describe("a subscription", () => {
     expect(await readAll(any)).toEqual([2, 3, 1]);
   });
 
-  test("gives several who wait at the same time a message each, in their order", async () => {
+  test("concurrent calls of next() get one message each, in call order", async () => {
     const { peer, hear } = scene();
     const subscription = peer.subscribe("news");
     const waiting = [subscription.next(), subscription.next(), subscription.next()];
@@ -97,7 +97,7 @@ describe("a subscription", () => {
     expect(results.map(({ value }) => value?.seq)).toEqual([1, 2, undefined]);
   });
 
-  test("is of a topic, of all that begin alike, or of all, in the past and later", async () => {
+  test("exact, prefix and catch-all subscriptions match both replayed and new messages", async () => {
     const { peer, hear } = scene();
     const topics = ["config/web", "config", "configs", "config/*", "news"];
     const on = (first: number) => topics.map((topic, index) => envelopeOf(first + index, { topic }));
@@ -116,7 +116,7 @@ describe("a subscription", () => {
     expect(heard).toEqual([[1, 4, 6, 9], [1, 2, 3, 4, 6, 7, 8, 9], all, all, [1, 6], [2, 7]]);
   });
 
-  test("ends when its loop is left, and lets go of the peer", async () => {
+  test("a subscription ends when its loop is left, and lets go of the peer", async () => {
     const { peer, hear } = scene();
     const subscription = peer.subscribe("news");
     hear(...envelopes(1, 3));
@@ -126,7 +126,7 @@ describe("a subscription", () => {
     expect(await subscription.next()).toEqual(over);
   });
 
-  test("ends with its block, with return and with throw; who still waits is told", async () => {
+  test("dispose, return and throw end a subscription, and settle pending reads", async () => {
     const { peer, hear } = scene();
     const [first, second] = [peer.subscribe("news"), peer.subscribe("news")];
     const waiting = first.next();
@@ -143,7 +143,7 @@ describe("a subscription", () => {
     expect(await third.next()).toEqual(over);
   });
 
-  test("ends with an AbortError when its signal fires: the one who waits, or the next one, is told once", async () => {
+  test("aborting a subscription rejects exactly one read with an AbortError", async () => {
     const { peer, hear } = scene();
     const control = new AbortController();
     const { signal } = control;
@@ -159,7 +159,7 @@ describe("a subscription", () => {
     await expect(late.next()).rejects.toMatchObject({ code: "aborted" });
   });
 
-  test("ends in good order with the peer, after what it has buffered", async () => {
+  test("after close, a subscription delivers its buffered messages and then ends", async () => {
     const { peer, hear } = scene();
     const [idle, busy] = [peer.subscribe("a"), peer.subscribe("news")];
     const waiting = idle.next();
@@ -170,7 +170,7 @@ describe("a subscription", () => {
     expect(() => peer.subscribe("news")).toThrow(expect.objectContaining({ code: "closed" }));
   });
 
-  test("is refused with wrong options", () => {
+  test("subscribe rejects invalid options", () => {
     const { peer } = scene();
     const wrong = [{ order: "some" }, { history: "all" }, { overflow: "x" }, { bufferMax: 0 }, { bufferMaxBytes: 1.5 }];
     for (const options of wrong) {
@@ -183,7 +183,7 @@ describe("a subscription", () => {
 });
 
 describe("a message", () => {
-  test("tells whose it is, by a name for people and numbers for programs", async () => {
+  test("a message identifies its publisher, by a readable id and by its fields", async () => {
     const { peer, hear } = scene();
     const subscription = peer.subscribe("news");
     hear(envelopeOf(42));
@@ -194,7 +194,7 @@ describe("a message", () => {
     expect(message.text()).toBe("message 42");
   });
 
-  test("is the subscriber's own: changing its bytes changes nobody else's", async () => {
+  test("changing a message's payload does not affect other subscribers", async () => {
     const { peer, hear } = scene();
     const [one, other] = [peer.subscribe("news"), peer.subscribe("news")];
     const envelope = envelopeOf(1, { payload: new TextEncoder().encode("[1]") });
@@ -206,7 +206,7 @@ describe("a message", () => {
     expect(new TextDecoder().decode(envelope.payload)).toBe("[1]");
   });
 
-  test("that is not what it is read as is an error with a code, and stays readable", async () => {
+  test("decoding a message in the wrong format throws a coded error, and leaves it readable", async () => {
     const { peer, hear } = scene();
     const subscription = peer.subscribe("news");
     hear(envelopeOf(1, { payload: new Uint8Array([0xff]) }));
@@ -218,7 +218,7 @@ describe("a message", () => {
 });
 
 describe("a slow subscriber", () => {
-  test("gets what was buffered, and then an error that counts what was lost", async () => {
+  test("a slow subscriber gets what was buffered, and then an error that counts what was lost", async () => {
     const { peer, hear } = scene();
     const told: unknown[] = [];
     peer.on("overflow", (event) => told.push(event));
@@ -241,7 +241,7 @@ describe("a slow subscriber", () => {
     ]);
   });
 
-  test("is told of its losses after the peer has been closed, too", async () => {
+  test("a slow subscriber is told of its losses after the peer has been closed, too", async () => {
     const { peer, hear } = scene();
     const subscription = peer.subscribe("news", { bufferMax: 1 });
     hear(...envelopes(1, 2));
@@ -254,7 +254,7 @@ describe("a slow subscriber", () => {
   test.each<[Overflow, number[]]>([
     ["drop-oldest", [3, 4, 5]],
     ["drop-newest", [1, 2, 5]],
-  ])("that chose %s goes on without what was dropped", async (overflow, expected) => {
+  ])("a slow subscriber that chose %s goes on without what was dropped", async (overflow, expected) => {
     const { peer, hear } = scene();
     const told = peer.once("overflow");
     const subscription = peer.subscribe(undefined, { bufferMax: 2, overflow });
@@ -267,7 +267,7 @@ describe("a slow subscriber", () => {
     expect(subscription.dropped).toBe(2);
   });
 
-  test("may let bytes wait up to a bound, or one message of any size", async () => {
+  test("a subscription buffers up to bufferMaxBytes, or one message of any size", async () => {
     const { peer, hear } = scene();
     const subscription = peer.subscribe("news", { bufferMaxBytes: 100, overflow: "drop-oldest" });
     const sized = (seq: number, bytes: number) => envelopeOf(seq, { payload: new Uint8Array(bytes) });
@@ -282,7 +282,7 @@ describe("a slow subscriber", () => {
     expect(await readAll(subscription)).toEqual([5]);
   });
 
-  test("is not charged for the history it begins with", async () => {
+  test("replayed messages do not count toward the buffer limits", async () => {
     const { peer, hear } = scene();
     hear(...envelopes(1, 50));
     const subscription = peer.subscribe("news", { bufferMax: 3 });
@@ -291,7 +291,7 @@ describe("a slow subscriber", () => {
     expect(await readAll(subscription)).toHaveLength(53);
   });
 
-  test("sees what a dumb twin sees, whatever comes and however it reads", async () => {
+  test("a subscription matches a reference model for any sequence of messages and reads", async () => {
     const steps = fc.array(fc.oneof(fc.integer({ min: 1, max: 9 }), fc.constant("read" as const)), { maxLength: 60 });
     const overflows = fc.constantFrom<Overflow>("error", "drop-oldest", "drop-newest");
     await fc.assert(
@@ -332,7 +332,7 @@ describe("a slow subscriber", () => {
   });
 });
 
-test("what would be passed over in silence is an error that says what to write", () => {
+test("API misuse that would be silently ignored throws an error with advice", () => {
   const { peer } = scene();
   const wrong = (call: () => unknown) => {
     try {

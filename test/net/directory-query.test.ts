@@ -88,7 +88,7 @@ async function listener(onConnection: (socket: Socket) => void): Promise<Address
 }
 
 describe("asking for the directory", () => {
-  test("a peer tells of all it knows, itself included, and has no new neighbor for it", async () => {
+  test("a queried peer returns its whole directory, and does not gain a neighbor", async () => {
     const listen = { host: "127.0.0.1" };
     const elder = closedAtEnd(await createPeer({ listen, tags: { role: "elder" } }));
     const other = closedAtEnd(await createPeer({ listen, peers: [elder.address], tags: { role: "other" } }));
@@ -106,7 +106,7 @@ describe("asking for the directory", () => {
     expect(elder.peers()).toHaveLength(2);
   });
 
-  test("a seed tells who is registered, and says that it is one", async () => {
+  test("a queried seed returns its registrations, and identifies itself as a seed", async () => {
     const seed = closedAtEnd(await Seed.start({ port: 0, host: "127.0.0.1" }));
     const seeds = [`127.0.0.1:${seed.port}`];
     const peer = closedAtEnd(await createPeer({ listen: { host: "127.0.0.1" }, seeds, tags: { role: "worker" } }));
@@ -117,7 +117,7 @@ describe("asking for the directory", () => {
     ]);
   });
 
-  test("many pages are read to the end, each question with the last key before; a connection that ends is made anew", async () => {
+  test("a directory query pages by key, and reconnects if the connection ends", async () => {
     const all = Array.from({ length: 1_000 }, (_, i) => entryOf(i + 1, { tags: { n: String(i) } }));
     const one = await liar((count, after, socket) => {
       const from = after === "" ? 0 : all.findIndex(({ id }) => id === after) + 1;
@@ -129,7 +129,7 @@ describe("asking for the directory", () => {
     expect(one.questions).toHaveLength(11);
   });
 
-  test("one that has answered enough for a moment is asked on a little later", async () => {
+  test("a rate-limited directory query continues after a pause", async () => {
     const all = [1, 2, 3].map((index) => entryOf(index));
     const one = await liar((count, after, socket) => {
       if (count === 1 || count === 2) socket.end();
@@ -139,7 +139,7 @@ describe("asking for the directory", () => {
     expect(one.questions).toEqual(["", idOf(2), idOf(2), idOf(2)]);
   });
 
-  test("those of the classic dialect come last, by address, and are asked on from", async () => {
+  test("a directory query lists classic peers last, and pages through them by address", async () => {
     const classic = ["10.0.0.1:9", "10.0.0.2:1"].map((address) =>
       entryOf(0, { id: undefined, dialect: "classic", address: address as Address }),
     );
@@ -165,13 +165,13 @@ describe("whoever answers badly", () => {
       "a key that nobody can ask on from",
       () => [page(false, entryOf(0, { id: undefined, dialect: "classic", address: `${longName}:65535` as Address }))],
     ],
-  ])("is found out at once: %s", async (_name, answer) => {
+  ])("an invalid directory page fails the query at once: %s", async (_name, answer) => {
     const one = await liar(answer);
     await expect(ask(one.address)).rejects.toMatchObject(nonsense);
     expect(one.questions.length).toBeLessThan(3);
   });
 
-  test("pages without end cost no more than the time that was given", async () => {
+  test("endless directory pages end at the query's timeout", async () => {
     const one = await liar((count) => [page(false, entryOf(count + 1))]);
     await expect(ask(one.address, { timeoutMs: 300 })).rejects.toMatchObject({
       code: "timeout",
@@ -179,7 +179,7 @@ describe("whoever answers badly", () => {
     });
   });
 
-  test("one that hangs up after each entry is asked no longer than that, either", async () => {
+  test("a server that hangs up after each entry can't extend the query's timeout", async () => {
     const one = await liar((count, _after, socket) => {
       setImmediate(() => socket.end());
       return [page(false, entryOf(count + 1))];
@@ -192,7 +192,7 @@ describe("whoever answers badly", () => {
     expect((await ask(one.address)).entries).toEqual([entryOf(1)]);
   });
 
-  test("one that says nothing is waited for so long, and one that hangs up without a word no longer", async () => {
+  test("a directory query times out on a silent server, and fails if the server hangs up", async () => {
     const silent = await listener(() => {});
     await expect(ask(silent, { timeoutMs: 200 })).rejects.toMatchObject({
       code: "timeout",
@@ -210,7 +210,7 @@ describe("whoever answers badly", () => {
     });
   });
 
-  test("garbage, and messages that have no place here, are no answer", async () => {
+  test("a directory query rejects garbage and unexpected messages", async () => {
     const web = await listener((socket) => socket.end("HTTP/1.1 400 Bad Request\r\n\r\n"));
     await expect(ask(web)).rejects.toMatchObject({ code: "alone", message: `${web} does not speak this protocol` });
     const one = await liar(() => [{ type: "disconnect" }]);
@@ -226,7 +226,7 @@ describe("whoever answers badly", () => {
     await expect(ask(torn.address)).rejects.toMatchObject({ code: "alone" });
   });
 
-  test("another network is named, and nothing asked of it", async () => {
+  test("a directory query names a wrong network, and sends it no request", async () => {
     const one = await liar(() => [page(true)], { network: "staging" });
     await expect(ask(one.address)).rejects.toMatchObject({
       code: "wrong-network",
@@ -235,14 +235,14 @@ describe("whoever answers badly", () => {
     expect(one.questions).toEqual([]);
   });
 
-  test("nobody there is told as such, at once", async () => {
+  test("a directory query fails at once if nothing is listening", async () => {
     await expect(ask("127.0.0.1:1")).rejects.toMatchObject({
       code: "alone",
       message: "127.0.0.1:1 refuses connections",
     });
   });
 
-  test("the signal ends the waiting, before and while", async () => {
+  test("a signal aborts a directory query, before or after it has started", async () => {
     const silent = await listener(() => {});
     const control = new AbortController();
     const asked = ask(silent, { signal: control.signal });

@@ -32,7 +32,7 @@ describe("a seed, byte for byte", () => {
     expect(stage.seed.peers()).toEqual(["127.0.0.1:6001", "127.0.0.1:6002", "127.0.0.1:6003"]);
   });
 
-  test("who registers as 0.0.0.0, or as somebody else, is listed where the connection came from", async () => {
+  test("a seed lists a peer by its source IP, whatever IP it has registered", async () => {
     expect(await askOnce(stage.port, "0.0.0.0:6001")).toBe("127.0.0.1:6001");
     expect(await askOnce(stage.port, "10.9.8.7:6002")).toBe("127.0.0.1:6001,127.0.0.1:6002");
   });
@@ -87,7 +87,7 @@ describe("a seed, byte for byte", () => {
     expect(slow.warnings).toEqual([]);
   });
 
-  test("glued registrations are several registrations", async () => {
+  test("concatenated registrations are handled separately", async () => {
     await askOnce(stage.port, "127.0.0.1:6001127.0.0.1:6002127.0.0.1:6003");
     expect(stage.seed.peers()).toEqual(["127.0.0.1:6001", "127.0.0.1:6002", "127.0.0.1:6003"]);
     await askOnce(stage.port, `127.0.0.1:6004Dead Node:127.0.0.1:6099:${ts}:127.0.0.1`);
@@ -210,7 +210,7 @@ describe("a peer, byte for byte", () => {
       expect([wire.text, wire.ended]).toEqual(["", false]);
     });
 
-    test("in pieces, wherever they are cut", async () => {
+    test("classic gossip is parsed wherever the stream is split", async () => {
       const cuts = fc.sample(fc.array(fc.nat(1_000), { minLength: 1, maxLength: 4 }), { numRuns: 12, seed: 2 });
       const sent = cuts.map((_, index) => `${head}GOSSIP ${index} Grüße 🎉`);
       await Promise.all(
@@ -226,7 +226,7 @@ describe("a peer, byte for byte", () => {
       expect(stage.warnings).toEqual([]);
     });
 
-    test("glued, each is relayed alone, and requests between them are answered", async () => {
+    test("concatenated gossip messages are relayed separately, and requests between them are answered", async () => {
       const one = "1731234567.8901:127.0.0.1:6001:GOSSIP1";
       const two = "1731234568.8901:127.0.0.1:6001:GOSSIP2";
       const request = "Liveness Request:1731234567:127.0.0.1";

@@ -120,7 +120,7 @@ test("a small change of a map passes a broadcast, and large pages keep their pla
   expect(types()).toEqual(["entries", "repair", "copy", "probe", "copy", "probe"]);
 });
 
-test("repairs count toward a slice of bulk reads, and straight batches do not", () => {
+test("repairs count toward a slice of bulk reads, and direct fan-out batches do not", () => {
   const { sender, reader, carryAll, types } = linked();
   const batch = new NewBatch(head, [{ topic: "t", payload: payload.subarray(0, 60_000) }]);
   const straight = { number: 1, heard: 0, ageMs: 0, audience: 0, isRetained: true, wantsReceipt: true };

@@ -167,7 +167,7 @@ describe("what a neighbor costs a peer", () => {
     expect(victim.unlinks).toEqual([]);
   });
 
-  test("sums that nobody has, again and again: answers stay within their limit", async () => {
+  test("repeated bogus digests get rate-limited replies", async () => {
     const enemy = await Enemy.befriend(victim.peer.address);
     const sums = new Array<number>(16).fill(1);
     const parts = Array.from({ length: 16 }, (_, digit) => ({ prefix: digit.toString(16), sums }));
@@ -224,7 +224,7 @@ describe("what a neighbor costs a peer", () => {
 describe("forged messages", () => {
   const forged = [{ topic: "forged", payload: new Uint8Array(3) }];
 
-  test("in the victim's own name are not believed, and part it from nobody", async () => {
+  test("a peer ignores messages forged in its own name, and keeps its links", async () => {
     const enemy = await Enemy.befriend(victim.peer.address);
     await victim.serves();
     const { self, epoch } = enemy.victim;
@@ -238,7 +238,7 @@ describe("forged messages", () => {
     expect(victim.unlinks.filter((unlink) => unlink.includes(victim.friend.address))).toEqual([]);
   });
 
-  test("in the victim's name, told to its friend: the two go on, with the number that comes after", async () => {
+  test("after a neighbor gets messages forged in a peer's name, that peer continues with the next number", async () => {
     await victim.serves();
     const enemy = await Enemy.befriend(victim.friend.address);
     const victimId = victim.peer.id as PeerId;

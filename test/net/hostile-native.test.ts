@@ -37,7 +37,7 @@ describe("a peer that speaks the native protocol", () => {
     return { victim: { id: self.id, epoch }, friend: victim.friend.id };
   }
 
-  test("goes on whatever a stranger says after its preamble", async () => {
+  test("a peer survives arbitrary bytes after the preamble", async () => {
     const said = fc.oneof(fc.uint8Array({ maxLength: 300 }), lyingFrame);
     await fc.assert(
       fc.asyncProperty(fc.array(said, { minLength: 1, maxLength: 4 }), cuts, async (pieces, places) => {
@@ -52,7 +52,7 @@ describe("a peer that speaks the native protocol", () => {
     expect(victim.unlinks).toEqual([]);
   });
 
-  test("tells once of bytes that are no message, and hangs up", async () => {
+  test("a peer reports invalid bytes once, and closes the connection", async () => {
     const enemy = await Enemy.dial(victim.peer.address);
     enemy.sayHello().sayBytes(new Uint8Array(1_000).fill(0xff));
     await enemy.isHungUp();
@@ -60,7 +60,7 @@ describe("a peer that speaks the native protocol", () => {
     expect(victim.turnedAway).toHaveLength(1);
   });
 
-  test("goes on whatever messages come from a stranger who has said hello, and hangs up", async () => {
+  test("a peer survives arbitrary messages after a hello, and closes the connection", async () => {
     await fc.assert(
       fc.asyncProperty(attack, async (messages) => {
         const enemy = await Enemy.dial(victim.peer.address);
@@ -94,7 +94,7 @@ describe("a peer that speaks the native protocol", () => {
     isLong ? 600_000 : 30_000,
   );
 
-  test("passes on what has come the longest way there is, and loses no link over it", async () => {
+  test("a peer forwards a message with the maximum hop count, and keeps its links", async () => {
     const enemy = await Enemy.befriend(victim.peer.address);
     const round = Number.MAX_SAFE_INTEGER;
     const { id, address } = enemy.self;
@@ -189,7 +189,7 @@ describe("a seed that speaks the native protocol", () => {
   });
   afterEach(() => victim.seed.close());
 
-  test("goes on whatever bytes and messages come, and hangs up", async () => {
+  test("a seed survives arbitrary bytes and messages, and closes the connection", async () => {
     const said = fc.oneof(
       fc.uint8Array({ maxLength: 300 }),
       lyingFrame,

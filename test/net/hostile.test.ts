@@ -147,7 +147,7 @@ describe.each([
     ["an HTTP request", "GET / HTTP/1.1\r\nHost: 127.0.0.1:5001\r\n\r\n", /\(not-a-message\): "GET \//],
     ["an SSH greeting", "SSH-2.0-OpenSSH_9.6\r\n", /\(not-a-message\): "SSH-2\.0/],
     ["broken UTF-8", Buffer.from("3132372e302e302e313a36303032ff", "hex"), /\((not-utf8|not-a-message)\): "127/],
-  ])("%s is shown out at once, and the warning says what it was", async (_what, bytes, warning) => {
+  ])("%s is disconnected at once, with a warning that names the cause", async (_what, bytes, warning) => {
     const wire = await openWire(target.port);
     await wire.say(bytes).isHungUp();
     expect(wire.text).toBe("");
@@ -233,7 +233,7 @@ describe.each([
     await small.serves();
   });
 
-  test("resets at every moment", async () => {
+  test("a connection reset at any point does no harm", async () => {
     const texts = ["", "127.0.0.1:70000", "Liveness Request:1:", "\0".repeat(3_000), "GET /"];
     for (let round = 0; round < 40; round++) {
       const wire = await openWire(target.port);
@@ -276,7 +276,7 @@ test("a connection that asks for ever and never reads is closed, and what waits 
   expect(target.warnings[0]).toMatch(/^closed the connection of 127\.0\.0\.1:\d+: it does not read its answers$/);
 });
 
-test("a connection that says good things for ever is served, and ends with its time", async () => {
+test("a connection that keeps sending valid requests is served until its lifetime ends", async () => {
   const { port, warnings, serves, connections } = await peerTarget();
   const wire = await openWire(port);
   const startedAt = performance.now();

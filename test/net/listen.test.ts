@@ -27,12 +27,12 @@ test.each([
   ["0-9", undefined],
   ["7946-70000", undefined],
   [":", undefined],
-])("the place %s is %j", (text, place) => {
+])("the listen address %s is parsed as %j", (text, place) => {
   expect(readListenPlace(text)).toEqual(place);
 });
 
 describe("a range of ports", () => {
-  test("gives each peer a port of its own, until all are taken", async () => {
+  test("a port range gives each peer a port of its own, until all are taken", async () => {
     const first = await freePort();
     const listen = `127.0.0.1:${first}-${first + 3}`;
     const starts = await Promise.allSettled([1, 2, 3, 4, 5].map(() => startTestPeer({ listen })));
@@ -45,7 +45,7 @@ describe("a range of ports", () => {
     });
   });
 
-  test("may come from HEARSAY_LISTEN", async () => {
+  test("a port range may come from HEARSAY_LISTEN", async () => {
     const first = await freePort();
     vi.stubEnv("HEARSAY_LISTEN", `:${first}-${first + 20}`);
     const peers = [await startTestPeer({}), await startTestPeer({})];
@@ -55,7 +55,7 @@ describe("a range of ports", () => {
     expect(other! > 0 && other! <= 20).toBe(true);
   });
 
-  test("is refused if it runs backwards, or if one port is advertised for all", async () => {
+  test("a port range is refused if it runs backwards, or if one port is advertised for all", async () => {
     await expect(startTestPeer({ listen: { port: 9, lastPort: 8 } })).rejects.toThrow(
       "invalid port range, from 9 to 8",
     );

@@ -76,7 +76,7 @@ describe("a peer", () => {
     return peer.peers().find((one) => one.id === id)?.status;
   }
 
-  test("is ready when so many are there, and not before", async () => {
+  test("a peer is ready only once enough peers have joined", async () => {
     const first = await start({});
     const peers = [first.peer.address];
     let isReady = false;
@@ -94,7 +94,7 @@ describe("a peer", () => {
     await expect(impatient).rejects.toMatchObject({ code: "aborted" });
   });
 
-  test("tells its tags to those that are there and those that come, and tells when they change", async () => {
+  test("tags and their changes reach both existing and new peers", async () => {
     const first = await start({ tags: { role: "web", zone: "eu" } });
     const second = await start({ peers: [first.peer.address] });
     const third = await start({ peers: [second.peer.address], tags: { role: "worker" } });
@@ -146,7 +146,7 @@ describe("a peer", () => {
     },
   );
 
-  test("that is killed is reported to the seeds of both dialects, and the seed takes it off its list", async () => {
+  test("a peer that is killed is reported to the seeds of both dialects, and the seed takes it off its list", async () => {
     const seed = await startSeed();
     const classic = await listenAsSeed([]);
     const seeds = [seed.address, classic.address];

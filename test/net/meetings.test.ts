@@ -49,7 +49,7 @@ test("sockets whose meeting no member has asked for are closed, and get nothing"
   await until(() => relay.size === 0, "the relay has no sockets");
 });
 
-test("if one side breaks, so does the other", async () => {
+test("if one side of a relayed connection breaks, the relay closes the other", async () => {
   const { relay, visit } = await scene();
   relay.host(name);
   const waiting = visit(false);

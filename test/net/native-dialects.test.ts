@@ -57,7 +57,7 @@ test("the core hears of a connection when its first bytes have shown what it spe
   expect(classic.text).toBe(classicReply);
 });
 
-test("who connects and leaves without a word, or in the middle of the first one, leaves no trace", async () => {
+test("a connection that closes before its protocol is known leaves no trace", async () => {
   const toy = await answering();
   (await openWire(toy.port)).end();
   (await openWire(toy.port)).socket.resetAndDestroy();
@@ -71,7 +71,7 @@ test.each([
   ["an HTTP request", Buffer.from("GET / HTTP/1.1\r\n\r\n")],
   ["almost a preamble", Buffer.from("f64854", "hex")],
   ["nothing but a high byte", Buffer.from("ff", "hex")],
-])("%s is shown out, and said once", async (_what, bytes) => {
+])("%s is disconnected, and reported once", async (_what, bytes) => {
   const toy = await answering();
   await (await openWire(toy.port)).say(bytes).isHungUp();
   expect(toy.turned).toHaveLength(1);
@@ -79,7 +79,7 @@ test.each([
   expect(toy.core.told).toEqual(["up 1 classic", "down 1 garbage"]);
 });
 
-test("who speaks a dialect that is not spoken here is turned away, and the core never hears of it", async () => {
+test("a connection in a disabled dialect is refused without reaching the core", async () => {
   const toy = await answering({ dialects: ["native"] });
   const classic = await openWire(toy.port);
   await classic.say(classicRequest).isHungUp();
@@ -100,7 +100,7 @@ test("where only classic is spoken, the core hears of a connection before it say
   await until(() => toy.core.told.includes(`up ${link} classic`), "the link is up");
 });
 
-test("one driver dials both dialects; what is left unsaid is native", async () => {
+test("one driver dials both dialects, and native is the default", async () => {
   const toy = await answering();
   const other = await answering();
   const native = await linked(toy, other);
@@ -113,7 +113,7 @@ test("one driver dials both dialects; what is left unsaid is native", async () =
   expect(other.core.told.slice(0, 2).map((line) => line.split(" ")[2])).toEqual(["native", "classic"]);
 });
 
-test("whoever answers a native dial in another language is not listened to", async () => {
+test("a native dial rejects a reply in another protocol", async () => {
   const toy = await answering();
   const listener = await startListener(() => "500 What do you want?\r\n");
   const link = toy.driver.call(({ effects }) => effects.dial(listener.address));

@@ -81,7 +81,7 @@ test("what a publisher says right before the driver closes still arrives, and th
   await until(() => to.driver.connections === 0, "the other side is through, too");
 });
 
-test("last words arrive although the other side goes on speaking before it reads them: a close is never a reset", async () => {
+test("a close never resets, so final messages arrive even if the other side keeps sending", async () => {
   const toy = await startToy({}, ({ effects }, link) => {
     effects.send(link, { type: "disconnect" });
     effects.close(link);
@@ -100,7 +100,7 @@ test("last words arrive although the other side goes on speaking before it reads
   expect([toy.core.messages.length, toy.core.told]).toEqual([1, ["up 1 native"]]);
 });
 
-test("whoever does not end after a close is waited for for a moment only", async () => {
+test("a closed link lingers only briefly if the other side stays open", async () => {
   const toy = await startToy({ lingerMs: 200 }, ({ effects }, link) => effects.close(link));
   const wire = await openWire(toy.port);
   await wire.say(spoken(probe(1))).isHungUp();
@@ -109,7 +109,7 @@ test("whoever does not end after a close is waited for for a moment only", async
   expect(toy.core.told).toEqual(["up 1 native"]);
 });
 
-test("a driver that closes waits half a second at most for those who do not", async () => {
+test("closing a driver waits at most half a second for open connections", async () => {
   const toy = await startToy();
   const wire = await openWire(toy.port);
   wire.say(spoken());
@@ -122,7 +122,7 @@ test("a driver that closes waits half a second at most for those who do not", as
   expect(toy.driver.connections).toBe(0);
 });
 
-test("a side that has ended may still be spoken to, if the core wants to", async () => {
+test("the core can still send on a half-closed link", async () => {
   const toy = await startToy();
   toy.core.closesEnded = false;
   const wire = await openWire(toy.port);
@@ -222,7 +222,7 @@ test("a link that never reads is closed at the hard bound, and its memory is giv
   );
 });
 
-test("lengths that lie cost the liar: megabytes that never come take no memory here", async () => {
+test("a false frame length allocates no memory for bytes that never arrive", async () => {
   const toy = await startToy();
   const before = bytesInUse();
   // A gossip of 1 MiB, of which 200 bytes come.
@@ -245,7 +245,7 @@ test("a flood of silent connections does not keep a native peer out, stays withi
   expect(toy.core.told).toEqual(["up 1 native"]);
 });
 
-test("a native link is not ended by lapse of time", async () => {
+test("a native link has no maximum lifetime", async () => {
   const options = { connectionLifeMs: 1_000, undecidedLifeMs: 1_000, lingerMs: 1_000 };
   const [from, to] = [await startToy(options), await startToy(options)];
   const link = await linked(from, to);
@@ -264,7 +264,7 @@ test("a message that can't be written is lost and told, and nothing else is", as
   expect(toy.turned).toMatchObject([{ why: "unwritable", error: expect.any(RangeError) }]);
 });
 
-test("one that floods does not keep another from being heard", async () => {
+test("a flooding link does not starve another", async () => {
   const toy = await startToy({}, ({ effects }, link, message) => {
     if (message.type === "probe") effects.send(link, { type: "ack", nonce: message.nonce });
   });
@@ -282,7 +282,7 @@ test("one that floods does not keep another from being heard", async () => {
   toy.core.messages.length = 0;
 });
 
-test("a core whose timer is late is woken before it is told what has waited", async () => {
+test("an overdue timer runs before the core receives delayed messages", async () => {
   const inputs: string[] = [];
   const toy = await startToy({}, (_core, _link, message) => {
     if (message.type === "probe") inputs.push(`probe ${message.nonce}`);
@@ -363,7 +363,7 @@ test.each([
 test.each([
   [true, 0],
   [false, 1],
-])("a question (answered at once: %s) sets %i timers for its ack", async (isAnswered, expected) => {
+])("a request (answered at once: %s) sets %i timers for its ack", async (isAnswered, expected) => {
   const toy = await startToy({}, (core) => {
     core.nextWake = Date.now() + 777_000;
     if (isAnswered) queueMicrotask(() => toy.driver.call(() => core.wake()));

@@ -10,7 +10,7 @@ describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
 
   // Both are the same in both ways, and cheaper in one process; the long tests do both in both.
   const isDone = isLong || kind === "in one process";
-  test.runIf(isDone)("who comes late to 20 peers has all that is remembered", async () => {
+  test.runIf(isDone)("a late joiner among 20 peers receives all retained messages", async () => {
     const played = await started(actors, 20);
     const publishers = [played[0]!, played[7]!, played[19]!];
     const count = isLong ? 3_000 : 1_000;

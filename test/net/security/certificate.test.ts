@@ -26,7 +26,7 @@ test("OpenSSL reads the certificates, and finds that one has signed the other", 
   expect(printed).toContain("own.pem: OK");
 });
 
-test("a secret stands for the key that the protocol's page tells", async () => {
+test("a secret derives the key that the specification gives", async () => {
   const seedOf = async (secret: string) => {
     const { privateKey } = await authorityOf(secret);
     return Buffer.from(privateKey.export({ format: "jwk" }).d!, "base64url");

@@ -40,7 +40,7 @@ function hello({ id }: { readonly id: string }, more: object = {}): Message {
   return { type: "hello", version: 1, network: "n", capabilities: 0, self, epoch: 1, ...more } as Message;
 }
 
-test("two whom one authority has certified, one of them through another, are linked", async () => {
+test("two peers of one authority connect, one of them through an intermediate", async () => {
   const from = await certified(branch.issue("from"));
   const to = await certified(ours.issue("to"));
   from.send(await linked(from, to), hello(from.identity), probe(7));
@@ -49,7 +49,7 @@ test("two whom one authority has certified, one of them through another, are lin
   expect([from.turned, to.turned]).toEqual([[], []]);
 });
 
-test("who has no certificate of the authority, or one that has expired, is refused, and both sides say why", async () => {
+test("an untrusted or expired certificate is refused, and both sides report why", async () => {
   const to = await certified(ours.issue("to"));
   const expired = { to: Date.now() - 1_000 };
   for (const [name, tls, fault] of [
@@ -137,7 +137,7 @@ test("the proof is that of the protocol's vectors", () => {
   ]).toEqual([true, false]);
 });
 
-test("a session of before can't be resumed: the certificate is checked each time", async () => {
+test("TLS sessions can't be resumed, so the certificate is checked each time", async () => {
   const to = await certified(ours.issue("to"));
   const { cert, key, ca } = await readCertificates(ours.issue("from"));
   const own = { cert, key, ca, checkServerIdentity: () => undefined };

@@ -23,7 +23,7 @@ afterEach(async () => {
   vi.unstubAllEnvs();
 });
 
-test("whom the authority has certified gets in, and is known by its name; others are told why not", async () => {
+test("a certified peer joins under its certificate's name, and others are told why they can't", async () => {
   const seed = closedAtEnd(await createSeed({ tls: ours.issue("seed") }));
   const seeds = [`127.0.0.1:${seed.port}`];
   const one = await startTestPeer({ seeds, tls: ours.issue("one") });
@@ -92,7 +92,7 @@ function mounted(files: TlsOptions) {
   return { tls, put };
 }
 
-test("new files count when they fit together", async () => {
+test("new certificate files take effect once they match each other", async () => {
   vi.useFakeTimers({ toFake: ["setInterval", "clearInterval"] });
   const both = join(folder, "both.crt");
   writeFileSync(both, readFileSync(ours.ca, "utf8") + readFileSync(theirs.ca, "utf8"));

@@ -51,7 +51,7 @@ test.each<[string, PeerOptions, string]>([
   await expect(createPeer({ ...options, ...more, insecure: false })).rejects.toMatchObject(refusal(cause));
 });
 
-test("so is a seed, and whoever has it from the environment", async () => {
+test("exposure without a secret is also refused for seeds, and when set by the environment", async () => {
   await expect(createSeed({ listen: { host: "::" } })).rejects.toMatchObject(refusal("other machines can reach ::"));
   for (const [name, value, cause] of [
     ["LISTEN", "0.0.0.0:0", "other machines can reach 0.0.0.0"],
@@ -66,7 +66,7 @@ test("so is a seed, and whoever has it from the environment", async () => {
   }
 });
 
-test("without anything, peers and seeds are reached from their own machine alone", async () => {
+test("without credentials, peers and seeds are reachable only from their own machine", async () => {
   await using seed = await createSeed();
   await using peer = await createPeer({ seeds: [seed.address] });
   expect(peer.address).toBe(`127.0.0.1:${peer.address.split(":")[1]}`);
@@ -75,7 +75,7 @@ test("without anything, peers and seeds are reached from their own machine alone
   }
 });
 
-test("without anything, they do not dial other machines either, though a seed names some", async () => {
+test("without credentials, peers do not dial other machines, even if a seed lists some", async () => {
   await using seed = await createSeed();
   const seeds = [seed.address];
   // Nobody is at this address: it is for documentation (RFC 5737).
@@ -120,7 +120,7 @@ test.each([
   },
 );
 
-test("a text is no answer to whether insecure links are meant: 'false' would count as true", async () => {
+test("a string for insecure is rejected, because 'false' would be truthy", async () => {
   const options = { insecure: "false" } as unknown as PeerOptions;
   const message = 'insecure must be true or false, not "false"';
   await expect(createPeer(options)).rejects.toMatchObject({ code: "bad-option", message });

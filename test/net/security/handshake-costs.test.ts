@@ -34,11 +34,11 @@ test("a peer sends one certificate, without that of its authority", async () => 
 describe("X25519 comes first", () => {
   const groupsWith = (ecdhCurve: string) => groupsOf(clientHelloOf(tls.createSecureContext({ ecdhCurve })));
 
-  test("among the groups that are allowed, which all stay", () => {
+  test("X25519 moves to the front, and all other allowed groups stay", () => {
     expect(reordered(groupsWith("P-384:P-256:X25519"))).toBe("X25519:P-384:P-256");
   });
 
-  test("not if it is forbidden, and not before a post-quantum group", () => {
+  test("X25519 is not preferred if it is forbidden, or over a post-quantum group", () => {
     expect(groupsWith("P-384:P-256")).toEqual([24, 23]);
     expect(reordered([24, 23])).toBeUndefined();
     const x25519MlKem768 = 0x11ec;

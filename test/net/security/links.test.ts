@@ -38,7 +38,7 @@ async function refused(dialer: ToyOnStage, acceptor: ToyOnStage): Promise<unknow
   return { dialer: dialer.core.told.at(-1), acceptor: acceptor.core.told };
 }
 
-test("two that have the secret are linked, and say who they are", async () => {
+test("two peers with the same secret connect, and prove their identities", async () => {
   const [from, to] = [await trusted(), await trusted()];
   const link = await linked(from, to);
   from.send(link, hello(from.id), probe(7));
@@ -47,13 +47,13 @@ test("two that have the secret are linked, and say who they are", async () => {
   expect([from.turned, to.turned]).toEqual([[], []]);
 });
 
-test("who has a list of secrets is linked with those who have one of them", async () => {
+test("a peer with several secrets connects to peers that have any of them", async () => {
   const [from, to] = [await trusted([theirs, ours]), await trusted([ours, theirs])];
   await linked(from, to);
   await linked(await trusted([theirs]), to);
 });
 
-test("who names another id than its certificate proves is cut", async () => {
+test("a peer whose hello contradicts its certificate is disconnected", async () => {
   const [from, to] = [await trusted(), await trusted()];
   from.send(await linked(from, to), hello(to.id));
   await until(() => to.core.told.length === 2, "it is cut");
@@ -64,7 +64,7 @@ test("who names another id than its certificate proves is cut", async () => {
 test.each([
   ["another secret", () => trusted([theirs]), ["wrong-secret"]],
   ["no secret", () => startToy(), ["not-encrypted"]],
-])("who has %s is refused, and both sides say why", async (_name, start, reasons) => {
+])("a peer with %s is refused, and both sides report why", async (_name, start, reasons) => {
   const [from, to] = [await start(), await trusted()];
   expect(await refused(from, to)).toEqual({ dialer: "down 1 untrusted", acceptor: [] });
   await until(() => to.turned.length > 0, "the other side says why, too");
@@ -72,13 +72,13 @@ test.each([
   expect(from.turned).toHaveLength(1);
 });
 
-test("who has a secret dials one without: both sides say why", async () => {
+test("when a peer with a secret dials one without, both report the mismatch", async () => {
   const [from, to] = [await trusted(), await startToy()];
   expect(await refused(from, to)).toEqual({ dialer: "down 1 untrusted", acceptor: [] });
   expect(to.turned).toMatchObject([{ why: "encrypted" }]);
 });
 
-test("who does not accept the dialer's secret any more says so, though the dialer accepts its", async () => {
+test("a peer reports that it no longer accepts the dialer's secret, even if the dialer accepts its own", async () => {
   const [from, to] = [await trusted([theirs, ours]), await trusted([ours])];
   expect(await refused(from, to)).toEqual({ dialer: "down 1 untrusted", acceptor: [] });
   expect(from.turned).toMatchObject([{ nativeRefusal: { reason: "untrusted" } }]);

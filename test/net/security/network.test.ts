@@ -15,7 +15,7 @@ import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
 import { countHeard, startTestPeer } from "../../support/loopback.js";
 import { freePorts, serve } from "../../support/ports.js";
 
-test("who has the secret gets in, whoever lacks it is told so and learns nothing", async () => {
+test("only peers with the secret can join, and others learn nothing but the reason", async () => {
   const secret = createSecret();
   const seed = closedAtEnd(await createSeed({ secret }));
   const seeds = [`127.0.0.1:${seed.port}`];
@@ -61,7 +61,7 @@ test("a wrong secret is an error also where the list of addresses names the peer
   await expect(start).rejects.toMatchObject({ code: "wrong-secret" });
 });
 
-test("one of those that are named has another secret: the others may still come, and are joined then", async () => {
+test("a contact with another secret does not prevent joining through the others later", async () => {
   const secret = createSecret();
   const stranger = await startTestPeer({ secret: createSecret(), listen: { host: "127.0.0.1" } });
   const [port, ...others] = await freePorts(2);
@@ -91,7 +91,7 @@ async function overheard(options: PeerOptions): Promise<string> {
   return Buffer.concat(pieces).toString("latin1");
 }
 
-test("who reads the traffic sees no topic, tag or payload", async () => {
+test("an eavesdropper sees no topic, tag or payload", async () => {
   const words = ["captured-topic", "captured-tag", "captured-payload"];
   const plain = await overheard({ insecure: true });
   expect(words.filter((word) => plain.includes(word))).toEqual(words);
