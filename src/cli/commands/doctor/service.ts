@@ -4,13 +4,13 @@ import { dirname } from "node:path";
 import ms from "ms";
 import { isWildcard, joinAddress } from "../../../core/model/address.js";
 import type { PeerId } from "../../../core/model/identity.js";
+import { isLocalIp } from "../../../net/addresses/socket-address.js";
 import { resolveName } from "../../../net/diagnostics/address-probe.js";
 import { ExposedError } from "../../../net/errors.js";
 import { checkExposure, isConfined } from "../../../net/security/exposure.js";
 import { createIdentity } from "../../../net/security/keys.js";
 import { securityOf } from "../../../net/security/options.js";
 import type { Security } from "../../../net/security/security.js";
-import { isLocalIp } from "../../../net/addresses/socket-address.js";
 import { environment, listenPlace, reachableAddress } from "../../../runtime/environment.js";
 import { loadIdentity } from "../../../storage/identity-file.js";
 import { failureOf } from "../../failure.js";
@@ -159,7 +159,7 @@ function tellSecurity(security: Security | undefined, isOneMachine: boolean, fin
       "security",
       isOneMachine ? "no secret: the service stays on this machine" : "no secret: links are not encrypted",
     );
-  } else if (expiresAt === undefined) findings.ok("security", `secrets: ${security.secrets.join(", ")}`);
+  } else if (expiresAt === undefined) findings.ok("security", `fingerprints: ${security.secrets.join(", ")}`);
   else if (expiresAt - Date.now() > expiringMs) {
     findings.ok("security", `the certificate is valid until ${new Date(expiresAt).toISOString()}`);
   } else {
