@@ -23,7 +23,7 @@ export function lazyAction<Given extends unknown[]>(
   return action(async (...given: Given) => (await load())(...given));
 }
 
-/** The options of a command. `--json` and `--no-color` may also stand before its name. */
+/** The options of a command, including `--json` and `--no-color`, which may also precede its name. */
 export function optionsOf(command: Command): OutputOptions {
   const own: OutputOptions = command.opts();
   const outer = command.parent === null ? {} : optionsOf(command.parent);

@@ -3,7 +3,7 @@
 /** Success, or the user ended the program (Ctrl-C, SIGTERM, `q`). */
 export const exitFine = 0;
 
-/** `up` has missing deliveries, `sim` found a broken promise, or an error has no code of its own. */
+/** `up` has missing deliveries, `sim` found a violated guarantee, or an error has no code of its own. */
 export const exitFailed = 1;
 
 /** Wrong usage: an unknown command or option, an invalid value, or a message that is too large. */

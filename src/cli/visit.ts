@@ -96,7 +96,7 @@ export class Visit {
   #reasons(): string[] {
     if (this.#troubles.size > 0) return [...this.#troubles];
     const { seeds, peers } = this.#contacts;
-    // A peer that can be reached becomes a neighbor, so these can't be reached.
+    // Any reachable peer would have become a neighbor, so all of the given peers are unreachable.
     const silent = peers.length > 0 ? [`no link to ${contactsText({ seeds: [], peers })}`] : [];
     return [...(seeds.length > 0 ? ["the seeds know no other peer"] : []), ...silent];
   }

@@ -75,7 +75,7 @@ const streamHeaders = { ...safety, "Cache-Control": "no-store, no-transform", "X
 export function createApplication(subject: Subject, access: Access, options: ApplicationOptions): Application {
   const { registry, webFolder, onError = () => {} } = options;
   const stream = new EventStream(subject, streamHeaders, { ...streamLimits, ...options.stream });
-  // Many endpoints are never scraped. The module is not loaded late: an import that fails with EMFILE fails forever.
+  // Created lazily, as many endpoints are never scraped. The import is static: one that hits EMFILE would fail forever.
   let measuring: EndpointMetrics | undefined;
   const metrics = async () => {
     measuring ??= endpointMetrics(subject, stream, registry);
@@ -166,7 +166,7 @@ async function answerOf(
   return context.json(answered, status);
 }
 
-/** Writes to the response directly: the stream writes only as much as the listener's socket has room for. */
+/** Writes to the response directly, so that the stream sees the backpressure of the client's socket. */
 function streamAnswer(stream: EventStream, query: unknown, context: Context<Env>): Response {
   const { types, past } = query as ReturnType<typeof eventsQuerySchema.parse>;
   const lastEventId = context.req.header("last-event-id");

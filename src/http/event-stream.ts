@@ -21,7 +21,7 @@ export interface StreamLimits extends RingLimits {
   readonly clientsMax: number;
   /** A listener is disconnected if events wait for it, but it has read nothing for this time. */
   readonly stuckMs: number;
-  /** A listener gets a sign of life after this time without events. */
+  /** A client gets a heartbeat after this time without events. */
   readonly pingMs: number;
   /** Messages are still collected for this time after the last listener has gone. */
   readonly lingerMs: number;
@@ -64,7 +64,7 @@ interface Client {
   readonly past: StreamEvent[];
   /** Number of the next event to send. */
   next: number;
-  /** When its socket became full; undefined while it has room. */
+  /** When backpressure on its socket began; undefined while it is writable. */
   fullSince: number | undefined;
   writtenAt: number;
 }
@@ -73,16 +73,16 @@ type StreamSubject = Pick<Subject, "kind" | "listen" | "listenToMessages">;
 
 const writeBytes = 16_384;
 /** Events within this time are sent together. */
-const togetherMs = 25;
+const batchWindowMs = 25;
 /** Number of listeners to write to without a break. */
-const atOnce = 16;
+const clientsPerTurn = 16;
 
 /** Number of earlier events in one write. */
-const pastAtOnce = 50;
+const replayBatchSize = 50;
 /** Number of events to keep for later listeners. */
-const pastMax = 1_000;
+const replayMax = 1_000;
 /** Too frequent to keep, and not important later: a peer may change its tags every second. */
-const unkept: ReadonlySet<StreamEvent["type"]> = new Set(["update"]);
+const unretainedTypes: ReadonlySet<StreamEvent["type"]> = new Set(["update"]);
 
 /** All listeners of one endpoint. */
 export class EventStream {
@@ -179,8 +179,8 @@ export class EventStream {
   }
 
   #happened(event: StreamEvent): void {
-    if (!unkept.has(event.type)) this.#past.push(event);
-    if (this.#past.length > pastMax) this.#past.shift();
+    if (!unretainedTypes.has(event.type)) this.#past.push(event);
+    if (this.#past.length > replayMax) this.#past.shift();
     if (this.#stopMessages !== undefined) this.#tell(event);
   }
 
@@ -211,12 +211,12 @@ export class EventStream {
   #pumpSoon(): void {
     if (this.#isPumping) return;
     this.#isPumping = true;
-    const waitMs = Math.max(0, this.#pumpedAt + togetherMs - now());
+    const waitMs = Math.max(0, this.#pumpedAt + batchWindowMs - now());
     setTimeout(() => this.#pumpSome([...this.#clients]), waitMs).unref();
   }
 
   #pumpSome(clients: Client[]): void {
-    for (const client of clients.splice(0, atOnce)) this.#pump(client);
+    for (const client of clients.splice(0, clientsPerTurn)) this.#pump(client);
     if (clients.length > 0) {
       inNextTurn(() => this.#pumpSome(clients));
       return;
@@ -233,7 +233,7 @@ export class EventStream {
 
   #pump(client: Client): void {
     while (client.past.length > 0 && client.fullSince === undefined && !client.response.destroyed) {
-      const events = client.past.splice(0, pastAtOnce);
+      const events = client.past.splice(0, replayBatchSize);
       // Without ids: those are for events in the ring, from which a later connection can continue.
       this.#write(client, events.map((event) => frameOf(event, undefined)).join(""));
     }

@@ -10,7 +10,7 @@ import { isLoopback } from "../core/model/address.js";
 import { RequestFailure } from "./request-failure.js";
 
 /** The parts of a request that the guard checks. */
-export interface Asking {
+export interface GuardedRequest {
   readonly method: string;
   readonly path: string;
   readonly headers: IncomingHttpHeaders;
@@ -49,13 +49,13 @@ export class Guard {
    *
    * @throws {@link RequestFailure} if it is not
    */
-  check(asking: Asking): void {
-    if (this.#access === "loopback") checkName(asking.headers.host);
-    else if (this.#access !== "application") this.#checkToken(asking, this.#access.token);
-    checkSite(asking);
+  check(request: GuardedRequest): void {
+    if (this.#access === "loopback") checkName(request.headers.host);
+    else if (this.#access !== "application") this.#checkToken(request, this.#access.token);
+    checkSite(request);
   }
 
-  #checkToken({ method, path, headers }: Asking, token: Token): void {
+  #checkToken({ method, path, headers }: GuardedRequest, token: Token): void {
     if (isOpen(path) || (isReading(method) && this.#isPublic(path))) return;
     const given = tokenOf(headers.authorization);
     const digest = digestOf(typeof token === "string" ? token : token());
@@ -95,7 +95,7 @@ function checkName(header: string | undefined): void {
 }
 
 /** Refuses requests from pages of other sites. Browsers say where a request comes from. */
-function checkSite({ method, headers }: Asking): void {
+function checkSite({ method, headers }: GuardedRequest): void {
   const { origin, host } = headers;
   const site = headers["sec-fetch-site"];
   const isNavigation = headers["sec-fetch-mode"] === "navigate" && isReading(method);

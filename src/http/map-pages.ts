@@ -42,7 +42,7 @@ export function mapPagesOf(
     },
     entries(query) {
       const counts = { latest: 0, presence: 0 };
-      const first = new FirstOnes<Entry>(query.limit + 1);
+      const first = new SmallestByKey<Entry>(query.limit + 1);
       let matching = 0;
       for (const entry of current(peer, inspection.entries())) {
         counts[entry.kind]++;
@@ -111,8 +111,8 @@ export function fieldsOf(bytes: Uint8Array): Pick<EntryAnswer, "text" | "base64"
   }
 }
 
-/** Finds the first of many entries without sorting all: a peer may have a million entries, and other work to do. */
-class FirstOnes<One> {
+/** Selects the first entries by key without a full sort, which could block a peer that has a million entries. */
+class SmallestByKey<One> {
   readonly #max: number;
   #found: [key: string, one: One][] = [];
   /** Keys after this one are not among the first. */

@@ -10,7 +10,7 @@ export interface TopicReport {
 }
 
 /** The latest report of one peer, and the one before it. */
-export interface TopicWitness {
+export interface TopicReporter {
   readonly peer: Someone;
   readonly report: TopicReport;
   readonly before: TopicReport | undefined;
@@ -34,9 +34,9 @@ const namedMax = 10;
 const slowMin = 100;
 
 /** One row for each topic and pattern, sorted by name. With too many, the least used ones are left out. */
-export function mergeTopics(witnesses: readonly TopicWitness[]): Pick<TopicsAnswer, "topics" | "isCut"> {
+export function mergeTopics(reporters: readonly TopicReporter[]): Pick<TopicsAnswer, "topics" | "isCut"> {
   const byTopic = new Map<string, Use[]>();
-  for (const use of witnesses.flatMap(usesOf)) {
+  for (const use of reporters.flatMap(usesOf)) {
     const uses = byTopic.get(use.state.topic);
     if (uses === undefined) byTopic.set(use.state.topic, [use]);
     else uses.push(use);
@@ -48,23 +48,23 @@ export function mergeTopics(witnesses: readonly TopicWitness[]): Pick<TopicsAnsw
     .filter(({ topic }) => /[*?[]/.test(topic))
     .slice(0, topicsMax)
     .map(({ topic, uses }) => ({ topic, uses, matches: globMatcher(topic) }));
-  const hasRates = witnesses.some(({ before }) => before !== undefined);
+  const hasRates = reporters.some(({ before }) => before !== undefined);
   const topics = kept.map(({ topic, uses }) => {
     const matching = patterns.filter((pattern) => pattern.topic !== topic && pattern.matches(topic));
     return rowOf(topic, uses, [...uses, ...matching.flatMap((pattern) => pattern.uses)], hasRates);
   });
-  const isCut = byTopic.size > topicsMax || witnesses.some(({ report }) => report.topics.length >= reportedTopicsMax);
+  const isCut = byTopic.size > topicsMax || reporters.some(({ report }) => report.topics.length >= reportedTopicsMax);
   return { topics: topics.sort((a, b) => (a.topic < b.topic ? -1 : 1)), isCut };
 }
 
-function usesOf({ peer, report, before }: TopicWitness): Use[] {
+function usesOf({ peer, report, before }: TopicReporter): Use[] {
   const earlier = new Map(before?.topics.map((state) => [state.topic, state]));
   return report.topics.map((state) => ({
     peer,
     state,
     perS(total) {
       const then = earlier.get(state.topic);
-      // A topic that is missing from a full report may have had any total.
+      // A truncated report may have omitted the topic, so its earlier total is unknown and no rate can be computed.
       if (before === undefined || (then === undefined && earlier.size >= reportedTopicsMax)) return 0;
       return (1_000 * Math.max(0, state[total] - (then?.[total] ?? 0))) / (report.at - before.at);
     },

@@ -143,14 +143,14 @@ export class Metrics {
   #addRefusals(): void {
     const read = refusalsOf(this.#subject);
     this.#counterBy("reason", "hearsay_connections_refused_total", "Refused connections, by reason.", () => [
-      ...distrusts.map((reason): [string, number] => [reason, 0]),
+      ...authFailures.map((reason): [string, number] => [reason, 0]),
       ...read(),
     ]);
   }
 
   #addPeers(): void {
     const subject = this.#subject;
-    const counted = (of: keyof PeerCounters) => grown(subject, of);
+    const counted = (of: keyof PeerCounters) => monotonicSum(subject, of);
     this.#counter("hearsay_messages_delivered_total", "Messages received from other peers.", counted("delivered"));
     this.#counter("hearsay_messages_published_total", "Published messages.", counted("published"));
     this.#counter("hearsay_messages_duplicate_total", "Payloads that arrived again.", counted("duplicates"));
@@ -237,7 +237,7 @@ export class Metrics {
       for (const name of added.splice(0)) this.#remove(name);
       for (const metric of byName.values()) {
         const name = `hearsay_${metric.name}`;
-        // The peer's own metric of that name stays.
+        // On a name clash, the built-in metric wins.
         if (this.#registry.getSingleMetric(name) !== undefined) continue;
         this.#addCustom(name, metric);
         added.push(name);
@@ -269,7 +269,7 @@ export class Metrics {
     this.#add(name, gauge);
   }
 
-  /** A gauge with one value for each text of a label. */
+  /** A gauge with one series for each value of a label. */
   #gaugeBy(label: string, name: string, help: string, read: () => [text: string, value: number][]): void {
     const gauge = new Gauge({
       name,
@@ -299,7 +299,7 @@ export class Metrics {
     this.#add(name, counter);
   }
 
-  /** A counter with one value for each text of a label. Values for the same text are added. */
+  /** A counter with one series for each value of a label. Counts for the same value are added. */
   #counterBy(label: string, name: string, help: string, read: () => [text: string, value: number][]): void {
     const counter = new Counter({
       name,
@@ -330,8 +330,10 @@ function declareType(registry: MetricsRegistry, name: string, type: string): voi
   Object.assign(registry.getSingleMetric(name) ?? {}, { type });
 }
 
-/** Shown with 0 from the start: a rate needs an earlier value, or it would miss the first stranger. */
-const distrusts = [
+/**
+ * These reasons are exported as 0 from the start. A rate needs an earlier sample, or it would miss the first refusal.
+ */
+const authFailures = [
   "wrong-secret",
   "no-certificate",
   "bad-certificate",
@@ -353,7 +355,7 @@ function refusalsOf(subject: Subject): () => [reason: string, count: number][] {
 }
 
 /** A sum over all peers. It keeps the counts of peers that have ended, because a counter must not decrease. */
-function grown(subject: Subject, of: keyof PeerCounters): () => number {
+function monotonicSum(subject: Subject, of: keyof PeerCounters): () => number {
   const latest = new Map<PeerPages["who"]["address"], number>();
   return () => {
     for (const peer of subject.peers()) latest.set(`${peer.who.address} ${peer.who.id}`, peer.counters()[of] ?? 0);

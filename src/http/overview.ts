@@ -1,7 +1,7 @@
 /**
  * The whole network, as one peer sees it: it asks all others over the links of the network, and merges their answers.
  *
- * It asks only while a page needs this. All pages share one round of questions, and rounds are some seconds apart. A
+ * It asks only while a page needs this. All pages share one round of requests, and rounds are some seconds apart. A
  * peer that has answered before sends only newer changes.
  */
 
@@ -10,25 +10,25 @@ import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { splitAddress } from "../core/model/address.js";
 import type { PeerId } from "../core/model/identity.js";
+import { sharedLookup } from "../net/addresses/shared-lookup.js";
 import { now } from "../net/platform/clock.js";
 import { inNextTurn } from "../net/platform/next-turn.js";
-import { sharedLookup } from "../net/addresses/shared-lookup.js";
 import { type ReportQuestion, shortId } from "../observe/peer-report.js";
 import { mergeChanges, type SeenChange } from "./changes.js";
 import { freshMs, Rounds, roundMaxMs } from "./rounds.js";
 import type { DirectoryEntryAnswer, Disagreement, OverviewAnswer, OverviewPeer, OverviewReport } from "./schemas.js";
 import type { PeerPages, Subject } from "./subject.js";
 
-/** Questions go back a little further than the last answer, so that no change is missed in between. */
+/** Each request overlaps the previous answer by this much, so that no change is missed in between. */
 const overlapMs = 2_000;
 /** Limit of remembered changes of one peer. */
 const changesMax = 400;
 /** These changes are forgotten first. */
-const trifles: ReadonlySet<SeenChange["type"]> = new Set(["unlink", "suspect", "alive"]);
+const minorChanges: ReadonlySet<SeenChange["type"]> = new Set(["unlink", "suspect", "alive"]);
 const answerMaxCharacters = 65_536;
 const linksMax = 32;
 const namedMax = 8;
-/** Limit of lost peers whose ports are tried at a time, and the time limit for a try. */
+/** Maximum number of lost peers whose ports are probed at a time, and the timeout for each. */
 const triedMax = 32;
 const tryMs = 1_000;
 
@@ -63,7 +63,7 @@ const reportSchema = z.object({
 type Report = z.infer<typeof reportSchema>;
 
 /** The latest answer of one peer. */
-interface Witness {
+interface PeerReportState {
   readonly report: OverviewReport;
   readonly processorWaitMs: number | null;
   /** Peers that it does not consider alive. */
@@ -76,8 +76,8 @@ interface Witness {
 /** Asks all peers, for all pages of one endpoint. */
 export class Overview {
   readonly #subject: Subject;
-  readonly #witnesses = new Map<string, Witness>();
-  /** Peers that still have a question to answer. */
+  readonly #reporters = new Map<string, PeerReportState>();
+  /** Peers with a request in flight. */
   readonly #asked = new Set<string>();
   readonly #rounds = new Rounds<OverviewAnswer>(({ peers }) => peers.length);
 
@@ -94,20 +94,20 @@ export class Overview {
     const all = directory().filter(({ id }) => id !== null);
     const entries = all.filter(({ isObserver, isSelf }) => isSelf || !isObserver);
     // Peers of release 0.2 report on observers as on any peer.
-    const visitors = new Set(all.filter(({ isObserver }) => isObserver).map(({ id }) => shortId(id as PeerId)));
-    const isOfMember = ({ peer }: { readonly peer: string }) => !visitors.has(peer);
+    const observerIds = new Set(all.filter(({ isObserver }) => isObserver).map(({ id }) => shortId(id as PeerId)));
+    const isOfMember = ({ peer }: { readonly peer: string }) => !observerIds.has(peer);
     const view = await this.#answerOf(who.id as PeerId, { lastMs: 0, viewSum: "" });
     const notAlive = new Map(view?.notAlive);
     const there = entries.filter(({ status }) => status === "alive" || status === "suspect");
     const questions = there.map(({ id }) => this.#question(id as PeerId, notAlive, view?.viewSum ?? ""));
     const [ports] = await Promise.all([portsOf(entries), Promise.race([Promise.all(questions), pause(roundMaxMs)])]);
     const known = new Set(entries.map(({ id }) => shortId(id as PeerId)));
-    for (const id of this.#witnesses.keys()) if (!known.has(id)) this.#witnesses.delete(id);
+    for (const id of this.#reporters.keys()) if (!known.has(id)) this.#reporters.delete(id);
     const answering = new Map(
       there.flatMap(({ id }) => {
-        const witness = this.#witnesses.get(shortId(id as PeerId));
-        const isFresh = witness !== undefined && now() - witness.answeredAt < freshMs;
-        return isFresh ? [[shortId(id as PeerId), witness] as const] : [];
+        const reporter = this.#reporters.get(shortId(id as PeerId));
+        const isFresh = reporter !== undefined && now() - reporter.answeredAt < freshMs;
+        return isFresh ? [[shortId(id as PeerId), reporter] as const] : [];
       }),
     );
     return {
@@ -119,21 +119,21 @@ export class Overview {
         return { id: id!, name, address, status, since, tags, port: ports.get(id!) ?? null, report };
       }),
       disagreements: disagreementsOf(answering).filter(isOfMember),
-      changes: mergeChanges([...this.#witnesses.values()].flatMap(changesOf).filter(isOfMember)),
+      changes: mergeChanges([...this.#reporters.values()].flatMap(changesOf).filter(isOfMember)),
     };
   }
 
-  /** Asks one peer, unless it still has a question to answer. */
-  async #question(whole: PeerId, notAlive: Witness["notAlive"], viewSum: string): Promise<void> {
+  /** Requests a report from one peer, unless a request is already in flight. */
+  async #question(whole: PeerId, notAlive: PeerReportState["notAlive"], viewSum: string): Promise<void> {
     const id = shortId(whole);
     if (this.#asked.has(id)) return;
     this.#asked.add(id);
     const askedAt = now();
-    const before = this.#witnesses.get(id);
+    const before = this.#reporters.get(id);
     const lastMs = before === undefined ? Number.MAX_SAFE_INTEGER : askedAt - before.answeredAt + overlapMs;
     const answer = await this.#answerOf(whole, { lastMs, viewSum });
     this.#asked.delete(id);
-    if (answer !== undefined) this.#witnesses.set(id, witnessOf(id, answer, before, { askedAt, notAlive }));
+    if (answer !== undefined) this.#reporters.set(id, reportStateOf(id, answer, before, { askedAt, notAlive }));
   }
 
   /** Undefined if there is no valid answer. */
@@ -148,12 +148,12 @@ export class Overview {
   }
 }
 
-function witnessOf(
+function reportStateOf(
   by: string,
   answer: Report,
-  before: Witness | undefined,
-  asker: { readonly askedAt: number; readonly notAlive: Witness["notAlive"] },
-): Witness {
+  before: PeerReportState | undefined,
+  asker: { readonly askedAt: number; readonly notAlive: PeerReportState["notAlive"] },
+): PeerReportState {
   const { at, version, counters, alive, loopDelayMs, processorWaitMs } = answer;
   const answeredAt = now();
   // If the clocks differ by less than the round trip, they count as equal.
@@ -163,7 +163,7 @@ function witnessOf(
     const change = { type, peer, by, at: at - agoMs, isGone: more === "gone" };
     changes.set(`${change.at} ${type} ${peer}`, { ...change, forMs: typeof more === "number" ? more : null });
   }
-  for (const [key, { type }] of changes) if (changes.size > changesMax && trifles.has(type)) changes.delete(key);
+  for (const [key, { type }] of changes) if (changes.size > changesMax && minorChanges.has(type)) changes.delete(key);
   for (const key of changes.keys()) if (changes.size > changesMax) changes.delete(key);
   const waitedMs = (processorWaitMs ?? 0) - (before?.processorWaitMs ?? 0);
   const isKnown = processorWaitMs !== null && before !== undefined && at > before.report.at;
@@ -179,16 +179,16 @@ function witnessOf(
   };
 }
 
-function changesOf({ changes, report: { clockAheadMs } }: Witness): SeenChange[] {
+function changesOf({ changes, report: { clockAheadMs } }: PeerReportState): SeenChange[] {
   return [...changes.values()].map((change) => ({ ...change, at: change.at - clockAheadMs }));
 }
 
 /** Peers that others see differently. If an answer does not name a peer, that peer is alive in its view. */
-function disagreementsOf(witnesses: ReadonlyMap<string, Witness>): Disagreement[] {
-  const named = new Set([...witnesses.values()].flatMap(({ notAlive }) => [...notAlive.keys()]));
+function disagreementsOf(reporters: ReadonlyMap<string, PeerReportState>): Disagreement[] {
+  const named = new Set([...reporters.values()].flatMap(({ notAlive }) => [...notAlive.keys()]));
   return [...named].flatMap((peer) => {
     const views = new Map<string, Disagreement["views"][number]>();
-    for (const [by, { notAlive }] of witnesses) {
+    for (const [by, { notAlive }] of reporters) {
       const status = notAlive.get(peer) ?? "alive";
       const view = views.get(status) ?? { status, count: 0, by: [] };
       view.count++;
@@ -217,7 +217,8 @@ function portAt(address: string): Promise<OverviewPeer["port"]> {
       socket.destroy();
       resolve(what);
     };
-    // After a block of the event loop, timers run before the answer that has long been there.
+    // After a stall, timers run before pending socket events. Wait a turn, so that a completed connect beats the
+    // timeout.
     socket.setTimeout(tryMs, () => inNextTurn(() => end("silent")));
     socket.once("connect", () => end("open"));
     socket.once("error", ({ code }: NodeJS.ErrnoException) => end(code === "ECONNREFUSED" ? "refused" : "silent"));

@@ -12,24 +12,24 @@ import { entryOf, someone } from "./peer-pages.js";
 import type { Someone, StreamEvent } from "./schemas.js";
 
 /** Passes on a peer's events, without messages. The returned function ends this. */
-export function peerEvents(peer: Peer, watch: PeerWatch, who: Someone, tell: (event: StreamEvent) => void): () => void {
+export function peerEvents(peer: Peer, watch: PeerWatch, who: Someone, emit: (event: StreamEvent) => void): () => void {
   return watchEvents(watch.events, (event) => {
     const streamed = isOfVisit(event, peer) ? undefined : streamedOf(event, who);
-    if (streamed !== undefined) tell(streamed);
+    if (streamed !== undefined) emit(streamed);
   });
 }
 
 /** Passes on the messages that arrive at a peer. The returned function ends this. */
-export function peerMessages(peer: Peer, who: Someone, tell: (event: StreamEvent) => void): () => void {
+export function peerMessages(peer: Peer, who: Someone, emit: (event: StreamEvent) => void): () => void {
   const stop = new AbortController();
-  void tellMessages(peer, who, tell, stop.signal);
+  void emitMessages(peer, who, emit, stop.signal);
   return () => stop.abort();
 }
 
-async function tellMessages(
+async function emitMessages(
   peer: Peer,
   who: Someone,
-  tell: (event: StreamEvent) => void,
+  emit: (event: StreamEvent) => void,
   signal: AbortSignal,
 ): Promise<void> {
   try {
@@ -39,7 +39,7 @@ async function tellMessages(
     const subscription = peer.subscribe(undefined, { history: "none", order: "any", signal, ...limits });
     markAdminReader(subscription);
     for await (const message of subscription) {
-      tell({
+      emit({
         type: "message",
         at: now(),
         observer: who,

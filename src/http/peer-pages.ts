@@ -96,7 +96,7 @@ function securityOf({ id, dialect }: NeighborState, watch: PeerWatch): Pick<Neig
   if (id === undefined || dialect === "classic") return { security: "classic", secret: null };
   const proof = watch.proofOf(id);
   const security = linkSecurityOf(proof);
-  return { security, secret: security === "secret" ? proof!.marks[0]! : null };
+  return { security, secret: security === "secret" ? proof!.fingerprints[0]! : null };
 }
 
 /** One entry of a directory. */

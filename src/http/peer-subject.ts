@@ -43,7 +43,7 @@ export function peerSubject({ peer, watch }: Pick<StartedPeer, "peer" | "watch">
       if (peer.isDraining) return ["it is draining"];
       const faults = certificateFaults(watch.certificateExpiresAt);
       if (!watch.isJoined) return [...faults, "it has not joined yet"];
-      // The last replica must stay in service. One that never found its network is most likely misconfigured.
+      // A peer that is alone stays ready if it is the last instance. One that never joined is probably misconfigured.
       return peer.isAlone && !watch.inspection.hasFoundNetwork ? [...faults, "no other peer can be reached"] : faults;
     },
     counters() {
@@ -73,15 +73,15 @@ export function peerSubject({ peer, watch }: Pick<StartedPeer, "peer" | "watch">
     async askReport(id, question) {
       return id === peer.id ? JSON.stringify(watch.report(question)) : askReport(peer, id, question);
     },
-    listen: (tell) => peerEvents(peer, watch, pages.who, tell),
-    listenToMessages: (tell) => peerMessages(peer, pages.who, tell),
+    listen: (emit) => peerEvents(peer, watch, pages.who, emit),
+    listenToMessages: (emit) => peerMessages(peer, pages.who, emit),
   };
 }
 
 /**
  * Publishes a message.
  *
- * @throws RequestFailure (as a rejection) if it could not be published, or no peer confirmed it
+ * @throws RequestFailure (as a rejection) if it could not be published, or no peer acknowledged it
  */
 export async function publish(peer: Peer, name: string | null, request: PublishRequest): Promise<PublishedAnswer> {
   const { topic, text, base64, allowAlone } = request;
@@ -101,7 +101,7 @@ export async function publish(peer: Peer, name: string | null, request: PublishR
 export async function write(peer: Peer, { map, key, payload }: WriteRequest): Promise<boolean> {
   return orFailure(async () => {
     const values = peer.latest(map);
-    // Before that, the peer may not know the entry that it must delete.
+    // Wait for the initial sync, or the peer may not know the entry that it must delete.
     await values.ready({ signal: AbortSignal.timeout(readyMaxMs) });
     const isThere = values.get(key) !== undefined;
     if (payload === undefined) values.delete(key);

@@ -35,7 +35,7 @@ async function fetchedText({ body }: Request): Promise<string> {
   const pieces: Uint8Array[] = [];
   let bytes = 0;
   try {
-    // To cancel would destroy the connection, before the client has the answer.
+    // Canceling the body would destroy the connection before the client has received the response.
     for await (const piece of body?.values({ preventCancel: true }) ?? []) {
       bytes += piece.length;
       if (bytes > bodyMaxBytes) break;

@@ -26,6 +26,6 @@ export class RequestFailure extends Error {
 }
 
 /** The error for an unknown name of a peer or seed. */
-export function nobodyCalled(name: string): RequestFailure {
+export function unknownNameFailure(name: string): RequestFailure {
   return new RequestFailure(404, "unknown-peer", `there is no peer or seed called ${JSON.stringify(name)} here`);
 }

@@ -1,4 +1,4 @@
-/** Rounds of questions to all peers. All readers share one round, and rounds are some seconds apart. */
+/** Polls all peers in rounds. Concurrent readers share one round, and rounds are some seconds apart. */
 
 /** Pause between two rounds. With each peer, it becomes longer by `restPerPeerMs`. */
 const restMs = 2_000;
@@ -11,7 +11,7 @@ export const freshMs = 20_000;
 /** Rates are not computed over a longer time, because they would not be current. */
 export const rateMaxMs = 60_000;
 
-/** The latest round of one kind of question. */
+/** Caches the latest round of one kind of request. */
 export class Rounds<Answer> {
   readonly #peersOf: (answer: Answer) => number;
   #round: Promise<Answer> | undefined;

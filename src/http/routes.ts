@@ -5,7 +5,7 @@ import { now } from "../net/platform/clock.js";
 import { mapKeyOf } from "./map-pages.js";
 import { countsOf, keyOf } from "./peer-pages.js";
 import { queueRoutes } from "./queue-routes.js";
-import { nobodyCalled, RequestFailure } from "./request-failure.js";
+import { RequestFailure, unknownNameFailure } from "./request-failure.js";
 import { type Backing, get, pageOf, post, type Route } from "./route.js";
 import * as schemas from "./schemas.js";
 import type { PeerPages, SeedPages, Subject, WriteRequest } from "./subject.js";
@@ -287,7 +287,7 @@ function named<Pages extends PeerPages | SeedPages>(all: readonly Pages[], name:
   const isCalled = ({ who }: Pages) => name === undefined || [who.name, who.id, who.address].includes(name);
   const found = all.find(isCalled);
   if (found !== undefined) return found;
-  if (name !== undefined) throw nobodyCalled(name);
+  if (name !== undefined) throw unknownNameFailure(name);
   throw new RequestFailure(404, "nobody", `no native ${what} is running here`);
 }
 

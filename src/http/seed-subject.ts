@@ -43,7 +43,7 @@ export class SeedSubject implements Subject {
     if (this.#listeners.size === 0) return;
     const streamed = registrationEvent(event, this.#pages.who);
     if (streamed === undefined) return;
-    for (const tell of this.#listeners) tell(streamed);
+    for (const emit of this.#listeners) emit(streamed);
   }
 
   self(): ReturnType<Subject["self"]> {
@@ -71,9 +71,9 @@ export class SeedSubject implements Subject {
     return [this.#pages];
   }
 
-  listen(tell: (event: StreamEvent) => void): () => void {
-    this.#listeners.add(tell);
-    return () => this.#listeners.delete(tell);
+  listen(emit: (event: StreamEvent) => void): () => void {
+    this.#listeners.add(emit);
+    return () => this.#listeners.delete(emit);
   }
 }
 

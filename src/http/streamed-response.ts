@@ -52,7 +52,7 @@ export class StreamedResponse extends EventEmitter implements StreamResponse {
 
   destroy(): void {
     if (this.#isDestroyed) return;
-    // Not with an error: servers would log it.
+    // Close normally instead of with an error, which servers would log.
     this.#controller.close();
     this.#end();
   }

@@ -43,7 +43,7 @@ export interface PeerPages {
   directory(): DirectoryEntryAnswer[];
   neighbors(): NeighborAnswer[];
   trees(): TreeAnswer[];
-  /** Whether it sends its messages to every peer itself, and not on a tree. */
+  /** Whether it publishes by direct fan-out instead of a tree. */
   sendsStraight(): boolean;
   /** Number of messages in the history, and their size. */
   kept(): { readonly messages: number; readonly bytes: number };
@@ -52,7 +52,7 @@ export interface PeerPages {
   readonly maps: MapPages;
   /** What its application does with each topic. */
   topics(): TopicState[];
-  /** Asks all peers for that. */
+  /** Asks all peers for their topics. */
   askTopics(options: TopicsOptions): Promise<PeerTopics[]>;
   /** Counts since the start. */
   counters(): PeerCounters;
@@ -81,7 +81,7 @@ export interface NetworkActions {
   freeze(name: string): boolean;
   /** Continues a frozen peer. */
   thaw(name: string): boolean;
-  /** Makes a peer say goodbye, and end. */
+  /** Makes a peer leave gracefully. */
   leave(name: string): Promise<boolean>;
   cut(request: CutRequest): boolean;
   partition(request: PartitionRequest): boolean;
@@ -127,7 +127,7 @@ export interface Subject {
   /** What other code has added with `addMetrics`. */
   readonly customMetrics?: CustomMetrics;
   /** Calls `tell` for each event from now on, without messages. The returned function ends this. */
-  listen(tell: (event: StreamEvent) => void): () => void;
+  listen(emit: (event: StreamEvent) => void): () => void;
   /** Calls `tell` for each message and hop, maybe thousands a second. So it is used only while somebody listens. */
-  listenToMessages?(tell: (event: StreamEvent) => void): () => void;
+  listenToMessages?(emit: (event: StreamEvent) => void): () => void;
 }

@@ -2,7 +2,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { TopicState } from "../api/topics/topic-counts.js";
 import { now } from "../net/platform/clock.js";
-import { mergeTopics, reportedTopicsMax, type TopicWitness } from "./merge-topics.js";
+import { mergeTopics, reportedTopicsMax, type TopicReporter } from "./merge-topics.js";
 import { freshMs, Rounds, rateMaxMs, roundMaxMs } from "./rounds.js";
 import type { TopicsAnswer } from "./schemas.js";
 import type { PeerPages } from "./subject.js";
@@ -10,7 +10,7 @@ import type { PeerPages } from "./subject.js";
 /** Asks all peers for their topics, for all pages of one endpoint. */
 export class Topics {
   readonly #rounds = new Rounds<TopicsAnswer>(({ asked }) => asked);
-  readonly #witnesses = new Map<string | null, TopicWitness>();
+  readonly #reporters = new Map<string | null, TopicReporter>();
 
   /** The latest answers, a few seconds old at most. The peers in the directory of `observer` are asked. */
   read(observer: PeerPages): Promise<TopicsAnswer> {
@@ -19,28 +19,29 @@ export class Topics {
 
   async #ask({ who, directory, askTopics }: PeerPages): Promise<TopicsAnswer> {
     const there = directory().filter(({ id, status }) => id !== null && (status === "alive" || status === "suspect"));
-    // Healthy peers answer at once, and the wait for a frozen one must not change their rates.
+    // Take the time before asking. Healthy peers answer at once, so waiting for a frozen one would distort their rates.
     const at = now();
     const asking = askTopics({ limit: reportedTopicsMax, timeoutMs: roundMaxMs });
-    // The timers of a frozen peer in `hearsay up` do not run.
+    // Add our own timeout, because the timers of a frozen peer in `hearsay up` do not run.
     const answers = await Promise.race([asking, pause(2 * roundMaxMs, [], { ref: false })]);
     const said = new Map<string | null, readonly TopicState[]>(answers.map(({ peer, topics }) => [peer.id, topics]));
-    const earlier = new Map(this.#witnesses);
-    this.#witnesses.clear();
+    const earlier = new Map(this.#reporters);
+    this.#reporters.clear();
     for (const { id, name, address } of there) {
       const [topics, last] = [said.get(id), earlier.get(id)];
       const ageMs = at - (last?.report.at ?? 0);
       if (topics !== undefined) {
         const report = { at, topics: topics.slice(0, reportedTopicsMax).filter(isPlausible) };
         const before = ageMs > 0 && ageMs <= rateMaxMs ? last?.report : undefined;
-        this.#witnesses.set(id, { peer: { id, name, address }, report, before });
+        this.#reporters.set(id, { peer: { id, name, address }, report, before });
       } else if (last !== undefined && ageMs < freshMs) {
-        // A blocked peer misses a round, and its backlog is what people look for.
-        this.#witnesses.set(id, { ...last, before: undefined });
+        // Keep the last report of a peer that misses a round. It may be blocked, and its backlog is what operators look
+        // for.
+        this.#reporters.set(id, { ...last, before: undefined });
       }
     }
     const counts = { asked: there.length, answering: answers.length };
-    return { at, observer: who, ...counts, ...mergeTopics([...this.#witnesses.values()]) };
+    return { at, observer: who, ...counts, ...mergeTopics([...this.#reporters.values()]) };
   }
 }
 

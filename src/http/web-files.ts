@@ -86,7 +86,7 @@ export class WebFiles {
     if (name === undefined || read === undefined) return undefined;
     if (!this.#read.has(name)) this.#read.set(name, readWebFile(read, name));
     return this.#read.get(name)!.catch((error: unknown) => {
-      // The cause may pass, as the limit of open files does.
+      // Don't cache the failure, which may be temporary, such as too many open files.
       this.#read.delete(name);
       throw error;
     });

@@ -219,7 +219,7 @@ export class LocalNetwork {
   }
 
   /** Whether any directory has a peer as suspect, dead or left. */
-  isDoubted(name: string): boolean {
+  isSuspected(name: string): boolean {
     return this.#opinions.of(name, () => []) !== undefined;
   }
 

@@ -7,7 +7,7 @@ import type { PeerId } from "../core/model/identity.js";
 import { previewText } from "../http/message-preview.js";
 import { entryOf, pagesOf } from "../http/peer-pages.js";
 import { ask, publish, write } from "../http/peer-subject.js";
-import { nobodyCalled, RequestFailure } from "../http/request-failure.js";
+import { RequestFailure, unknownNameFailure } from "../http/request-failure.js";
 import type {
   AnswersAnswer,
   AskRequest,
@@ -173,7 +173,7 @@ export class NetworkSubject implements Subject {
         ? peers.find((peer) => canSpeak(peer) && isFit(peer))
         : peers.find((peer) => peer.name === name);
     if (found !== undefined && canSpeak(found)) return found;
-    if (name !== undefined && this.#network.find(name) === undefined) throw nobodyCalled(name);
+    if (name !== undefined && this.#network.find(name) === undefined) throw unknownNameFailure(name);
     const nobody = name === undefined ? "no peer is" : `${name} is not`;
     throw new RequestFailure(409, "cannot-speak", `${nobody} ready to publish or ask`);
   }
@@ -186,10 +186,10 @@ function isMessage({ type }: NetworkEvent): boolean {
 
 function actionsOn(network: LocalNetwork, onAdded: (name: string) => void): NetworkActions {
   const mustExist = (...names: string[]) => {
-    for (const name of names) if (network.find(name) === undefined) throw nobodyCalled(name);
+    for (const name of names) if (network.find(name) === undefined) throw unknownNameFailure(name);
   };
   const peerCalled = (name: string) => {
-    if (network.peerCalled(name) === undefined) throw nobodyCalled(name);
+    if (network.peerCalled(name) === undefined) throw unknownNameFailure(name);
     return name;
   };
   return {
@@ -350,7 +350,7 @@ export class EventStream {
 
   #status(at: number, { peer, observer, isFirst, change, state }: Status): StreamEvent | undefined {
     const isNews =
-      change === "alive" ? !this.#network.isDoubted(peer) : change === "join" ? !this.#told.has(peer) : isFirst;
+      change === "alive" ? !this.#network.isSuspected(peer) : change === "join" ? !this.#told.has(peer) : isFirst;
     const before = this.#told.get(peer);
     if (!isNews || before === change || (change === "alive" && (before === undefined || before === "join"))) {
       return undefined;

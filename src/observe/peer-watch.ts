@@ -4,8 +4,8 @@ import type { Peer } from "../api/peer.js";
 import type { Inspection } from "../core/inspection.js";
 import type { Batch } from "../core/model/batch.js";
 import type { Contact } from "../core/model/identity.js";
-import { now } from "../net/platform/clock.js";
 import type { Wires } from "../net/faults/wires.js";
+import { now } from "../net/platform/clock.js";
 import { type PeerReport, type ReportedLink, type ReportQuestion, shortId } from "./peer-report.js";
 
 /** The first arrival of a batch at one peer. */
@@ -23,7 +23,7 @@ export interface LinkProof {
    * The fingerprint of the secret. With certificates: the fingerprints of all authorities that were accepted at the
    * handshake.
    */
-  readonly marks: readonly string[];
+  readonly fingerprints: readonly string[];
   /** When the other side's certificate expires, in milliseconds since 1970; `Infinity` with a secret. */
   readonly expiresAt: number;
 }

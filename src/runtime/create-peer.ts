@@ -176,7 +176,8 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     },
   );
   if (security !== undefined) {
-    security.onMarks = () => driver.call((core, at) => core.setProfile(at, { secrets: security.secrets }));
+    security.onFingerprintsChanged = () =>
+      driver.call((core, at) => core.setProfile(at, { secrets: security.secrets }));
     security.onTrouble = (event) => services.sink.notify(event);
   }
   const { id } = driver.core.self.contact;

@@ -70,7 +70,7 @@ async function answerTo(options: SecurityOptions, address: string): Promise<Buff
   const self = { id: identity.id, address: "127.0.0.1:1" };
   const hello = { type: "hello", version: 1, network: environment.network, capabilities: 0, self, epoch: 1 } as Hello;
   socket.once(security === undefined ? "connect" : "secureConnect", () => {
-    const proof = security?.judge(socket as TLSSocket, false, security.marks) as Proof | undefined;
+    const proof = security?.verify(socket as TLSSocket, false, security.fingerprints) as Proof | undefined;
     socket.write(Buffer.concat([nativePreamble(), encodeNative(proof?.sign(hello) ?? hello)]));
   });
   const heard: Buffer[] = [];

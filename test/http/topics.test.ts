@@ -3,7 +3,7 @@ import { Registry } from "prom-client";
 import { describe, expect, test } from "vitest";
 import { registerMetrics, serveAdmin } from "../../src/admin/index.js";
 import { noCounts, type TopicState } from "../../src/api/topics/topic-counts.js";
-import { mergeTopics, type TopicWitness } from "../../src/http/merge-topics.js";
+import { mergeTopics, type TopicReporter } from "../../src/http/merge-topics.js";
 import { topicsSchema } from "../../src/http/schemas.js";
 import { TopicMetrics } from "../../src/http/topic-metrics.js";
 import type { Peer } from "../../src/index.js";
@@ -116,7 +116,7 @@ test("a peer with many topics reports those with a backlog first", async () => {
 });
 
 describe("the merged topics", () => {
-  const witness = (name: string, topics: TopicState[], earlier?: TopicState[]): TopicWitness => ({
+  const witness = (name: string, topics: TopicState[], earlier?: TopicState[]): TopicReporter => ({
     peer: { id: null, name, address: "" },
     report: { at: 2_000, topics },
     before: earlier === undefined ? undefined : { at: 0, topics: earlier },

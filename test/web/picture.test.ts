@@ -6,7 +6,7 @@ import type {
   NetworkPeer,
   SelfAnswer,
 } from "../../src/http/schemas.js";
-import { lineKey, pictureOfNetwork, pictureOfPeer, piecesOf } from "../../web/graph/picture.js";
+import { componentCountOf, lineKey, pictureOfNetwork, pictureOfPeer } from "../../web/graph/picture.js";
 import { placesInRings } from "../../web/graph/rings.js";
 
 const peer = (name: string, change: Partial<NetworkPeer> = {}): NetworkPeer => ({
@@ -66,11 +66,13 @@ describe("the picture of a network", () => {
 
   test("falls into pieces where nothing gets through; the ended are no pieces", () => {
     const peers = ["p1", "p2", "p3", "p4"].map((name) => peer(name));
-    expect(piecesOf(network(peers, []))).toBe(4);
-    expect(piecesOf(network(peers, [link("p1", "p2"), link("p3", "p4"), link("p2", "p3", true)]))).toBe(2);
-    expect(piecesOf(network(peers, [link("p1", "p2"), link("p3", "p4"), link("p2", "p3")]))).toBe(1);
+    expect(componentCountOf(network(peers, []))).toBe(4);
+    expect(componentCountOf(network(peers, [link("p1", "p2"), link("p3", "p4"), link("p2", "p3", true)]))).toBe(2);
+    expect(componentCountOf(network(peers, [link("p1", "p2"), link("p3", "p4"), link("p2", "p3")]))).toBe(1);
     const ended = peer("p5", { status: "left", endedAt: 1 });
-    expect(piecesOf(network([...peers, ended], [link("p1", "p2"), link("p3", "p4"), link("p2", "p3")]))).toBe(1);
+    expect(componentCountOf(network([...peers, ended], [link("p1", "p2"), link("p3", "p4"), link("p2", "p3")]))).toBe(
+      1,
+    );
   });
 
   test("of the ended only the latest stay, and lines to others go with them", () => {

@@ -56,7 +56,7 @@ function PublishForm({ deeds }: { readonly deeds: Deeds }) {
   const [text, setText] = useState("");
   const [isBusy, setBusy] = useState(false);
   const why = whyNot("publish");
-  const speaker = speakerOf();
+  const speaker = publisherOf();
   const isComplete = topic.trim() !== "" && text.trim() !== "";
   const onSubmit = async (event: Event) => {
     event.preventDefault();
@@ -99,7 +99,7 @@ function PublishForm({ deeds }: { readonly deeds: Deeds }) {
 }
 
 /** The peer that publishes: in a network, the one whose panel is open. Undefined: the endpoint chooses. */
-function speakerOf(): string | undefined {
+function publisherOf(): string | undefined {
   if (self.value?.kind !== "network") return undefined;
   return network.value?.peers.find(({ name, status }) => name === selected.value && status === "joined")?.name;
 }

@@ -145,7 +145,7 @@ export class Following {
   async #listen(stream: ReadableStream<Uint8Array>, ending: AbortController): Promise<void> {
     const text = new EventText();
     const reader = stream.getReader();
-    const toldBefore = this.#toldUntil;
+    const seenBefore = this.#toldUntil;
     for (;;) {
       const silence = setTimeout(() => ending.abort(), silenceMs);
       try {
@@ -155,7 +155,7 @@ export class Following {
           const { id, event } = received;
           this.#lastEventId = id ?? this.#lastEventId;
           // After a reconnect, the endpoint repeats earlier events.
-          if (isPast(received) && event.at <= toldBefore) continue;
+          if (isPast(received) && event.at <= seenBefore) continue;
           if (event.type !== "hello" && event.type !== "dropped") this.#toldUntil = event.at;
           this.#queue.push(received);
         }

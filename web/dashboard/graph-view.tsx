@@ -1,7 +1,7 @@
 import { computed, effect } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { OverlayGraph } from "../graph/overlay-graph.js";
-import { isEnded, type PointStatus, piecesOf } from "../graph/picture.js";
+import { isEnded, type PointStatus, componentCountOf } from "../graph/picture.js";
 import { StatusIcon, statusWords } from "../graph/status-icon.js";
 import { theme } from "../graph/theme.js";
 import { onHop } from "./hops.js";
@@ -19,7 +19,7 @@ const legend: readonly (PointStatus | "seed")[] = [
   "left",
 ];
 
-const pieces = computed(() => piecesOf(picture.value));
+const pieces = computed(() => componentCountOf(picture.value));
 
 /** The live overlay, with its legend and zoom buttons. */
 export function GraphView() {

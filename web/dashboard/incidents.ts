@@ -65,7 +65,7 @@ const silentTogetherMs = 4_000;
 const lostTogetherMs = 30_000;
 /** Within this time, all suspected peers that answered are one incident. A busy machine has many of them. */
 const doubtedTogetherMs = 60_000;
-/** A shorter stop is no incident, unless the peer was suspected. */
+/** A shorter stall is not an incident, unless the peer was suspected. */
 const awayMinMs = 2_000;
 
 /** Only such tags are shown in an incident. Other texts could look like words of the page. */
@@ -151,7 +151,7 @@ function episodesOf(changes: readonly Change[]): Episode[] {
     if (type === "alive" || type === "join") episode.backAt = at;
     if (type === "alive" || type === "join" || type === "leave") open.delete(peer);
   }
-  // A lost connection alone is no incident.
+  // A lost connection alone is not an incident.
   return all.filter(({ suspected, dead, stopped }) => (suspected ?? dead ?? stopped) !== undefined);
 }
 

@@ -4,16 +4,16 @@ import { Deeds } from "./deeds.js";
 import { Endpoint } from "./endpoint.js";
 import { Following } from "./follow.js";
 import { connection } from "./state.js";
-import { keepToken, keptToken } from "./token.js";
+import { storeToken, storedToken } from "./token.js";
 
-const endpoint = new Endpoint(new URL(".", document.baseURI).href, keptToken());
+const endpoint = new Endpoint(new URL(".", document.baseURI).href, storedToken());
 let following = new Following(endpoint);
 const deeds = new Deeds(endpoint, () => following.refresh());
 
 function follow(token: string | undefined): void {
   following.stop();
   endpoint.token = token;
-  keepToken(token);
+  storeToken(token);
   connection.value = { type: "loading" };
   following = new Following(endpoint);
   void following.run();

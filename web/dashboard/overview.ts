@@ -4,7 +4,7 @@ import { type Incident, type IncidentKind, shortOf } from "./incidents.js";
 
 /** A process is late if its event loop was blocked for so long. */
 const lateMs = 250;
-/** A process is late if it waits for a processor for this share of the time. */
+/** A process counts as late if it waits for a CPU for this share of the time. */
 const waitShareMax = 0.25;
 /** A tag with more values than this is not offered for grouping. */
 const groupsMax = 40;

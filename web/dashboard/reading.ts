@@ -10,7 +10,7 @@ export interface ReadingPace {
 const pauseShare = 3;
 const pauseMaxMs = 3_000;
 
-/** Reads something again and again, and never twice at the same time. */
+/** Polls a resource, with at most one request in flight. */
 export class Reading {
   readonly #read: () => Promise<void>;
   readonly #pace: ReadingPace;

@@ -69,7 +69,7 @@ export const self = signal<SelfAnswer | undefined>(undefined);
 export const network = signal<NetworkAnswer | undefined>(undefined);
 /** The neighbors, if the endpoint belongs to a single peer. */
 export const neighbors = signal<NeighborsAnswer | undefined>(undefined);
-/** Whether publishers send to every peer themselves, so that messages do not follow the links. */
+/** Whether publishers use direct fan-out, so that messages do not follow the overlay's links. */
 export const sendsStraight = computed(() => (network.value ?? neighbors.value)?.sendsStraight === true);
 /** The reports of all peers. */
 export const overview = signal<OverviewAnswer | undefined>(undefined);
@@ -114,7 +114,7 @@ export const hasWall = computed(
 export const view = signal<View>("graph");
 /** The tabs in the middle, on wide screens. */
 export const stages = ["wall", "graph", "topics", "queues"] as const;
-/** The chosen one of them. */
+/** The selected tab in the middle. */
 export const stage = signal<(typeof stages)[number]>("wall");
 
 /** Whether a part is one of {@link stages}. */

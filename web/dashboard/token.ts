@@ -2,7 +2,7 @@
 const place = "hearsay-token";
 
 /** The token that was entered in this tab. Undefined if there is none. */
-export function keptToken(): string | undefined {
+export function storedToken(): string | undefined {
   try {
     return sessionStorage.getItem(place) ?? undefined;
   } catch {
@@ -12,7 +12,7 @@ export function keptToken(): string | undefined {
 }
 
 /** Keeps a token. Undefined deletes it. */
-export function keepToken(token: string | undefined): void {
+export function storeToken(token: string | undefined): void {
   try {
     if (token === undefined) sessionStorage.removeItem(place);
     else sessionStorage.setItem(place, token);

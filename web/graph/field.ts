@@ -1,7 +1,7 @@
 /**
  * Draws thousands of points and lines with WebGL, in the way that is fastest for graphics cards. Points are squares
  * with a texture, lines are one pixel wide, and each colour of lines takes one call. Without a graphics card, as in
- * virtual machines, the processor draws. A line then costs some five microseconds, so a frame may leave out lines.
+ * virtual machines, the CPU draws. A line then costs some five microseconds, so a frame may leave out lines.
  */
 import { type Mark, marks, outlined, outlineWidth, shapes } from "./marks.js";
 

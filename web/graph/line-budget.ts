@@ -1,6 +1,6 @@
 /**
  * Limits the lines of a frame while the picture moves, so that it moves smoothly. A graphics card can draw a hundred
- * thousand lines, a processor only some thousands.
+ * thousand lines, a CPU only some thousands.
  */
 const firstLines = 3_000;
 const leastLines = 400;

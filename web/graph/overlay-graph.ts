@@ -25,7 +25,7 @@ const finePointsMax = 250;
 /** Up to this many lines, the very first frame is drawn in 2D: starting WebGL would take longer. */
 const penLinesMax = 20_000;
 const labelledMax = 60;
-/** The picture stands still if nothing has moved for so long. */
+/** The picture counts as idle once nothing has moved for this long. */
 const stillMs = 200;
 /** A click counts for a point up to this distance from its edge, in CSS pixels. */
 const nearPx = 10;
@@ -154,7 +154,7 @@ export class OverlayGraph {
   }
 
   /** Whether anything moves: the view, or points that are still being laid out. */
-  get #isAstir(): boolean {
+  get #isAnimating(): boolean {
     return this.#isMoving || !this.#layout.isSettled;
   }
 
@@ -178,7 +178,7 @@ export class OverlayGraph {
   }
 
   /** Whether the first frame is drawn in 2D: see {@link penLinesMax}. */
-  get #isPenSooner(): boolean {
+  get #drawsFirstFrameIn2d(): boolean {
     return this.#container.dataset.settled === undefined && this.#picture.lines.length <= penLinesMax;
   }
 
@@ -229,7 +229,7 @@ export class OverlayGraph {
     const selected = this.#selected === undefined ? undefined : this.#index.get(this.#selected);
     const radiusPx = radiusFor(points.length) * Math.min(2, Math.max(0.7, this.#view.nearness ** 0.6));
     const { places } = this.#placed;
-    const isField = this.#isField && !this.#isPenSooner;
+    const isField = this.#isField && !this.#drawsFirstFrameIn2d;
     if (isField) this.#drawField(now, radiusPx);
     this.#fieldCanvas.hidden = !isField;
     const special = [selected, this.#hovered].filter((index) => index !== undefined);
@@ -259,7 +259,7 @@ export class OverlayGraph {
   #labelled(special: readonly number[], isField: boolean): number[] {
     const { points } = this.#picture;
     if (this.#areAllLabelled) return points.map((_, index) => index);
-    if (this.#isAstir && isField) return [...special];
+    if (this.#isAnimating && isField) return [...special];
     const screenPlaceOf = (index: number) => this.#screenPlaceOf(index);
     const lettersOf = (index: number) => points[index]!.title.length;
     const [count, width, height] = [points.length, this.#width, this.#height];
@@ -284,7 +284,7 @@ export class OverlayGraph {
     this.#areLooksStale = this.#arePlacesStale = false;
     const { x, y, scale } = this.#view;
     const [width, height, ratio] = [this.#width, this.#height, globalThis.devicePixelRatio];
-    const lines = this.#isAstir ? this.#budget.next(now, this.#field.lines) : this.#field.lines;
+    const lines = this.#isAnimating ? this.#budget.next(now, this.#field.lines) : this.#field.lines;
     this.#field.draw({ x, y, scale, width, height, ratio }, radiusPx, lines);
   }
 

@@ -178,7 +178,7 @@ export function countsOf(statuses: readonly PointStatus[]): ReadonlyMap<PointSta
 }
 
 /** Number of connected parts of the network. Counts living peers, and links that are not cut. */
-export function piecesOf({ points, lines }: Picture): number {
+export function componentCountOf({ points, lines }: Picture): number {
   const living = points.filter(({ role, status }) => role === "peer" && !isEnded(status));
   const parent = new Map(living.map(({ key }) => [key, key]));
   const rootOf = (key: string): string => {
@@ -209,14 +209,14 @@ export function isEnded(status: PointStatus): boolean {
 
 /** The status of a peer in a network: what has happened to its process, and what the others have noticed of it. */
 export function statusOf({ status, liveness }: NetworkPeer): PointStatus {
-  if (status === "killed") return isHeldForDead(liveness) ? "dead" : "killed";
+  if (status === "killed") return isConsideredDead(liveness) ? "dead" : "killed";
   if (status !== "joined") return status;
   // Its process runs. Peers that take it for dead are cut off from it.
   return liveness.type === "untested" || liveness.type === "ok" ? "alive" : "suspect";
 }
 
 /** Whether most peers take it for dead. Not all can: some joined later, and have never heard of it. */
-function isHeldForDead(liveness: LivenessAnswer): boolean {
+function isConsideredDead(liveness: LivenessAnswer): boolean {
   if (liveness.type !== "dead") return false;
   return liveness.by === null || liveness.of === null || 2 * liveness.by > liveness.of;
 }

@@ -50,8 +50,8 @@ export class Chronicle {
   readonly #peers: Seen[] = [];
   readonly #numbers = new Map<string, number>();
   readonly #links = new Map<number, Link>();
-  /** The peers that were sent the last message straight, without being neighbors of its publisher. */
-  readonly #farReaders = new Set<number>();
+  /** The non-neighbors that received the last message by direct fan-out. */
+  readonly #fanoutReceivers = new Set<number>();
   readonly #falsely = new Set<number>();
   readonly #flooders = new Set<number>();
   readonly #known = new Set<number>();
@@ -97,7 +97,7 @@ export class Chronicle {
     spread.isStraight ||= isStraight;
     const link = this.#links.get(linkKey(from, to));
     if (link === undefined && isStraight && spread === this.last) {
-      this.#farReaders.add(to);
+      this.#fanoutReceivers.add(to);
       this.linksTurn++;
     }
     if (link === undefined || link.carried === key) return;
@@ -128,9 +128,9 @@ export class Chronicle {
     }
   }
 
-  /** All links between neighbors, and those on which the last message went straight, with the `linkFields` of each. */
+  /** All links between neighbors, and those of the last direct fan-out, with the `linkFields` of each. */
   links(): Int32Array {
-    const all = new Int32Array((this.#links.size + this.#farReaders.size) * 3);
+    const all = new Int32Array((this.#links.size + this.#fanoutReceivers.size) * 3);
     const last = this.last?.key;
     let i = 0;
     for (const { a, b, carried } of this.#links.values()) {
@@ -138,7 +138,7 @@ export class Chronicle {
       all[i++] = b;
       all[i++] = last !== undefined && carried === last ? 1 : 0;
     }
-    for (const reader of this.#farReaders) {
+    for (const reader of this.#fanoutReceivers) {
       all[i++] = this.last!.by;
       all[i++] = reader;
       all[i++] = 2;
@@ -150,12 +150,12 @@ export class Chronicle {
     if (peer.status === "killed") return 2 * peer.deadFor.size > up ? "dead" : "killed";
     if (peer.status === "left") return "left";
     if (this.#at < peer.troubledUntil && peer.trouble === "frozen") return "frozen";
-    if (this.#isDoubted(peer)) return "suspect";
+    if (this.#isSuspected(peer)) return "suspect";
     return this.#at < peer.troubledUntil ? peer.trouble : peer.status;
   }
 
   /** Whether any peer on the same side of a partition suspects this one, or takes it for dead. */
-  #isDoubted({ side, suspectedBy, deadFor }: Seen): boolean {
+  #isSuspected({ side, suspectedBy, deadFor }: Seen): boolean {
     for (const doubters of [suspectedBy, deadFor]) {
       for (const number of doubters) if (this.#peers[number - 1]!.side === side) return true;
     }
@@ -267,7 +267,7 @@ export class Chronicle {
       lastHop: 0,
       isStraight: false,
     });
-    this.#farReaders.clear();
+    this.#fanoutReceivers.clear();
     if (this.recent.length > recentMax) this.recent.shift();
     this.reachedMs.length = 0;
     for (const one of this.#peers) one.hadMs = -1;
@@ -307,8 +307,8 @@ export class Chronicle {
   }
 
   #dropLinks(number: number): void {
-    if (number === this.last?.by) this.#farReaders.clear();
-    else this.#farReaders.delete(number);
+    if (number === this.last?.by) this.#fanoutReceivers.clear();
+    else this.#fanoutReceivers.delete(number);
     for (const [key, { a, b }] of this.#links) if (a === number || b === number) this.#links.delete(key);
     this.linksTurn++;
   }

@@ -15,7 +15,7 @@ export const flightFields = 5;
 
 /**
  * A frame has three numbers for each link: its two ends, and its use. 0: unused; 1: the last message went over it;
- * 2: that message went straight, and the ends are not neighbors.
+ * 2: that message used direct fan-out, and the ends are not neighbors.
  */
 export const linkFields = 3;
 
@@ -30,7 +30,7 @@ export interface MessageSpread {
   /** How often it was sent. 0 if unknown. */
   readonly sent: number;
   readonly lastHop: number;
-  /** Whether its publisher sent it to each peer itself. False if unknown. */
+  /** Whether it was sent by direct fan-out. False if unknown. */
   readonly isStraight: boolean;
 }
 
@@ -56,7 +56,7 @@ export interface Counts {
   readonly falseDeaths: number;
 }
 
-/** A promise that was broken. */
+/** A violated guarantee. */
 export interface Broken {
   readonly promise: string;
   readonly message: string;
@@ -90,7 +90,7 @@ export interface Frame extends NetworkFrame {
   readonly type: "frame";
   readonly at: number;
   readonly endAt: number;
-  /** From then on the network can't be changed. */
+  /** The time after which no more faults can be injected. */
   readonly calmAt: number;
   readonly isOver: boolean;
   readonly isPlaying: boolean;

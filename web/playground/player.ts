@@ -14,7 +14,7 @@ const linksEveryMs = 100;
 const traceMaxBytes = 200_000_000;
 
 /** Which state of the links the page has, and when it was sent. */
-interface LinksTold {
+interface SentLinks {
   turn: number;
   at: number;
 }
@@ -207,7 +207,7 @@ export class Player {
     };
   }
 
-  #networkOf(network: Stage | ClassicTwin, isOver: boolean, told: LinksTold): NetworkFrame {
+  #networkOf(network: Stage | ClassicTwin, isOver: boolean, told: SentLinks): NetworkFrame {
     const { chronicle } = network;
     const [states, hadMs, sides] = [
       new Uint8Array(chronicle.size),
@@ -238,7 +238,7 @@ export class Player {
   }
 
   /** The links, if they have changed and may be sent again. */
-  #linksOf(chronicle: Chronicle, isOver: boolean, told: LinksTold): Int32Array | undefined {
+  #linksOf(chronicle: Chronicle, isOver: boolean, told: SentLinks): Int32Array | undefined {
     const turn = this.#turn * 2 ** 32 + chronicle.linksTurn;
     const now = this.#clock();
     const isAtRest = !this.#isPlaying || isOver;

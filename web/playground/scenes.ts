@@ -136,7 +136,7 @@ export const scenes: readonly Scene[] = [
 ];
 
 /** Whether the original classic network is shown beside Hearsay's. */
-export function isBesideClassic({ name }: Pick<Scenario, "name">): boolean {
+export function isComparedWithClassic({ name }: Pick<Scenario, "name">): boolean {
   return name === besideClassic;
 }
 

@@ -4,7 +4,7 @@ import { type Frame, type Status, statuses } from "./frames.js";
 import { medianOf, ofScene, sceneOf, scenes, sliders, withSlider } from "./scenes.js";
 import type { Session } from "./session.js";
 
-/** The column beside the picture: scenario, numbers, promises, sliders, and what happened. */
+/** The sidebar: scenario, numbers, guarantees, sliders and the event log. */
 export function Side({ session, onTrace }: { readonly session: Session; onTrace(file: File): void }) {
   const { frame, scenario } = session;
   const latencyMs = scenario === undefined ? undefined : medianOf(scenario.network.latency);

@@ -6,7 +6,7 @@ import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 import { Chronicle } from "./chronicle.js";
 import { ClassicTwin } from "./classic-twin.js";
 import type { Broken } from "./frames.js";
-import { isBesideClassic } from "./scenes.js";
+import { isComparedWithClassic } from "./scenes.js";
 
 /** A run that can be played forwards, and from the start again. */
 export interface Stage {
@@ -32,7 +32,7 @@ export interface Stage {
 }
 
 /** How often a run checks whether it is over. `runScenario` has the same interval, so both end at the same time. */
-const lookEveryMs = 100;
+const checkIntervalMs = 100;
 /** Longest search for the next event. Even a quiet network has one within this time. */
 const eventWithinMs = 2_000;
 
@@ -105,9 +105,9 @@ export class LiveStage implements Stage {
 
   to(at: number): void {
     while (this.#run.at < at && !this.#isOver) {
-      const look = (Math.floor(this.#run.at / lookEveryMs) + 1) * lookEveryMs;
+      const look = (Math.floor(this.#run.at / checkIntervalMs) + 1) * checkIntervalMs;
       this.#run.to(Math.min(at, look));
-      if (this.#run.at % lookEveryMs === 0) this.#isOver = this.#run.isOver;
+      if (this.#run.at % checkIntervalMs === 0) this.#isOver = this.#run.isOver;
     }
     this.chronicle.advance(this.#run.at);
     this.twin?.to(this.#run.at);
@@ -145,7 +145,7 @@ export class LiveStage implements Stage {
 
   #begun(): ScenarioRun {
     const { chronicle } = this;
-    const twin = isBesideClassic(this.#scenario) ? new ClassicTwin(this.#scenario) : undefined;
+    const twin = isComparedWithClassic(this.#scenario) ? new ClassicTwin(this.#scenario) : undefined;
     this.twin = twin;
     return new ScenarioRun(this.#scenario, {
       trace: (line) => {

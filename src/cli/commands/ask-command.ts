@@ -11,7 +11,7 @@ import { payloadFields, textOrBase64 } from "../terminal/message-print.js";
 import { withProgress } from "../terminal/output.js";
 import type { VisitOptions } from "../visit.js";
 
-/** Time in which all peers hear of this one. A peer of release 0.2 does not answer before that. */
+/** Time for all peers to learn of this one. A peer on release 0.2 does not answer unknown peers. */
 const settleMs = 500;
 
 /** `hearsay ask`. */
@@ -32,7 +32,7 @@ export function askCommand(): Command {
     .action(action(runAsk));
 }
 
-/** Asks a question. Resolves with the exit code when all peers have answered, died or left. */
+/** Sends the request. Resolves with the exit code when all peers have answered, died or left. */
 async function runAsk(topic: string, text: string | undefined, options: VisitOptions): Promise<number> {
   const { visiting } = await import("../visit.js");
   return visiting(options, "stopped before all peers had answered", async (peer, output) => {

@@ -83,7 +83,7 @@ function runSet(
   });
 }
 
-/** Does the work when the current values of the map are here. */
+/** Runs the work once the map has been synced. */
 async function withMap(
   map: string,
   options: VisitOptions,

@@ -65,7 +65,7 @@ async function runPublish(topic: string, text: string | undefined, options: Publ
     else await withProgress(output, "waiting for an acknowledgement", publish(payload));
     return true;
   };
-  // After a request to end the command, open lines get the time for their acknowledgements.
+  // After a shutdown request, lines in flight still get time to be acknowledged.
   const stopped = departure.requested.then(() => readsLines && sleep(timeout, false));
   const isDone = await Promise.race([work(), stopped]).finally(() => peer.close());
   if (isDone) return exitFine;

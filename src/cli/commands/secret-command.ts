@@ -20,11 +20,11 @@ async function runSecret(options: OutputOptions): Promise<number> {
   const { authorityOf, createSecret } = await import("../../net/security/secret.js");
   const output = new Output(options);
   const secret = createSecret();
-  const { mark } = await authorityOf(secret);
+  const { fingerprint } = await authorityOf(secret);
   output.line(secret);
-  output.jsonLine({ secret, mark });
+  output.jsonLine({ secret, mark: fingerprint });
   output.note(
-    `Its fingerprint is ${mark}. Logs and hearsay peers show the first digits of the fingerprint. Keep the secret in a file that only you can read, and give this file with --secret-file`,
+    `Its fingerprint is ${fingerprint}. Logs and hearsay peers show the first digits of the fingerprint. Keep the secret in a file that only you can read, and give this file with --secret-file`,
   );
   return exitFine;
 }

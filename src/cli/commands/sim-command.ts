@@ -189,7 +189,7 @@ function refuseStray(outer: Command, called: Command): void {
 const ofEveryCommand = ["json", "color"];
 
 /** Options that work with `--scenario` or `--swarm`. All others describe the scenario. */
-const besideScenario = new Set(
+const allowedWithScenario = new Set(
   "scenario swarm swarmTime without randomSeed trace spacetime window highlight shrink json color".split(" "),
 );
 
@@ -200,7 +200,7 @@ function checkSimOptions(called: Command): void {
   if (source === undefined) return;
   for (const option of called.options) {
     const name = option.attributeName();
-    if (besideScenario.has(name) || called.getOptionValueSource(name) !== "cli") continue;
+    if (allowedWithScenario.has(name) || called.getOptionValueSource(name) !== "cli") continue;
     throw usageFailure(`${option.long} has no effect with ${source}, which sets the whole scenario`);
   }
 }

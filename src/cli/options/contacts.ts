@@ -30,7 +30,7 @@ export async function readContacts(options: ContactOptions): Promise<Contacts> {
   const seeds = seed ?? (config === undefined ? environment.seeds : undefined);
   const peers = peer ?? environment.peers;
   const path = config ?? impliedConfig(options);
-  // Not at the top: the help loads this file, and what it shares with the library also goes into `hearsay/sim`.
+  // Imported lazily: `--help` loads this file, and whatever it shares with the library is bundled into `hearsay/sim`.
   const { readSeedsFile } = await import("../../storage/seeds-file.js");
   const listed = path === undefined ? [] : await readSeedsFile(path);
   return { seeds: [...new Set([...listed, ...(seeds ?? [])])], peers: peers ?? [] };

@@ -13,9 +13,9 @@ import {
   portValue,
 } from "./values.js";
 
-/** The limit of most times, in milliseconds. */
+/** The upper limit of most duration flags, in milliseconds. */
 export const day = 86_400_000;
-/** The limit of most counts. */
+/** The upper limit of most count flags. */
 export const messagesMax = 1_000_000;
 
 /** Options for the address of a peer, and for joining the network. */

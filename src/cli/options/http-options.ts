@@ -8,22 +8,22 @@ import { Failure, usageFailure } from "../failure.js";
 import type { Output } from "../terminal/output.js";
 
 /** The value of `--http`. */
-export interface HttpPlace {
+export interface HttpAddress {
   /** Default: loopback. */
   readonly host?: string;
   /** 0 takes any free port. */
   readonly port: number;
 }
 
-/** Options of the endpoint. The token is no option, because every user of the machine can read command lines. */
+/** Options of the endpoint. The token has no flag, because every user of the machine can read command lines. */
 export interface HttpOptions {
   /** False after `--no-http`. */
-  readonly http?: HttpPlace | false;
+  readonly http?: HttpAddress | false;
   readonly httpTokenFile?: string;
 }
 
 /** Address and token of an endpoint. */
-export interface EndpointPlace extends HttpPlace {
+export interface EndpointPlace extends HttpAddress {
   readonly token: string | undefined;
   /** The file of the token, which is read again when it changes. */
   readonly tokenFile: string | undefined;
@@ -47,7 +47,7 @@ export async function endpointPlace({ http, httpTokenFile }: HttpOptions): Promi
   return { ...http, token, tokenFile: httpTokenFile };
 }
 
-/** Starts the endpoint. Undefined without a place. Throws the errors of listening. */
+/** Starts the endpoint. Undefined without an address. Throws if it can't listen. */
 export async function openEndpoint(
   place: EndpointPlace | undefined,
   output: Output,
@@ -57,7 +57,7 @@ export async function openEndpoint(
   const { startEndpoint } = await import("../../http/server.js");
   const onError = (error: unknown) => output.warning(`the admin endpoint failed: ${String(error)}`);
   const { tokenFile, ...options } = place;
-  // It is followed until the command ends, and does not keep the process running.
+  // The token file is polled until the command ends, which does not keep the process running.
   const followed =
     tokenFile === undefined ? undefined : followTokenFile(tokenFile, place.token!, (text) => output.warning(text));
   return startEndpoint(await subjectOf(), { ...options, token: followed?.current ?? place.token, onError });

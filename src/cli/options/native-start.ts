@@ -9,7 +9,7 @@ import type { PeerOptions } from "../../runtime/peer-options.js";
 import type { Contacts } from "./contacts.js";
 import { type SecretOptions, secretOf } from "./security.js";
 
-/** Options for the address and the traits of a peer. */
+/** Options for the address and the settings of a peer. */
 export interface NativeOptions extends SecretOptions {
   readonly port?: number;
   readonly lastPort?: number;

@@ -4,11 +4,13 @@ import { readListenPlace } from "../../runtime/environment.js";
 import { countValue } from "./values.js";
 
 /** The value of `--redis`: a port, by default on loopback, or a Unix socket. */
-export type RedisPlace = { readonly host?: string; readonly port: number } | { readonly path: string };
+export type RedisAddress = { readonly host?: string; readonly port: number } | { readonly path: string };
 
-/** The options for Redis clients. The password is none, because every user of the machine can read command lines. */
+/**
+ * The options for Redis clients. The password has no flag, because every user of the machine can read command lines.
+ */
 export interface RedisFlags {
-  readonly redis?: RedisPlace;
+  readonly redis?: RedisAddress;
   readonly redisPasswordFile?: string;
   readonly redisTlsCert?: string;
   readonly redisTlsKey?: string;
@@ -49,7 +51,7 @@ export function withRedisFlags(command: Command): Command {
     );
 }
 
-function redisValue(text: string): RedisPlace {
+function redisValue(text: string): RedisAddress {
   if (/[/\\]/.test(text) && !text.includes("://")) return { path: text };
   const { host, port } = readListenPlace(text) ?? {};
   if (port === undefined) {

@@ -35,13 +35,13 @@ export function secretOf({ secretFile, tlsCert, tlsKey, tlsCa, insecure }: Secre
 }
 
 /** Security of a command that does not join. Throws an ExposedError for other machines without a secret. */
-export function askerOf(options: SecretOptions, contacts: readonly Address[]): Promise<Security | undefined> {
+export function clientSecurityOf(options: SecretOptions, contacts: readonly Address[]): Promise<Security | undefined> {
   const security = secretOf(options);
   checkExposure(security, { contacts });
   return securityOf(security, createIdentity());
 }
 
-/** Prints the marks of the secrets. Without a secret or `--host`, says that only this machine can reach the port. */
+/** Prints the secrets' fingerprints. Without a secret or `--host`, says that only this machine can reach the port. */
 export function tellSecurity(
   output: Output,
   options: SecretOptions,
@@ -56,7 +56,7 @@ export function tellSecurity(
 }
 
 /** Warns that everybody can join. Only programs started like the originals may be open without a secret. */
-export function warnOfStrangers(output: Output, port: number, host: string | undefined): void {
+export function warnOfOpenPort(output: Output, port: number, host: string | undefined): void {
   if (host !== undefined && isLoopback(host)) return;
   output.warning(`everybody who can reach port ${port} can join, read and publish; --host 127.0.0.1 keeps others out`);
 }

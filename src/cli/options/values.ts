@@ -6,7 +6,7 @@ import { checkTopic, topicBytesMax } from "../../api/topics/topic.js";
 import { type Address, canonicalIp, isWildcard, parseAddress } from "../../core/model/address.js";
 import { type Tags, tagsFault } from "../../core/model/record.js";
 import { maxNetworkBytes, readAdvertised, readListenPlace } from "../../runtime/environment.js";
-import type { HttpPlace } from "./http-options.js";
+import type { HttpAddress } from "./http-options.js";
 
 /** A port, or 0 for any free port. Undefined if the text is not a port. */
 export function readPort(text: string): number | undefined {
@@ -94,7 +94,7 @@ export function windowValue(text: string): readonly [fromMs: number, toMs: numbe
 }
 
 /** Parses `--http`: `port` or `ip:port`. Without an IP, the endpoint is on loopback. */
-export function httpValue(text: string): HttpPlace {
+export function httpValue(text: string): HttpAddress {
   const { host, port, lastPort } = readListenPlace(text) ?? {};
   if (port === undefined || lastPort !== undefined)
     throw new InvalidArgumentError("Expected a port or ip:port; port 0 picks a free port.");
@@ -197,7 +197,7 @@ export function numberValues(text: string, others: readonly number[] = []): read
   return [...others, countValue(0, 10_000_000)(text)];
 }
 
-/** Collects texts, which can be repeated. */
+/** Collects the strings of a repeatable flag. */
 export function textValues(text: string, others: readonly string[] = []): readonly string[] {
   return [...others, text];
 }

@@ -18,7 +18,7 @@ export class Departure {
   /** Resolves at the first request. */
   readonly requested = this.#request.promise;
   /** Called before the process ends at once. Resets the terminal. */
-  onAtOnce: () => void = () => {};
+  onForcedExit: () => void = () => {};
   #requestedAt: number | undefined;
 
   constructor() {
@@ -36,7 +36,7 @@ export class Departure {
       this.#requestedAt = at;
       this.#request.resolve();
     } else if (at - this.#requestedAt > sameRequestMs) {
-      this.onAtOnce();
+      this.onForcedExit();
       process.exit(exitInterrupted);
     }
   }
@@ -49,7 +49,7 @@ export class Departure {
 
 let current: Departure | undefined;
 
-/** The requests to end this process. From the first call on, signals no longer end it by themselves. */
+/** The process's shutdown requests. The first call installs signal handlers, so signals no longer end it directly. */
 export function currentDeparture(): Departure {
   current ??= new Departure();
   return current;

@@ -4,8 +4,8 @@ import { exitFine, exitInterrupted } from "../exit-codes.js";
 import { currentDeparture } from "./departure.js";
 import { type OutputOptions, printFailure, written } from "./output.js";
 
-/** Time that readers get after a request to end the command. A supervisor must be able to end it despite them. */
-const lastChanceMs = 2_000;
+/** How long output may take to flush after a shutdown request. A stuck reader must not keep the process alive. */
+const flushTimeoutMs = 2_000;
 
 /**
  * Exits when stdout and stderr have written everything. Output that is given up never ends with exit code 0.
@@ -14,7 +14,7 @@ const lastChanceMs = 2_000;
  */
 export async function exitWhenWritten(exitCode: number, options: OutputOptions, isUrgent = false): Promise<never> {
   const requested = isUrgent ? Promise.resolve() : currentDeparture().requested;
-  const limit = requested.then(() => sleep(lastChanceMs, false));
+  const limit = requested.then(() => sleep(flushTimeoutMs, false));
   const [isWritten] = await Promise.all(
     [process.stdout, process.stderr].map((stream) => Promise.race([written(stream).then(() => true), limit])),
   );

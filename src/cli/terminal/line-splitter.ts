@@ -7,7 +7,7 @@ export const tooLong = Symbol("too long");
 /** A line without its line end. Invalid bytes are U+FFFD. */
 export type InputLine = string | typeof tooLong;
 
-/** Takes bytes in pieces of any size, and keeps at most one line. */
+/** Accepts chunks of any size, and buffers at most one line. */
 export class LineSplitter {
   readonly #maxBytes: number;
   #decoder: InstanceType<typeof TextDecoder> | undefined;

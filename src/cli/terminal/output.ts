@@ -1,7 +1,7 @@
 /**
  * Output of a command: results on stdout (with `--json` one event a line), warnings on stderr.
  *
- * A closed stdout (`| head`) is no error: further output is dropped, and a callback lets the command end. Any other
+ * A closed stdout (`| head`) is not an error: further output is dropped, and a callback lets the command end. Any other
  * error of stdout, such as a full disk, ends the command with exit code 1. A server keeps running instead.
  *
  * Any text may come from another peer. So control characters are made visible in all logs, warnings and errors, and in
@@ -30,7 +30,7 @@ export interface OutputOptions {
   readonly logLevel?: LogLevel;
 }
 
-/** The output of a `command` is its result. That of a `server` is a log, and the network needs the server without it too. */
+/** A `command` fails if its output can't be written. The output of a `server` is only a log, so it keeps running. */
 export type OutputRole = "command" | "server";
 
 /** Values of `--log-level`. Each level includes those before it. */
@@ -106,7 +106,7 @@ export class Output {
     if (this.json) this.#write(`${printableJson(value)}\n`);
   }
 
-  /** Prints a question: on stdout like the original programs, or on stderr with `--json`. */
+  /** Prints a prompt: on stdout like the original programs, or on stderr with `--json`. */
   question(text: string): void {
     if (this.json) process.stderr.write(text);
     else this.#write(text);
@@ -136,7 +136,7 @@ export class Output {
     this.#write(text);
   }
 
-  /** Waits until the buffer of stdout has room. Returns at once if stdout is closed, and after {@link endWaits}. */
+  /** Waits out backpressure on stdout. Returns at once if stdout is closed, and after {@link endWaits}. */
   async room(): Promise<void> {
     const { stdout } = process;
     // A failed write empties the buffer without a `drain`.
@@ -165,7 +165,7 @@ export class Output {
     if (!this.#readerGone) process.stdout.write(text);
   }
 
-  /** Unlike a result, a line of the log can't wait for its reader: the network causes it. */
+  /** Network events cause log lines, so backpressure can't slow them down. They are dropped if too many are waiting. */
   #log(line: string): void {
     if (!this.#readerGone) this.#stdoutLog.write(line);
   }
@@ -198,7 +198,7 @@ export function wantsColor(stream: { readonly isTTY?: boolean }, options: Output
   return stream.isTTY === true && process.env.TERM !== "dumb";
 }
 
-/** Writes to stdout synchronously. A closed pipe is no error. Any other error throws a {@link Failure}. */
+/** Writes to stdout synchronously. A closed pipe is ignored. Any other error throws a {@link Failure}. */
 export function writeNow(text: string): void {
   try {
     writeWhole(stdoutFile, text);

@@ -28,7 +28,7 @@ export class Screen {
     this.#render = render;
     this.#keyboard = new Keyboard((key) => (key === "q" || key === "ctrl-c" ? departure.request() : onKey(key)));
     process.on("exit", this.#restore);
-    departure.onAtOnce = this.#restore;
+    departure.onForcedExit = this.#restore;
     process.stdout.write("\u001b[?25l");
     process.stdout.on("resize", this.#resized);
     this.hasKeys = this.#keyboard.open();

@@ -1,5 +1,5 @@
 /**
- * Reads standard input line by line: the answer to a question first, then the chat.
+ * Reads standard input line by line: the answer to a prompt first, then the chat.
  *
  * Nothing is read ahead. Lines that were typed early wait in the pipe or terminal, and are not lost between two
  * readers.
@@ -19,7 +19,7 @@ export const tooLongText = `a message can have at most ${maxPayloadBytes} bytes,
 /** The lines of standard input. A line may be as long as a message. */
 export class StandardInput {
   readonly #splitter = new LineSplitter(maxPayloadBytes);
-  /** The next line is the last. */
+  /** Buffered lines in reverse order, so that `pop` takes the next. */
   #waiting: InputLine[] = [];
   #isOpen = false;
   #ended = false;

@@ -44,8 +44,13 @@ export type Probed =
   | { readonly type: "plain" }
   /** It does not accept this side's secret or certificate, or the lack of one. */
   | { readonly type: "refuses-us" }
-  /** This side does not accept its certificate. `mark` is the fingerprint of its secret, if it uses one. */
-  | { readonly type: "untrusted"; readonly mark: string | undefined; readonly issuer: string; readonly reason: string };
+  /** This side does not accept its certificate. `fingerprint` identifies its secret, if it uses one. */
+  | {
+      readonly type: "untrusted";
+      readonly fingerprint: string | undefined;
+      readonly issuer: string;
+      readonly reason: string;
+    };
 
 /** The outcome of one connection. `closed` and `tls-failed` are ambiguous, and need another connection to diagnose. */
 type Attempt =
@@ -164,7 +169,7 @@ function greet(
   };
   if (security === undefined) sayHello();
   socket.once("secureConnect", () => {
-    const verdict = security!.verify(socket as TLSSocket, false, security!.marks);
+    const verdict = security!.verify(socket as TLSSocket, false, security!.fingerprints);
     if ("why" in verdict) {
       end(untrusted(socket as TLSSocket, verdict.error?.message ?? "it has another secret"));
       endWith(socket, distrustNotice());
@@ -199,10 +204,10 @@ function greet(
 
 function untrusted(socket: TLSSocket, reason: string): Probed {
   const issuer = String(socket.getPeerCertificate()?.issuer?.CN ?? "");
-  const mark = /[0-9a-f]{16}$/.exec(issuer)?.[0];
+  const fingerprint = /[0-9a-f]{16}$/.exec(issuer)?.[0];
   return {
     type: "untrusted",
-    mark: mark !== undefined && issuer === authorityName(mark) ? mark : undefined,
+    fingerprint: fingerprint !== undefined && issuer === authorityName(fingerprint) ? fingerprint : undefined,
     issuer,
     reason,
   };

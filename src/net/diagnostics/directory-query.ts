@@ -87,7 +87,7 @@ function readPages(
   let isSettled = false;
   return abortable(signal, ({ resolve, reject }) => {
     const to = { host: ip, port, lookup: sharedLookup(port), noDelay: true };
-    const marks = security?.marks ?? [];
+    const fingerprints = security?.fingerprints ?? [];
     const socket = security?.dial(to) ?? connect(to);
     let isDistrusted = false;
     const settle = (error?: Error, isComplete = false) => {
@@ -123,7 +123,7 @@ function readPages(
       } else settle(new HearsayError("alone", `${address} does not answer requests for its directory`));
     };
     socket.once(security === undefined ? "connect" : "secureConnect", () => {
-      const verdict = security?.verify(socket as TLSSocket, false, marks);
+      const verdict = security?.verify(socket as TLSSocket, false, fingerprints);
       if (verdict !== undefined && "why" in verdict) return settle(distrusted(query, verdict));
       proof = verdict;
       const own = clientHello(network, security?.id);

@@ -150,7 +150,7 @@ export class SocketDialer {
   /** Follows the TLS handshake of a dial, and verifies the other side's certificate. */
   #secure(connection: Connection, socket: TLSSocket, security: Security, isRelayed: boolean): void {
     const { link, remote: address, dialect } = connection;
-    const { marks } = security;
+    const { fingerprints } = security;
     if (isRelayed) this.#startTlsDeadline(connection);
     else {
       socket.once("connect", () => {
@@ -160,7 +160,7 @@ export class SocketDialer {
     }
     socket.once("secureConnect", () => {
       this.#onHandshakeComplete(connection);
-      const verdict = security.verify(socket, false, marks);
+      const verdict = security.verify(socket, false, fingerprints);
       if (!("why" in verdict)) {
         connection.authenticate(verdict);
         this.#onConnected(connection, socket);

@@ -31,8 +31,8 @@ export interface TlsAcceptorOwner {
 interface PendingHandshake {
   readonly socket: Socket;
   readonly remote: Address;
-  /** The marks that were accepted when the handshake began. */
-  readonly marks: readonly string[];
+  /** The fingerprints that were accepted when the handshake began. */
+  readonly fingerprints: readonly string[];
 }
 
 /** Both ends: all connections through one relay have its address. A closed socket has none any more. */
@@ -87,7 +87,7 @@ export class TlsAcceptor {
     }
     this.#sockets.add(socket);
     const key = keyOf(socket);
-    this.#pending.set(key, { socket, remote, marks: this.#security.marks });
+    this.#pending.set(key, { socket, remote, fingerprints: this.#security.fingerprints });
     this.#deadlines.start(key, now());
     socket.once("close", () => {
       this.#sockets.delete(socket);
@@ -133,12 +133,12 @@ export class TlsAcceptor {
 
   #secured(socket: TLSSocket): void {
     const key = keyOf(socket);
-    const { remote, marks } = this.#pending.get(key) ?? {};
-    if (remote === undefined || marks === undefined) {
+    const { remote, fingerprints } = this.#pending.get(key) ?? {};
+    if (remote === undefined || fingerprints === undefined) {
       socket.destroy();
       return;
     }
-    const verdict = this.#security.verify(socket, true, marks);
+    const verdict = this.#security.verify(socket, true, fingerprints);
     if ("why" in verdict) {
       this.#refuse(key, "rejected", verdict);
       endWith(socket, distrustNotice());

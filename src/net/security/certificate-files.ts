@@ -6,7 +6,7 @@ import { readTextFile } from "../platform/text-file.js";
 import { pollCredentials } from "./file-polling.js";
 import { hasKey, pemIn, shownFileName } from "./key-text.js";
 import { encryptedKeyFault, pemBlocks, privateKeyBlock } from "./pem.js";
-import { markOf } from "./secret.js";
+import { fingerprintOf } from "./secret.js";
 import { type Credentials, hasExpired, type Security } from "./security.js";
 import type { TlsOptions } from "./security-options.js";
 import { anchorsOf, isIssuedBy } from "./trust-anchors.js";
@@ -19,7 +19,7 @@ export interface Certificates extends Credentials {
   /**
    * Fingerprints of all authorities: 16 hex digits of each key's hash. The issuer of the local certificate is first.
    */
-  readonly marks: readonly string[];
+  readonly fingerprints: readonly string[];
   /** The roles that the certificate allows. */
   readonly roles: readonly TlsRole[];
   /** When the certificate becomes valid, in milliseconds since 1970. */
@@ -53,10 +53,12 @@ export async function readCertificates(options: TlsOptions): Promise<Certificate
   const expiresAt = Math.min(...chain.map(endOf), intermediateEnd(last, authorities));
   const renewAt = expiresAt - (expiresAt - Date.parse(own.validFrom)) / 3;
   const heightOf = ({ subject }: X509Certificate) => chain.findLastIndex(({ issuer }) => issuer === subject);
-  const marks = authorities.sort((a, b) => heightOf(b) - heightOf(a)).map(({ publicKey }) => markOf(publicKey));
+  const fingerprints = authorities
+    .sort((a, b) => heightOf(b) - heightOf(a))
+    .map(({ publicKey }) => fingerprintOf(publicKey));
   const cert = presented.map(({ text }) => text).join("");
   const validAt = Date.parse(own.validFrom);
-  return { cert, key, ...anchorsOf(listed), marks, roles: rolesOf(own), validAt, expiresAt, renewAt };
+  return { cert, key, ...anchorsOf(listed), fingerprints, roles: rolesOf(own), validAt, expiresAt, renewAt };
 }
 
 /** @throws HearsayError `bad-option` if the certificate has the wrong key usage, or is not valid yet */

@@ -17,13 +17,13 @@ const signedText = Buffer.from("hearsay hello");
 
 /** Trusts peers whose certificate comes from one of these authorities. */
 export function trustCertificates(identity: Identity, certificates: Certificates): Trust {
-  const { marks, expiresAt } = certificates;
+  const { fingerprints, expiresAt } = certificates;
   return {
     id: identity.id,
-    marks,
+    fingerprints,
     expiresAt,
     credentials: certificates,
-    verify: (socket, isInbound, marksThen) => verify(socket, isInbound, identity, marksThen),
+    verify: (socket, isInbound, fingerprintsAtStart) => verify(socket, isInbound, identity, fingerprintsAtStart),
   };
 }
 
@@ -31,7 +31,7 @@ function verify(
   socket: TLSSocket,
   isInbound: boolean,
   identity: Identity,
-  marks: readonly string[],
+  fingerprints: readonly string[],
 ): Proof | AuthFailure {
   const { raw } = socket.getPeerCertificate() ?? {};
   if (raw === undefined) return { why: "no-certificate" };
@@ -39,7 +39,7 @@ function verify(
   const [own, theirs] = keyingMaterial(socket, isInbound);
   const { validTo, subjectAltName } = new X509Certificate(raw);
   return {
-    marks,
+    fingerprints,
     expiresAt: Date.parse(validTo),
     names: urisOf(subjectAltName),
     sign: (hello) => ({ ...hello, proof: helloProof(identity, own) }),

@@ -17,7 +17,7 @@ import type { AuthFailure, Credentials, Proof, Trust } from "./security.js";
 export function trustSecrets(identity: Identity, authorities: readonly Authority[]): Trust {
   return {
     id: identity.id,
-    marks: authorities.map(({ mark }) => mark),
+    fingerprints: authorities.map(({ fingerprint }) => fingerprint),
     expiresAt: undefined,
     credentials: credentialsOf(identity, authorities[0]!),
     verify: (socket) => verify(socket, authorities),
@@ -28,21 +28,21 @@ function verify(socket: TLSSocket, authorities: readonly Authority[]): Proof | A
   // Avoid `getPeerX509Certificate`: on Node.js 20 it leaks the rest of the chain, whose size an attacker controls.
   const { raw } = socket.getPeerCertificate() ?? {};
   if (raw === undefined) return { why: "no-certificate" };
-  for (const { mark, publicKey } of authorities) {
-    const key = certifiedKeyOf(raw, { name: authorityName(mark), publicKey }, idOfKeyBytes);
-    if (key !== undefined) return proofOf(mark, idOfKeyBytes(key));
+  for (const { fingerprint, publicKey } of authorities) {
+    const key = certifiedKeyOf(raw, { name: authorityName(fingerprint), publicKey }, idOfKeyBytes);
+    if (key !== undefined) return proofOf(fingerprint, idOfKeyBytes(key));
   }
   // Another implementation may write its certificates in another way.
   const certificate = new X509Certificate(raw);
   const authority = authorities.find(({ publicKey }) => certificate.verify(publicKey));
   if (authority === undefined) return { why: "wrong-secret" };
   if (certificate.publicKey.asymmetricKeyType !== "ed25519") return { why: "bad-certificate" };
-  return proofOf(authority.mark, idOfKey(certificate.publicKey));
+  return proofOf(authority.fingerprint, idOfKey(certificate.publicKey));
 }
 
-function proofOf(mark: string, id: PeerId): Proof {
+function proofOf(fingerprint: string, id: PeerId): Proof {
   return {
-    marks: [mark],
+    fingerprints: [fingerprint],
     expiresAt: Number.POSITIVE_INFINITY,
     names: [],
     sign: (hello) => hello,
@@ -50,11 +50,11 @@ function proofOf(mark: string, id: PeerId): Proof {
   };
 }
 
-function credentialsOf({ id, privateKey }: Identity, { mark, privateKey: issuerKey }: Authority): Credentials {
+function credentialsOf({ id, privateKey }: Identity, { fingerprint, privateKey: issuerKey }: Authority): Credentials {
   const own = issueCertificate({
     subject: id,
     publicKey: createPublicKey(privateKey),
-    issuer: authorityName(mark),
+    issuer: authorityName(fingerprint),
     issuerKey,
     isAuthority: false,
   });

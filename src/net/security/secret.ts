@@ -8,7 +8,7 @@ import { ed25519KeyOf } from "./keys.js";
 /** The certificate authority that follows from a secret. */
 export interface Authority {
   /** 16 hex digits of the key's hash. They name the secret in logs, without revealing it. */
-  readonly mark: string;
+  readonly fingerprint: string;
   /** The authority's own certificate in PEM, the same at all peers. */
   readonly certificate: string;
   readonly publicKey: KeyObject;
@@ -44,10 +44,10 @@ export function createSecret(): string {
 export async function authorityOf(secret: string): Promise<Authority> {
   const privateKey = ed25519KeyOf(await keySeedOf(secret));
   const publicKey = createPublicKey(privateKey);
-  const mark = markOf(publicKey);
-  const name = authorityName(mark);
+  const fingerprint = fingerprintOf(publicKey);
+  const name = authorityName(fingerprint);
   return {
-    mark,
+    fingerprint,
     publicKey,
     privateKey,
     // Handshakes don't need it, so a start does not pay for the signature.
@@ -58,7 +58,7 @@ export async function authorityOf(secret: string): Promise<Authority> {
 }
 
 /** The fingerprint that identifies an authority in logs and records: 16 hex digits of its key's hash. */
-export function markOf(publicKey: KeyObject): string {
+export function fingerprintOf(publicKey: KeyObject): string {
   return createHash("sha256")
     .update(publicKey.export({ format: "der", type: "spki" }))
     .digest("hex")
@@ -66,8 +66,8 @@ export function markOf(publicKey: KeyObject): string {
 }
 
 /** The authority's name in certificates. It includes the fingerprint, because TLS tries only one authority per name. */
-export function authorityName(mark: string): string {
-  return `hearsay ${mark}`;
+export function authorityName(fingerprint: string): string {
+  return `hearsay ${fingerprint}`;
 }
 
 async function keySeedOf(text: string): Promise<Buffer> {

@@ -29,7 +29,7 @@ export interface Proof {
   /**
    * Fingerprints of the secret, or of all authorities trusted at the handshake. The proof holds while all are trusted.
    */
-  readonly marks: readonly string[];
+  readonly fingerprints: readonly string[];
   /** When the other side's certificate expires, in milliseconds since 1970; `Infinity` with a secret. */
   readonly expiresAt: number;
   /** The other side's names in its certificate: URIs, such as SPIFFE ids. Empty with a secret. */
@@ -51,12 +51,12 @@ export interface AuthFailure {
 export interface Trust {
   readonly id: PeerId;
   /** Fingerprints of the accepted secrets or authorities. This program's own comes first. */
-  readonly marks: readonly string[];
+  readonly fingerprints: readonly string[];
   /** When this program's certificate expires, in milliseconds since 1970; undefined with a secret. */
   readonly expiresAt: number | undefined;
   readonly credentials: Credentials;
   /** See {@link Security.verify}. */
-  verify(socket: TLSSocket, isInbound: boolean, marks: readonly string[]): Proof | AuthFailure;
+  verify(socket: TLSSocket, isInbound: boolean, fingerprints: readonly string[]): Proof | AuthFailure;
 }
 
 /** This program's key and certificates, in PEM. */
@@ -111,8 +111,8 @@ export class Security {
   #server: Server | undefined;
   /** Called when existing links may no longer be accepted: see {@link accepts}. */
   onRevalidate: (() => void) | undefined;
-  /** Called afterwards if the {@link marks} have changed, to tell other peers. */
-  onMarks: (() => void) | undefined;
+  /** Called afterwards if the {@link fingerprints} have changed, to tell other peers. */
+  onFingerprintsChanged: (() => void) | undefined;
   /** Called if this program's own secret or certificate has a problem. */
   onTrouble: ((event: CredentialsEvent) => void) | undefined;
   /** Called when this side has stopped listening and dialing. */
@@ -127,14 +127,14 @@ export class Security {
     return this.#trust.id;
   }
 
-  /** See {@link Trust.marks}. */
-  get marks(): readonly string[] {
-    return this.#trust.marks;
+  /** See {@link Trust.fingerprints}. */
+  get fingerprints(): readonly string[] {
+    return this.#trust.fingerprints;
   }
 
-  /** The {@link marks} for a peer's record: fewer, and shorter. */
+  /** The {@link fingerprints} for a peer's record: fewer, and shorter. */
   get secrets(): string[] {
-    return this.marks.slice(0, secretsMax).map((mark) => mark.slice(0, secretDigits));
+    return this.fingerprints.slice(0, secretsMax).map((fingerprint) => fingerprint.slice(0, secretDigits));
   }
 
   /** See {@link Trust.expiresAt}. */
@@ -144,18 +144,18 @@ export class Security {
 
   /** Uses another trust from now on. Existing links stay: see {@link accepts}. */
   replace(trust: Trust): void {
-    const marks = this.marks.join();
+    const fingerprints = this.fingerprints.join();
     // This comes first, because it throws for files that TLS can't use. Then nothing has changed.
     this.#context = dialContextOf(trust);
     this.#trust = trust;
     this.#server?.setSecureContext(optionsOf(trust));
     this.onRevalidate?.();
-    if (this.marks.join() !== marks) this.onMarks?.();
+    if (this.fingerprints.join() !== fingerprints) this.onFingerprintsChanged?.();
   }
 
   /** Whether a link with this proof may stay. */
-  accepts({ marks, expiresAt }: Proof): boolean {
-    return !hasExpired(expiresAt) && marks.every((mark) => this.marks.includes(mark));
+  accepts({ fingerprints, expiresAt }: Proof): boolean {
+    return !hasExpired(expiresAt) && fingerprints.every((fingerprint) => this.fingerprints.includes(fingerprint));
   }
 
   /** Makes a server for handshakes. Give it each socket as its `connection` event, and limit its time. */
@@ -193,11 +193,11 @@ export class Security {
    * What a complete handshake proves.
    *
    * @param isInbound - whether the other side has dialed
-   * @param marks - the {@link marks} when the handshake began, by which TLS has checked the certificate. They may have
+   * @param fingerprints - the {@link fingerprints} when the handshake began, by which TLS has checked the certificate. They may have
    *   changed since: the other side decides how long a handshake takes
    */
-  verify(socket: TLSSocket, isInbound: boolean, marks: readonly string[]): Proof | AuthFailure {
-    const verdict = this.#trust.verify(socket, isInbound, marks);
+  verify(socket: TLSSocket, isInbound: boolean, fingerprints: readonly string[]): Proof | AuthFailure {
+    const verdict = this.#trust.verify(socket, isInbound, fingerprints);
     if ("why" in verdict || this.accepts(verdict)) return verdict;
     return { why: "bad-certificate", error: new Error("secrets or certificates changed during the handshake") };
   }

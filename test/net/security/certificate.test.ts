@@ -8,12 +8,12 @@ import { authorityName, authorityOf, createSecret } from "../../../src/net/secur
 import { tempFolder } from "../../support/cleanup.js";
 
 test("OpenSSL reads the certificates, and finds that one has signed the other", async () => {
-  const { mark, certificate, privateKey } = await authorityOf(createSecret());
+  const { fingerprint, certificate, privateKey } = await authorityOf(createSecret());
   const { publicKey } = generateKeyPairSync("ed25519");
-  const issuer = authorityName(mark);
+  const issuer = authorityName(fingerprint);
   const own = issueCertificate({ subject: "a peer", publicKey, issuer, issuerKey: privateKey, isAuthority: false });
   const read = new X509Certificate(own);
-  expect(read).toMatchObject({ subject: "CN=a peer", issuer: `CN=hearsay ${mark}`, ca: false });
+  expect(read).toMatchObject({ subject: "CN=a peer", issuer: `CN=hearsay ${fingerprint}`, ca: false });
   expect([read.validFrom, read.validTo]).toEqual(["Jan  1 00:00:00 1970 GMT", "Dec 31 23:59:59 9999 GMT"]);
   const authority = new X509Certificate(certificate);
   expect(authority.ca).toBe(true);

@@ -6,7 +6,7 @@ import { afterEach, expect, test, vi } from "vitest";
 import { peerSubject } from "../../../src/http/peer-subject.js";
 import { startEndpoint } from "../../../src/http/server.js";
 import { createPeer, createSeed, type Peer, type PeerOptions } from "../../../src/index.js";
-import { markOf } from "../../../src/net/security/secret.js";
+import { fingerprintOf } from "../../../src/net/security/secret.js";
 import type { TlsOptions } from "../../../src/net/security/security-options.js";
 import { startPeer } from "../../../src/runtime/create-peer.js";
 import { patienceMs, until } from "../../patience.js";
@@ -165,17 +165,17 @@ test("an authority is replaced in three steps: nobody dies, and no message is lo
   const [publisher, ...others] = peers as [Peer, ...Peer[]];
   const heard = countHeard(others, "news");
   const [old, next] = [ours, theirs].map((authority) => {
-    return markOf(new X509Certificate(readFileSync(authority.ca)).publicKey).slice(0, 8);
+    return fingerprintOf(new X509Certificate(readFileSync(authority.ca)).publicKey).slice(0, 8);
   }) as [string, string];
   const links = () => peers.flatMap((peer) => peer.neighbors().map(({ since }) => since));
   const latest = () => Math.max(...links());
   let published = 0;
-  for (const [step, marks] of [[old, next], [next, old], [next]].entries()) {
+  for (const [step, fingerprints] of [[old, next], [next, old], [next]].entries()) {
     const before = latest();
     for (const { files, steps } of machines) files.put(steps[step]!);
     await vi.advanceTimersByTimeAsync(5_000);
     const isKnown = () =>
-      peers.every((peer) => peer.peers().every(({ secrets }) => secrets?.join() === marks.join())) &&
+      peers.every((peer) => peer.peers().every(({ secrets }) => secrets?.join() === fingerprints.join())) &&
       (step < 2 || links().every((since) => since > before));
     do {
       await publisher.publish("news", "still there?");

@@ -14,7 +14,7 @@ import { atEnd } from "../../support/cleanup.js";
 import { startToy } from "../native-toys.js";
 
 const [ours, theirs] = await Promise.all([authorityOf(createSecret()), authorityOf(createSecret())]);
-const issuer = { name: authorityName(ours.mark), publicKey: ours.publicKey };
+const issuer = { name: authorityName(ours.fingerprint), publicKey: ours.publicKey };
 
 async function dialed(trust = trustSecrets(createIdentity(), [ours])) {
   const to = await startToy({ security: new Security(trustSecrets(createIdentity(), [ours])) });

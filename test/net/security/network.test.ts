@@ -102,18 +102,20 @@ test("an eavesdropper sees no topic, tag or payload", async () => {
 
 test("whoever asks a peer learns which secrets each one accepts, and a seed answers who is ready for the next step", async () => {
   const [old, next] = [createSecret(), createSecret()];
-  const marks = await Promise.all([old, next].map(async (secret) => (await authorityOf(secret)).mark.slice(0, 8)));
+  const fingerprints = await Promise.all(
+    [old, next].map(async (secret) => (await authorityOf(secret)).fingerprint.slice(0, 8)),
+  );
   const one = await startTestPeer({ secret: old });
   const two = await startTestPeer({ secret: [old, next], peers: [one.address] });
   await one.ready();
   const secretsIn = (all: readonly { readonly id?: string | undefined; readonly secrets: readonly string[] }[]) =>
     [one, two].map(({ id }) => all.find((peer) => peer.id === id)?.secrets);
-  expect(secretsIn(two.peers())).toEqual([[marks[0]], marks]);
+  expect(secretsIn(two.peers())).toEqual([[fingerprints[0]], fingerprints]);
   const ask = async (address: string, secret: readonly string[]) => {
     const security = await securityOf({ secret }, createIdentity());
     return queryDirectory({ address: address as never, network: environment.network, timeoutMs: 5_000, security });
   };
-  expect(secretsIn((await ask(one.address, [old])).entries)).toEqual([[marks[0]], marks]);
+  expect(secretsIn((await ask(one.address, [old])).entries)).toEqual([[fingerprints[0]], fingerprints]);
 
   const steps = [[old], [old, next], [next, old], [next]];
   for (const [index, secret] of steps.slice(0, -1).entries()) {
@@ -147,11 +149,11 @@ test("a secret is the same in a variable that ends with a line break, and in a f
   const file = join(folder, "secret.txt");
   for (const secret of [createSecret(), "a text that people have made up"]) {
     writeFileSync(file, `\uFEFF# For the whole network\r\n\r\n${secret}\r\n`);
-    const marks = [secret, `${secret}\n`, { file }].map(
-      async (form) => (await securityOf({ secret: form }, createIdentity()))?.marks,
+    const fingerprints = [secret, `${secret}\n`, { file }].map(
+      async (form) => (await securityOf({ secret: form }, createIdentity()))?.fingerprints,
     );
-    const { mark } = await authorityOf(secret);
-    expect(await Promise.all(marks)).toEqual([[mark], [mark], [mark]]);
+    const { fingerprint } = await authorityOf(secret);
+    expect(await Promise.all(fingerprints)).toEqual([[fingerprint], [fingerprint], [fingerprint]]);
   }
 });
 
@@ -174,7 +176,7 @@ test("a new file counts, one that can't be used or that all can read is told onc
       await vi.advanceTimersByTimeAsync(5_000);
       await until(() => told.length > 1, "both are told");
     }
-    const { mark } = await authorityOf(next);
+    const { fingerprint } = await authorityOf(next);
     // In one step: a look may be reading.
     writeFileSync(`${file}.new`, `${next}\n${old}`);
     renameSync(`${file}.new`, file);
@@ -182,7 +184,7 @@ test("a new file counts, one that can't be used or that all can read is told onc
     await until(() => {
       // A look is left out while the one before still reads.
       vi.advanceTimersByTime(5_000);
-      return own()?.secrets[0] === mark.slice(0, 8);
+      return own()?.secrets[0] === fingerprint.slice(0, 8);
     }, "the new one counts");
     expect(told, told.join(" | ")).toEqual([
       expect.stringContaining(`can read ${file}: run chmod 600`),
@@ -242,8 +244,11 @@ test.runIf(process.env.HEARSAY_LONG)(
         published++;
         await new Promise((resolve) => setTimeout(resolve, 100));
       }
-      const marks = await Promise.all(lines.map(async (line) => (await authorityOf(line)).mark.slice(0, 8)));
-      for (const peer of peers) expect(peer.peers().map(({ secrets }) => secrets)).toEqual(files.map(() => marks));
+      const fingerprints = await Promise.all(
+        lines.map(async (line) => (await authorityOf(line)).fingerprint.slice(0, 8)),
+      );
+      for (const peer of peers)
+        expect(peer.peers().map(({ secrets }) => secrets)).toEqual(files.map(() => fingerprints));
     }
     await until(
       () => heard.every((count) => count === published),

@@ -36,10 +36,10 @@ function fileWith(content: string | Buffer): string {
   return file;
 }
 
-async function marksOf(options: SecurityOptions): Promise<readonly string[] | undefined> {
+async function fingerprintsOf(options: SecurityOptions): Promise<readonly string[] | undefined> {
   const security = await securityOf(options, createIdentity());
   security?.onClose?.();
-  return security?.marks;
+  return security?.fingerprints;
 }
 
 const publicTexts: readonly (readonly [remedy: RegExp, texts: readonly string[]])[] = [
@@ -94,13 +94,13 @@ test.each(publicTexts.flatMap(([remedy, texts]) => texts.map((text) => [text.sli
   "%j is refused in an option, a list, a variable, a file, a token and a Redis password",
   async (_name, text, remedy) => {
     const refusal = { code: "bad-option", message: expect.stringMatching(remedy) };
-    await expect(marksOf({ secret: text })).rejects.toMatchObject(refusal);
-    await expect(marksOf({ secret: [createSecret(), text] })).rejects.toMatchObject(refusal);
+    await expect(fingerprintsOf({ secret: text })).rejects.toMatchObject(refusal);
+    await expect(fingerprintsOf({ secret: [createSecret(), text] })).rejects.toMatchObject(refusal);
     const file = fileWith(`${createSecret()}\n${text}\n`);
-    await expect(marksOf({ secret: { file } })).rejects.toMatchObject(refusal);
-    await expect(marksOf({ secret: { file } })).rejects.toThrow(`line 2 of ${file} is`);
+    await expect(fingerprintsOf({ secret: { file } })).rejects.toMatchObject(refusal);
+    await expect(fingerprintsOf({ secret: { file } })).rejects.toThrow(`line 2 of ${file} is`);
     vi.stubEnv("HEARSAY_SECRET", text);
-    await expect(marksOf({})).rejects.toThrow(/^HEARSAY_SECRET is/);
+    await expect(fingerprintsOf({})).rejects.toThrow(/^HEARSAY_SECRET is/);
     expect(() => tokenIn(text, "a variable")).toThrow(remedy);
     if (!text.includes("\n")) await expect(settingsOf({ password: text })).rejects.toMatchObject(refusal);
   },
@@ -109,12 +109,12 @@ test.each(publicTexts.flatMap(([remedy, texts]) => texts.map((text) => [text.sli
 test("a passphrase in a legacy encoding is refused, but a comment in it does no harm", async () => {
   const cyrillic = Buffer.from("e7e8eceee9e2ebe5f1f3eef7e5edfcf2e8f5ee", "hex");
   const file = fileWith(cyrillic);
-  await expect(marksOf({ secret: { file } })).rejects.toThrow(/line 1 of .* not UTF-8/);
+  await expect(fingerprintsOf({ secret: { file } })).rejects.toThrow(/line 1 of .* not UTF-8/);
   await expect(readTokenFile(file)).rejects.toThrow(/not UTF-8/);
   await expect(settingsOf({ password: { file } })).rejects.toThrow(/not UTF-8/);
   const secret = createSecret();
   fileWith(Buffer.concat([Buffer.from("# "), cyrillic, Buffer.from(`\n${secret}`)]));
-  expect(await marksOf({ secret: { file } })).toEqual(await marksOf({ secret }));
+  expect(await fingerprintsOf({ secret: { file } })).toEqual(await fingerprintsOf({ secret }));
 });
 
 test("quotation marks that an env file has left stay, and cause one warning that does not repeat the text", async () => {
@@ -160,20 +160,23 @@ test("the note of hearsay secret is skipped, before or after the secret, and is 
   const made = new Workshop().run(["secret"]);
   expect(await made.exit()).toBe(0);
   const [secret, note] = [made.stdout(), made.stderr()];
-  const { mark } = await authorityOf(secret);
-  expect(note).toContain(mark);
+  const { fingerprint } = await authorityOf(secret);
+  expect(note).toContain(fingerprint);
   const releasedNote = note.replaceAll("fingerprint", "mark");
   for (const text of [secret + note, secret + releasedNote, note + secret, secret + note.replaceAll(" ", "\u00A0")]) {
     const file = fileWith(Buffer.from(`\uFEFF${text.replaceAll("\n", "\r\n")}`, "utf16le"));
-    expect([await marksOf({ secret: text }), await marksOf({ secret: { file } })]).toEqual([[mark], [mark]]);
+    expect([await fingerprintsOf({ secret: text }), await fingerprintsOf({ secret: { file } })]).toEqual([
+      [fingerprint],
+      [fingerprint],
+    ]);
     expect(await readTokenFile(file)).toBe(secret.trim());
   }
   const wrapped = secret + note.replace(/(.{60,80}) /g, "$1\n");
-  await expect(marksOf({ secret: { file: fileWith(wrapped) } })).rejects.toThrow(
+  await expect(fingerprintsOf({ secret: { file: fileWith(wrapped) } })).rejects.toThrow(
     /line 3 .* is a program's diagnostic output/,
   );
-  await expect(marksOf({ secret: note })).rejects.toThrow(/is a program's diagnostic output/);
-  await expect(marksOf({ secret: { file: fileWith(note) } })).rejects.toThrow(/there is no secret in/);
+  await expect(fingerprintsOf({ secret: note })).rejects.toThrow(/is a program's diagnostic output/);
+  await expect(fingerprintsOf({ secret: { file: fileWith(note) } })).rejects.toThrow(/there is no secret in/);
 });
 
 const tls = new TestAuthority(folder, "ours").issue("own");
@@ -211,7 +214,7 @@ test.each(Object.entries({ ...keyTexts, ...ownSecrets }))(
 
 test("an error names a missing file whose name is no secret", async () => {
   const file = "/run/secrets/hearsay/missing";
-  await expect(marksOf({ secret: { file } })).rejects.toThrow(`${file} can't be read: no such file`);
+  await expect(fingerprintsOf({ secret: { file } })).rejects.toThrow(`${file} can't be read: no such file`);
 });
 
 test("a changed token file is read again, and an unusable one changes nothing and is reported once", async () => {

@@ -53,6 +53,6 @@ export function outcomeOf({ step, choices, ours, beside }: Shown): Outcome {
     wasted: copies.filter(({ isWasted, arrivesAt }) => isWasted && arrivesAt <= ours.at).length,
     behind: before === undefined ? 0 : countBehind(choice, before.tellers),
     percent: ours.coveragePercent,
-    besidePercent: beside?.coveragePercent ?? 0,
+    classicPercent: beside?.coveragePercent ?? 0,
   };
 }

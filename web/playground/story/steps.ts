@@ -31,12 +31,12 @@ export interface Outcome {
   readonly copies: number;
   /** Copies that came to peers that already had the message. */
   readonly wasted: number;
-  /** Peers that got the message before this one through the chosen peer. */
+  /** Peers that received the previous message through the chosen peer. */
   readonly behind: number;
   /** Share of the expected deliveries that have happened, in percent. */
   readonly percent: number;
   /** Share of the expected deliveries in the classic network, in percent. */
-  readonly besidePercent: number;
+  readonly classicPercent: number;
 }
 
 /** Where peers stand: in a ring, as the tree of the newest message, or as the tree of the last one that reached all. */
@@ -296,8 +296,8 @@ export const steps: readonly StoryStep[] = [
         layout: "ring",
         pace: { slowness: 2, pauseMaxMs: 60 },
         watch: "There is a new piece of news every second.",
-        told: ({ percent, besidePercent }) =>
-          `With Hearsay, the running peers got ${percent} % of all news; with the older program, ${besidePercent} %. There, a peer that loses all ` +
+        told: ({ percent, classicPercent }) =>
+          `With Hearsay, the running peers got ${percent} % of all news; with the older program, ${classicPercent} %. There, a peer that loses all ` +
           "its neighbors is cut off forever.",
       },
     ],

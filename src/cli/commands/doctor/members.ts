@@ -3,8 +3,8 @@ import { type Address, isLoopback, splitAddress } from "../../../core/model/addr
 import type { PeerId } from "../../../core/model/identity.js";
 import { type DirectoryEntry, seedCapability } from "../../../core/model/message.js";
 import { isObserver, isUndialable } from "../../../core/model/reserved-tags.js";
-import { queryDirectory } from "../../../net/diagnostics/directory-query.js";
 import { isLocalIp } from "../../../net/addresses/socket-address.js";
+import { queryDirectory } from "../../../net/diagnostics/directory-query.js";
 import { counted } from "../../../observe/words.js";
 import type { Fault, Findings } from "./findings.js";
 import { type Answer, isAway, reach } from "./reach.js";
@@ -18,9 +18,9 @@ export interface View extends Answer {
 /** A living peer in a directory. */
 export type Member = DirectoryEntry & { readonly id: PeerId };
 
-/** Peers that are dialed. More would cost the network much, and show the same causes. */
+/** Maximum number of peers to dial. More would load the network without revealing other causes. */
 const dialedMax = 32;
-/** Peers whose directory is read. */
+/** Maximum number of peers whose directory is read. */
 const viewsMax = 8;
 
 /** Whether a seed has answered. */
@@ -34,7 +34,7 @@ export function isHere(address: Address): boolean {
   return isLoopback(ip) || isLocalIp(ip);
 }
 
-/** Reads what a peer or seed knows. Undefined if it does not tell in time. */
+/** Reads the directory of a peer or seed. Undefined on a timeout. */
 export async function viewOf(answer: Answer, service: Service): Promise<View | undefined> {
   const { network, security, timeoutMs } = service;
   const directory = await queryDirectory({ address: answer.address, network, security, timeoutMs }).catch(() => {});
@@ -66,7 +66,7 @@ export async function checkMembers(
   const answers = [...dialed.values()].filter((result) => "hello" in result);
   const asked = given.filter((view) => !isSeed(view));
   const unasked = answers.filter(({ hello }) => !asked.some((view) => view.hello.self.id === hello.self.id));
-  // One on another machine is needed for the way back.
+  // Prefer peers on other machines, because the inbound reachability check needs one.
   unasked.sort((a, b) => Number(isHere(a.address)) - Number(isHere(b.address)));
   const views = [...asked, ...(await viewsOf(unasked.slice(0, viewsMax), service))];
   const others = membersOf([...given, ...views]).filter(isOther);
@@ -88,7 +88,7 @@ export async function checkMembers(
       `${reached} of ${counted(others.length - rest, "other peer")} can be dialed from here${more}`,
     );
   }
-  checkUnity(
+  checkForSplit(
     views.filter((view) => !ownIds.includes(view.hello.self.id) || !isAlone(view)),
     findings,
   );
@@ -105,7 +105,7 @@ async function viewsOf(answers: readonly Answer[], service: Service): Promise<Vi
   return views.filter((view) => view !== undefined);
 }
 
-/** The word of a peer wins over that of a seed, which knows no tags. */
+/** Merges the directories. A peer's entry takes precedence over a seed's, which has no tags. */
 function membersOf(views: readonly View[]): Member[] {
   const seedsFirst = views.toSorted((a, b) => Number(isSeed(b)) - Number(isSeed(a)));
   return [...new Map(seedsFirst.flatMap(({ living }) => living).map((member) => [member.id, member])).values()];
@@ -147,7 +147,7 @@ async function dialMember({ id, address }: Member, service: Service): Promise<An
 }
 
 /** Reports peers that have the same secret and network name, but don't know each other. */
-function checkUnity(views: readonly View[], findings: Findings): void {
+function checkForSplit(views: readonly View[], findings: Findings): void {
   let groups: { readonly ids: ReadonlySet<PeerId>; readonly views: readonly View[] }[] = [];
   for (const view of views) {
     const own = [view.hello.self.id, ...view.living.map(({ id }) => id)];
@@ -158,7 +158,8 @@ function checkUnity(views: readonly View[], findings: Findings): void {
     };
     groups = [...groups.filter((group) => !met.includes(group)), joined];
   }
-  // With `directory: "neighbors"`, two views may have nothing in common. But then no two peers have the same view.
+  // With `directory: "neighbors"`, disjoint views don't prove a split. Only full directories give two peers equal
+  // views.
   const isWhole = ({ ids, views: own }: (typeof groups)[number]) =>
     own.filter(({ living }) => living.length === ids.size).length >= Math.min(2, ids.size);
   if (groups.length < 2 || !groups.some(isWhole)) return;

@@ -21,7 +21,7 @@ export interface Reached {
   readonly faults: readonly Fault[];
 }
 
-/** IPs of one name that are dialed. The name of a large service has hundreds. */
+/** Maximum number of IPs to dial for one name. A large service's name resolves to hundreds. */
 const ipsMax = 8;
 
 /** Resolves the name of an address, and says hello at its IPs. */
@@ -171,10 +171,10 @@ function trustFault(where: string, probed: Probed, { security }: Service): Fault
         : "add the authority of the service's certificate to tls.ca there, and compare the clocks. Its log has the reason",
     };
   }
-  if (probed.mark !== undefined) {
+  if (probed.fingerprint !== undefined) {
     return {
       cause: "other-secret",
-      text: `${where} has another secret: it has ${probed.mark.slice(0, secretDigits)}, and the service has ${own}`,
+      text: `${where} has another secret: it has ${probed.fingerprint.slice(0, secretDigits)}, and the service has ${own}`,
       remedy: `if that is another deployment, correct the address. Otherwise ${sameForAll}`,
     };
   }

@@ -13,20 +13,20 @@ import type { Findings } from "./findings.js";
 interface Sample {
   readonly address: string;
   readonly version: string;
-  /** How far its clock is ahead for certain: the time that the question took is left out. Negative if it is behind. */
+  /** A lower bound for its clock skew, after subtracting the round trip. Negative if its clock is behind. */
   readonly aheadMs: number;
   /** Where it has found another process with its id. */
   readonly duplicate: Contact | undefined;
 }
 
 const askedMax = 32;
-/** Machines with NTP differ by far less. */
+/** Clock skew from which it is reported. Machines with NTP differ by far less. */
 const noticedMs = 1_000;
-/** From here on, people notice that an older write wins, or that a message expires early. */
+/** Clock skew from which users notice that an older write wins, or that a message expires early. */
 const harmfulMs = 5_000;
 const namedMax = 3;
 
-/** Asks some peers for their reports, and tells what differs. Returns the duplicates that they name. */
+/** Requests reports from some peers, and prints differences. Returns the duplicate identities that they report. */
 export async function checkReports(peer: Peer, timeoutMs: number, findings: Findings): Promise<Contact[]> {
   const others = peer
     .peers()
@@ -84,7 +84,7 @@ function checkVersions(samples: readonly Sample[], findings: Findings): void {
   }
 }
 
-/** Before 1.0, the second number counts the versions. */
+/** Before 1.0, compatibility depends on the minor version. */
 function areCompatible(one: string, other: string): boolean {
   const [[major, minor], [otherMajor, otherMinor]] = [one, other].map((text) => text.split(".").map(Number)) as [
     number[],

@@ -15,6 +15,7 @@ import { secretOf } from "../../options/security.js";
 import { takeTerminal } from "../../terminal/departure.js";
 import { Findings } from "./findings.js";
 import { checkIdentities } from "./identities.js";
+import { advertisedHost, checkAdvertised, checkInbound } from "./inbound.js";
 import { checkMembers, isHere, isSeed } from "./members.js";
 import { checkQueues } from "./queues.js";
 import { type Answer, isAway, reach } from "./reach.js";
@@ -22,7 +23,6 @@ import { checkReports, skipReports } from "./reports.js";
 import { checkJoined, findRunning } from "./running.js";
 import { type DoctorOptions, examineSettings, type Service } from "./service.js";
 import { checkVariables, useEnvFile } from "./variables.js";
-import { advertisedHost, checkAdvertised, checkWayBack } from "./way-back.js";
 
 /** Examines the service. Resolves with the exit code, which is 1 if there is a problem. */
 export async function runDoctor(options: DoctorOptions): Promise<number> {
@@ -39,7 +39,7 @@ export async function runDoctor(options: DoctorOptions): Promise<number> {
   return findings.hasProblem ? exitFailed : exitFine;
 }
 
-/** Holds the observer, so that it leaves in good order however the command ends. */
+/** Holds the observer, so that it leaves gracefully however the command ends. */
 interface Visit {
   started?: StartedPeer;
 }
@@ -96,9 +96,9 @@ async function examineNetwork(
     if (!(error instanceof HearsayError)) throw error;
     return skipReports(error.message, findings);
   }
-  if (mayWork && far !== undefined) await checkWayBack(running, far, started.peer.address, service, findings);
+  if (mayWork && far !== undefined) await checkInbound(running, far, started.peer.address, service, findings);
   sightings.push(...(await checkReports(started.peer, timeoutMs, findings)));
-  // Such a replacement ends the question for a report, and its `join` event is still queued behind that failure.
+  // Such a replacement fails the report request before its `join` event is delivered, so read the directory too.
   for (const { id, address } of started.peer.peers()) if (id !== undefined) sightings.push({ id, address });
   await checkQueues(started.peer, timeoutMs, findings);
 }
@@ -126,7 +126,7 @@ async function checkContacts(service: Service, findings: Findings): Promise<Answ
   return results.flatMap(({ answers }) => answers);
 }
 
-/** One list often serves all processes, so it has the service's own address. */
+/** Whether a contact is the service itself, which is common when all instances share one list of contacts. */
 function isOwn(address: Address, { ports }: Service): boolean {
   return isHere(address) && ports.includes(splitAddress(address).port);
 }

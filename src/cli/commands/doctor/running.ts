@@ -5,7 +5,7 @@ import { isAlone, isSeed, type View, viewOf } from "./members.js";
 import { type Answer, reach } from "./reach.js";
 import type { Service } from "./service.js";
 
-/** Ports of a range that are dialed. Processes take the lowest ones. */
+/** Maximum number of ports to dial in a range. Processes take the lowest free ones. */
 const portsMax = 16;
 
 /** The processes that run on the service's ports with its settings. */

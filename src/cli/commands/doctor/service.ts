@@ -35,7 +35,7 @@ export interface Settings extends Contacts {
   readonly advertise: string | undefined;
 }
 
-/** The settings, and what is needed to speak for the service. */
+/** The settings, and the credentials needed to connect as the service would. */
 export interface Service extends Settings {
   /** With the service's secret or certificate, but another identity. */
   readonly security: Security | undefined;
@@ -91,7 +91,7 @@ async function readSettings(options: DoctorOptions, findings: Findings): Promise
   return { ...settings, host: undefined };
 }
 
-/** A list in this folder may be unknown to the service: only commands read it unasked. */
+/** Commands read `config.txt` implicitly but the library does not, so the service may not know the contacts in it. */
 async function contactsOf(options: DoctorOptions, findings: Findings): Promise<Contacts> {
   const implied = impliedConfig(options);
   if (implied === undefined) return readContacts(options);
@@ -168,7 +168,7 @@ function tellSecurity(security: Security | undefined, isOneMachine: boolean, fin
   }
 }
 
-/** Creates no file: it would belong to the user who runs this command. */
+/** Checks the identity file without creating it, because a new file would belong to the user who runs this command. */
 async function checkIdentity(path: string, findings: Findings): Promise<PeerId | undefined> {
   try {
     if (existsSync(path)) {

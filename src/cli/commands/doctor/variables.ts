@@ -13,7 +13,7 @@ const settings: readonly string[] = [
 ];
 const known: readonly string[] = [...settings, "DEBUG"].map((name) => prefix + name);
 
-/** Two typing errors. With three, the short names would resemble each other. */
+/** Maximum edit distance for a suggestion. At three, the short names would match each other. */
 const distanceMax = 2;
 
 /**

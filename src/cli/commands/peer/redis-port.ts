@@ -41,7 +41,7 @@ function optionsOf(flags: RedisFlags & SecretOptions): RedisOptions {
   if ((cert === undefined) !== (key === undefined)) {
     throw usageFailure("--redis-tls-cert and --redis-tls-key must be given together");
   }
-  // Beside a secret, --insecure is only a step of a change to encrypted links. It must not open another port.
+  // With a secret, --insecure only marks a migration to encryption. It must not also expose the Redis port.
   const isOpenAnyway = flags.insecure === true && !isEncrypted(secretOf(flags));
   return {
     ...flags.redis,

@@ -9,7 +9,7 @@ import { environment, listenPlace } from "../../../runtime/environment.js";
 import { readSeedsFile } from "../../../storage/seeds-file.js";
 import { exitFine } from "../../exit-codes.js";
 import { usageFailure } from "../../failure.js";
-import { warnOfStrangers } from "../../options/security.js";
+import { warnOfOpenPort } from "../../options/security.js";
 import { takeTerminal } from "../../terminal/departure.js";
 import { printedLog } from "../../terminal/log-print.js";
 import type { Output } from "../../terminal/output.js";
@@ -60,7 +60,7 @@ export async function runClassicPeer(options: PeerCommandOptions): Promise<numbe
     // A user who has set one of these variables expects encryption.
     const unused = ["HEARSAY_SECRET", "HEARSAY_TLS_CERT"].find((name) => process.env[name]);
     if (unused !== undefined) output.warning(`the classic dialect is plain text: ${unused} is not used`);
-    warnOfStrangers(output, peer.port, place.host);
+    warnOfOpenPort(output, peer.port, place.host);
   }
   if (options.chat) void joining.promise.then(() => chat(input, peer, output));
   else input.close();

@@ -16,7 +16,7 @@ import { printable, tagsText } from "../../../observe/words.js";
 import { environment } from "../../../runtime/environment.js";
 import { exitFine } from "../../exit-codes.js";
 import { type ContactOptions, contactsText, readSomeContacts } from "../../options/contacts.js";
-import { askerOf, type SecretOptions } from "../../options/security.js";
+import { clientSecurityOf, type SecretOptions } from "../../options/security.js";
 import { takeTerminal } from "../../terminal/departure.js";
 import { type Output, type OutputOptions, wantsColor, withProgress } from "../../terminal/output.js";
 import { column } from "../../terminal/terminal.js";
@@ -29,7 +29,7 @@ export interface PeersCommandOptions extends OutputOptions, ContactOptions, Secr
   readonly timeout: number;
   /** Asks again until stopped. */
   readonly watch?: boolean;
-  /** With `watch`: time between two questions, in milliseconds. */
+  /** With `watch`: the polling interval, in milliseconds. */
   readonly every: number;
 }
 
@@ -47,7 +47,7 @@ export async function runPeers(address: Address | undefined, options: PeersComma
   const stop = new AbortController();
   void departure.requested.then(() => stop.abort());
   const contacts = [...peers, ...seeds];
-  const security = await askerOf(options, contacts);
+  const security = await clientSecurityOf(options, contacts);
   const ask = () => askAny(contacts, options, security, stop.signal);
   try {
     const first = await withProgress(output, `asking ${contactsText({ peers, seeds })}`, ask());
@@ -106,7 +106,7 @@ async function watch(
     if (screen !== undefined) screen([...tableOf(answer, wantsColor(process.stdout, options)), ...trouble].join("\n"));
     else if (failure === undefined) {
       tellChanges(answer, known, output);
-      secrets = tellSecrets(answer, secrets, output);
+      secrets = printFingerprints(answer, secrets, output);
     }
     await output.room();
     await sleep(options.every, undefined, { signal }).catch(() => {});
@@ -117,7 +117,7 @@ async function watch(
     } catch (error) {
       if (signal.aborted) break;
       if (!(error instanceof HearsayError)) throw error;
-      // A peer that does not answer is reported once, not after each question.
+      // A peer that does not answer is reported once, not at each poll.
       if (screen === undefined && error.message !== failure) output.warning(error.message);
       failure = error.message;
     }
@@ -146,8 +146,8 @@ function tellChanges(answer: DirectoryAnswer, known: Map<string, string>, output
   }
 }
 
-/** Prints all marks if one has changed, because each line depends on all of them. Returns the new text. */
-function tellSecrets({ entries }: DirectoryAnswer, before: string, output: Output): string {
+/** Prints all fingerprints if one has changed, because each line depends on all of them. Returns the new text. */
+function printFingerprints({ entries }: DirectoryAnswer, before: string, output: Output): string {
   const all = secretsHeld(entries);
   const lines = all.map(secretsLine);
   const text = lines.join("\n");

@@ -4,7 +4,7 @@ import type { DirectoryEntry } from "../../../core/model/message.js";
 
 /** Peers that accept the same secrets, in the same order. */
 export interface SecretsHeld {
-  /** Marks from the peers' records, the secret in use first. Empty without a secret. */
+  /** Fingerprints from the peers' records, with the secret in use first. Empty without a secret. */
   readonly secrets: readonly string[];
   /** Number of peers with these secrets. */
   readonly peers: number;

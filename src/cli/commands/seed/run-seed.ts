@@ -9,7 +9,7 @@ import type { SeedEvent } from "../../../seed/seed-core.js";
 import { readSeedsFile } from "../../../storage/seeds-file.js";
 import { exitFine } from "../../exit-codes.js";
 import { endpointPlace, type HttpOptions, openEndpoint, tellEndpoint } from "../../options/http-options.js";
-import { type SecretOptions, secretOf, tellSecurity, warnOfStrangers } from "../../options/security.js";
+import { type SecretOptions, secretOf, tellSecurity, warnOfOpenPort } from "../../options/security.js";
 import { type Departure, takeTerminal } from "../../terminal/departure.js";
 import { printedLog } from "../../terminal/log-print.js";
 import type { Output, OutputOptions } from "../../terminal/output.js";
@@ -57,7 +57,7 @@ export async function runSeed(options: SeedCommandOptions): Promise<number> {
   });
   output.log(`Seed is listening on port ${seed.port}`);
   output.event("listening", { port: seed.port });
-  if (isOriginals) warnOfStrangers(output, seed.port, place.host);
+  if (isOriginals) warnOfOpenPort(output, seed.port, place.host);
   else tellSecurity(output, options, place.host, seed.secrets);
   if (listed !== undefined && !names(listed, seed.port)) {
     output.warning(

@@ -23,7 +23,7 @@ export interface ReplayOptions extends OutputOptions {
 }
 
 /** Lines between two checks for a request to stop. */
-const breathEvery = 1_000;
+const yieldEveryLines = 1_000;
 /** Rows of the terminal below the lines. */
 const footRows = 3;
 const timeValue = durationValue(0, 365 * 86_400_000);
@@ -39,7 +39,7 @@ export async function runReplay(path: string, options: ReplayOptions): Promise<n
   let read = 0;
   for (const { line } of readTrace(path)) {
     names.note(line);
-    if (++read % breathEvery === 0) {
+    if (++read % yieldEveryLines === 0) {
       await output.room();
       await new Promise((resolve) => setImmediate(resolve));
     }
@@ -67,7 +67,7 @@ class Show {
     this.#stepper = new Stepper(path, wanted);
     this.#departure = departure;
     this.#colors = pc.createColors(wantsColor(process.stdout, options));
-    departure.onAtOnce = () => this.#keyboard.close();
+    departure.onForcedExit = () => this.#keyboard.close();
   }
 
   async run(): Promise<number> {

@@ -106,7 +106,7 @@ export function printReport(report: ScenarioReport, output: Output, command: str
   else printViolations(report, output, command);
 }
 
-/** Prints each broken promise with the two lines that contradict it, and the command that repeats the run. */
+/** Prints each violated guarantee with the two trace lines that show it, and the command that repeats the run. */
 export function printViolations(
   { violations }: ScenarioReport | SimulatedReport,
   output: Output,

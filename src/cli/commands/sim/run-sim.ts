@@ -60,7 +60,7 @@ export interface SimCommandOptions extends OutputOptions, FaultOptions {
 const sliceMs = 100;
 const shrinkRunsMax = 400;
 
-/** Runs a scenario, or a swarm of random ones. Resolves with the exit code, which is 1 if a promise was broken. */
+/** Runs a scenario, or a swarm of random ones. Resolves with the exit code, which is 1 if a guarantee was violated. */
 export async function runSim(options: SimCommandOptions): Promise<number> {
   const { output, departure } = takeTerminal(options);
   const isStopped = () => departure.isRequested;
@@ -227,7 +227,7 @@ function progressLine(at: number, endMs: number, name: string | undefined): stri
   return `${label}${"█".repeat(done)}${"░".repeat(width - done)} ${(at / 1_000).toFixed(0)} of ${(endMs / 1_000).toFixed(0)} virtual s`;
 }
 
-/** Prints a smaller scenario that breaks the same promise. Returns false if the user has stopped the search. */
+/** Prints a smaller scenario that violates the same guarantee. Returns false if the user has stopped the search. */
 async function shrink(report: ScenarioReport, output: Output, isStopped: () => boolean): Promise<boolean> {
   const { promise } = report.violations[0]!;
   const fails = async (smaller: Scenario) => {

@@ -7,21 +7,21 @@
 
 import { isWanted, TraceNames, type TraceWanted } from "../../../sim/trace/trace-filter.js";
 import type { TraceLine } from "../../../sim/trace/trace-lines.js";
-import { type PlacedLine, readTrace, type TracePlace, traceStart } from "./trace-file.js";
+import { type PositionedLine, readTrace, type TracePosition, traceStart } from "./trace-file.js";
 
-/** Matching lines between two noted places. */
-const noteEvery = 256;
+/** Matching lines between two checkpoints. */
+const checkpointEvery = 256;
 /** Lines in memory before the current one. */
-const keptMax = 2 * noteEvery;
+const keptMax = 2 * checkpointEvery;
 
 /** Reads a trace in both directions. The current line is the last one of {@link view}. */
 export class Stepper {
   readonly names = new TraceNames();
   readonly #path: string;
   readonly #wanted: TraceWanted;
-  #lines: Generator<PlacedLine, void>;
-  /** Places of the matching lines number 0, 256, 512, … */
-  readonly #places: TracePlace[] = [];
+  #lines: Generator<PositionedLine, void>;
+  /** Checkpoints: the file positions of the matching lines number 0, 256, 512, … */
+  readonly #places: TracePosition[] = [];
   /** The matching lines in memory. */
   #kept: TraceLine[] = [];
   #firstKept = 0;
@@ -95,7 +95,7 @@ export class Stepper {
       this.names.note(line);
       if (!isWanted(line, this.#wanted, this.names)) continue;
       const own = this.#firstKept + this.#kept.length;
-      if (own % noteEvery === 0) this.#places[own / noteEvery] = place;
+      if (own % checkpointEvery === 0) this.#places[own / checkpointEvery] = place;
       this.#kept.push(line);
       if (this.#kept.length <= 2 * keptMax) continue;
       this.#kept = this.#kept.slice(keptMax);
@@ -104,13 +104,13 @@ export class Stepper {
     return true;
   }
 
-  /** Reads again from a noted place before the matching line with this number. */
+  /** Reads again from the checkpoint before the matching line with this number. */
   #reopen(number: number): void {
-    const noted = Math.max(0, Math.floor(number / noteEvery) - 1);
+    const noted = Math.max(0, Math.floor(number / checkpointEvery) - 1);
     this.#lines.return();
     this.#lines = readTrace(this.#path, this.#places[noted] ?? traceStart);
     this.#kept = [];
-    this.#firstKept = noted * noteEvery;
+    this.#firstKept = noted * checkpointEvery;
     this.#reach(number);
   }
 }

@@ -1,4 +1,4 @@
-/** Reads the traces of `hearsay sim --trace` in pieces, so that they may have any size. */
+/** Reads the traces of `hearsay sim --trace` in chunks, so that they may have any size. */
 
 import { closeSync, openSync, readSync } from "node:fs";
 import { decodeText, encodingOf } from "../../../net/platform/text-file.js";
@@ -6,13 +6,13 @@ import type { TraceLine } from "../../../sim/trace/trace-lines.js";
 import { type Failure, orUsageFailure, usageFailure } from "../../failure.js";
 
 /** A line of a trace, and its place in the file. */
-export interface PlacedLine {
+export interface PositionedLine {
   readonly line: TraceLine;
-  readonly place: TracePlace;
+  readonly place: TracePosition;
 }
 
 /** The place where a line begins. */
-export interface TracePlace {
+export interface TracePosition {
   /** The first line is 1. */
   readonly number: number;
   readonly byte: number;
@@ -23,14 +23,14 @@ const chunkBytes = 65_536;
 const lineMaxBytes = 1_048_576;
 const newlines = { "utf-8": Buffer.of(10), "utf-16le": Buffer.of(10, 0), "utf-16be": Buffer.of(0, 10) };
 /** The first line of a trace. */
-export const traceStart: TracePlace = { number: 1, byte: 0 };
+export const traceStart: TracePosition = { number: 1, byte: 0 };
 
 /**
- * Reads the lines of a trace from a place on. Keeps at most one line and one piece of the file in memory.
+ * Reads the lines of a trace from a place on. Keeps at most one line and one chunk of the file in memory.
  *
  * @throws {@link Failure} if the file can't be read, or has an invalid line, which the message names
  */
-export function* readTrace(path: string, from: TracePlace = traceStart): Generator<PlacedLine, void> {
+export function* readTrace(path: string, from: TracePosition = traceStart): Generator<PositionedLine, void> {
   const unreadable = `cannot read the trace ${path}`;
   const file = orUsageFailure(unreadable, () => openSync(path, "r"));
   try {

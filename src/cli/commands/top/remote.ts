@@ -7,7 +7,7 @@ import { Failure } from "../../failure.js";
 /** Longest wait for an answer. */
 const answerMs = 5_000;
 /** Pause before the next connection for events. */
-const againMs = 1_000;
+const reconnectDelayMs = 1_000;
 
 /** Reads from one endpoint. */
 export class Remote {
@@ -34,7 +34,7 @@ export class Remote {
   }
 
   /** Passes on events until the signal fires. Connects again after each failure. */
-  async listen(tell: (event: StreamEvent) => void, signal: AbortSignal): Promise<void> {
+  async listen(emit: (event: StreamEvent) => void, signal: AbortSignal): Promise<void> {
     let lastEventId: string | undefined;
     while (!signal.aborted) {
       try {
@@ -44,12 +44,12 @@ export class Remote {
         const events = response.body.pipeThrough(new TextDecoderStream()).pipeThrough(new EventSourceParserStream());
         for await (const { id, data } of events) {
           lastEventId = id ?? lastEventId;
-          tell(JSON.parse(data) as StreamEvent);
+          emit(JSON.parse(data) as StreamEvent);
         }
       } catch {
         // {@link get} reports such failures.
       }
-      await new Promise((resolve) => setTimeout(resolve, signal.aborted ? 0 : againMs).unref());
+      await new Promise((resolve) => setTimeout(resolve, signal.aborted ? 0 : reconnectDelayMs).unref());
     }
   }
 

@@ -59,7 +59,7 @@ export class LiveShow implements Show {
   }
 
   event(event: NetworkEvent): void {
-    // The table shows them. As lines, they would hide all other events.
+    // The table already shows these states. As log lines, they would crowd out all other events.
     if (event.type === "silent" || event.type === "seed-started" || event.type === "peer-started") return;
     const text = eventLine(event);
     if (text !== undefined) this.#say(text, toneOf(event));

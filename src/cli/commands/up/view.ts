@@ -50,7 +50,7 @@ export interface ViewEvent {
 /** Fewest columns that show addresses. */
 const addressesFrom = 64;
 /** Fewest rows that show empty lines. */
-const airyFrom = 18;
+const spacedRowsMin = 18;
 const eventsMin = 3;
 
 function hasEnded(status: PeerState["status"]): boolean {
@@ -61,7 +61,7 @@ function hasEnded(status: PeerState["status"]): boolean {
 export function renderView(state: ViewState, size: Size, colors: Colors): string[] {
   const columns = Math.max(1, size.columns);
   const height = Math.max(1, size.rows - 1);
-  const air = size.rows >= airyFrom ? [""] : [];
+  const air = size.rows >= spacedRowsMin ? [""] : [];
   const ports = state.redisPorts?.map(([peer, port]) => `${peer} ${port}`).join("  ");
   const redis = ports ? [line([["redis-cli -p", colors.bold], `  ${ports}`], columns)] : [];
   const head = [headLine(state, columns, colors), seedsLine(state, columns, colors), ...redis, ...air];

@@ -2,8 +2,8 @@
 import { type Address, canonicalIp, isLoopback, splitAddress } from "../../../core/model/address.js";
 import type { DialOutcome } from "../../../core/model/message.js";
 import { isUndialable } from "../../../core/model/reserved-tags.js";
-import { askToDial, resolveName } from "../../../net/diagnostics/address-probe.js";
 import { knownInterfaces } from "../../../net/addresses/interfaces.js";
+import { askToDial, resolveName } from "../../../net/diagnostics/address-probe.js";
 import { reachableAddress } from "../../../runtime/environment.js";
 import type { Fault, Findings } from "./findings.js";
 import { viewOf } from "./members.js";
@@ -58,7 +58,7 @@ async function advertisedFault(
   const [own] = running;
   const address = own?.hello.self.address ?? (ports.length === 1 ? reachableAddress(advertise!, ports[0]!) : undefined);
   if (address === undefined) return undefined;
-  // Silence proves nothing: many routers don't lead their outer address back inside.
+  // No answer proves nothing, because many routers don't support NAT hairpinning.
   const { answers, faults } = await reach(address, service);
   if (answers.some(({ hello }) => hello.self.id === own?.hello.self.id)) return undefined;
   const [stranger] = answers;
@@ -89,7 +89,7 @@ const outcomeTexts: Readonly<Record<DialOutcome, string>> = {
  *
  * @param spare - the address of this command's own port, at the service's IP
  */
-export async function checkWayBack(
+export async function checkInbound(
   running: readonly Answer[],
   far: Answer,
   spare: Address,
@@ -104,7 +104,7 @@ export async function checkWayBack(
   for (const answer of running) {
     const { id, address } = answer.hello.self;
     const tried = await dial(address);
-    // A dial on request only shows that something answers. The service's own tests show whether that is the service.
+    // A requested dial only shows that something is listening. The service's own reachability test shows who.
     const hasFailed = isUndialable((await viewOf(answer, service))?.living.find((member) => member.id === id));
     if (tried.outcome === undefined && !hasFailed) findings.skipped("way-back", unknown);
     else if (!isReached(tried) || (hasFailed && isOffRoute(address, far)))
@@ -126,8 +126,8 @@ export async function checkWayBack(
     port === undefined ? spare : reachableAddress(service.advertise ?? splitAddress(spare).ip, port)!,
   );
   if (tried.outcome === undefined) findings.skipped("way-back", unknown);
-  else if (port === undefined) judgeAnyPort(tried, far, findings);
-  else judgeIdlePort(tried, tried.outcome === "refused" && isReached(await dial(spare)), far, findings);
+  else if (port === undefined) checkAnyPort(tried, far, findings);
+  else checkIdlePort(tried, tried.outcome === "refused" && isReached(await dial(spare)), far, findings);
 }
 
 /** Whether an address is that of another interface than the one that leads to this peer. */
@@ -141,16 +141,16 @@ function isReached({ outcome }: Dial): boolean {
 }
 
 /** Without a fixed port, the port of this command is as good as that of the service. */
-function judgeAnyPort(tried: Dial, far: Answer, findings: Findings): void {
+function checkAnyPort(tried: Dial, far: Answer, findings: Findings): void {
   const fault = undialableFault(tried, far);
   if (isReached(tried)) findings.ok("way-back", `${far.address} can dial this machine at ${tried.address}`);
-  // Nobody has asked to be dialed: this may be a laptop.
+  // Only a warning: the service has no fixed port, and may be a laptop that is not meant to be dialed.
   else if (fault.cause === "undialable") findings.warning("way-back", fault);
   else findings.problem("way-back", fault);
 }
 
-/** While the service does not run, an open way to its port ends in a refusal, or at a proxy that hangs up. */
-function judgeIdlePort(tried: Dial, isMachineReached: boolean, far: Answer, findings: Findings): void {
+/** While the service is not running, a reachable port refuses the connection, or a proxy accepts it and hangs up. */
+function checkIdlePort(tried: Dial, isMachineReached: boolean, far: Answer, findings: Findings): void {
   const { address, outcome } = tried;
   const { ip } = splitAddress(address);
   const mayBeOpen = outcome === "refused" || outcome === "hung-up";
