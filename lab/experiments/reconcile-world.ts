@@ -16,8 +16,7 @@ import { RepairSender, type RepairSenderEvent } from "../../src/core/history/rep
 import { Sequencer } from "../../src/core/history/sequencer.js";
 import type { Address } from "../../src/core/model/address.js";
 import type { Batch } from "../../src/core/model/batch.js";
-import type { Neighbor } from "../../src/core/model/identity.js";
-import { type PeerId, parsePeerId } from "../../src/core/model/identity.js";
+import { type Neighbor, type PeerId, parsePeerId } from "../../src/core/model/identity.js";
 import type { Message } from "../../src/core/model/message.js";
 import type { Gap } from "../../src/core/peer-events.js";
 import { Plumtree, type PlumtreeEvent } from "../../src/core/plumtree/plumtree.js";
@@ -103,7 +102,7 @@ export class ReconcilePeer {
   }
 
   take(now: number, batch: Batch): void {
-    if (this.history.add(now, batch, 1, -1)) this.sequencer.arrived(now, batch);
+    if (this.history.add(now, batch, 1, "self")) this.sequencer.arrived(now, batch);
   }
 
   neighborUp(now: number, neighbor: Neighbor, goesFirst: boolean): void {

@@ -86,7 +86,7 @@ export class PeerServices {
       credit: (from, credit) => this.caller.credit(from, credit),
     });
     this.caller = new Caller(context, this.server);
-    table.onChange = (isOfPeers) => this.caller.providers.invalidate(isOfPeers);
+    table.onChange((isOfPeers) => this.caller.providers.invalidate(isOfPeers));
   }
 
   /** Schedules an announcement of ended subscriptions. Safe to call during a core input. */

@@ -6,10 +6,11 @@
 import { countOf } from "./collections/ranges.js";
 import type { PeerConfig } from "./config.js";
 import type { LinkId } from "./effects.js";
-import { type EpochView, firstHand } from "./history/history.js";
+import type { EpochView } from "./history/history.js";
 import type { MessageId } from "./model/batch.js";
-import { type Contact, isCapable, type PeerId } from "./model/identity.js";
-import { type Entry, straightCapability } from "./model/message.js";
+import { capabilitiesOf } from "./model/capabilities.js";
+import type { Contact, PeerId } from "./model/identity.js";
+import type { Entry } from "./model/message.js";
 import type { Accusation } from "./model/record.js";
 import { isInUse, type Tree } from "./plumtree/trees.js";
 import { longAgo } from "./timing/timers.js";
@@ -81,7 +82,7 @@ export class Inspection {
   get sendsStraight(): boolean {
     const { fanout, overlay, isDirectoryKnown } = this.#components;
     if (!fanout.routes.isSmall || !isDirectoryKnown || fanout.routes.needsTree) return false;
-    return overlay.neighbors.every((one) => isCapable(one, straightCapability));
+    return overlay.neighbors.every((one) => capabilitiesOf(one).fanout);
   }
 
   trees(now: number): TreeState[] {
@@ -125,7 +126,7 @@ export class Inspection {
   /** The peer that sent a batch. Undefined for own batches, those of classic peers, and those that are not kept. */
   bringer(id: MessageId): Contact | undefined {
     const slot = this.#components.history.get(id)?.from;
-    if (slot === firstHand) return this.#components.directory.table.get(id.origin);
+    if (slot === "origin") return this.#components.directory.table.get(id.origin);
     return this.#components.overlay.neighbors.find((neighbor) => neighbor.slot === slot)?.contact;
   }
 }

@@ -5,7 +5,8 @@ import type { DirectFanout } from "./fanout/direct-fanout.js";
 import type { SyncWait } from "./history/final-sync.js";
 import { inReleaseOrder } from "./history/sequencer.js";
 import { Inspection } from "./inspection.js";
-import { type ConnectionPool, transferPauseMs } from "./links/connection-pool.js";
+import { transferPauseMs } from "./links/connection.js";
+import type { ConnectionPool } from "./links/connection-pool.js";
 import type { EntryRequest } from "./maps/replica.js";
 import type { ReplicatedMaps } from "./maps/replicated-maps.js";
 import type { StoreLimit } from "./maps/store.js";
@@ -49,7 +50,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#components = new Components(self, config, makeClassic, random, effects);
     this.inspection = new Inspection(this.#components);
     this.#router = new EventRouter(this.#components);
-    this.#components.links.owner = new FrameDispatcher(this.#components, this.#router).linkOwner();
+    this.#components.links.setOwner(new FrameDispatcher(this.#components, this.#router).linkOwner());
   }
 
   get self(): PeerSelf {
@@ -316,7 +317,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   receive(now: number, link: LinkId, message: Message | ClassicMessage): void {
     const { classic, links } = this.#components;
-    links.now = now;
+    links.beginInput(now);
     const isNative = links.receive(now, link, message as Message);
     if (!isNative && classic.owns(link)) classic.receive(now, link, message as ClassicMessage);
     this.#router.drain(now);
@@ -339,7 +340,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** Dialing and closing take no time argument, so every input that may cause them records its time first. */
   #beginInput(now: number): ConnectionPool {
     this.#components.timers.beginInput(now);
-    this.#components.links.now = now;
+    this.#components.links.beginInput(now);
     return this.#components.links;
   }
 

@@ -11,7 +11,7 @@ import type { ClassicMessage, DeathReport, Registration } from "../core/classic.
 import { lruSet } from "../core/collections/lru.js";
 import { PageBudget, pageAfter } from "../core/directory/page.js";
 import type { Core, Dialect, DownReason, Effects, LinkId } from "../core/effects.js";
-import { type HelloSelf, helloOf } from "../core/links/handshake.js";
+import { type HelloSelf, helloOf } from "../core/links/hello.js";
 import { type Address, isWildcard, splitAddress, withIp } from "../core/model/address.js";
 import type { Contact, PeerId } from "../core/model/identity.js";
 import { type Hello, type Message, seedCapability, undialableBit } from "../core/model/message.js";

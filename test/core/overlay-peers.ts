@@ -2,7 +2,7 @@
 
 import { type OverlayConfig, peerDefaults } from "../../src/core/config.js";
 import type { DownReason, Effects, LinkId } from "../../src/core/effects.js";
-import type { HelloSelf } from "../../src/core/links/handshake.js";
+import type { HelloSelf } from "../../src/core/links/hello.js";
 import { Overlay } from "../../src/core/membership/overlay.js";
 import type { OverlayEvent } from "../../src/core/membership/overlay-context.js";
 import type { Address } from "../../src/core/model/address.js";

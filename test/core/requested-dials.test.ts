@@ -1,8 +1,8 @@
 /** Which dials a member may ask for. The dials are only recorded. */
 import { expect, test } from "vitest";
 import type { ComponentContext } from "../../src/core/component.js";
-import type { PooledConnection } from "../../src/core/links/connection-pool.js";
-import { helloOf } from "../../src/core/links/handshake.js";
+import type { PooledConnection } from "../../src/core/links/connection.js";
+import { helloOf } from "../../src/core/links/hello.js";
 import { type Address, parseAddress } from "../../src/core/model/address.js";
 import { RequestedDials, type RequestedDialsSources } from "../../src/core/nat/requested-dials.js";
 import { idOf } from "../support/numbered.js";

@@ -1,7 +1,7 @@
 /** Two connections, between which the test carries the bytes. */
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
-import { helloOf } from "../../src/core/links/handshake.js";
+import { helloOf } from "../../src/core/links/hello.js";
 import { SendQueue } from "../../src/core/links/send-queue.js";
 import { NewBatch } from "../../src/core/model/batch.js";
 import { sessionCapability } from "../../src/core/model/message.js";

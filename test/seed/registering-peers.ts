@@ -1,7 +1,7 @@
 /** Peers that do nothing but register with seeds and answer their liveness tests. */
 
 import type { DownReason, Effects, LinkId } from "../../src/core/effects.js";
-import type { HelloSelf } from "../../src/core/links/handshake.js";
+import type { HelloSelf } from "../../src/core/links/hello.js";
 import { Registration, type RegistrationEvent } from "../../src/core/membership/registration.js";
 import { type Address, parseAddress } from "../../src/core/model/address.js";
 import type { Message } from "../../src/core/model/message.js";

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { nativeVersion } from "../../src/core/links/handshake.js";
+import { nativeVersion } from "../../src/core/links/hello.js";
 import { type Address, parseAddress, splitAddress } from "../../src/core/model/address.js";
 import type { Message, Registered } from "../../src/core/model/message.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";

@@ -8,7 +8,7 @@
 
 import type { ComponentContext } from "../component.js";
 import type { PeerConfig } from "../config.js";
-import type { PooledConnection } from "../links/connection-pool.js";
+import type { PooledConnection } from "../links/connection.js";
 import type { Batch, EpochId } from "../model/batch.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import { smallNetworkMax } from "../model/members.js";

@@ -1,5 +1,5 @@
 import type { ComponentContext } from "../component.js";
-import type { PooledConnection } from "../links/connection-pool.js";
+import type { PooledConnection } from "../links/connection.js";
 import type { MessageId } from "../model/batch.js";
 import type { Direct, StraightMessage } from "../model/message.js";
 import { queuedBytesOf } from "../session/broadcast-receiver.js";

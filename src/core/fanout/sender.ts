@@ -5,7 +5,7 @@
  */
 
 import type { ComponentContext } from "../component.js";
-import { transferPauseMs } from "../links/connection-pool.js";
+import { transferPauseMs } from "../links/connection.js";
 import type { Batch } from "../model/batch.js";
 import type { Forward } from "../model/message.js";
 import { isObserver } from "../model/reserved-tags.js";

@@ -5,8 +5,9 @@
 
 import type { LinkConfig } from "../config.js";
 import type { EpochId } from "../model/batch.js";
-import { isCapable, type Neighbor, type PeerId } from "../model/identity.js";
-import { historyCapability, type WatermarkList } from "../model/message.js";
+import { capabilitiesOf } from "../model/capabilities.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import type { WatermarkList } from "../model/message.js";
 
 /** A process that went out of reach, and when it last answered. */
 export interface LostTouch extends EpochId {
@@ -48,7 +49,7 @@ export class Absence {
 
   neighborUp(neighbor: Neighbor): void {
     const { since, rttMs } = neighbor;
-    const knowledge = isCapable(neighbor, historyCapability) ? undefined : wholePast;
+    const knowledge = capabilitiesOf(neighbor).watermarks ? undefined : wholePast;
     this.#watched.set(neighbor, { greetedAt: since - rttMs, confirmedAt: since, knowledge });
     this.heardOf(neighbor.contact.id, neighbor.epoch);
     if (knowledge !== undefined) this.#isCutOff = false;

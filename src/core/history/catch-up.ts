@@ -10,15 +10,9 @@ import { lastOf, subtract } from "../collections/ranges.js";
 import type { ComponentContext } from "../component.js";
 import type { ReconcileConfig } from "../config.js";
 import type { EpochId, MessageId } from "../model/batch.js";
-import { isCapable, type Neighbor } from "../model/identity.js";
-import {
-  type CatchingUp,
-  type EpochInventory,
-  epochKey,
-  historyCapability,
-  type InventoryList,
-  type Ranges,
-} from "../model/message.js";
+import { capabilitiesOf } from "../model/capabilities.js";
+import type { Neighbor } from "../model/identity.js";
+import { type CatchingUp, type EpochInventory, epochKey, type InventoryList, type Ranges } from "../model/message.js";
 import type { PeerEventOf } from "../peer-events.js";
 import type { HistoryParts } from "./gaps.js";
 import type { Inventory } from "./inventory.js";
@@ -112,7 +106,7 @@ export class CatchUp extends InitialSync {
         gaps.expected(one).length > 0 && gaps.isProgressing(now, one, this.#stalledMs);
       if (this.#stalledMs >= this.#config.holeAfterMs && !past.some(mayCome)) this.#reportMissing(now);
       else gaps.askAbout(past);
-      for (const neighbor of this.sources.keys()) if (!isCapable(neighbor, historyCapability)) this.tell(neighbor);
+      for (const neighbor of this.sources.keys()) if (!capabilitiesOf(neighbor).watermarks) this.tell(neighbor);
     }
     super.check(now);
   }
@@ -120,7 +114,7 @@ export class CatchUp extends InitialSync {
   /** A peer of release 0.2 lists everything for a neighbor that seems to have nothing. */
   protected tell(neighbor: Neighbor): void {
     const { link } = neighbor;
-    if (isCapable(neighbor, historyCapability)) this.#io.send(link, { type: "catching-up", distance: this.distance });
+    if (capabilitiesOf(neighbor).watermarks) this.#io.send(link, { type: "catching-up", distance: this.distance });
     else if (!this.isVouchedFor)
       this.#io.send(link, { type: "summary", set: "messages", lower: 0, upper: 0, count: 0 });
   }

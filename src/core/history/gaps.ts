@@ -22,6 +22,7 @@ import type { Neighbor, PeerId } from "../model/identity.js";
 import { type EpochInventory, epochKey, listMax, type Ranges } from "../model/message.js";
 import type { Gap } from "../peer-events.js";
 import type { Timer } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
 import { type EpochView, gapOf, type History, holeLookMs } from "./history.js";
 import type { RepairFetcher } from "./repair-fetcher.js";
 
@@ -67,7 +68,8 @@ const settledMax = 20_000;
 /** Gives up one peer's missing messages. */
 export class Gaps {
   /** Whether this peer wants no past messages, and does not know yet where the past ends. Read-only outside. */
-  isNew: boolean;
+  readonly isNew: boolean;
+  readonly #writable: Writable<Gaps> = this;
   readonly #config: PeerConfig;
   readonly #history: History;
   readonly #fetch: RepairFetcher;
@@ -191,7 +193,7 @@ export class Gaps {
   /** The end of the past is known. A peer that wants no past messages skips its holes without `gap` events. */
   forgive(now: number): void {
     if (!this.isNew) return;
-    this.isNew = false;
+    this.#writable.isNew = false;
     for (const log of [...this.#history.holed]) this.skipPast(now, log, holesOf(log.seen.bounds));
   }
 

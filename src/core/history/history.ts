@@ -20,16 +20,24 @@ import type { Neighbor, PeerId } from "../model/identity.js";
 import { epochKey, type Ranges } from "../model/message.js";
 import type { Gap } from "../peer-events.js";
 import { type Timer, Timers } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
 import { EvictionBuffer, reserveMs } from "./eviction-buffer.js";
 import { TopicIndex } from "./topic-index.js";
+
+/**
+ * Where a batch came from:
+ * - a number: the neighbor with this slot
+ * - `self`: this process has published it
+ * - `origin`: its publisher has sent it by direct fan-out, so its signature has not been verified
+ */
+export type BatchSource = number | "self" | "origin";
 
 /** A kept batch, and how it arrived. */
 export interface Retained {
   readonly batch: Batch;
   /** Hops from its origin to this peer. */
   readonly round: number;
-  /** The slot of the neighbor that sent it; -1 for this peer's own batches; or {@link firstHand}. */
-  readonly from: number;
+  readonly from: BatchSource;
   /** When it entered the network, as far as this peer knows, in milliseconds since 1970. */
   readonly arrivedAt: number;
 }
@@ -75,9 +83,6 @@ interface Kept extends Retained {
 /** Called for each batch that is no longer kept. `isLast`: no later batch of its epoch is kept. */
 export type Dropped = (now: number, retained: Retained, isLast: boolean) => void;
 
-/** Stands for the sender of a batch that came straight from its origin. Its signature was not checked. */
-export const firstHand = -2;
-
 /** A hole counts after this time, because messages can overtake each other. */
 export const holeLookMs = 1_000;
 /** Limit for the epochs of one origin. All of them must fit into one message. */
@@ -97,10 +102,12 @@ const overheadBytes = 100;
 /** The messages that one peer has seen. */
 export class History {
   /** Number of messages that are kept whole, and their payloads with 100 bytes per batch. Read-only outside. */
-  size = 0;
-  bytes = 0;
+  readonly size: number = 0;
+  readonly bytes: number = 0;
+  readonly #writable: Writable<History> = this;
+  readonly #holed = new Set<EpochView>();
   /** Epochs with holes: missing numbers below seen ones. Read-only outside. */
-  readonly holed = new Set<EpochView>();
+  readonly holed: ReadonlySet<EpochView> = this.#holed;
   readonly #config: HistoryConfig & HistoryLimits;
   /** The epochs of each origin, oldest first. The origin that was silent for longest comes first. */
   readonly #origins = new Map<PeerId, EpochLog[]>();
@@ -215,11 +222,10 @@ export class History {
    * Adds a batch.
    *
    * @param round - hops from its origin to this peer
-   * @param from - the slot of the neighbor that sent it; -1 for own batches
    * @param ageMs - how long ago it entered the network
    * @returns whether the batch is new. A new batch beyond the retention time is not kept
    */
-  add(now: number, batch: Batch, round: number, from: number, ageMs = 0): boolean {
+  add(now: number, batch: Batch, round: number, from: BatchSource, ageMs = 0): boolean {
     const { origin, epoch, seq } = batch;
     let log = this.#find(origin, epoch);
     if (log === undefined) {
@@ -378,7 +384,7 @@ export class History {
     const holes = holesOf(log.seen.bounds);
     const { origin, epoch } = log;
     for (let i = 0; i < holes.length; i += 2) this.#gaps.push(gapOf(origin, epoch, holes[i]!, holes[i + 1]!));
-    this.holed.delete(log);
+    this.#holed.delete(log);
     if (this.#recent === log) this.#recent = undefined;
   }
 
@@ -389,11 +395,11 @@ export class History {
 
   #noteHoles(now: number, log: EpochLog): void {
     if (log.seen.isWhole) {
-      this.holed.delete(log);
+      this.#holed.delete(log);
       return;
     }
-    if (!this.holed.has(log)) log.holedAt = now;
-    this.holed.add(log);
+    if (!this.#holed.has(log)) log.holedAt = now;
+    this.#holed.add(log);
     this.#holeTimer.setBy(this.hasTooManyHoles(log) ? now : now + holeLookMs);
   }
 
@@ -410,8 +416,8 @@ export class History {
     else batches.splice(placeOf(batches, batch.seq), 0, kept);
     log.kept.add(batch.seq, lastOfBatch(batch));
     log.count += batch.count;
-    this.size += batch.count;
-    this.bytes += batch.payloadBytes + overheadBytes;
+    this.#writable.size += batch.count;
+    this.#writable.bytes += batch.payloadBytes + overheadBytes;
     this.#kept.add(kept);
     this.#byTopic?.add(batch.topics, kept);
     this.#expiryTimer.setBy(dueAt);
@@ -473,8 +479,8 @@ export class History {
     else batches.splice(placeOf(batches, batch.seq), 1);
     log.kept.remove(batch.seq, lastOfBatch(batch));
     log.count -= batch.count;
-    this.size -= batch.count;
-    this.bytes -= batch.payloadBytes + overheadBytes;
+    this.#writable.size -= batch.count;
+    this.#writable.bytes -= batch.payloadBytes + overheadBytes;
     this.#kept.delete(kept);
     this.#byTopic?.remove(batch.topics, kept);
     if (log.spared === kept) {

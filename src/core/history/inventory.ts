@@ -7,8 +7,9 @@ import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
 import { type DigestIndex, noDigests } from "../anti-entropy/digest-index.js";
 import { isRanges, lastOf, noRanges, subtract } from "../collections/ranges.js";
 import type { ComponentContext } from "../component.js";
-import { isCapable, type Neighbor, type PeerId } from "../model/identity.js";
-import { type EpochInventory, historyCapability, type InventoryList, listMax } from "../model/message.js";
+import { capabilitiesOf } from "../model/capabilities.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import { type EpochInventory, type InventoryList, listMax } from "../model/message.js";
 import type { GapsEvent, HistoryParts } from "./gaps.js";
 import type { History } from "./history.js";
 import { noTree } from "./repair-fetcher.js";
@@ -43,7 +44,7 @@ export class Inventory implements ReplicatedSet {
     neighbor: Neighbor,
     ids: Iterable<PeerId>,
     isAll: boolean,
-    mayEnd = !isCapable(neighbor, historyCapability),
+    mayEnd = !capabilitiesOf(neighbor).watermarks,
   ): number {
     const { history, gaps, isCaughtUp } = this.#parts;
     const { link } = neighbor;

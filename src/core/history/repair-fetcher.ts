@@ -4,7 +4,7 @@
  */
 
 import { includes, intersect, noRanges, rangesMax, subtract, union } from "../collections/ranges.js";
-import { transferPauseMs } from "../links/connection-pool.js";
+import { transferPauseMs } from "../links/connection.js";
 import type { Batch, EpochId, MessageId } from "../model/batch.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import { epochKey, type Ranges } from "../model/message.js";

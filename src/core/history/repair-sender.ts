@@ -13,7 +13,7 @@ import type { Neighbor } from "../model/identity.js";
 import { epochKey, type InventoryList, type Ranges, type Repair, type Want } from "../model/message.js";
 import { noSignatures, type Signatures } from "../model/signatures.js";
 import type { Timer } from "../timing/timers.js";
-import { firstHand, type History, type Retained } from "./history.js";
+import type { History, Retained } from "./history.js";
 
 /** Events of serving. */
 export type RepairSenderEvent =
@@ -206,7 +206,7 @@ export class RepairSender {
   /** The neighbor would hang up on this peer for a wrong signature, so a first-hand batch is checked now. */
   #isGenuine(now: number, retained: Retained): boolean {
     const { batch, from } = retained;
-    if (from !== firstHand || !this.#signatures.isSigning || this.#verified.has(batch)) return true;
+    if (from !== "origin" || !this.#signatures.isSigning || this.#verified.has(batch)) return true;
     this.#sentBytes += checkBytes;
     const isGenuine = this.#signatures.verify(batch) === "believed";
     if (isGenuine) this.#verified.add(batch);

@@ -13,6 +13,7 @@ import { type Batch, type EpochId, lastOfBatch } from "../model/batch.js";
 import type { PeerId } from "../model/identity.js";
 import { epochKey, type Ranges } from "../model/message.js";
 import type { Timer, Timers } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
 import { reserveMs } from "./eviction-buffer.js";
 import type { History, Retained } from "./history.js";
 
@@ -39,7 +40,8 @@ const overheadBytes = 100;
 /** Keeps one peer's messages in order. */
 export class Sequencer {
   /** Number of messages that wait for their turn. Read-only outside. */
-  size = 0;
+  readonly size: number = 0;
+  readonly #writable: Writable<Sequencer> = this;
   readonly #config: HistoryConfig;
   readonly #history: History;
   readonly #owner: SequencerOwner;
@@ -133,7 +135,7 @@ export class Sequencer {
     batch.hold?.();
     waiting.held.set(batch.seq, held);
     waiting.lowest = Math.min(waiting.lowest, batch.seq);
-    this.size += batch.count;
+    this.#writable.size += batch.count;
     this.#bytes += batch.payloadBytes + overheadBytes;
   }
 
@@ -158,7 +160,7 @@ export class Sequencer {
     for (const seq of due) {
       const { batch, arrivedAt } = held.get(seq)!;
       held.delete(seq);
-      this.size -= batch.count;
+      this.#writable.size -= batch.count;
       this.#bytes -= batch.payloadBytes + overheadBytes;
       this.#owner.ordered(batch, arrivedAt);
       batch.release?.();

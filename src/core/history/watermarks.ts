@@ -12,8 +12,9 @@ import { lastOf } from "../collections/ranges.js";
 import type { ComponentContext } from "../component.js";
 import type { PeerConfig } from "../config.js";
 import { lastOfBatch } from "../model/batch.js";
-import { isCapable, type Neighbor } from "../model/identity.js";
-import { epochKey, historyCapability, listMax, type Watermark, type WatermarkList } from "../model/message.js";
+import { capabilitiesOf } from "../model/capabilities.js";
+import type { Neighbor } from "../model/identity.js";
+import { epochKey, listMax, type Watermark, type WatermarkList } from "../model/message.js";
 import type { PeerSelf } from "../peer-events.js";
 import type { Timer } from "../timing/timers.js";
 import { Absence } from "./absence.js";
@@ -70,7 +71,7 @@ export class Watermarks {
 
   neighborUp(now: number, neighbor: Neighbor): void {
     this.absence.neighborUp(neighbor);
-    if (!isCapable(neighbor, historyCapability)) return;
+    if (!capabilitiesOf(neighbor).watermarks) return;
     this.#untold.set(neighbor, new Set());
     this.#send(now, neighbor, [...this.#marks.keys()].slice(-listMax));
   }

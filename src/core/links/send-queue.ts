@@ -12,6 +12,7 @@ import type { Copy, Entries, Message, Straight } from "../model/message.js";
 import { AckDelay, type AckTiming } from "../timing/ack-delay.js";
 import { packetBytes } from "../timing/flow-start-limiter.js";
 import type { Flow, UplinkWindow } from "../timing/uplink-window.js";
+import type { Writable } from "../writable.js";
 
 /** Unacknowledged bytes: 1 Gbit/s at a round trip of 30 ms. */
 const flowMaxBytes = 4_194_304;
@@ -43,7 +44,8 @@ interface Entry {
 /** One connection's outgoing frames. */
 export class SendQueue {
   /** Read-only outside. */
-  isCongested = false;
+  readonly isCongested: boolean = false;
+  readonly #writable: Writable<SendQueue> = this;
   readonly #link: LinkId;
   readonly #effects: Pick<Effects<Message, never>, "send" | "fragments">;
   /** Undefined while all frames are written at once. */
@@ -219,7 +221,7 @@ export class SendQueue {
       this.#release(this.#waiting.shift()!);
       if (this.#urgentCount > 0) this.#urgentCount--;
     }
-    this.isCongested = this.#waitingBytes - this.#offset > congestedBytes / (this.isCongested ? 4 : 1);
+    this.#writable.isCongested = this.#waitingBytes - this.#offset > congestedBytes / (this.isCongested ? 4 : 1);
   }
 
   /** Counts a whole frame, and asks for an ack when such frames add up. */

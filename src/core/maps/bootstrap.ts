@@ -8,8 +8,9 @@
 
 import { InitialSync, type Progress, type SyncRules, searchMaxMs } from "../anti-entropy/initial-sync.js";
 import type { ComponentContext } from "../component.js";
-import { isCapable, type Neighbor } from "../model/identity.js";
-import { type CopyOffer, copiesCapability } from "../model/message.js";
+import { capabilitiesOf } from "../model/capabilities.js";
+import type { Neighbor } from "../model/identity.js";
+import type { CopyOffer } from "../model/message.js";
 
 /**
  * No two peers are 12 hops apart. Newcomers may find each other before they find the network, so each looks for further
@@ -66,7 +67,7 @@ export class MapBootstrap extends InitialSync<Source> {
     super.neighborUp(now, neighbor);
     if (this.isDone) this.tell(neighbor);
     // Release 0.2 sends no offers, so assume that it has all entries.
-    else if (!isCapable(neighbor, copiesCapability)) this.heard(now, neighbor, 0);
+    else if (!capabilitiesOf(neighbor).mapCopies) this.heard(now, neighbor, 0);
   }
 
   /** A neighbor is gone. If it was sending a copy, another one is asked at once. */
@@ -87,7 +88,7 @@ export class MapBootstrap extends InitialSync<Source> {
     if (source === undefined) return;
     source.isCopying = false;
     if (neighbor === this.#ahead) this.#ahead = undefined;
-    if (source.isWhole || !isCapable(neighbor, copiesCapability)) {
+    if (source.isWhole || !capabilitiesOf(neighbor).mapCopies) {
       this.isVouchedFor = true;
       this.#copiedCount = Math.max(this.#copiedCount, source.count ?? this.#maps.count());
     }
@@ -95,7 +96,7 @@ export class MapBootstrap extends InitialSync<Source> {
   }
 
   protected tell(neighbor: Neighbor): void {
-    if (!isCapable(neighbor, copiesCapability)) return;
+    if (!capabilitiesOf(neighbor).mapCopies) return;
     const distance = this.isDone ? 0 : this.distance;
     this.#send(neighbor.link, { type: "copy-offer", distance, count: this.#maps.count() });
   }

@@ -7,8 +7,9 @@
 
 import { Queue } from "../collections/queue.js";
 import { streamNonceMin } from "../links/probe-nonces.js";
-import { isCapable, type Neighbor } from "../model/identity.js";
-import { copiesCapability, type Entry, type Message } from "../model/message.js";
+import { capabilitiesOf } from "../model/capabilities.js";
+import type { Neighbor } from "../model/identity.js";
+import type { Entry, Message } from "../model/message.js";
 import { longAgo } from "../timing/timers.js";
 import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.js";
 import type { Writable } from "../writable.js";
@@ -85,7 +86,7 @@ export class ReplicationStream {
 
   constructor(neighbor: Neighbor, sources: StreamSources) {
     this.neighbor = neighbor;
-    this.isLegacy = !isCapable(neighbor, copiesCapability);
+    this.isLegacy = !capabilitiesOf(neighbor).mapCopies;
     this.#sources = sources;
     this.#slotBit = 1 << neighbor.slot;
     for (const stored of sources.unconfirmed) this.add(stored, true);

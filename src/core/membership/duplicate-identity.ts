@@ -6,7 +6,7 @@
  */
 
 import { lruSet } from "../collections/lru.js";
-import type { HelloSelf } from "../links/handshake.js";
+import type { HelloSelf } from "../links/hello.js";
 import { isWildcard, splitAddress } from "../model/address.js";
 import type { Hello } from "../model/message.js";
 import type { PeerEventOf } from "../peer-events.js";

@@ -1,6 +1,7 @@
-import { type Handshake, type HelloSelf } from "../links/handshake.js";
+import type { Handshake } from "../links/handshake.js";
+import type { HelloSelf } from "../links/hello.js";
 import type { Contact } from "../model/identity.js";
-import { type Hello, type Message } from "../model/message.js";
+import type { Hello, Message } from "../model/message.js";
 import { DuplicateIdentity } from "./duplicate-identity.js";
 import type { NeighborSearch } from "./neighbor-search.js";
 import { dialUnlessLinked, ipOf, type OverlayContext } from "./overlay-context.js";

@@ -1,12 +1,13 @@
 /** The events, dependencies and helpers that the classes of the overlay share. */
+
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import { type Handshake, type Handshakes } from "../links/handshake.js";
+import type { Handshake, Handshakes } from "../links/handshake.js";
 import { type Address, splitAddress } from "../model/address.js";
 import type { Contact, Neighbor, PeerId } from "../model/identity.js";
-import { type Direct, type Message, type Receipt } from "../model/message.js";
+import type { Direct, Message, Receipt } from "../model/message.js";
 import type { PeerEventOf } from "../peer-events.js";
-import { type Reconnect, type ReconnectSources } from "./reconnect.js";
+import type { Reconnect, ReconnectSources } from "./reconnect.js";
 import type { Views } from "./views.js";
 
 /**

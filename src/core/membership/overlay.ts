@@ -1,10 +1,12 @@
 import type { ComponentContext } from "../component.js";
 import type { OverlayConfig } from "../config.js";
 import type { DownReason, LinkId } from "../effects.js";
-import { type Handshake, Handshakes, type HelloFailure, type HelloSelf } from "../links/handshake.js";
-import { type Address } from "../model/address.js";
+import { type Handshake, Handshakes, type HelloFailure } from "../links/handshake.js";
+import type { HelloSelf } from "../links/hello.js";
+import type { Address } from "../model/address.js";
+import { capabilitiesOf } from "../model/capabilities.js";
 import type { Contact, Neighbor } from "../model/identity.js";
-import { type Message, topicsCapability } from "../model/message.js";
+import type { Message } from "../model/message.js";
 import { sample } from "../random.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import { InboundDispatcher } from "./inbound-dispatcher.js";
@@ -332,7 +334,7 @@ export class Overlay {
       this.#search.resume(now);
       return;
     }
-    const mayRefer = this.#views.isFull && (handshake.capabilities & topicsCapability) !== 0;
+    const mayRefer = this.#views.isFull && capabilitiesOf(handshake).topicTable;
     if (mayRefer && !this.#evictions.take(now, 1)) {
       this.#io.send(handshake.link, { type: "shuffle-reply", contacts: this.#views.pickForShuffle() });
       this.#handshakes.say(now, handshake, "parting", { type: "neighbor-reply", accepted: false });

@@ -9,7 +9,8 @@
 
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import { type Exchange, type HelloSelf, PendingExchanges } from "../links/handshake.js";
+import type { HelloSelf } from "../links/hello.js";
+import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
 import { type Address, isWildcard } from "../model/address.js";
 import type { Contact } from "../model/identity.js";
 import { type Hello, type Message, type Registered, seedCapability } from "../model/message.js";

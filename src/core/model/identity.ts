@@ -54,11 +54,6 @@ export interface Neighbor {
   isCongested?: boolean;
 }
 
-/** Whether a neighbor has named this capability bit in its hello. */
-export function isCapable({ capabilities = 0 }: Neighbor, capability: number): boolean {
-  return (capabilities & capability) !== 0;
-}
-
 /** Sorts by slot. Messages are sent in this order. */
 export function bySlot(a: { readonly neighbor: Neighbor }, b: { readonly neighbor: Neighbor }): number {
   return a.neighbor.slot - b.neighbor.slot;

@@ -9,12 +9,14 @@
 
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import type { PooledConnection } from "../links/connection-pool.js";
-import { type Exchange, type HelloSelf, PendingExchanges } from "../links/handshake.js";
+import type { PooledConnection } from "../links/connection.js";
+import type { HelloSelf } from "../links/hello.js";
+import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
 import { type Address, isLoopback, splitAddress } from "../model/address.js";
-import { type Contact, isCapable, type Neighbor } from "../model/identity.js";
+import { capabilitiesOf } from "../model/capabilities.js";
+import type { Contact, Neighbor } from "../model/identity.js";
 import type { Members } from "../model/members.js";
-import { type DialOutcome, type DialReport, type Message, relayCapability } from "../model/message.js";
+import type { DialOutcome, DialReport, Message } from "../model/message.js";
 import { isUndialable, siteOf } from "../model/reserved-tags.js";
 import { backoffMs } from "../timing/backoff.js";
 import { TokenBucket } from "../timing/rate-limits.js";
@@ -80,7 +82,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
 
   neighborUp(now: number, neighbor: Neighbor): void {
     const { contact, link } = neighbor;
-    if (!this.#needsTest(contact) || !isCapable(neighbor, relayCapability)) return;
+    if (!this.#needsTest(contact) || !capabilitiesOf(neighbor).natTraversal) return;
     const site = siteOf(contact.address);
     if (this.#sites.has(site) || this.#sites.size >= sitesMax) return;
     this.#sites.add(site);
@@ -112,7 +114,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
   receive(now: number, link: LinkId, message: Message): void {
     const test = this.on(link)!;
     const standing = this.#sources.links.standingOf(link);
-    if (message.type !== "hello" || standing === undefined || (message.capabilities & relayCapability) === 0) {
+    if (message.type !== "hello" || standing === undefined || !capabilitiesOf(message).natTraversal) {
       this.close(test);
       return;
     }
@@ -172,7 +174,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
   }
 
   #capableNeighbors(): Contact[] {
-    return this.io.neighbors.flatMap((one) => (isCapable(one, relayCapability) ? [one.contact] : []));
+    return this.io.neighbors.flatMap((one) => (capabilitiesOf(one).natTraversal ? [one.contact] : []));
   }
 
   /** Whether a test by this peer would be useful. One on the same machine always gets through. */

@@ -9,11 +9,13 @@
 import { lruSet } from "../collections/lru.js";
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import { type Exchange, type HelloSelf, PendingExchanges } from "../links/handshake.js";
+import type { HelloSelf } from "../links/hello.js";
+import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
 import type { Address } from "../model/address.js";
-import { type Contact, isCapable, type Neighbor, type PeerId } from "../model/identity.js";
+import { capabilitiesOf } from "../model/capabilities.js";
+import type { Contact, Neighbor, PeerId } from "../model/identity.js";
 import type { Members } from "../model/members.js";
-import { type Message, relayCapability } from "../model/message.js";
+import type { Message } from "../model/message.js";
 import type { PeerRecord } from "../model/record.js";
 import { isUndialable, relaysMax, siteOf } from "../model/reserved-tags.js";
 import { sample } from "../random.js";
@@ -101,8 +103,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
   receive(now: number, link: LinkId, message: Message): void {
     const greeting = this.on(link)!;
     const { id } = greeting.relay;
-    const isRelay =
-      message.type === "hello" && message.self.id === id && (message.capabilities & relayCapability) !== 0;
+    const isRelay = message.type === "hello" && message.self.id === id && capabilitiesOf(message).natTraversal;
     // Add the relay before closing the link. Otherwise the pool would close the connection as unwanted.
     if (isRelay && (this.#relays.has(id) || this.#relays.size < relaysMax)) this.#relays.set(id, greeting.relay);
     this.close(greeting);
@@ -142,7 +143,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
   }
 
   #capableNeighbors(): Contact[] {
-    const capable = this.io.neighbors.filter((one) => isCapable(one, relayCapability));
+    const capable = this.io.neighbors.filter((one) => capabilitiesOf(one).natTraversal);
     return this.#othersFirst(capable.map(({ contact: { id, address } }) => ({ id, address })));
   }
 

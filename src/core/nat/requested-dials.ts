@@ -8,8 +8,10 @@
 
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId, MeetingEffects } from "../effects.js";
-import type { ConnectionPool, PooledConnection } from "../links/connection-pool.js";
-import { type Exchange, type HelloSelf, PendingExchanges } from "../links/handshake.js";
+import type { PooledConnection } from "../links/connection.js";
+import type { ConnectionPool } from "../links/connection-pool.js";
+import type { HelloSelf } from "../links/hello.js";
+import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
 import { type Address, isLinkLocal, isLoopback, isWildcard, splitAddress } from "../model/address.js";
 import type { PeerId } from "../model/identity.js";
 import type { Members } from "../model/members.js";

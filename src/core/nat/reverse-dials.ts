@@ -14,11 +14,13 @@
 import { lruSet } from "../collections/lru.js";
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import type { PooledConnection } from "../links/connection-pool.js";
-import { type Exchange, type HelloSelf, PendingExchanges } from "../links/handshake.js";
+import type { PooledConnection } from "../links/connection.js";
+import type { HelloSelf } from "../links/hello.js";
+import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
 import type { Address } from "../model/address.js";
+import { capabilitiesOf } from "../model/capabilities.js";
 import type { PeerId } from "../model/identity.js";
-import { type Call, type CallFailed, type Message, relayCapability } from "../model/message.js";
+import type { Call, CallFailed, Message } from "../model/message.js";
 import { relaysMax, relaysOf, siteOf } from "../model/reserved-tags.js";
 import { backoffMs } from "../timing/backoff.js";
 import { TokenBucket } from "../timing/rate-limits.js";
@@ -112,7 +114,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
     const standing = links.standingOf(link);
     // The target itself has answered. The pool moves the waiting links to this connection, which ends the search.
     if (standing?.hello.self.id === ask.search.id) return;
-    const isAble = ask.isRelay && message.type === "hello" && (message.capabilities & relayCapability) !== 0;
+    const isAble = ask.isRelay && message.type === "hello" && capabilitiesOf(message).natTraversal;
     if (standing === undefined || !isAble) {
       this.fail(now, ask, "garbage");
       return;

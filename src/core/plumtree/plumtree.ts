@@ -94,7 +94,7 @@ export class Plumtree {
 
   /** Keeps a batch of this peer, whichever way it takes. */
   keep(now: number, batch: Batch): void {
-    this.#history.add(now, batch, 0, -1);
+    this.#history.add(now, batch, 0, "self");
     this.#io.emit(now, { type: "delivered", batch, round: 0, arrivedAt: now });
   }
 
@@ -102,7 +102,7 @@ export class Plumtree {
   relay(now: number, id: MessageId, root: PeerId, isFor: (id: PeerId, epoch: number) => boolean): void {
     const lacking = this.#io.neighbors.filter(({ contact, epoch }) => isFor(contact.id, epoch));
     const kept = lacking.length === 0 ? undefined : this.#history.get(id);
-    if (kept === undefined || kept.from >= 0) return;
+    if (kept === undefined || typeof kept.from === "number") return;
     const tree = this.trees.use(now, root);
     // If the root has the batch, it reaches every peer from above.
     const spared = tree.epoch === 0 || isFor(root, tree.epoch) ? undefined : tree.parent;

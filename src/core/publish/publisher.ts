@@ -9,18 +9,18 @@
 
 import { Queue } from "../collections/queue.js";
 import { includes } from "../collections/ranges.js";
-import type { ComponentContext, ComponentSelf } from "../component.js";
+import type { ComponentContext } from "../component.js";
 import type { PublishConfig } from "../config.js";
 import type { DirectFanout } from "../fanout/direct-fanout.js";
-import type { History } from "../history/history.js";
 import type { ConnectionPool } from "../links/connection-pool.js";
 import type { Keepalive } from "../links/keepalive.js";
-import { type Batch, type Content, type EpochId, lastOfBatch, NewBatch, unretainedSeqMin } from "../model/batch.js";
+import type { Batch, Content } from "../model/batch.js";
 import type { Neighbor } from "../model/identity.js";
 import type { InventoryList } from "../model/message.js";
 import type { PeerEventOf, PublishFailure } from "../peer-events.js";
 import type { Plumtree } from "../plumtree/plumtree.js";
 import { never, type Timer } from "../timing/timers.js";
+import type { OwnEpoch } from "./own-epoch.js";
 
 /** First one neighbor is asked for an acknowledgement. After this time all are asked that were sent the batch. */
 const askAllAfterMs = 250;
@@ -480,46 +480,3 @@ const texts = {
   timeout: "no neighbor has acknowledged the message; it may still spread",
   "too-large": "the payload is too large",
 };
-
-/** The most numbers skipped for one forged batch. Otherwise a batch with a huge number could use up all of them. */
-const skippedMax = 1_000;
-
-/** Numbers this process's messages, and notices forged ones: without signatures, members can use another's name. */
-export class OwnEpoch {
-  readonly #self: ComponentSelf;
-  readonly #history: History;
-  #seq = 0;
-  #unretainedSeq = unretainedSeqMin;
-
-  constructor(self: ComponentSelf, history: History) {
-    this.#self = self;
-    this.#history = history;
-  }
-
-  next(publishedAt: number, contents: readonly Content[], isRetained = true): Batch {
-    const { epoch, contact } = this.#self;
-    const { id: origin, address } = contact;
-    const seq = isRetained ? this.#seq + 1 : this.#unretainedSeq;
-    const batch = new NewBatch({ origin, epoch, seq, publishedAt, address }, contents);
-    if (isRetained) this.#seq += batch.count;
-    else this.#unretainedSeq += batch.count;
-    return isRetained ? this.#self.signatures.sign(batch) : batch;
-  }
-
-  /** Whether this process published the message, as far as its id tells. */
-  has({ origin, epoch }: EpochId): boolean {
-    return epoch === this.#self.epoch && origin === this.#self.contact.id;
-  }
-
-  /** Whether a batch claims to be from this process, but is not. Its numbers are skipped, unless they are far ahead. */
-  isImpersonated(now: number, batch: Batch): boolean {
-    if (!this.has(batch)) return false;
-    const last = lastOfBatch(batch);
-    if (last <= this.#seq) return false;
-    if (last - this.#seq <= skippedMax) {
-      this.#history.skip(now, batch.origin, batch.epoch, [this.#seq + 1, last]);
-      this.#seq = last;
-    }
-    return true;
-  }
-}

@@ -5,9 +5,10 @@
 
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import { type Exchange, PendingExchanges } from "../links/handshake.js";
+import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
+import { capabilitiesOf } from "../model/capabilities.js";
 import type { Contact } from "../model/identity.js";
-import { type Hello, type Message, sessionCapability, straightCapability } from "../model/message.js";
+import type { Hello, Message } from "../model/message.js";
 import { backoffMs } from "../timing/backoff.js";
 import { never } from "../timing/timers.js";
 import type { Session, SessionContext } from "./session.js";
@@ -129,7 +130,7 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
     const connection = links.standingOf(link);
     // A relayed frame that was too large to wait will come again.
     const isUsed = session.hasReliableWork || session.reliableUsedAt >= session.dialedAt;
-    const keepsLink = isUsed && (!connection || (message.capabilities & sessionCapability) === 0);
+    const keepsLink = isUsed && (!connection || !capabilitiesOf(message).sessions);
     const isIdle = !session.hasReliableWork && !session.broadcastOut.isAwaited;
     if (keepsLink) directLinks.adopt(now, link, session.process);
     session.dialSucceeded(now, connection);
@@ -141,7 +142,7 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
     session.routeChanged(now);
     if (keepsLink) this.remove(dial);
     else this.close(dial);
-    if ((message.capabilities & straightCapability) === 0 && session.reach !== "legacy") {
+    if (!capabilitiesOf(message).fanout && session.reach !== "legacy") {
       session.markLegacy();
       observer.lost(now, session);
     }

@@ -14,9 +14,9 @@
 import { questionFloorOf } from "../../compat/core/session/direct-links.js";
 import { Queue } from "../collections/queue.js";
 import { broken } from "../invariant.js";
-import type { PooledConnection } from "../links/connection-pool.js";
+import type { PooledConnection } from "../links/connection.js";
 import { type Batch, type Content, lastOfBatch, NewBatch } from "../model/batch.js";
-import { ackDelayCapability, type Direct, type DirectKind, sessionCapability } from "../model/message.js";
+import type { Direct, DirectKind } from "../model/message.js";
 import type { DirectFailure } from "../peer-events.js";
 import { AckDelay, type AckTiming } from "../timing/ack-delay.js";
 import { backoffMs } from "../timing/backoff.js";
@@ -102,7 +102,7 @@ function blockedKeyOf({ kind, orderingKey }: ReliableMessages): OrderingKey {
 
 /** Whether the other end of a route sends and reads timed receipts. */
 export function hasAckDelay(route: Route | undefined): route is PooledConnection {
-  return typeof route === "object" && (route.hello.capabilities & ackDelayCapability) !== 0;
+  return typeof route === "object" && route.capabilities.timedAcks;
 }
 
 /** Cuts the first bytes off an entry. The rest keeps the outcome. */
@@ -240,7 +240,7 @@ export class ReliableSender {
       this.#recentBytes = bytes + this.#recentBytes * Math.max(0, 1 - (now - this.#ackedAt) / (rateMs + ackDelayMs));
       this.#ackedAt = now;
       if (slicedAt !== never) this.#slices.measured(now, bytes, slicedAt, ackDelayMs);
-      if (slicedAt !== never) this.#context.links.progressAt = now;
+      if (slicedAt !== never) this.#context.links.onSliceAcked(now);
       this.#tell(now, this.#release(queue.shift()));
     }
     if (queue.size === before) return false;
@@ -340,7 +340,7 @@ export class ReliableSender {
     if ((bytes <= smallMaxBytes && !messages.isBulk) || messages.contents.length > 1) return false;
     const { link, process } = this.#remote;
     if (link === undefined) return this.#context.topics.of(process.id, process.epoch) !== undefined;
-    return (link.hello.capabilities & sessionCapability) !== 0;
+    return link.capabilities.sessions;
   }
 
   /** A call that nobody waits for is not sent any more. So its cancellation may pass it. */

@@ -12,9 +12,10 @@ import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { Directory } from "../directory/directory.js";
 import type { LinkId } from "../effects.js";
 import { broken } from "../invariant.js";
-import { type ConnectionPool, lastProgressAt, type PooledConnection } from "../links/connection-pool.js";
+import { lastProgressAt, type PooledConnection } from "../links/connection.js";
+import type { ConnectionPool } from "../links/connection-pool.js";
 import type { Contact, Neighbor, PeerId } from "../model/identity.js";
-import { type Direct, epochKey, type Receipt, type StraightMessage, sessionCapability } from "../model/message.js";
+import { type Direct, epochKey, type Receipt, type StraightMessage } from "../model/message.js";
 import type { DirectFailure } from "../peer-events.js";
 import { sample } from "../random.js";
 import { never } from "../timing/timers.js";
@@ -134,8 +135,7 @@ export abstract class RemoteProcess {
   /** The reliable lane's route without a relay, if there is one. */
   get ownRoute(): Route | undefined {
     const { link } = this;
-    if (link === undefined || (link.hello.capabilities & sessionCapability) === 0)
-      return this.#context.directLinks.to(this.process);
+    if (link === undefined || !link.capabilities.sessions) return this.#context.directLinks.to(this.process);
     return link.link > this.stuckUpTo ? link : undefined;
   }
 

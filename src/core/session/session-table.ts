@@ -1,8 +1,9 @@
 /** Finds the session of a process, knows which processes are present, and forgets those that have ended. */
 
-import { lastProgressAt, type PooledConnection, transferPauseMs } from "../links/connection-pool.js";
-import { isCapable, type PeerId } from "../model/identity.js";
-import { epochKey, straightCapability } from "../model/message.js";
+import { lastProgressAt, type PooledConnection, transferPauseMs } from "../links/connection.js";
+import { capabilitiesOf } from "../model/capabilities.js";
+import type { PeerId } from "../model/identity.js";
+import { epochKey } from "../model/message.js";
 import { never } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import { fingerprintOf, type PeerProcess } from "./remote-process.js";
@@ -147,7 +148,7 @@ export class SessionTable {
     for (const neighbor of this.#context.io.neighbors) {
       const session = this.open({ ...neighbor.contact, epoch: neighbor.epoch });
       neighbors.add(session);
-      if (isCapable(neighbor, straightCapability)) session.confirmFanoutSupport();
+      if (capabilitiesOf(neighbor).fanout) session.confirmFanoutSupport();
       if (session.supportsFanout) session.clearLegacy();
       else session.markLegacy();
     }

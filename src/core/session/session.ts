@@ -9,7 +9,7 @@
  */
 
 import { broken } from "../invariant.js";
-import type { PooledConnection } from "../links/connection-pool.js";
+import type { PooledConnection } from "../links/connection.js";
 import type { Direct, Receipt } from "../model/message.js";
 import type { AckTiming } from "../timing/ack-delay.js";
 import { never } from "../timing/timers.js";

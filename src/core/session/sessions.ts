@@ -4,7 +4,7 @@ import { DirectLinks } from "../../compat/core/session/direct-links.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { LinkId } from "../effects.js";
 import { broken } from "../invariant.js";
-import type { PooledConnection } from "../links/connection-pool.js";
+import type { PooledConnection } from "../links/connection.js";
 import { NewBatch } from "../model/batch.js";
 import type { PeerId } from "../model/identity.js";
 import { type Direct, epochKey, type Hello, type Receipt, type TimedReceipt } from "../model/message.js";

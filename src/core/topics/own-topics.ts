@@ -1,5 +1,7 @@
 /** What this process does with topics, as entries for the other peers. */
+
 import { type TopicEntry, type TopicRole, topicRoles } from "../model/message.js";
+import type { Writable } from "../writable.js";
 import { approximate, exact } from "./topic-set.js";
 
 /** More subscriptions or responders than this are told by their beginnings. Each peer pays some 200 bytes for one. */
@@ -92,7 +94,8 @@ function shortened(topic: string, length: number): string {
 /** The topics of this process, and the changes that were not told yet. */
 export class OwnTopics {
   /** How often topics were shortened, or told whole again. Changes do not describe that. Read-only outside. */
-  refits = 0;
+  readonly refits: number = 0;
+  readonly #writable: Writable<OwnTopics> = this;
   readonly #patterns = { subscribes: new Patterns(), answers: new Patterns() };
   readonly #workers = new Map<string, number>();
   readonly #changed = { subscribes: new Set<string>(), answers: new Set<string>(), works: new Set<string>() };
@@ -169,7 +172,7 @@ export class OwnTopics {
     for (const patterns of Object.values(this.#patterns)) {
       if (!patterns.fit()) continue;
       this.#needsSnapshot = true;
-      this.refits++;
+      this.#writable.refits++;
     }
   }
 

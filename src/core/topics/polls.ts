@@ -10,7 +10,8 @@
 import { lruSet } from "../collections/lru.js";
 import type { ComponentContext } from "../component.js";
 import type { DirectoryTable } from "../directory/table.js";
-import { type ConnectionPool, transferPauseMs } from "../links/connection-pool.js";
+import { transferPauseMs } from "../links/connection.js";
+import type { ConnectionPool } from "../links/connection-pool.js";
 import type { EpochId } from "../model/batch.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import type { Poll, PollAck, PollKind, TopicHead } from "../model/message.js";

@@ -5,15 +5,9 @@
  */
 
 import type { ComponentContext } from "../component.js";
-import { isCapable, type Neighbor, type PeerId } from "../model/identity.js";
-import {
-  listMax,
-  type Poll,
-  type PollAck,
-  type TopicHead,
-  type TopicPage,
-  topicsCapability,
-} from "../model/message.js";
+import { capabilitiesOf } from "../model/capabilities.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import { listMax, type Poll, type PollAck, type TopicHead, type TopicPage } from "../model/message.js";
 import { proofBytes } from "../model/record.js";
 import { Throttle } from "../timing/rate-limits.js";
 import type { Timer } from "../timing/timers.js";
@@ -77,7 +71,7 @@ export class TopicFeed {
   }
 
   neighborUp(neighbor: Neighbor): void {
-    if (!isCapable(neighbor, topicsCapability)) return;
+    if (!capabilitiesOf(neighbor).topicTable) return;
     this.#due.set(neighbor, { pushed: new Map(), wanted: new Map(), wants: new Map(), polls: [], acks: [] });
   }
 

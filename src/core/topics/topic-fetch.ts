@@ -19,7 +19,7 @@ const stalledMs = 1_000;
 const givenUpMs = 10_000;
 
 /** The missing part of one log. */
-interface RepairFetcher {
+interface PendingFetch {
   /** What the neighbors have that were not asked for it yet. */
   readonly heads: Map<Neighbor, TopicHead>;
   asked: { readonly neighbor: Neighbor; readonly head: TopicHead } | undefined;
@@ -35,7 +35,7 @@ export class TopicFetch {
   readonly #feed: TopicFeed;
   readonly #givenUp: (now: number, id: PeerId) => void;
   readonly #timer: Timer;
-  readonly #fetches = new Map<PeerId, RepairFetcher>();
+  readonly #fetches = new Map<PeerId, PendingFetch>();
 
   /** @param givenUp - no neighbor has sent the pages of this process */
   constructor(
@@ -100,7 +100,7 @@ export class TopicFetch {
     }
   }
 
-  #advance(now: number, id: PeerId, fetch: RepairFetcher): void {
+  #advance(now: number, id: PeerId, fetch: PendingFetch): void {
     const table = this.#table;
     const { heads, asked } = fetch;
     for (const [neighbor, head] of heads) if (!table.lacks(head)) heads.delete(neighbor);

@@ -11,19 +11,14 @@ import type { DigestSource } from "../anti-entropy/digest-index.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { DirectoryConfig } from "../config.js";
 import type { Directory } from "../directory/directory.js";
-import { isCapable, type Neighbor, type PeerId } from "../model/identity.js";
+import { capabilitiesOf } from "../model/capabilities.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
 import { smallNetworkMax } from "../model/members.js";
-import {
-  type PollKind,
-  type TopicEntry,
-  type TopicHead,
-  type TopicNews,
-  type TopicPage,
-  topicsCapability,
-} from "../model/message.js";
+import type { PollKind, TopicEntry, TopicHead, TopicNews, TopicPage } from "../model/message.js";
 import { isObserver } from "../model/reserved-tags.js";
 import { Throttle } from "../timing/rate-limits.js";
 import { never, type Timer } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
 import { OwnTopics } from "./own-topics.js";
 import { type PollSources, Polls } from "./polls.js";
 import { entryBytes, TopicFeed } from "./topic-feed.js";
@@ -58,12 +53,12 @@ const legacyLingerMs = 10_000;
 
 /** One peer's table of topics. */
 export class Topics implements ReplicatedSet {
-  /** Called after each change of the table or (`isOfPeers`) the directory, within the core's input. */
-  onChange: (isOfPeers: boolean) => void = () => {};
   /** Whether {@link refreshOnce} has ended. */
-  isFresh = false;
+  readonly isFresh: boolean = false;
   /** The topics of this process. A change of them is no input: see {@link announce}. */
   readonly own = new OwnTopics();
+  readonly #writable: Writable<Topics> = this;
+  #onChange: (isOfPeers: boolean) => void = () => {};
   #firstUsers: ((now: number) => void)[] | undefined;
   readonly #self: ComponentSelf;
   readonly #config: DirectoryConfig;
@@ -127,6 +122,11 @@ export class Topics implements ReplicatedSet {
 
   // Reading
 
+  /** Sets the one listener for changes of the table or (`isOfPeers`) the directory. It runs within the core's input. */
+  onChange(listener: (isOfPeers: boolean) => void): void {
+    this.#onChange = listener;
+  }
+
   /** The topics of a process. Undefined while they have not come. */
   of(id: PeerId, epoch: number): TopicSet | undefined {
     return this.#fetch.isCopying(id) ? undefined : this.#table.topicsOf({ id, epoch });
@@ -174,10 +174,10 @@ export class Topics implements ReplicatedSet {
   refreshOnce(now: number, end: (now: number) => void): void {
     if (this.#firstUsers === undefined && !this.isFresh) {
       this.#firstUsers = [];
-      if (this.#members.present > smallNetworkMax || !this.#polls.isCalm(now)) this.isFresh = true;
+      if (this.#members.present > smallNetworkMax || !this.#polls.isCalm(now)) this.#writable.isFresh = true;
       else {
         this.poll(now, "read", (then) => {
-          this.isFresh = true;
+          this.#writable.isFresh = true;
           for (const one of this.#firstUsers!.splice(0)) one(then);
         });
       }
@@ -236,7 +236,7 @@ export class Topics implements ReplicatedSet {
   /** The neighbors have changed, or one of their records has. */
   checkNeighbors(now: number): void {
     const isLegacy = (neighbor: Neighbor): boolean => {
-      const record = isCapable(neighbor, topicsCapability) ? undefined : this.#members.get(neighbor.contact.id);
+      const record = capabilitiesOf(neighbor).topicTable ? undefined : this.#members.get(neighbor.contact.id);
       return record !== undefined && !isObserver(record);
     };
     if (this.#io.neighbors.some(isLegacy)) {
@@ -285,7 +285,7 @@ export class Topics implements ReplicatedSet {
 
   /** See {@link ReplicatedSet}. */
   digestsFor(neighbor: Neighbor): DigestSource | undefined {
-    const isShared = this.#config.directory === "full" && isCapable(neighbor, topicsCapability);
+    const isShared = this.#config.directory === "full" && capabilitiesOf(neighbor).topicTable;
     return isShared ? this.#table.versions : undefined;
   }
 
@@ -359,20 +359,20 @@ export class Topics implements ReplicatedSet {
   #logChanged(now: number, id: PeerId): void {
     this.#polls.changed(now, id);
     this.#io.emit(now, { type: "topics-changed", id });
-    this.onChange(false);
+    this.#onChange(false);
     this.#checkMixed(now);
   }
 
   #peersChanged(now: number): void {
     if (this.knowsPeers) for (const [kind, end] of this.#early.splice(0)) this.#polls.begin(now, kind, end);
-    this.onChange(true);
+    this.#onChange(true);
     this.#checkMixed(now);
   }
 
   #checkMixed(now: number): void {
     if (this.#wasMixed === this.isMixed) return;
     this.#wasMixed = this.isMixed;
-    this.onChange(true);
+    this.#onChange(true);
     this.#polls.review(now);
     this.#io.emit(now, { type: "mixed-changed" });
   }

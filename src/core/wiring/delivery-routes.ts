@@ -1,4 +1,3 @@
-import { firstHand } from "../history/history.js";
 import type { Batch } from "../model/batch.js";
 import type { Components, EventOf } from "./components.js";
 
@@ -45,7 +44,7 @@ export class DeliveryRoutes {
   /** A batch has come from its publisher by direct fan-out. */
   onDirectBatch(now: number, event: EventOf<"first-hand">): void {
     const { history, counters, plumtree } = this.#components;
-    if (!history.add(now, event.batch, 1, firstHand, event.ageMs)) counters.duplicates++;
+    if (!history.add(now, event.batch, 1, "origin", event.ageMs)) counters.duplicates++;
     else this.onNewBatch(now, event.batch, 1, now - event.ageMs);
     if (!event.isForAll) plumtree.announce(now, event.batch);
   }

@@ -1,11 +1,12 @@
 import type { LinkId } from "../effects.js";
-import { type LinkOwner, type PooledConnection } from "../links/connection-pool.js";
+import type { PooledConnection } from "../links/connection.js";
+import type { LinkOwner } from "../links/link-owner.js";
 import { streamNonceMin } from "../links/probe-nonces.js";
 import type { Neighbor } from "../model/identity.js";
-import { type Hello, type Message, sessionCapability } from "../model/message.js";
+import type { Hello, Message } from "../model/message.js";
 import { mayPauseBehindNat, needsReverseDial, usesRelay } from "../nat/relay-rules.js";
 import { BatchVerifier } from "./batch-verifier.js";
-import { type Components } from "./components.js";
+import type { Components } from "./components.js";
 import type { EventRouter } from "./event-router.js";
 
 /** A component that opens links of its own, and receives their events. */
@@ -153,7 +154,7 @@ export class FrameDispatcher {
     const { type } = message;
     if (type === "direct" || type === "receipt") {
       // Older releases send these on a channel.
-      if ((connection.hello.capabilities & sessionCapability) === 0) return false;
+      if (!connection.capabilities.sessions) return false;
       sessions.receive(now, connection, connection.hello.self.id, message);
     } else if (type === "straight" || type === "straight-receipt") fanout.receiver.receive(now, connection, message);
     else if (type === "timed-receipt") sessions.receiveTimed(now, connection, message);

@@ -60,7 +60,7 @@ export class NatRoutes {
     const { directory, links, registration } = this.#components;
     directory.setRelays(now, relays);
     if (links.isUndialable === (relays !== undefined)) return;
-    links.isUndialable = relays !== undefined;
+    links.setUndialable(relays !== undefined);
     registration.renew(now);
   }
 }

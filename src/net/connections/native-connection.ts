@@ -9,7 +9,8 @@ import type { Socket } from "node:net";
 import { type LinkId, progressBytes } from "../../core/effects.js";
 import type { Address } from "../../core/model/address.js";
 import type { Batch } from "../../core/model/batch.js";
-import { type Message, sessionCapability } from "../../core/model/message.js";
+import { capabilitiesOf } from "../../core/model/capabilities.js";
+import type { Message } from "../../core/model/message.js";
 import type { AckTiming } from "../../core/timing/ack-delay.js";
 import { distrustNotice, FrameWriter, NativeReader, nativePreamble, referencedBytes } from "../../wire/native.js";
 import type { ReadBreak } from "../pacing/read-break.js";
@@ -227,7 +228,7 @@ export class NativeConnection extends Connection {
     const { proof } = this;
     const first = messages[0]!;
     this.#hasFirstMessage = true;
-    this.#writer.hasNoteFields = first.type === "hello" && (first.capabilities & sessionCapability) !== 0;
+    this.#writer.hasNoteFields = first.type === "hello" && capabilitiesOf(first).sessions;
     if (proof === undefined) return true;
     if (first.type === "hello" && proof.confirms(first)) {
       if (proof.names.length > 0) messages[0] = { ...first, self: { ...first.self, names: proof.names } };

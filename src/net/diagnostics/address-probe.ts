@@ -6,6 +6,7 @@
 import { connect, isIP, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { type Address, canonicalIp, splitAddress } from "../../core/model/address.js";
+import { capabilitiesOf } from "../../core/model/capabilities.js";
 import {
   type DialOutcome,
   type Hello,
@@ -179,7 +180,7 @@ function greet(
     else if (isGreeted) return;
     else if (message.type !== "hello" || proof?.confirms(message) === false)
       end({ type: "foreign", sample: "no valid hello" });
-    else if (toDial === undefined || (message.capabilities & relayCapability) === 0)
+    else if (toDial === undefined || !capabilitiesOf(message).natTraversal)
       end({ type: "hello", hello: message, localIp });
     else socket.write(encodeNative({ type: "dial-request", address: toDial }));
     isGreeted = true;

@@ -6,7 +6,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { TLSSocket } from "node:tls";
 import { HearsayError } from "../../api/errors.js";
 import { abortable } from "../../api/scheduling/waiting.js";
-import { helloOf } from "../../core/links/handshake.js";
+import { helloOf } from "../../core/links/hello.js";
 import { type Address, joinAddress, splitAddress } from "../../core/model/address.js";
 import { type PeerId, parsePeerId } from "../../core/model/identity.js";
 import {

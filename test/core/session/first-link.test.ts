@@ -1,9 +1,11 @@
 /** The time limit of a message that waits for the first link to its reader. */
 import { expect, test } from "vitest";
 import { peerDefaults } from "../../../src/core/config.js";
-import { helloOf } from "../../../src/core/links/handshake.js";
+import { helloOf } from "../../../src/core/links/hello.js";
+import { capabilitiesOf } from "../../../src/core/model/capabilities.js";
 import { straightCapability } from "../../../src/core/model/message.js";
-import { OwnEpoch, Publisher } from "../../../src/core/publish/publisher.js";
+import { OwnEpoch } from "../../../src/core/publish/own-epoch.js";
+import { Publisher } from "../../../src/core/publish/publisher.js";
 import { codeOf, peersOf } from "../../sim/calls/scene.js";
 import { processOf, sessionsWith } from "./scene.js";
 
@@ -25,11 +27,12 @@ function failureAt(isOverloaded: boolean, linkedAt: number, { others = 1, isConn
   for (let second = 1; second <= 100; second++) {
     const now = second * 1_000;
     if (isOverloaded) io.timers.load.penalize(now);
-    links.now = now;
+    links.beginInput(now);
     if (now === linkedAt) {
       const session = sessions.table.open(reader);
       sessions.dialer.cancel(session);
-      session.attach(now, { link: 7, progressAt: 0, hello: helloOf({ contact: reader, epoch: 1, network: "test" }) });
+      const hello = helloOf({ contact: reader, epoch: 1, network: "test" });
+      session.attach(now, { link: 7, progressAt: 0, hello, capabilities: capabilitiesOf(hello) });
     }
     run(now, now - 1_000);
     if (events.some(({ type }) => type === "publish-failed")) return second;

@@ -1,6 +1,6 @@
 /** A process whose timers are late blames itself, and not its links. */
 import { expect, test } from "vitest";
-import { helloOf } from "../../../src/core/links/handshake.js";
+import { helloOf } from "../../../src/core/links/hello.js";
 import { sessionCapability, straightCapability } from "../../../src/core/model/message.js";
 import { processOf, sessionsWith } from "./scene.js";
 
@@ -21,14 +21,14 @@ function sceneOf() {
   const scene = sessionsWith([2, 3], { of: () => undefined });
   const { context } = scene.sessions;
   // An owner that ignores all events, and wants each link.
-  context.links.owner = new Proxy({}, { get: (_owner, name) => () => name === "isWanted" });
+  context.links.setOwner(new Proxy({}, { get: (_owner, name) => () => name === "isWanted" }));
   scene.io.neighbors.push({ contact: processOf(3), link: 7 });
   /** Runs the timers every `stepMs`, so that they are late by up to that much. */
   const runEvery = (stepMs: number, from: number, until: number) => {
     const pulse = scene.io.timers.add("send-pulse", (now) => pulse.set(now + 1));
     pulse.set(from);
     for (let now = from + stepMs; now <= until; now += stepMs) {
-      context.links.now = now;
+      context.links.beginInput(now);
       scene.io.timers.run(now);
     }
   };

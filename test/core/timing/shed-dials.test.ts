@@ -1,7 +1,8 @@
 /** Under load, a late reply means a slow peer. Further dials and copies would make it slower. */
 
 import { expect, test } from "vitest";
-import { Handshakes, helloOf } from "../../../src/core/links/handshake.js";
+import { Handshakes } from "../../../src/core/links/handshake.js";
+import { helloOf } from "../../../src/core/links/hello.js";
 import { Reconnect } from "../../../src/core/membership/reconnect.js";
 import { relayCapability, sessionCapability, straightCapability } from "../../../src/core/model/message.js";
 import { relaysTag } from "../../../src/core/model/reserved-tags.js";
@@ -20,7 +21,7 @@ const numbers = (count: number) => Array.from({ length: count }, (_, index) => 2
 function linkedTo(others: readonly number[]) {
   const scene = sessionsWith([...others, 98, 99], { of: () => undefined });
   const { links } = scene.sessions.context;
-  links.owner = new Proxy({}, { get: (_owner, name) => () => name === "isWanted" });
+  links.setOwner(new Proxy({}, { get: (_owner, name) => () => name === "isWanted" }));
   scene.neighbors.push({ contact: processOf(99), link: 199 });
   for (const number of others) {
     const hello = helloOf({ ...self, contact: processOf(number) });
@@ -28,7 +29,7 @@ function linkedTo(others: readonly number[]) {
     links.send(100 + number, helloOf(self));
     links.receive(0, 100 + number, { ...hello, capabilities: straightCapability | sessionCapability });
   }
-  const run = (load, from, until) => runUnder(load, scene.io.timers, from, until, (now) => (links.now = now));
+  const run = (load, from, until) => runUnder(load, scene.io.timers, from, until, (now) => links.beginInput(now));
   return { ...scene, links, run };
 }
 

@@ -6,7 +6,8 @@
 import type { ComponentContext } from "../../../core/component.js";
 import type { LinkId } from "../../../core/effects.js";
 import type { ConnectionPool } from "../../../core/links/connection-pool.js";
-import { type Exchange, type HelloSelf, PendingExchanges } from "../../../core/links/handshake.js";
+import type { HelloSelf } from "../../../core/links/hello.js";
+import { type Exchange, PendingExchanges } from "../../../core/links/pending-exchanges.js";
 import type { PeerId } from "../../../core/model/identity.js";
 import type { Direct, Message, Receipt } from "../../../core/model/message.js";
 import type { PeerRecord } from "../../../core/model/record.js";

@@ -1,0 +1,158 @@
+import type { ComponentContext } from "../component.js";
+import type { DownReason, LinkId } from "../effects.js";
+import type { Address } from "../model/address.js";
+import type { Message } from "../model/message.js";
+import { never, type Timer, type TimerName } from "../timing/timers.js";
+import { type HelloSelf, helloOf } from "./hello.js";
+
+/** The progress of one exchange. */
+export interface Exchange {
+  /** One link. During a dial there may be several, of which the first one that is up stays. */
+  links: readonly LinkId[];
+  /** `parting`: the other side must close the link. If this side did, a reset could destroy the last message. */
+  state: "dialing" | "greeting" | "greeted" | "asked" | "parting";
+  /** When the current step began, and its configured timeout. */
+  progressAt: number;
+  timeoutMs: number;
+  /** When to look whether the step has timed out. */
+  deadline: number;
+}
+
+/**
+ * The base class for components that run short exchanges on a link: a dial, two hellos, a request and a reply.
+ *
+ * An exchange moves through `dialing`, `greeting` and `greeted`, and optionally `asked` and `parting`. The dialing side
+ * sends its hello first. Every step has a deadline, and an exchange is removed before {@link failed} is called.
+ *
+ * `Reason` lists the failures of a subclass that are not failures of the link.
+ *
+ * Specification: docs/internals/protocol/connections.md#handshake
+ */
+export abstract class PendingExchanges<One extends Exchange, Event = never, Reason = never> {
+  readonly #all: One[] = [];
+  /** Oldest first. */
+  readonly all: readonly One[] = this.#all;
+  protected readonly self: HelloSelf;
+  protected readonly io: ComponentContext<Event>;
+  protected readonly timer: Timer;
+  /** When the regular work of a subclass is due, beside the deadlines. Only {@link setDue} changes it. */
+  protected dueAt = never;
+  readonly #timeoutMs: number;
+
+  /** @param timeoutMs - limit for a dial and its hello together, and then for each answer */
+  constructor(timer: TimerName, timeoutMs: number, self: HelloSelf, io: ComponentContext<Event>) {
+    this.self = self;
+    this.io = io;
+    this.timer = io.timers.add(timer, (now) => this.timeout(now));
+    this.#timeoutMs = timeoutMs;
+  }
+
+  on(link: LinkId): One | undefined {
+    return this.all.find(({ links }) => links.includes(link));
+  }
+
+  /** Says hello on a link that was dialed. */
+  linkUp(_now: number, link: LinkId, _remote?: Address): void {
+    const one = this.on(link);
+    if (one === undefined) return;
+    for (const other of one.links) if (other !== link) this.io.close(other);
+    one.links = [link];
+    one.state = "greeting";
+    this.io.send(link, helloOf(this.self));
+  }
+
+  linkDown(now: number, link: LinkId, reason: DownReason): void {
+    const one = this.on(link);
+    if (one === undefined) return;
+    one.links = one.links.filter((other) => other !== link);
+    // Other dials to the same peer may still succeed.
+    if (one.links.length > 0 && reason !== "refused") return;
+    this.fail(now, one, reason);
+  }
+
+  /** Ends overdue conversations. */
+  timeout(now: number): void {
+    for (const one of [...this.all]) {
+      // The failure of one conversation may have ended others.
+      if (one.deadline > now || !this.all.includes(one)) continue;
+      // In steps, because the deadline also moves closer when a delay ends.
+      one.deadline = Math.min(this.deadlineOf(one), now + one.timeoutMs);
+      if (one.deadline <= now) this.fail(now, one, "timeout");
+    }
+    this.setTimer();
+  }
+
+  /** Begins the next step of a conversation. The caller sets the timer. */
+  protected wait(now: number, one: One, timeoutMs: number = this.#timeoutMs): void {
+    one.progressAt = now;
+    one.timeoutMs = timeoutMs;
+    one.deadline = now + timeoutMs;
+  }
+
+  /** Sends a message, if there is one. Then the other side must answer in time, or (`parting`) close the link. */
+  say(now: number, one: One, state: One["state"], message?: Message): void {
+    one.state = state;
+    this.wait(now, one);
+    this.setTimer();
+    if (message !== undefined) this.io.send(one.links[0]!, message);
+  }
+
+  close(one: One): void {
+    this.remove(one);
+    for (const link of one.links) this.io.close(link);
+  }
+
+  closeAll(): void {
+    for (const one of [...this.all]) this.close(one);
+  }
+
+  /** Closes a conversation, and treats it as {@link failed}. */
+  fail(now: number, one: One, reason: Reason | DownReason): void {
+    this.close(one);
+    this.failed(now, one, reason);
+  }
+
+  /** Removes a conversation whose link is gone, or is used for something else now. */
+  remove(one: One): void {
+    const index = this.all.indexOf(one);
+    if (index >= 0) this.#all.splice(index, 1);
+    this.setTimer();
+  }
+
+  /** By default the link is being dialed, and has the usual time. */
+  protected begin(now: number, link: LinkId, fields: Omit<One, keyof Exchange> & Partial<Exchange>): One {
+    const one = { links: [link], state: "dialing", ...fields } as Exchange as One;
+    this.wait(now, one, fields.timeoutMs);
+    this.#all.push(one);
+    this.setTimer();
+    return one;
+  }
+
+  protected setDue(at: number): void {
+    this.dueAt = at;
+    this.setTimer();
+  }
+
+  protected setTimer(): void {
+    this.timer.set(this.nextAt);
+  }
+
+  /** When the current step times out. A link that is only idle gets no extra time under load. */
+  protected deadlineOf({ state, progressAt, timeoutMs }: One): number {
+    const { load } = this.io;
+    return load.after(progressAt, state === "parting" || state === "greeted" ? timeoutMs : load.scale(timeoutMs));
+  }
+
+  /** Whether the other machine has answered, so that only its process can be slow. */
+  protected isConnected({ links }: One): boolean {
+    return links.some((link) => this.io.isConnecting?.(link) !== true);
+  }
+
+  /** When {@link timeout} must run next. */
+  protected get nextAt(): number {
+    return this.all.reduce((next, { deadline }) => Math.min(next, deadline), this.dueAt);
+  }
+
+  /** A conversation ended without an answer. Its link is closed. */
+  protected abstract failed(now: number, one: One, reason: Reason | DownReason): void;
+}

@@ -1,0 +1,52 @@
+import type { ComponentSelf } from "../component.js";
+import type { History } from "../history/history.js";
+import { type Batch, type Content, type EpochId, lastOfBatch, NewBatch, unretainedSeqMin } from "../model/batch.js";
+
+/** The most sequence numbers skipped for one forged batch, so that a huge number cannot exhaust them all. */
+const skippedMax = 1_000;
+
+/**
+ * Numbers this process's messages, and detects batches forged in its name, which is possible without signatures.
+ *
+ * Retained and unretained messages have separate counters. Both only increase, so no number is used twice.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#batch-format
+ */
+export class OwnEpoch {
+  readonly #self: ComponentSelf;
+  readonly #history: History;
+  #seq = 0;
+  #unretainedSeq = unretainedSeqMin;
+
+  constructor(self: ComponentSelf, history: History) {
+    this.#self = self;
+    this.#history = history;
+  }
+
+  next(publishedAt: number, contents: readonly Content[], isRetained = true): Batch {
+    const { epoch, contact } = this.#self;
+    const { id: origin, address } = contact;
+    const seq = isRetained ? this.#seq + 1 : this.#unretainedSeq;
+    const batch = new NewBatch({ origin, epoch, seq, publishedAt, address }, contents);
+    if (isRetained) this.#seq += batch.count;
+    else this.#unretainedSeq += batch.count;
+    return isRetained ? this.#self.signatures.sign(batch) : batch;
+  }
+
+  /** Whether this process published the message, as far as its id tells. */
+  has({ origin, epoch }: EpochId): boolean {
+    return epoch === this.#self.epoch && origin === this.#self.contact.id;
+  }
+
+  /** Whether a batch claims to be from this process, but is not. Its numbers are skipped, unless they are far ahead. */
+  isImpersonated(now: number, batch: Batch): boolean {
+    if (!this.has(batch)) return false;
+    const last = lastOfBatch(batch);
+    if (last <= this.#seq) return false;
+    if (last - this.#seq <= skippedMax) {
+      this.#history.skip(now, batch.origin, batch.epoch, [this.#seq + 1, last]);
+      this.#seq = last;
+    }
+    return true;
+  }
+}
