@@ -34,7 +34,7 @@ export class CoreStandIn implements PeerRequests {
   alarms = {} as PeerRequests["alarms"];
   topics = { onChange() {}, announce() {}, own: { withdraw: () => false } };
   fanout = { subscribed() {}, unsubscribed() {}, tellAll() {}, drain: () => 0 };
-  maps = { size: 0 } as PeerRequests["maps"];
+  maps = { size: 0, watch() {} } as unknown as PeerRequests["maps"];
   isCaughtUp = true;
   isDirectoryKnown = true;
   counters = { delivered: 0, published: 0, duplicates: 0, gaps: 0, dials: 0, checks: 0, repairs: 0 };
