@@ -224,8 +224,8 @@ test.each([
 ])("on a link that has just written, %s waits only if no window depends on it", (_name, ack, readBytes, isUrgent) => {
   const { sender, reader, carry } = linked();
   reader.connection.flush(1);
-  reader.owner.received = () => reader.connection.send(ack);
+  reader.owner.onMessages = () => reader.connection.send(ack);
   sender.send({ ...large, batch: new NewBatch(head, [{ topic: "t", payload: payload.subarray(0, readBytes) }]) });
   carry(sender, reader);
-  expect(reader.connection.isAwaited).toBe(isUrgent);
+  expect(reader.connection.hasUrgent).toBe(isUrgent);
 });
