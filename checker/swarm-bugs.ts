@@ -175,7 +175,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   {
     name: "a comparison repairs no record",
     file: "src/core/directory/directory.ts",
-    from: "return this.news.sendEntries(now, neighbor, ids);",
+    from: "return this.gossip.sendEntries(now, neighbor, ids);",
     to: "return 0;",
     violates: "any",
     foundBy: 4,

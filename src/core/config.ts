@@ -76,7 +76,8 @@ export interface DirectoryConfig {
   readonly refusedGraceMs: number;
   /**
    * Time to refute for a peer that is accused of silence. To find silent peers dead later, raise this at all peers. A
-   * silent neighbor is dead after about `probeIntervalMs` + `probeTimeoutMs` + `checkTimeoutMs` + this: 3.6 s by default.
+   * silent neighbor is dead after about `probeIntervalMs` + `probeTimeoutMs` + `checkTimeoutMs` + this: 3.6 s by
+   * default.
    */
   readonly silentGraceMs: number;
   /**
@@ -97,8 +98,8 @@ export interface LinkConfig {
   /** How long a neighbor may send messages but answer no probe. Busy links get a probe every 3 × `probeIntervalMs`. */
   readonly unresponsiveMaxMs: number;
   /**
-   * How long the link to a neighbor may be congested without progress, before another one replaces it. Does not apply if
-   * all neighbors are slow: then this peer's own network is the cause.
+   * How long the link to a neighbor may be congested without progress, before another one replaces it. Does not apply
+   * if all neighbors are slow: then this peer's own network is the cause.
    */
   readonly slowMaxMs: number;
 }
@@ -146,7 +147,9 @@ export type PeerTuning = {
 
 /** For machines near each other. `docs/performance.md` lists the tested network sizes. */
 export const peerDefaults: PeerConfig = {
-  /** HyParView's values for 10,000 peers. That size ran only in the simulator. For 100,000, use a passive view of 60. */
+  /**
+   * HyParView's values for 10,000 peers. That size ran only in the simulator. For 100,000, use a passive view of 60.
+   */
   overlay: {
     activeViewMax: 5,
     passiveViewMax: 30,

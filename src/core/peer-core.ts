@@ -165,7 +165,9 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#components.finalSync.begin(now);
   }
 
-  /** What this peer subscribes to, and its last batches. The methods that take the time are inputs, but emit nothing. */
+  /**
+   * What this peer subscribes to, and its last batches. The methods that take the time are inputs, but emit nothing.
+   */
   get fanout(): Pick<DirectFanout, "subscribed" | "unsubscribed" | "tellAll" | "drain"> {
     return this.#components.fanout;
   }
@@ -180,7 +182,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#components.alarms;
   }
 
-  /** The shared maps. Its methods that take the time are inputs, but emit nothing. Those that emit are wrapped below. */
+  /** The shared maps. Methods that emit events are left out here, and wrapped below. */
   get maps(): Omit<ReplicatedMaps, "set" | "restore" | "work"> {
     return this.#components.maps;
   }

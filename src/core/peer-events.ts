@@ -93,8 +93,8 @@ export type PeerEvent =
   | { readonly type: "joined"; readonly alone: boolean }
   | { readonly type: "link"; readonly neighbor: NeighborState }
   /**
-   * `silent`: the neighbor missed three probes. `unresponsive`: it sends messages, but no answers. `slow`: it reads too slowly.
-   * `misbehaved`: it sent invalid messages. `left`: this peer leaves.
+   * `silent`: the neighbor missed three probes. `unresponsive`: it sends messages, but no answers. `slow`: it reads too
+   * slowly. `misbehaved`: it sent invalid messages. `left`: this peer leaves.
    */
   | {
       readonly type: "unlink";
@@ -129,7 +129,10 @@ export type PeerEvent =
 /** Some kinds of {@link PeerEvent}, for the components that emit them. */
 export type PeerEventOf<Type extends PeerEvent["type"]> = Extract<PeerEvent, { readonly type: Type }>;
 
-/** The events that listeners get. The others end in promises, responders and maps. `observe/events.ts` says how each is shown. */
+/**
+ * The events that listeners get. The others end in promises, responders and maps. `observe/events.ts` says how each is
+ * shown.
+ */
 export const listenedEvents = {
   join: true,
   update: true,

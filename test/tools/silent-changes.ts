@@ -12,9 +12,9 @@ interface SilentChange extends Edit {
 export const silentChanges: readonly SilentChange[] = [
   {
     name: "a missing dead event",
-    file: "src/core/wiring/event-router.ts",
-    from: "notify({ type: event.change,",
-    to: 'notify({ type: event.change === "dead" ? "update" : event.change,',
+    file: "src/core/wiring/directory-routes.ts",
+    from: "notify({ type: change,",
+    to: 'notify({ type: change === "dead" ? "update" : change,',
     workload: "scenarios",
     record: /"event":"dead"/,
   },

@@ -226,7 +226,7 @@ export class Directory implements ReplicatedSet {
     if (forMs > outdatedAfterMs) this.#invalidate(now);
   }
 
-  // Other parts of the network
+  // Partitions
 
   /** A seed has named these peers. */
   onSeedContacts(now: number, contacts: readonly Contact[]): void {

@@ -1,9 +1,9 @@
 /**
  * Whether this peer's own network works.
  *
- * A peer that hears from no other peer may be cut off, or may be the last one alive. Only a seed can tell the two apart.
- * Its answer has to be as recent as a neighbor's would be, because the network can fail at any moment, and leases are
- * renewed far too seldom for that. So the seeds are probed for as long as all peers are silent.
+ * A peer that hears from no other peer may be cut off, or may be the last one alive. Only a seed can tell the two
+ * apart. Its answer has to be as recent as a neighbor's would be, because the network can fail at any moment, and
+ * leases are renewed far too seldom for that. So the seeds are probed for as long as all peers are silent.
  */
 
 import type { Keepalive } from "../links/keepalive.js";

@@ -217,7 +217,8 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   /**
    * Checks a peer that others find silent, or to which a dial has timed out, as soon as admission permits.
    *
-   * @param how - `indirect`: whether neighbors are asked to check it too if this check fails. `notBefore`: a later start
+   * @param how - `indirect`: whether neighbors are asked to check it too if this check fails. `notBefore`: a later
+   * start
    */
   probe(
     now: number,

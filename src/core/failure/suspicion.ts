@@ -36,7 +36,9 @@ export type SuspicionEvent =
   | { readonly type: "cleared"; readonly record: PeerRecord }
   /** A suspect has too few accusers, or doubtful ones: this peer must check it. */
   | { readonly type: "check-needed"; readonly record: PeerRecord }
-  /** This peer has heard from no other peer for a while. An answer of a seed would show that the fault is not its own. */
+  /**
+   * This peer has heard from no other peer for a while. An answer of a seed would show that the fault is not its own.
+   */
   | { readonly type: "peers-silent" }
   | { readonly type: "died"; readonly record: PeerRecord; readonly accusations: readonly Accusation[] };
 

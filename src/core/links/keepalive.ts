@@ -14,7 +14,9 @@ const earlyShare = 0.2;
  * retransmission is faster. Messages that a stopped process had sent before its stop arrive sooner.
  */
 const unresponsiveSignMs = 1_000;
-/** While all neighbors are silent, each probe gets this many times as long as the last: no new link would work either. */
+/**
+ * While all neighbors are silent, each probe gets this many times as long as the last: no new link would work either.
+ */
 const backoffFactor = 3;
 /**
  * Behind bulk data, an ack may take this many times `unresponsiveMaxMs`: two minutes, in which 128 kbit/s carry 2 MB.

@@ -3,7 +3,7 @@ import { jittered } from "../random.js";
 import { backoffMs } from "../timing/backoff.js";
 import { TokenBucket } from "../timing/rate-limits.js";
 import type { Timer } from "../timing/timers.js";
-import { type OverlayContext } from "./overlay-context.js";
+import type { OverlayContext } from "./overlay-context.js";
 import type { Shuffler } from "./shuffler.js";
 
 /** Simultaneous dials in search of neighbors. With two, a dial that hangs does not stop the search. */
@@ -95,7 +95,9 @@ export class NeighborSearch {
     else this.resume(now);
   }
 
-  /** Takes contacts, and asks them if this peer lacks neighbors. If it has few, new ones end the pause between searches. */
+  /**
+   * Takes contacts, and asks them if this peer lacks neighbors. If it has few, new ones end the pause between searches.
+   */
   meet(now: number, contacts: readonly Contact[]): void {
     const { views } = this.#context;
     const before = new Set(views.passive.map(({ id }) => id));
@@ -105,8 +107,8 @@ export class NeighborSearch {
   }
 
   /**
-   * Takes the directory's answer to `contacts-needed`. Those contacts are not new, so they extend this round and never start a new
-   * one: that would end in `contacts-needed` again, without a pause.
+   * Takes the directory's answer to `contacts-needed`. Those contacts are not new, so they extend this round and never
+   * start a new one: that would end in `contacts-needed` again, without a pause.
    */
   fallBackOn(now: number, contacts: readonly Contact[]): void {
     const { views } = this.#context;

@@ -32,7 +32,9 @@ export type OverlayEvent =
   | { readonly type: "dial-failed"; readonly contact: Contact; readonly reason: DownReason }
   /** Nobody was found at an address that was given without an id. */
   | { readonly type: "address-failed"; readonly address: Address; readonly reason: DownReason }
-  /** This peer has no contacts left to ask, and needs new ones from the seeds or the directory. Repeated, with pauses. */
+  /**
+   * This peer has no contacts left to ask, and needs new ones from the seeds or the directory. Repeated, with pauses.
+   */
   | { readonly type: "contacts-needed" }
   /** There is no other peer, and all seeds have answered or failed. */
   | { readonly type: "alone" }

@@ -159,8 +159,8 @@ export class Overlay {
   }
 
   /**
-   * Reports that this peer is alone, once all contacts and seeds were asked. A paused peer fails every dial, so a search
-   * without success says nothing while a peer is still listed. Failure detection decides about that one.
+   * Reports that this peer is alone, once all contacts and seeds were asked. A paused peer fails every dial, so a
+   * search without success says nothing while a peer is still listed. Failure detection decides about that one.
    */
   checkAlone(now: number): void {
     const hasProspects = this.neighbors.length > 0 || this.passive.length > 0 || Number.isFinite(this.searchingSince);

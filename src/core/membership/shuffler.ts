@@ -1,5 +1,5 @@
 import type { Contact } from "../model/identity.js";
-import { type Message } from "../model/message.js";
+import type { Message } from "../model/message.js";
 import { jittered, nearly, sample } from "../random.js";
 import { IdleDetector } from "../timing/idle-detector.js";
 import type { Timer } from "../timing/timers.js";

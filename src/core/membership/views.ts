@@ -164,7 +164,9 @@ export class Views {
     return this.#offered.size > before;
   }
 
-  /** Offers the n-th of a stream of contacts. Each has the same chance to be in the passive view (reservoir sampling). */
+  /**
+   * Offers the n-th of a stream of contacts. Each has the same chance to be in the passive view (reservoir sampling).
+   */
   sample(contact: Contact, n: number): void {
     const max = this.#config.passiveViewMax;
     if (this.#passive.length < max || this.#random.below(n) < max) this.remember(contact);

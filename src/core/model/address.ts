@@ -33,8 +33,8 @@ export function isIPv4(text: string): boolean {
 }
 
 /**
- * Reads `ip:port`, `[ipv6]:port` or `name:port`; undefined for any other text. Does not ignore white space. A name keeps
- * its root dot, which tells the resolver to try no search domains.
+ * Reads `ip:port`, `[ipv6]:port` or `name:port`; undefined for any other text. Does not ignore white space. A name
+ * keeps its root dot, which tells the resolver to try no search domains.
  */
 export function parseAddress(text: string): Address | undefined {
   const address = parseWireAddress(text);

@@ -18,7 +18,9 @@ import {
  * Specification: docs/internals/protocol/connections.md#1-hello
  */
 export interface Capabilities {
-  /** Pooled connections, channels and direct fan-out. Without them, each link is a connection, and batches use trees. */
+  /**
+   * Pooled connections, channels and direct fan-out. Without them, each link is a connection, and batches use trees.
+   */
   readonly fanout: boolean;
   /** Watermarks and `catching-up`. Without them, a joining peer gets the inventory by sending an empty digest. */
   readonly watermarks: boolean;

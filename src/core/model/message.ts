@@ -669,7 +669,9 @@ export const straightCapability = 16;
 export const relayCapability = 64;
 /** The bit in the hello of a peer that can't be dialed. Seeds name other peers first. */
 export const undialableBit = 128;
-/** The capability bit of a peer that understands {@link TopicNews} and {@link Forward}, and compares the set `topics`. */
+/**
+ * The capability bit of a peer that understands {@link TopicNews} and {@link Forward}, and compares the set `topics`.
+ */
 export const topicsCapability = 256;
 /**
  * The capability bit of a peer that takes {@link Direct} and {@link Receipt} on a pooled connection without a channel,

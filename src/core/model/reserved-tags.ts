@@ -38,7 +38,9 @@ export function withRelays(tags: Tags, relays: readonly Address[] | undefined): 
   return relaysTag in tags ? others : tags;
 }
 
-/** A guess at the local network of an address: the first 24 bits of IPv4, or 64 of IPv6. A name is a site of its own. */
+/**
+ * A guess at the local network of an address: the first 24 bits of IPv4, or 64 of IPv6. A name is a site of its own.
+ */
 export function siteOf(address: Address): string {
   const { ip } = splitAddress(address);
   return ip.includes(":") ? ip.split("::")[0]!.split(":", 4).join(":") : ip.replace(/\.\d+$/, "");

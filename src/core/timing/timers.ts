@@ -104,7 +104,9 @@ export const never = Number.POSITIVE_INFINITY;
 /** Earlier than any time: when something last happened that has not happened yet. */
 export const longAgo = Number.NEGATIVE_INFINITY;
 
-/** Periodic work may run early by this share of its pause, and at most by the longest gap between two probes in turn. */
+/**
+ * Periodic work may run early by this share of its pause, and at most by the longest gap between two probes in turn.
+ */
 const slackShare = 0.25;
 const slackMaxMs = 1_250;
 

@@ -18,7 +18,9 @@ import { longAgo } from "./timers.js";
 const windowMinBytes = 8_192;
 /** The last slice may exceed a share, so it must be a small part of it. */
 const slicesPerShare = 4;
-/** Control frames wait about this long behind bulk data, as in LEDBAT. More would overflow the queues of usual routers. */
+/**
+ * Control frames wait about this long behind bulk data, as in LEDBAT. More would overflow the queues of usual routers.
+ */
 const targetDelayMs = 100;
 /** A round trip over a satellite. It limits the base delay, because on a slow link even the first slice queues. */
 const baseDelayMaxMs = 600;
@@ -32,7 +34,9 @@ const bunchMs = 50;
 /** With this much in flight, the receive buffer of a stalled process may be full. Linux starts with twice as much. */
 const receiveBufferMinBytes = 65_536;
 
-/** Until a path has proved slow, whole frames may exceed their share up to this size, so that bursts need no slow start. */
+/**
+ * Until a path has proved slow, whole frames may exceed their share up to this size, so that bursts need no slow start.
+ */
 const burstBytes = 131_072;
 
 /**

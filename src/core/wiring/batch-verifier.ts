@@ -1,7 +1,7 @@
 import type { Batch } from "../model/batch.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
-import { type NativeGossip, type News, type Repair } from "../model/message.js";
-import { type Components } from "./components.js";
+import type { NativeGossip, News, Repair } from "../model/message.js";
+import type { Components } from "./components.js";
 import type { EventRouter } from "./event-router.js";
 
 /** Limit for batches that wait for their publisher's record. Beyond it all are dropped, and repaired later. */

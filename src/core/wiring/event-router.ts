@@ -49,7 +49,8 @@ export class EventRouter {
    * Handles the events of the outbox in their order, each one's consequences before the next. For example, a batch
    * reaches the sequencer before the history takes the next one.
    *
-   * It always ends. A cycle is a bug: it is reported, and cut by dropping consequences of one type until this call ends.
+   * It always ends. A cycle is a bug: it is reported, and cut by dropping consequences of one type until this call
+   * ends.
    */
   drain(now: number): void {
     const { outbox } = this.#components;

@@ -50,8 +50,8 @@ function scene() {
     suspicion: {
       damping: new AccusationDamping(),
       accuse: (_now: number, _record: PeerRecord, evidence: Evidence) => void accused.push(evidence),
-      found: (_now: number, one: PeerRecord) => void found.push(one),
-      isSaidGone: () => false,
+      onCheckPassed: (_now: number, one: PeerRecord) => void found.push(one),
+      isReportedGone: () => false,
       hasEnoughAccusers: () => false,
     },
     keepalive: { isUnresponsive: () => false },
