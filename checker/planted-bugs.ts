@@ -141,7 +141,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     edits: [
       {
         file: "src/core/publish/publisher.ts",
-        from: "(request.allowAlone || !this.#parts.hasSilentSuspect())",
+        from: "(request.allowAlone || !this.#sources.hasSilentSuspect())",
         to: "true",
       },
       { file: "src/core/membership/overlay.ts", from: " && !this.#sources.listsOthers?.()", to: "" },

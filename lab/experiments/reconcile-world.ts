@@ -67,7 +67,7 @@ export class ReconcilePeer {
   constructor(world: ReconcileWorld, random: Random, options: WorldOptions) {
     this.#world = world;
     const limits = { ...peerDefaults.history, ...options.history };
-    this.history = new History(limits, this.timers, (now, gap) => this.#gaps.tell(now, gap));
+    this.history = new History(limits, this.timers, (now, gap) => this.#gaps.emitSkipped(now, gap));
     this.sequencer = new Sequencer(limits, this.history, {
       ordered: (batch) => {
         this.ordered.push(batch);
@@ -109,7 +109,7 @@ export class ReconcilePeer {
     this.#neighbors.splice(neighbor.slot, 0, neighbor);
     this.#broadcast.neighborUp(neighbor);
     this.#serve.neighborUp(neighbor);
-    this.#comparison.neighborUp(now, neighbor, goesFirst || this.#gaps.isNew);
+    this.#comparison.neighborUp(now, neighbor, goesFirst || this.#gaps.isSkippingBacklog);
   }
 
   neighborDown(now: number, neighbor: Neighbor): void {
@@ -121,7 +121,7 @@ export class ReconcilePeer {
 
   /** Ends the wait for the past. A real peer does this when it has caught up. */
   pastIsKnown(now: number): void {
-    this.#gaps.forgive(now);
+    this.#gaps.onBacklogKnown(now);
   }
 
   congested(now: number, neighbor: Neighbor, isCongested: boolean): void {
@@ -149,10 +149,10 @@ export class ReconcilePeer {
         this.#broadcast.receive(now, neighbor, message);
         return true;
       case "want":
-        this.#serve.wanted(now, neighbor, message);
+        this.#serve.onWant(now, neighbor, message);
         return true;
       case "inventory":
-        return this.#inventory.told(now, neighbor, message);
+        return this.#inventory.onInventory(now, neighbor, message);
       case "summary":
       case "sums":
       case "versions":

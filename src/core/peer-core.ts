@@ -19,7 +19,7 @@ import type { Beginning, NeighborState, PeerCounters, PeerSelf } from "./peer-ev
 import type { PublishRequest } from "./publish/publisher.js";
 import type { Random } from "./random.js";
 import type { PendingRequests } from "./session/pending-requests.js";
-import { questionAckDelayMs } from "./session/reliable-receiver.js";
+import { requestAckDelayMs } from "./session/reliable-receiver.js";
 import type { DirectRequest } from "./session/sessions.js";
 import type { AckTiming } from "./timing/ack-delay.js";
 import type { SheddableWork } from "./timing/admission.js";
@@ -168,7 +168,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /**
    * What this peer subscribes to, and its last batches. The methods that take the time are inputs, but emit nothing.
    */
-  get fanout(): Pick<DirectFanout, "subscribed" | "unsubscribed" | "tellAll" | "drain"> {
+  get fanout(): Pick<DirectFanout, "subscribed" | "unsubscribed" | "propagateInterest" | "drain"> {
     return this.#components.fanout;
   }
 
@@ -214,7 +214,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Whether this peer skips retained messages and cannot yet tell them from new ones. False by `caught-up`. */
   get isSkippingHistory(): boolean {
-    return this.#components.gaps.isNew;
+    return this.#components.gaps.isSkippingBacklog;
   }
 
   /** Whether this peer has got the directory of the network, or has found no other peer. `joined` tells when. */
@@ -232,14 +232,14 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     const { timing, sessions } = this.#components;
     const probedMs = timing.delays.baseRttMs(id);
     if (probedMs !== undefined) return { minMs: probedMs, maxMs: probedMs };
-    const calledMs = sessions.table.find(id, epoch)?.reliableOut.distance.rttMs(now);
+    const calledMs = sessions.table.find(id, epoch)?.reliableOut.minRtt.rttMs(now);
     // The ack of a request may have waited for its reply, and a slow handler must not look like a long path.
-    return calledMs === undefined ? undefined : { minMs: Math.max(0, calledMs - questionAckDelayMs), maxMs: calledMs };
+    return calledMs === undefined ? undefined : { minMs: Math.max(0, calledMs - requestAckDelayMs), maxMs: calledMs };
   }
 
   /** Whether messages reach a peer without a handshake. */
   isLinkedTo(id: PeerId): boolean {
-    return id === this.#components.self.contact.id || this.#components.links.isStandingTo(id);
+    return id === this.#components.self.contact.id || this.#components.links.isPooledTo(id);
   }
 
   /** Whether a message to or from a peer may have to wait behind bulk data, or behind the backlog of the trees. */

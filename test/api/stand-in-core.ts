@@ -33,7 +33,7 @@ export class CoreStandIn implements PeerRequests {
   questions = { delete() {}, withdraw: () => false };
   alarms = {} as PeerRequests["alarms"];
   topics = { onChange() {}, announce() {}, own: { withdraw: () => false } };
-  fanout = { subscribed() {}, unsubscribed() {}, tellAll() {}, drain: () => 0 };
+  fanout = { subscribed() {}, unsubscribed() {}, propagateInterest() {}, drain: () => 0 };
   maps = { size: 0 } as PeerRequests["maps"];
   isCaughtUp = true;
   isDirectoryKnown = true;

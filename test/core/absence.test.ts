@@ -10,7 +10,7 @@ function scene() {
   const absence = new Absence(peerDefaults.links);
   let count = 0;
   const tell = (neighbor, knownForMs, isCaughtUp = true) =>
-    absence.told(neighbor, { type: "watermarks", knownForMs, isCaughtUp, marks: [] }, 0);
+    absence.onWatermarks(neighbor, { type: "watermarks", knownForMs, isCaughtUp, marks: [] }, 0);
   /** A neighbor that comes at `since`. By default it has known the network as long as this peer. */
   const meet = (since, { knownForMs = since, rttMs = 0, isCaughtUp = true } = {}) => {
     const contact = { id: idOf(++count), address: `10.0.0.${count}:1` };

@@ -20,14 +20,14 @@ test.each([
     expected: () => [],
     report: (now, { origin, epoch }, seqs) => history.skip(now, origin, epoch, seqs),
     askAbout() {},
-    forgive() {},
+    onBacklogKnown() {},
   };
   const parts = { history, gaps, sequencer: { holdsUpTo: () => false } };
   const catchUp = new CatchUp(reconcile, { ...parts, isSearching: () => false }, io);
   const neighbor = neighborOf(0, 1);
   catchUp.neighborUp(0, neighbor);
   const epochs = [1, 2].map((origin) => ({ origin: idOf(origin), epoch: 1, seen: [1, 5], kept: [1, 5] }));
-  catchUp.told(0, { type: "inventory", isAll: true, epochs });
+  catchUp.onInventory(0, { type: "inventory", isAll: true, epochs });
   run(20_000);
   if (what === "is given up") history.skip(20_000, idOf(1), 1, [1, 1]);
   else if (history.add(20_000, batch(1, 1, 1), 1, 0)) catchUp.arrived(batch(1, 1, 1));

@@ -8,7 +8,7 @@ import { partIo } from "./part-io.js";
 test("a reachability test without a report is retried with another neighbor, within a rate limit", () => {
   const { io, neighbors, dialed, run } = partIo<DialabilityEvent>();
   const contactOf = (number: number) => ({ id: idOf(number), address: addressOf(number) });
-  const sources = { links: { standingOf: () => ({ isDialed: true }) }, members: { get: () => undefined } };
+  const sources = { links: { pooledConnectionOf: () => ({ isDialed: true }) }, members: { get: () => undefined } };
   const self = { contact: contactOf(9), epoch: 1, network: "test" };
   const dialability = new Dialability(self, true, sources as never, io);
   for (const number of [1, 2]) {

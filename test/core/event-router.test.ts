@@ -37,7 +37,7 @@ function scene(tuning: PeerTuning = {}, effects: Partial<PeerEffects> = {}) {
   });
   const router = new EventRouter(parts);
   const arrive = (now: number, seq: number): void => {
-    parts.outbox.push({ type: "first-hand", batch: batch(1, 1, seq), ageMs: 0, isForAll: true });
+    parts.outbox.push({ type: "fanout-received", batch: batch(1, 1, seq), ageMs: 0, isForAll: true });
     router.drain(now);
   };
   return { parts, router, told, arrive };

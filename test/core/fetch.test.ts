@@ -11,8 +11,8 @@ test("a neighbor that keeps a message no longer is not waited for: another one i
   const [first, second] = [1, 2].map((link) => ({ link }) as Neighbor);
   for (const neighbor of [first!, second!]) fetch.add(0, neighbor, life, [3, 4], noTree, 0);
   expect(fetch.takeDue(0).map(({ neighbor, seqs }) => [neighbor, seqs])).toEqual([[first, [3, 4]]]);
-  fetch.told(1, second!, life, [4, 9]);
+  fetch.onInventory(1, second!, life, [4, 9]);
   expect(fetch.takeDue(1)).toEqual([]);
-  fetch.told(2, first!, life, [5, 9]);
+  fetch.onInventory(2, first!, life, [5, 9]);
   expect(fetch.takeDue(2).map(({ neighbor, seqs }) => [neighbor, seqs])).toEqual([[second, [3, 4]]]);
 });

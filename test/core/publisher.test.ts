@@ -36,7 +36,7 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
   const publisher = new Publisher(
     { ...peerDefaults.publish, ...config },
     {
-      links: { progressAt: Number.NEGATIVE_INFINITY, standingOf: () => undefined },
+      links: { progressAt: Number.NEGATIVE_INFINITY, pooledConnectionOf: () => undefined },
       own: {
         next: (_at, contents) => new NewBatch({ ...own(++seq), publishedAt: 0, address: "a:1" as never }, contents),
         has: ({ origin }) => origin === ("0" as PeerId),
@@ -50,8 +50,8 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
         resend: (_now, { slot }, batch) => log.push(`resend #${batch.seq} to ${slot}`),
       },
       fanout: {
-        uplink: new BandwidthEstimator(5),
-        dispatch: { hasRoom: () => true, inTransfer: () => new Set() },
+        bandwidth: new BandwidthEstimator(5),
+        sender: { hasCapacity: () => true, inTransfer: () => new Set() },
         publish: () => undefined,
         publishUnretained: () => 0,
       },
@@ -82,7 +82,7 @@ describe("a publisher", () => {
     const world = scene();
     world.publish(1);
     expect(world.log).toEqual(["spread #1", "request 0 1"]);
-    world.publisher.taken(5, all[0]!, 1);
+    world.publisher.onBarrierAcked(5, all[0]!, 1);
     expect(world.log.slice(2)).toEqual(["published 1 #1 to 2"]);
     world.run(250);
     expect(world.log).toHaveLength(3);
@@ -93,7 +93,7 @@ describe("a publisher", () => {
     world.publish(1);
     world.run(250);
     expect(world.log).toEqual(["spread #1", "request 0 1", "request 1 1"]);
-    world.publisher.taken(260, all[1]!, 1);
+    world.publisher.onBarrierAcked(260, all[1]!, 1);
     world.publish(2, { now: 300 });
     expect(world.log.slice(3)).toEqual(["published 1 #1 to 2", "spread #2", "request 1 2"]);
     // The one that was asked is gone: the other is asked at once.
@@ -112,7 +112,7 @@ describe("a publisher", () => {
       { origin: "1", epoch: 1, seen: [1, 2], kept: [1, 2] },
       { origin: "0", epoch: 1, seen: [1, 2], kept: [2, 2] },
     ];
-    world.publisher.told(5, { type: "inventory", epochs });
+    world.publisher.onInventory(5, { type: "inventory", epochs });
     expect(world.log).toEqual(["published 2 #2 to 2"]);
   });
 
@@ -121,7 +121,7 @@ describe("a publisher", () => {
     world.slots = [0];
     world.publish(1);
     world.publish(2);
-    world.publisher.served(5, all[1]!, own(1));
+    world.publisher.onRepairSent(5, all[1]!, own(1));
     world.slots = [2];
     world.publisher.neighborDown(10, all[1]!);
     world.publisher.neighborDown(10, all[0]!);
@@ -134,7 +134,7 @@ describe("a publisher", () => {
     world.publish(2);
     world.run(1_000);
     world.timers.run(9_000);
-    world.publisher.taken(9_001, all[0]!, 1);
+    world.publisher.onBarrierAcked(9_001, all[0]!, 1);
     expect(world.log.at(-1)).toBe("published 1 #1 to 2");
     world.run(13_000);
     expect(world.log.at(-1)).toBe("failed 2 timeout");
@@ -164,10 +164,10 @@ describe("a publisher", () => {
     const world = scene({ windowMaxBytes: 100 });
     for (const token of [1, 2, 3]) world.publish(token, { bytes: 60 });
     expect(world.log.filter((line) => line.startsWith("spread"))).toEqual(["spread #1"]);
-    world.publisher.taken(5, all[0]!, 1);
+    world.publisher.onBarrierAcked(5, all[0]!, 1);
     expect(world.log.filter((line) => line.startsWith("spread"))).toEqual(["spread #1", "spread #2"]);
-    world.publisher.taken(9, all[0]!, 2);
-    world.publisher.taken(12, all[0]!, 3);
+    world.publisher.onBarrierAcked(9, all[0]!, 2);
+    world.publisher.onBarrierAcked(12, all[0]!, 3);
     expect(world.log.filter((line) => line.startsWith("published"))).toHaveLength(3);
   });
 
@@ -212,7 +212,7 @@ describe("a publisher", () => {
     world.slots = [2];
     for (const neighbor of all.slice(0, 2)) world.publisher.neighborDown(10, neighbor);
     expect(world.log.slice(3)).toContain("resend #1 to 2");
-    world.publisher.taken(20, all[2]!, 9);
+    world.publisher.onBarrierAcked(20, all[2]!, 9);
     expect(world.log.filter((line) => line.startsWith("published"))).toHaveLength(1);
   });
 
@@ -238,9 +238,9 @@ describe("a publisher", () => {
     world.log.length = 0;
     world.publisher.neighborDown(3, all[0]!);
     expect(world.log).toEqual(["resend #1 to 1", "request 1 2"]);
-    world.publisher.taken(4, all[1]!, 1);
+    world.publisher.onBarrierAcked(4, all[1]!, 1);
     expect(world.log).toHaveLength(2);
-    world.publisher.taken(5, all[1]!, 2);
+    world.publisher.onBarrierAcked(5, all[1]!, 2);
     expect(world.log.at(-1)).toBe("published 1 #1 to 1");
   });
 
@@ -252,12 +252,12 @@ describe("a publisher", () => {
     world.publish(3);
     world.slots = [0, 1];
     world.run(250);
-    world.publisher.served(300, all[1]!, own(1));
-    world.publisher.served(300, all[1]!, own(2));
-    world.publisher.served(300, all[1]!, own(2));
-    world.publisher.served(300, all[0]!, own(1));
+    world.publisher.onRepairSent(300, all[1]!, own(1));
+    world.publisher.onRepairSent(300, all[1]!, own(2));
+    world.publisher.onRepairSent(300, all[1]!, own(2));
+    world.publisher.onRepairSent(300, all[0]!, own(1));
     expect(world.log).toEqual(["spread #1", "request 0 1", "spread #2", "request 0 2", "request 1 3", "request 1 4"]);
-    world.publisher.taken(310, all[1]!, 4);
+    world.publisher.onBarrierAcked(310, all[1]!, 4);
     expect(world.log.slice(6, 9)).toEqual(["published 1 #1 to 2", "published 2 #2 to 2", "spread #3"]);
   });
 
@@ -267,12 +267,12 @@ describe("a publisher", () => {
       const world = scene();
       world.publish(1);
       world.run(250);
-      world.publisher.served(300, all[2]!, own(1));
-      world.publisher.taken(310, all[0]!, 1);
+      world.publisher.onRepairSent(300, all[2]!, own(1));
+      world.publisher.onBarrierAcked(310, all[0]!, 1);
       if (how === "leaves") world.publisher.neighborDown(320, all[2]!);
       world.run(550);
       expect(world.log.slice(-2)).toEqual(["request 0 2", "request 1 2"]);
-      world.publisher.taken(560, all[0]!, 2);
+      world.publisher.onBarrierAcked(560, all[0]!, 2);
       expect(world.log.at(-1)).toBe("published 1 #1 to 3");
     },
   );

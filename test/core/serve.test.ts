@@ -29,9 +29,9 @@ function scene(bytes = payloadBytes, signatures = noSignatures) {
   return {
     sent,
     probes,
-    wanted: (now: number, want: Want) => serve.wanted(now, neighbor, want),
+    wanted: (now: number, want: Want) => serve.onWant(now, neighbor, want),
     told: (...seen: number[]) =>
-      serve.told(neighbor, {
+      serve.onInventory(neighbor, {
         type: "inventory",
         isAll: false,
         epochs: [{ origin: idOf(1), epoch: 1, seen, kept: [] }],

@@ -94,10 +94,10 @@ class Overlay {
     const { now } = this;
     if (++this.frames > framesMax) throw new Error("beacons and grafts do not end");
     if (isDown) return;
-    if (type === "beacons") trees.offered(now, neighbor, beacons);
-    else if (type === "prune") trees.pruned(now, neighbor, tree);
-    else if (tree === undefined) trees.graftedAll(now, neighbor);
-    else trees.grafted(now, [trees.use(now, tree)], neighbor);
+    if (type === "beacons") trees.onBeacons(now, neighbor, beacons);
+    else if (type === "prune") trees.onPrune(now, neighbor, tree);
+    else if (tree === undefined) trees.onGraftAll(now, neighbor);
+    else trees.onGraft(now, [trees.use(now, tree)], neighbor);
   }
 }
 
@@ -154,7 +154,7 @@ test("a peer that has lost its parent accepts a longer path", () => {
 
 test("a peer rejects a longer path on a tree that has carried a message", () => {
   const { overlay, near, far } = grown();
-  near.trees.heard(overlay.now, treeOf(near), treeOf(near).parent);
+  near.trees.onGossip(overlay.now, treeOf(near), treeOf(near).parent);
   overlay.disconnect(near.ends[0]);
   overlay.run(5_000);
   overlay.connect(near, far, 400);
@@ -164,7 +164,7 @@ test("a peer rejects a longer path on a tree that has carried a message", () => 
 
 test("a prune that has crossed a graft does not cut the tree, however late it is", () => {
   const { overlay, near } = grown();
-  near.trees.pruned(overlay.now, treeOf(near).parent, root);
+  near.trees.onPrune(overlay.now, treeOf(near).parent, root);
   overlay.run(5_000);
   expect(overlay.reached(isTwoWay).size).toBe(4);
 });

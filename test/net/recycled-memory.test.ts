@@ -84,10 +84,10 @@ test("batches without an acknowledgement keep their bytes, for the next neighbor
     own,
     plumtree,
     fanout: {
-      dispatch: { hasRoom: () => true, inTransfer: () => new Set() },
+      sender: { hasCapacity: () => true, inTransfer: () => new Set() },
       publish: () => undefined,
       publishUnretained: () => 0,
-      uplink: new BandwidthEstimator(5),
+      bandwidth: new BandwidthEstimator(5),
     },
     keepalive: { request() {} },
     isAlone: () => false,

@@ -97,7 +97,7 @@ export class Server {
 
   /** After {@link withdraw}: whether all callers know of that, and their earlier calls have come. */
   get isWithdrawalKnown(): boolean {
-    return !this.#isPolling && this.#offers.areKnown((id) => this.#sources.table.isLegacy(id));
+    return !this.#isPolling && this.#offers.areKnown((id) => this.#sources.table.needsDirectQuery(id));
   }
 
   /** Like `TopicSet.match`, for calls that this peer makes to itself. */

@@ -63,7 +63,7 @@ export function beginReading(
           else until(() => !core.isSkippingHistory).then(ready!.resolve, failReady);
         });
         if (isEnded) failReady();
-        else runner.call((_core, later) => fanout.tellAll(later, onKnown));
+        else runner.call((_core, later) => fanout.propagateInterest(later, onKnown));
         return ready.promise;
       },
     };

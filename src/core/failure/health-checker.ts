@@ -52,7 +52,7 @@ export interface HealthCheckSources extends SuspicionSources {
   readonly suspicion: Suspicion;
   readonly keepalive: Keepalive;
   readonly idleDetector: IdleDetector;
-  readonly links: Pick<ConnectionPool, "now" | "isConnecting" | "isStandingTo" | "lastProgressWith" | "wasHeardSince">;
+  readonly links: Pick<ConnectionPool, "now" | "isConnecting" | "isPooledTo" | "lastProgressWith" | "wasHeardSince">;
 }
 
 interface Check extends Exchange {
@@ -343,7 +343,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const { record, timeoutMs, begunAt, isFirstHand } = check;
     const { links } = this.#sources;
     const progressAt = Math.max(check.progressAt, links.lastProgressWith(record.id));
-    const isLinked = links.isStandingTo(record.id);
+    const isLinked = links.isPooledTo(record.id);
     const trips = checkTrips * (isUndialable(record) && !isLinked ? callFactor : 1);
     // The kernel accepts connections even for a slow process, so the peer's delays count only once connected.
     const slowPeer = this.isConnected(check) ? record.id : undefined;
@@ -377,9 +377,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   #isAffordable(id: PeerId): boolean {
     const { members, links } = this.#sources;
     if (members.present <= smallNetworkMax) return true;
-    return (
-      this.io.admission.permits("optional") && (links.isStandingTo(id) || this.io.random.below(turnsPerDial) === 0)
-    );
+    return this.io.admission.permits("optional") && (links.isPooledTo(id) || this.io.random.below(turnsPerDial) === 0);
   }
 
   /**

@@ -30,8 +30,8 @@ import { SubscriptionTimes } from "./subscription-times.js";
 
 /** One peer's part in the straight way. */
 export class DirectFanout {
-  readonly uplink: BandwidthEstimator;
-  readonly dispatch: FanoutSender;
+  readonly bandwidth: BandwidthEstimator;
+  readonly sender: FanoutSender;
   readonly receiver: FanoutReceiver;
   readonly routes: RouteSelector;
   readonly rounds: InterestRounds;
@@ -51,20 +51,20 @@ export class DirectFanout {
     this.#context = sessions.context;
     this.#table = sessions.table;
     this.#io = io;
-    this.uplink = new BandwidthEstimator(config.overlay.activeViewMax);
-    this.dispatch = new FanoutSender(sessions, this.uplink, io);
+    this.bandwidth = new BandwidthEstimator(config.overlay.activeViewMax);
+    this.sender = new FanoutSender(sessions, this.bandwidth, io);
     this.#published = new PublishedTopics(sessions);
     this.rounds = new InterestRounds(sessions);
-    this.routes = new RouteSelector(config, sources, this.uplink);
+    this.routes = new RouteSelector(config, sources, this.bandwidth);
     this.receiver = new FanoutReceiver(
       { ...sources, rounds: this.rounds, subscriptionTimes: this.subscriptionTimes },
       io,
     );
-    this.#stalls = new StallMonitor(config, sessions, this.dispatch, this.rounds, io);
+    this.#stalls = new StallMonitor(config, sessions, this.sender, this.rounds, io);
     this.#checkTimer = io.timers.add("check-readers", (now) => this.#check(now));
     sessions.observeBroadcasts({
-      acked: this.dispatch.acked,
-      unwanted: this.dispatch.unwanted,
+      acked: this.sender.acked,
+      unwanted: this.sender.unwanted,
       interestChanged: (now, { process }) => this.#published.review(now, this.#table.open(process)),
       linkLost: (now, session) => this.#stalls.onConnectionLost(now, session),
       lost: (now, session) => this.#stalls.giveUp(now, session),
@@ -72,12 +72,12 @@ export class DirectFanout {
   }
 
   /** Whether a connection to a process should stay while no part uses it. In a tiny network, all do. */
-  wants(now: number, hello: Hello): boolean {
+  needsConnection(now: number, hello: Hello): boolean {
     const { members } = this.#context;
     const isListed = members.isPresent(hello.self.id) && members.get(hello.self.id)?.epoch === hello.epoch;
     return (
       (isListed && this.routes.isSmall && members.present <= smallNetworkMax) ||
-      this.#sources.sessions.wants(now, hello)
+      this.#sources.sessions.needsConnection(now, hello)
     );
   }
 
@@ -87,11 +87,11 @@ export class DirectFanout {
   publish(now: number, batch: Batch, isAwaited: boolean): number | undefined {
     const route = this.routes.select(now, batch);
     if (route === undefined) {
-      if (this.dispatch.isHolding) this.dispatch.writeHeld(now);
+      if (this.sender.isHolding) this.sender.writeHeld(now);
       return undefined;
     }
     const { receivers, forward } = route;
-    this.dispatch.send(now, batch, true, isAwaited, receivers, forward);
+    this.sender.send(now, batch, true, isAwaited, receivers, forward);
     if (forward === undefined) return receivers.length;
     this.#io.emit(now, relayEventOf(batch, forward));
     return receivers.length + forward.to.length;
@@ -105,7 +105,7 @@ export class DirectFanout {
         for (const session of this.#table.all) this.#interestChanged(then, session);
       });
     }
-    this.#published.meetAll(now);
+    this.#published.reviewNewSessions(now);
     const all = this.#table.present(now);
     // In a small network the filter saves less than it costs.
     const bits = all.length > smallNetworkMax && this.#context.topics.isCurrent ? bitsOf(batch.topics) : 0;
@@ -113,7 +113,7 @@ export class DirectFanout {
       ({ filter }) => (bits === 0 || filter.mayRead(batch.topics, bits)) && filter.reads(batch.topics),
     );
     this.#published.add(now, batch, readers);
-    this.dispatch.send(now, batch, false, isAwaited, readers);
+    this.sender.send(now, batch, false, isAwaited, readers);
     this.#io.emit(now, { type: "unretained", batch, arrivedAt: now });
     return readers.length;
   }
@@ -121,14 +121,15 @@ export class DirectFanout {
   #interestChanged(now: number, session: Session): void {
     const { broadcastOut, interest, process } = session;
     const isWaiting = broadcastOut.queue.next !== undefined;
-    if (isWaiting && interest.theirs === undefined && this.#context.topics.isLegacy(process.id)) interest.ask(now);
+    if (isWaiting && interest.theirs === undefined && this.#context.topics.needsDirectQuery(process.id))
+      interest.request(now);
     broadcastOut.interestChanged(now);
     if (isWaiting) this.#context.connect(now, session);
   }
 
   /** Writes what is held, and asks for acks, because this peer will leave. @returns the unacknowledged parcels */
   drain(now: number): number {
-    this.dispatch.askAll(now, true);
+    this.sender.askAll(now, true);
     let count = 0;
     for (const { broadcastOut, reach } of this.#table.all)
       count +=
@@ -146,12 +147,12 @@ export class DirectFanout {
   }
 
   /** A neighbor has told what it has. */
-  told(neighbor: Neighbor, { epochs }: InventoryList): void {
+  onInventory(neighbor: Neighbor, { epochs }: InventoryList): void {
     for (const item of epochs) this.#laneOf(neighbor, item)?.dropSeen(item.seen);
   }
 
   /** The part of a neighbor's request that its session won't bring anyway. */
-  unqueued(neighbor: Neighbor, want: Want): Want {
+  withoutQueued(neighbor: Neighbor, want: Want): Want {
     return { ...want, seqs: this.#laneOf(neighbor, want)?.withoutWaiting(want.seqs) ?? want.seqs };
   }
 
@@ -179,39 +180,39 @@ export class DirectFanout {
   }
 
   #count(topic: string, step: 1 | -1, isExact: boolean): boolean {
-    const told = this.#context.topics.own.count("subscribes", topic, step, isExact);
-    if (told !== undefined) this.#context.ownInterest.markChanged(told);
-    return told !== undefined;
+    const advertised = this.#context.topics.own.count("subscribes", topic, step, isExact);
+    if (advertised !== undefined) this.#context.ownInterest.markChanged(advertised);
+    return advertised !== undefined;
   }
 
   /** Calls back when all living peers know this peer's interest, or send it everything. */
-  tellAll(now: number, end: () => void): void {
-    this.#context.topics.poll(now, "write", (then) => this.rounds.tellLegacy(then, end));
+  propagateInterest(now: number, end: () => void): void {
+    this.#context.topics.poll(now, "write", (then) => this.rounds.sendDirectly(then, end));
   }
 
   // Other inputs
 
   /** A standing link has come up, has ended, or takes bytes again. */
-  linkChanged(now: number, connection: PooledConnection): void {
+  onConnectionChanged(now: number, connection: PooledConnection): void {
     if (!this.#context.links.isOpen(connection)) this.receiver.onConnectionClosed(connection);
-    this.#sources.sessions.linkChanged(now, connection);
+    this.#sources.sessions.onConnectionChanged(now, connection);
   }
 
   /** The directory or the neighbors have changed. */
-  moved(now: number): void {
-    this.#table.outdate();
+  onMembersChanged(now: number): void {
+    this.#table.invalidate();
     if (this.#table.all.size > 0 || this.receiver.isBuffering || this.#hasUsedTable) this.#checkTimer.setBy(now);
   }
 
   /** The table has new topics of a peer. */
-  topicsChanged(now: number, id: PeerId): void {
+  onTopicsChanged(now: number, id: PeerId): void {
     for (const session of this.#table.ofPeer(id)) this.#interestChanged(now, session);
   }
 
   /** A peer of an older release has come, or the last one has gone. */
-  mixedChanged(now: number): void {
+  onMixedChanged(now: number): void {
     for (const session of this.#table.all) {
-      if (!this.#context.topics.isLegacy(session.process.id)) session.interest.end();
+      if (!this.#context.topics.needsDirectQuery(session.process.id)) session.interest.end();
       this.#interestChanged(now, session);
     }
     this.#checkTimer.setBy(now);
@@ -221,10 +222,10 @@ export class DirectFanout {
   #check(now: number): void {
     this.receiver.releaseBuffered(now);
     this.#table.refresh(now);
-    if (this.#hasUsedTable) this.#published.meetAll(now);
-    this.rounds.beginUntold(now);
+    if (this.#hasUsedTable) this.#published.reviewNewSessions(now);
+    this.rounds.beginRequested(now);
     this.#stalls.check(now);
-    this.#io.emit(now, { type: "readers-have-room" });
+    this.#io.emit(now, { type: "fanout-capacity" });
     this.rounds.settle(now);
   }
 }

@@ -8,11 +8,11 @@ import type { FanoutSenderEvent } from "./sender.js";
 /** Events of direct fan-out. */
 export type FanoutEvent =
   /** A batch has come from its origin. `isForAll`: the origin sends it to all peers that this one knows. */
-  | { readonly type: "first-hand"; readonly batch: Batch; readonly ageMs: number; readonly isForAll: boolean }
+  | { readonly type: "fanout-received"; readonly batch: Batch; readonly ageMs: number; readonly isForAll: boolean }
   | { readonly type: "unretained"; readonly batch: Batch; readonly arrivedAt: number }
   | FanoutSenderEvent
   /** Queues have become shorter, or a slow reader is no longer waited for. */
-  | { readonly type: "readers-have-room" }
+  | { readonly type: "fanout-capacity" }
   /** Some peer may lack these messages, so they must be announced. */
   | ({ readonly type: "incomplete"; readonly count: number } & MessageId)
   /** A batch that went straight must go on along a tree, to the neighbors that did not get it so. */

@@ -24,12 +24,12 @@ export class InterestRounds {
   readonly #open: Round[] = [];
   readonly open: readonly Readonly<Round>[] = this.#open;
   readonly #sessions: Sessions;
-  /** Callers of {@link tellLegacy} whose round has not begun. */
-  readonly #untold: (() => void)[] = [];
+  /** Callers of {@link sendDirectly} whose round has not begun. */
+  readonly #requested: (() => void)[] = [];
 
   constructor(sessions: Sessions) {
     this.#sessions = sessions;
-    this.#timer = sessions.context.io.timers.add("tell-interest", (now) => this.#tellChanges(now));
+    this.#timer = sessions.context.io.timers.add("tell-interest", (now) => this.#sendChanges(now));
   }
 
   /** Sends the changes of this peer's interest no later than this. */
@@ -38,8 +38,8 @@ export class InterestRounds {
   }
 
   /** Calls back when the peers that no poll reaches know this peer's interest, or send it everything. */
-  tellLegacy(now: number, end: () => void): void {
-    this.#untold.push(end);
+  sendDirectly(now: number, end: () => void): void {
+    this.#requested.push(end);
     this.#sessions.context.checkBy(now);
   }
 
@@ -51,13 +51,13 @@ export class InterestRounds {
     this.#begin(now, publishers, now + collectMaxMs, end);
   }
 
-  /** Begins one round for all callers of {@link tellLegacy}. */
-  beginUntold(now: number): void {
-    if (this.#untold.length === 0) return;
+  /** Begins one round for all callers of {@link sendDirectly}. */
+  beginRequested(now: number): void {
+    if (this.#requested.length === 0) return;
     const { table, context } = this.#sessions;
-    const ends = this.#untold.splice(0);
-    const sessions = table.present(now).filter(({ process }) => context.topics.isLegacy(process.id));
-    for (const { interest } of sessions) if (!interest.isWatching) interest.tell(now);
+    const ends = this.#requested.splice(0);
+    const sessions = table.present(now).filter(({ process }) => context.topics.needsDirectQuery(process.id));
+    for (const { interest } of sessions) if (!interest.isWatching) interest.sendOwn(now);
     this.#begin(now, sessions, never, () => {
       for (const end of ends) end();
     });
@@ -72,7 +72,8 @@ export class InterestRounds {
     for (const round of this.#open.splice(0)) {
       // A suspect stays in the round, as it may be cleared. Without a deadline, one that the table serves again does not.
       round.sessions = round.sessions.filter(
-        (one) => one.isPresent && !isTold(one, round.version) && (one.interest.isWatching || round.deadline !== never),
+        (one) =>
+          one.isPresent && !knowsVersion(one, round.version) && (one.interest.isWatching || round.deadline !== never),
       );
       if (!round.sessions.some(seemsAlive) || now >= round.deadline) round.end(now);
       else {
@@ -87,7 +88,7 @@ export class InterestRounds {
     const { interest, reliableOut, isListed } = session;
     const { ownInterest, checkBy } = this.#sessions.context;
     const { version } = ownInterest;
-    if (!isListed || !interest.isWatching || interest.isBeingWarned || isTold(session, version)) return;
+    if (!isListed || !interest.isWatching || interest.isBeingWarned || knowsVersion(session, version)) return;
     interest.beginWarning();
     reliableOut.send(
       now,
@@ -116,12 +117,12 @@ export class InterestRounds {
     }
   }
 
-  #tellChanges(now: number): void {
+  #sendChanges(now: number): void {
     const { table, dialer, context } = this.#sessions;
     const pages = context.ownInterest.takeChanges();
     for (const session of table.all) {
       if (!session.interest.isWatching) continue;
-      session.interest.tell(now, pages);
+      session.interest.sendOwn(now, pages);
       dialer.connect(now, session);
     }
     const { version } = context.ownInterest;
@@ -131,7 +132,7 @@ export class InterestRounds {
 }
 
 /** Whether a process sends all that a version of this peer's interest names. One that never had a link sends everything. */
-function isTold({ reach, supportsFanout, interest }: Session, version: number): boolean {
+function knowsVersion({ reach, supportsFanout, interest }: Session, version: number): boolean {
   if (reach === "legacy" || (reach === "unreachable" && !supportsFanout)) return true;
   return Math.max(interest.ackedVersion, interest.warnedVersion) >= version;
 }

@@ -28,13 +28,13 @@ export class PublishedTopics {
   #forgotten: Tally | undefined;
   /** The last list of present sessions, and all sessions that were looked at. */
   #present: readonly Session[] | undefined;
-  readonly #met = new WeakSet<Session>();
+  readonly #reviewed = new WeakSet<Session>();
 
   constructor(sessions: Sessions) {
     this.#sessions = sessions;
   }
 
-  /** Counts a batch that goes to these readers. Call {@link meetAll} first. */
+  /** Counts a batch that goes to these readers. Call {@link reviewNewSessions} first. */
   add(now: number, batch: Batch, readers: readonly Session[]): void {
     const { topics, count, seq } = batch;
     if (topics.length === 1) this.#count(now, topics[0]!, seq, count, readers);
@@ -42,14 +42,14 @@ export class PublishedTopics {
   }
 
   /** Looks at the processes that are new. */
-  meetAll(now: number): void {
+  reviewNewSessions(now: number): void {
     const { table } = this.#sessions;
     const present = table.present(now);
     if (present === this.#present) return;
     this.#present = present;
     for (const session of [...present, ...table.absent]) {
-      if (this.#met.has(session)) continue;
-      this.#met.add(session);
+      if (this.#reviewed.has(session)) continue;
+      this.#reviewed.add(session);
       if (this.#forgotten !== undefined) session.losses.add(undefined, this.#forgotten);
       this.review(now, session);
     }
@@ -57,7 +57,7 @@ export class PublishedTopics {
 
   /** More is known of the subscriptions of a process. While they are unknown, it counts as a reader of all topics. */
   review(now: number, session: Session): void {
-    if (!this.#met.has(session)) return;
+    if (!this.#reviewed.has(session)) return;
     const { table, context } = this.#sessions;
     const { losses, interest, process } = session;
     const { pending } = losses;
@@ -74,8 +74,9 @@ export class PublishedTopics {
     }
     for (const topic of pending.keys()) if (topic !== undefined && !reads(session, topic)) losses.cancel(topic);
     if (pending.size === 0) return;
-    const mustAsk = interest.theirs === undefined && session.reach !== "legacy" && context.topics.isLegacy(process.id);
-    if (mustAsk) interest.ask(now);
+    const mustAsk =
+      interest.theirs === undefined && session.reach !== "legacy" && context.topics.needsDirectQuery(process.id);
+    if (mustAsk) interest.request(now);
     context.checkBy(now);
   }
 

@@ -73,12 +73,12 @@ export class FanoutReceiver {
     // Without a secret, anybody can greet in this peer's name.
     if (this.#hasLeft || origin === self.contact.id) return;
     const isEarly = frame.type === "straight" && members.get(origin) === undefined;
-    if ((isEarly || this.#early.size > 0) && this.#postpones(connection, frame, isEarly)) return;
+    if ((isEarly || this.#early.size > 0) && this.#buffer(connection, frame, isEarly)) return;
     const session = this.#table.onLink(now, connection);
     const { broadcastIn, broadcastOut, interest } = session;
     const queuedBytes = broadcastOut.queue.bytes;
     session.markBroadcastUse(now);
-    if (!session.isPresent) this.#table.outdate();
+    if (!session.isPresent) this.#table.invalidate();
     switch (frame.type) {
       case "straight": {
         const { batch, ageMs, forward } = frame;
@@ -88,7 +88,7 @@ export class FanoutReceiver {
           if (frame.isRetained) {
             this.#table.present(now);
             this.#io.emit(now, {
-              type: "first-hand",
+              type: "fanout-received",
               batch,
               ageMs,
               isForAll: (frame.audience | 0) === this.#table.audience,
@@ -107,7 +107,7 @@ export class FanoutReceiver {
         if (frame.version > 0) interest.acked(now, frame.version);
         broadcastOut.acked(now, frame.heard);
         if (frame.wants === "receipt") broadcastIn.sendAck("nothing");
-        else if (frame.wants === "interest" && !(connection.isCongested && interest.isWatching)) interest.tell(now);
+        else if (frame.wants === "interest" && !(connection.isCongested && interest.isWatching)) interest.sendOwn(now);
         break;
       case "interest":
         interest.receive(now, frame);
@@ -121,7 +121,7 @@ export class FanoutReceiver {
         this.#io.emit(now, { type: "incomplete", origin, epoch, seq: frame.seq, count: frame.count });
         break;
     }
-    if (broadcastOut.queue.bytes < queuedBytes) this.#io.emit(now, { type: "readers-have-room" });
+    if (broadcastOut.queue.bytes < queuedBytes) this.#io.emit(now, { type: "fanout-capacity" });
     if (this.#sources.rounds.open.length > 0) this.#sources.rounds.settle(now);
   }
 
@@ -135,7 +135,7 @@ export class FanoutReceiver {
         this.#receiveLosses(now, session, frame);
         break;
       case "interest-changed":
-        session.interest.outdate(now, subject.version);
+        session.interest.markOutdated(now, subject.version);
         this.#checkTimer.setBy(now);
         break;
       case "relayed-batch": {
@@ -176,7 +176,7 @@ export class FanoutReceiver {
   }
 
   /** Buffers a frame that is early, or that follows an early one. @returns whether it was buffered */
-  #postpones(connection: PooledConnection, frame: StraightMessage, isEarly: boolean): boolean {
+  #buffer(connection: PooledConnection, frame: StraightMessage, isEarly: boolean): boolean {
     const early = this.#early.get(connection);
     if (early === undefined && !isEarly) return false;
     if (early === undefined) this.#early.set(connection, [frame]);

@@ -78,7 +78,7 @@ export class RouteSelector {
   }
 
   #shouldSendDirectly(now: number, { payloadBytes }: Batch, all: readonly Session[]): boolean {
-    if (all.length === 0 || !this.#bandwidth.takes(now, payloadBytes, all.length)) return false;
+    if (all.length === 0 || !this.#bandwidth.admits(now, payloadBytes, all.length)) return false;
     if (all.length > this.#config.overlay.activeViewMax && payloadBytes * all.length > copiesMaxBytes) return false;
     for (const session of all) if (session.reach !== "healthy" && this.#needsTree(session)) return false;
     return true;

@@ -23,15 +23,15 @@ export const holdMs = 250;
 /** First one reader is asked for an ack. After this time others are. */
 const askAllAfterMs = 250;
 /** The publisher waits for a reader with a backlog, while that reader acknowledges at least this often. */
-const readingMs = 500;
+const ackIntervalMaxMs = 500;
 
 /** A reader has a batch of this peer. `readers` is 0 if nobody subscribes to an unretained one. */
-export type FanoutSenderEvent = { readonly type: "reader-confirmed"; readonly batch: Batch; readonly readers: number };
+export type FanoutSenderEvent = { readonly type: "fanout-acked"; readonly batch: Batch; readonly readers: number };
 
 /** The publishing side of the straight way. */
 export class FanoutSender {
   readonly #sessions: Sessions;
-  readonly #uplink: BandwidthEstimator;
+  readonly #bandwidth: BandwidthEstimator;
   readonly #io: ComponentContext<FanoutSenderEvent>;
   readonly #holdTimer: Timer;
   readonly #askTimer: Timer;
@@ -42,11 +42,11 @@ export class FanoutSender {
   readonly #behind = new Map<BroadcastSender, number>();
   #lastNumber = 0;
   /** The reader that sent the last awaited ack: it is alive and quick. */
-  #quickest: BroadcastSender | undefined;
+  #lastAcker: BroadcastSender | undefined;
 
-  constructor(sessions: Sessions, uplink: BandwidthEstimator, io: ComponentContext<FanoutSenderEvent>) {
+  constructor(sessions: Sessions, bandwidth: BandwidthEstimator, io: ComponentContext<FanoutSenderEvent>) {
     this.#sessions = sessions;
-    this.#uplink = uplink;
+    this.#bandwidth = bandwidth;
     this.#io = io;
     this.#holdTimer = io.timers.add("write-held", (now) => this.writeHeld(now));
     this.#askTimer = io.timers.add("ask-all-readers", (now) => this.askAll(now));
@@ -59,15 +59,15 @@ export class FanoutSender {
   }
 
   /** False while the uplink is full, or a subscriber is far behind. One that stops reading is not waited for again. */
-  hasRoom(now: number): boolean {
-    const { fullUntil } = this.#uplink;
+  hasCapacity(now: number): boolean {
+    const { fullUntil } = this.#bandwidth;
     if (now < fullUntil) {
       this.#checkTimer.setBy(fullUntil);
       return false;
     }
     if (this.#behind.size === 0) return true;
     for (const [lane, since] of this.#behind) {
-      const deadline = Math.max(since, lane.waitingSince) + readingMs;
+      const deadline = Math.max(since, lane.waitingSince) + ackIntervalMaxMs;
       const isBehind = lane.subscribedBytes >= broadcastLimits.backlogBytes;
       if (isBehind && now >= deadline) lane.markLagging();
       if (!isBehind || lane.isLagging) this.#behind.delete(lane);
@@ -93,17 +93,17 @@ export class FanoutSender {
     forward?: Forward,
   ): void {
     const { table, context } = this.#sessions;
-    let isSpread = false;
+    let isAnnounced = false;
     let audience = table.ownFingerprint;
     if (forward !== undefined) for (const fingerprint of forward.to) audience += fingerprint;
     for (const reader of readers) {
       if (reader.link === undefined) reader.connect(now);
       if (reader.reach === "healthy") audience += reader.fingerprint;
-      else isSpread = true;
+      else isAnnounced = true;
     }
     audience >>>= 0;
-    const isAwaited = wantsAck || (isRetained && this.#uplink.needsReceipt(batch.payloadBytes * readers.length));
-    const asked = isAwaited ? this.#whomToAsk(readers, batch, isRetained) : undefined;
+    const isAwaited = wantsAck || (isRetained && this.#bandwidth.needsPromptAck(batch.payloadBytes * readers.length));
+    const asked = isAwaited ? this.#chooseAcker(readers, batch, isRetained) : undefined;
     const number = ++this.#lastNumber;
     const outbound: OutboundBatch = {
       frame: {
@@ -125,13 +125,13 @@ export class FanoutSender {
       readers: readers.length,
       lanes: 0,
       isAcked: false,
-      isSpread,
-      uplinkPlace: 0,
-      underWayBytes: 0,
+      isAnnounced,
+      sentOffset: 0,
+      inFlightBytes: 0,
     };
-    if (isRetained) this.#uplink.sent(now, outbound);
-    if (asked !== undefined) this.#give(now, asked, outbound);
-    for (const { broadcastOut } of readers) if (broadcastOut !== asked) this.#give(now, broadcastOut, outbound);
+    if (isRetained) this.#bandwidth.sent(now, outbound);
+    if (asked !== undefined) this.#enqueue(now, asked, outbound);
+    for (const { broadcastOut } of readers) if (broadcastOut !== asked) this.#enqueue(now, broadcastOut, outbound);
     if (!isRetained)
       for (const { broadcastOut } of table.absent)
         if (broadcastOut.filter.reads(batch.topics, true)) broadcastOut.lose(outbound);
@@ -142,7 +142,7 @@ export class FanoutSender {
     }
   }
 
-  #give(now: number, lane: BroadcastSender, outbound: OutboundBatch): void {
+  #enqueue(now: number, lane: BroadcastSender, outbound: OutboundBatch): void {
     const { isRetained } = outbound.frame;
     const reader = lane.remote;
     if (reader.reach === "legacy" || reader.reach === "unreachable") {
@@ -157,8 +157,8 @@ export class FanoutSender {
   /** See `BroadcastObserver`. */
   readonly acked = (now: number, outbound: OutboundBatch, by: BroadcastSender | undefined): void => {
     if (by !== undefined) {
-      if (outbound.isAwaited && by !== this.#quickest && !this.#isObserver(by.remote)) this.#quickest = by;
-      this.#uplink.carried(now, outbound, by.queue.bytes, by.remote.link?.queue.isWaitingForProcess);
+      if (outbound.isAwaited && by !== this.#lastAcker && !this.#isObserver(by.remote)) this.#lastAcker = by;
+      this.#bandwidth.onAcked(now, outbound, by.queue.bytes, by.remote.link?.queue.isWaitingForProcess);
     }
     this.#settle(now, outbound);
   };
@@ -216,7 +216,7 @@ export class FanoutSender {
     for (const outbound of this.#awaited) outbound.asked = undefined;
     this.#awaited.clear();
     this.writeHeld(now);
-    let left = isUrgent ? Number.POSITIVE_INFINITY : this.#uplink.neighborsMax;
+    let left = isUrgent ? Number.POSITIVE_INFINITY : this.#bandwidth.neighborsMax;
     for (const { broadcastOut, reach } of others)
       if (left > 0 && broadcastOut.askForAck() && reach === "healthy") left--;
   }
@@ -226,7 +226,7 @@ export class FanoutSender {
     outbound.isAcked = true;
     outbound.isAwaited = false;
     this.#awaited.delete(outbound);
-    this.#io.emit(now, { type: "reader-confirmed", batch: outbound.frame.batch, readers: outbound.readers });
+    this.#io.emit(now, { type: "fanout-acked", batch: outbound.frame.batch, readers: outbound.readers });
   }
 
   #isObserver({ process }: RemoteProcess): boolean {
@@ -234,14 +234,14 @@ export class FanoutSender {
   }
 
   /** A peer that reads the batch is written to anyway. An observer may leave at any moment, so it comes last. */
-  #whomToAsk(readers: readonly Session[], { topics }: Batch, isRetained: boolean): BroadcastSender | undefined {
+  #chooseAcker(readers: readonly Session[], { topics }: Batch, isRetained: boolean): BroadcastSender | undefined {
     const isAble = (lane: BroadcastSender): boolean => {
       const { isPresent, reach, link } = lane.remote;
       return (
         isPresent && reach === "healthy" && link?.isCongested === false && (isRetained || lane.filter.isInterestKnown)
       );
     };
-    const quickest = this.#quickest !== undefined && isAble(this.#quickest) ? this.#quickest : undefined;
+    const quickest = this.#lastAcker !== undefined && isAble(this.#lastAcker) ? this.#lastAcker : undefined;
     if (quickest?.filter.reads(topics, isRetained)) return quickest;
     const able = readers.map(({ broadcastOut }) => broadcastOut).filter(isAble);
     const lasting = able.filter(({ remote }) => !this.#isObserver(remote));

@@ -109,9 +109,9 @@ export class StallMonitor {
    * one request per batch is enough.
    */
   requestAnnouncements(now: number, { broadcastOut: { queue } }: Session): void {
-    const batches = queue.toArray().filter(({ frame, isSpread }) => frame.isRetained && !isSpread);
+    const batches = queue.toArray().filter(({ frame, isAnnounced }) => frame.isRetained && !isAnnounced);
     if (batches.length === 0) return;
-    for (const outbound of batches) outbound.isSpread = true;
+    for (const outbound of batches) outbound.isAnnounced = true;
     const { origin, epoch, seq } = batches[0]!.frame.batch;
     const count = lastOfBatch(batches.at(-1)!.frame.batch) - seq + 1;
     for (const other of this.#table.all) {
@@ -142,7 +142,7 @@ export class StallMonitor {
     this.giveUp(now, session);
     this.#rounds.warn(now, session);
     // The answer shows when a link works again.
-    session.interest.ask(now);
+    session.interest.request(now);
     this.#context.connect(now, session);
   }
 

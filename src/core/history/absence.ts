@@ -76,7 +76,7 @@ export class Absence {
    *
    * @param ownSince - since when this peer knows what was published
    */
-  told(neighbor: Neighbor, { knownForMs, isCaughtUp }: WatermarkList, ownSince: number): void {
+  onWatermarks(neighbor: Neighbor, { knownForMs, isCaughtUp }: WatermarkList, ownSince: number): void {
     const watched = this.#watched.get(neighbor);
     if (watched === undefined || watched.knowledge !== undefined) return;
     const since = watched.greetedAt - knownForMs;

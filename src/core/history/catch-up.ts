@@ -14,7 +14,7 @@ import { capabilitiesOf } from "../model/capabilities.js";
 import type { Neighbor } from "../model/identity.js";
 import { type CatchingUp, type EpochInventory, epochKey, type InventoryList, type Ranges } from "../model/message.js";
 import type { PeerEventOf } from "../peer-events.js";
-import type { HistoryParts } from "./gaps.js";
+import type { HistorySources } from "./gaps.js";
 import type { Inventory } from "./inventory.js";
 import type { Sequencer } from "./sequencer.js";
 
@@ -23,13 +23,13 @@ const rules: SyncRules = { timer: "check-catch-up", distanceMin: 0, distanceMax:
 /** Without progress, neighbors are asked again after this time. A multiple of `checkMs`. */
 const askMs = 1_000;
 /** Limit for the epochs of the past. No history holds more. */
-const pastMax = 160_000;
+const targetsMax = 160_000;
 
 /** This peer has the past. Emitted once. */
 export type CatchUpEvent = PeerEventOf<"caught-up">;
 
 /** The parts that catching up uses. */
-interface CatchUpParts extends HistoryParts {
+interface CatchUpSources extends HistorySources {
   readonly inventory: Inventory;
   readonly sequencer: Sequencer;
   /** Whether a seed or a dial may still bring another neighbor. */
@@ -46,23 +46,24 @@ export interface CatchUpTarget extends EpochId {
 /** The initial sync of the history. */
 export class CatchUp extends InitialSync {
   readonly #config: ReconcileConfig;
-  readonly #parts: CatchUpParts;
+  readonly #sources: CatchUpSources;
   readonly #io: ComponentContext<CatchUpEvent>;
-  readonly #past = new Map<string, CatchUpTarget>();
+  readonly #targets = new Map<string, CatchUpTarget>();
   readonly #listed = new WeakSet<Neighbor>();
   /** Time since a message of the past has come, counted in checks, because this process may be stopped. */
   #stalledMs = 0;
 
-  constructor(config: ReconcileConfig, parts: CatchUpParts, io: ComponentContext<CatchUpEvent>) {
-    super(rules, io.timers, parts.isSearching);
+  constructor(config: ReconcileConfig, sources: CatchUpSources, io: ComponentContext<CatchUpEvent>) {
+    super(rules, io.timers, sources.isSearching);
     this.#config = config;
-    this.#parts = parts;
+    this.#sources = sources;
     this.#io = io;
   }
 
   /** A peer is also alone for a moment when all its links break. It keeps waiting for messages that may still come. */
   override alone(now: number): void {
-    if (this.isDone || [...this.#past.values()].some((past) => this.#parts.gaps.expected(past).length > 0)) return;
+    if (this.isDone || [...this.#targets.values()].some((target) => this.#sources.gaps.expected(target).length > 0))
+      return;
     this.#reportMissing(now);
     super.alone(now);
   }
@@ -74,38 +75,38 @@ export class CatchUp extends InitialSync {
   }
 
   /** The inventory has read a neighbor's list. */
-  told(now: number, { isAll, epochs }: InventoryList): void {
+  onInventory(now: number, { isAll, epochs }: InventoryList): void {
     if (this.isDone || this.isVouchedFor) return;
-    for (const item of epochs) if (this.addMissing(this.#past, item)) this.#stalledMs = 0;
+    for (const item of epochs) if (this.addMissing(this.#targets, item)) this.#stalledMs = 0;
     this.isVouchedFor = isAll;
     this.decide(now);
   }
 
   /** Notes what a neighbor keeps of an epoch, unless that is here or noted already. @returns whether it was noted */
   addMissing(missing: Map<string, CatchUpTarget>, { origin, epoch, kept }: EpochInventory): boolean {
-    const past = { origin, epoch, last: lastOf(kept) };
-    const key = epochKey(past);
-    const isHigher = past.last > (missing.get(key)?.last ?? 0);
-    if (!isHigher || missing.size >= pastMax || this.isHere(past)) return false;
-    missing.set(key, past);
+    const target = { origin, epoch, last: lastOf(kept) };
+    const key = epochKey(target);
+    const isHigher = target.last > (missing.get(key)?.last ?? 0);
+    if (!isHigher || missing.size >= targetsMax || this.isReached(target)) return false;
+    missing.set(key, target);
     return true;
   }
 
   /** A batch is new here. Only that is progress: a gap in one epoch must not prolong the wait for another. */
   arrived(id: MessageId): void {
-    if (id.seq <= (this.#past.get(epochKey(id))?.last ?? 0)) this.#stalledMs = 0;
+    if (id.seq <= (this.#targets.get(epochKey(id))?.last ?? 0)) this.#stalledMs = 0;
   }
 
   protected override check(now: number): void {
-    const { gaps } = this.#parts;
-    for (const [key, past] of this.#past) if (this.isHere(past)) this.#past.delete(key);
+    const { gaps } = this.#sources;
+    for (const [key, target] of this.#targets) if (this.isReached(target)) this.#targets.delete(key);
     this.#stalledMs += checkMs;
     if (this.#stalledMs % askMs === 0) {
-      const past = [...this.#past.values()];
+      const targets = [...this.#targets.values()];
       const mayCome = (one: CatchUpTarget): boolean =>
         gaps.expected(one).length > 0 && gaps.isProgressing(now, one, this.#stalledMs);
-      if (this.#stalledMs >= this.#config.holeAfterMs && !past.some(mayCome)) this.#reportMissing(now);
-      else gaps.askAbout(past);
+      if (this.#stalledMs >= this.#config.holeAfterMs && !targets.some(mayCome)) this.#reportMissing(now);
+      else gaps.askAbout(targets);
       for (const neighbor of this.sources.keys()) if (!capabilitiesOf(neighbor).watermarks) this.tell(neighbor);
     }
     super.check(now);
@@ -120,13 +121,13 @@ export class CatchUp extends InitialSync {
   }
 
   protected advance(next: number): Progress {
-    const isWaiting = this.#past.size > 0;
+    const isWaiting = this.#targets.size > 0;
     return { distance: this.isVouchedFor ? 0 : isWaiting ? this.distance : next, isWaiting };
   }
 
   protected ended(now: number): void {
-    this.#past.clear();
-    this.#parts.gaps.forgive(now);
+    this.#targets.clear();
+    this.#sources.gaps.onBacklogKnown(now);
     for (const [neighbor, { distance }] of this.sources) if (distance !== undefined) this.#list(now, neighbor);
     this.#io.emit(now, { type: "caught-up" });
   }
@@ -135,20 +136,20 @@ export class CatchUp extends InitialSync {
   #list(now: number, neighbor: Neighbor): void {
     if (this.#listed.has(neighbor)) return;
     this.#listed.add(neighbor);
-    this.#parts.collectHeld(now, (then) => this.#parts.inventory.tell(then, neighbor, [], true, true));
+    this.#sources.collectHeld(now, (then) => this.#sources.inventory.tell(then, neighbor, [], true, true));
   }
 
-  #missingOf(past: CatchUpTarget): Ranges {
-    const { history, gaps } = this.#parts;
-    return subtract(subtract([1, past.last], history.seen(past.origin, past.epoch)), gaps.settled(past));
+  #missingOf(target: CatchUpTarget): Ranges {
+    const { history, gaps } = this.#sources;
+    return subtract(subtract([1, target.last], history.seen(target.origin, target.epoch)), gaps.settled(target));
   }
 
   /** Whether each of these messages was released to subscribers, has expired, or was reported as a gap. */
-  isHere(past: CatchUpTarget): boolean {
-    return this.#missingOf(past).length === 0 && !this.#parts.sequencer.holdsUpTo(past, past.last);
+  isReached(target: CatchUpTarget): boolean {
+    return this.#missingOf(target).length === 0 && !this.#sources.sequencer.holdsUpTo(target, target.last);
   }
 
   #reportMissing(now: number): void {
-    for (const past of this.#past.values()) this.#parts.gaps.report(now, past, this.#missingOf(past));
+    for (const target of this.#targets.values()) this.#sources.gaps.report(now, target, this.#missingOf(target));
   }
 }

@@ -12,7 +12,7 @@ import { type Batch, lastOfBatch } from "../model/batch.js";
 import type { Ranges } from "../model/message.js";
 
 /** A batch stays at least this long, if there is room. By default a slower neighbor loses its link. */
-export const reserveMs = 10_000;
+export const evictionGraceMs = 10_000;
 /** Memory that a batch takes beside its payloads, and that each of its messages takes. */
 const overheadBytes = 400;
 const messageBytes = 2;
@@ -21,7 +21,7 @@ interface WithBatch {
   readonly batch: Batch;
 }
 
-interface Reserved {
+interface Evicted {
   readonly epoch: object;
   readonly retained: WithBatch;
   readonly droppedAt: number;
@@ -38,7 +38,7 @@ interface OfEpoch<Retained> {
 export class EvictionBuffer<Retained extends WithBatch> {
   readonly #maxBytes: number;
   readonly #epochs = new Map<object, OfEpoch<Retained>>();
-  readonly #queue = new Queue<Reserved>();
+  readonly #queue = new Queue<Evicted>();
   #bytes = 0;
 
   constructor(maxBytes: number) {
@@ -47,7 +47,7 @@ export class EvictionBuffer<Retained extends WithBatch> {
 
   /** When to call {@link expire}. Later than necessary, so that many batches go at once. */
   get dueAt(): number {
-    return (this.#queue.first?.droppedAt ?? Number.POSITIVE_INFINITY) + 1.5 * reserveMs;
+    return (this.#queue.first?.droppedAt ?? Number.POSITIVE_INFINITY) + 1.5 * evictionGraceMs;
   }
 
   add(now: number, epoch: object, retained: Retained): void {
@@ -77,7 +77,7 @@ export class EvictionBuffer<Retained extends WithBatch> {
   }
 
   expire(now: number): void {
-    while (this.#queue.first !== undefined && this.#queue.first.droppedAt + reserveMs <= now) this.#dropOldest();
+    while (this.#queue.first !== undefined && this.#queue.first.droppedAt + evictionGraceMs <= now) this.#dropOldest();
   }
 
   #dropOldest(): void {

@@ -2,14 +2,14 @@ import type { ComponentContext } from "../component.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import type { InventoryList } from "../model/message.js";
 import type { CatchUp, CatchUpTarget } from "./catch-up.js";
-import type { HistoryParts } from "./gaps.js";
+import type { HistorySources } from "./gaps.js";
 
 /** A frozen neighbor is dead before this time. */
 const syncMaxMs = 5_000;
 
 /** The parts that the final sync uses. */
-export interface FinalSyncParts extends Pick<HistoryParts, "fetch" | "gaps"> {
-  readonly catchUp: Pick<CatchUp, "isDone" | "isHere" | "addMissing">;
+export interface FinalSyncSources extends Pick<HistorySources, "fetch" | "gaps"> {
+  readonly catchUp: Pick<CatchUp, "isDone" | "isReached" | "addMissing">;
   /** All peers in the directory. */
   origins(): Iterable<PeerId>;
   isSubscribed(): boolean;
@@ -28,20 +28,20 @@ export interface SyncWait {
 
 /** The last sync of one peer's history. */
 export class FinalSync {
-  readonly #parts: FinalSyncParts;
+  readonly #sources: FinalSyncSources;
   readonly #io: ComponentContext<never>;
   readonly #missing = new Map<string, CatchUpTarget>();
   /** The origins that each neighbor has yet to list. */
   readonly #asked = new Map<Neighbor, Set<PeerId>>();
   #isPolling = false;
 
-  constructor(parts: FinalSyncParts, io: ComponentContext<never>) {
-    this.#parts = parts;
+  constructor(sources: FinalSyncSources, io: ComponentContext<never>) {
+    this.#sources = sources;
     this.#io = io;
   }
 
   begin(now: number): SyncWait {
-    const { catchUp, fetch, gaps, origins, isSubscribed, hasDistantPeers, poll } = this.#parts;
+    const { catchUp, fetch, gaps, origins, isSubscribed, hasDistantPeers, poll } = this.#sources;
     // Nothing would read the whole history that such a peer waited for.
     if (!catchUp.isDone && !isSubscribed()) return { isDone: () => true, limitMs: syncMaxMs };
     for (const neighbor of this.#io.neighbors) this.#asked.set(neighbor, new Set(origins()));
@@ -57,9 +57,9 @@ export class FinalSync {
   }
 
   /** The inventory has read a neighbor's list. */
-  told(now: number, neighbor: Neighbor, { epochs }: InventoryList): void {
+  onInventory(now: number, neighbor: Neighbor, { epochs }: InventoryList): void {
     if (!this.#isAwaited(neighbor)) return;
-    const { catchUp, fetch } = this.#parts;
+    const { catchUp, fetch } = this.#sources;
     for (const item of epochs) {
       this.#asked.get(neighbor)?.delete(item.origin);
       if (catchUp.addMissing(this.#missing, item) && this.#isPolling) fetch.expedite(now, item);
@@ -72,6 +72,6 @@ export class FinalSync {
 
   get #isDone(): boolean {
     if (this.#io.neighbors.some((one) => this.#isAwaited(one))) return false;
-    return [...this.#missing.values()].every((past) => this.#parts.catchUp.isHere(past));
+    return [...this.#missing.values()].every((target) => this.#sources.catchUp.isReached(target));
   }
 }

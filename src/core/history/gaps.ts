@@ -23,7 +23,7 @@ import { type EpochInventory, epochKey, listMax, type Ranges } from "../model/me
 import type { Gap } from "../peer-events.js";
 import type { Timer } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
-import { type EpochView, gapOf, type History, holeLookMs } from "./history.js";
+import { type EpochView, gapOf, type History, holeCheckMs } from "./history.js";
 import type { RepairFetcher } from "./repair-fetcher.js";
 
 /** Events about messages that will never arrive. */
@@ -37,7 +37,7 @@ export type GapsEvent =
   | { readonly type: "skipped"; readonly origin: PeerId; readonly epoch: number; readonly frontier?: number };
 
 /** What inventories, watermarks and catching up all use. */
-export interface HistoryParts {
+export interface HistorySources {
   readonly history: History;
   readonly fetch: RepairFetcher;
   readonly gaps: Gaps;
@@ -52,23 +52,23 @@ interface Hole {
   /** When `holes` was recorded. */
   since: number;
   holes: Ranges;
-  /** When the current round of questions began. After {@link toldMs} they are asked again. */
+  /** When the current round of questions began. After {@link replyValidMs} they are asked again. */
   askedAt: number;
   /** Neighbors that have answered. */
-  readonly told: Set<Neighbor>;
+  readonly replied: Set<Neighbor>;
   /** Numbers that a neighbor has seen and does not keep. */
   gone: Ranges;
 }
 
 /** Answers of neighbors are valid for this long. Then the neighbors are asked again. */
-const toldMs = 5_000;
+const replyValidMs = 5_000;
 /** Limit for epochs with settled numbers. Beyond it, a loss may be reported twice. */
 const settledMax = 20_000;
 
 /** Gives up one peer's missing messages. */
 export class Gaps {
   /** Whether this peer wants no past messages, and does not know yet where the past ends. Read-only outside. */
-  readonly isNew: boolean;
+  readonly isSkippingBacklog: boolean;
   readonly #writable: Writable<Gaps> = this;
   readonly #config: PeerConfig;
   readonly #history: History;
@@ -92,7 +92,7 @@ export class Gaps {
     this.#fetch = fetch;
     this.#isRunning = isRunning;
     this.#io = io;
-    this.isNew = config.reconcile.history === "none";
+    this.isSkippingBacklog = config.reconcile.history === "none";
     this.#timer = io.timers.add("give-up-holes", (now) => this.timeout(now));
   }
 
@@ -101,13 +101,13 @@ export class Gaps {
     for (const log of this.#holes.keys()) {
       if (log.seen.isWhole || this.#history.epoch(log.origin, log.epoch) !== log) this.#holes.delete(log);
     }
-    const unclear = new Map<Neighbor, Set<PeerId>>(this.#io.neighbors.map((neighbor) => [neighbor, new Set()]));
+    const toAsk = new Map<Neighbor, Set<PeerId>>(this.#io.neighbors.map((neighbor) => [neighbor, new Set()]));
     for (const log of [...this.#history.holed]) {
       while (this.#history.hasTooManyHoles(log)) this.giveUp(now, log, log.seen.lowestHole!);
-      for (const neighbor of this.#look(now, log)) unclear.get(neighbor)!.add(log.origin);
-      this.#timer.setBy(now + this.#io.load.scale(holeLookMs));
+      for (const neighbor of this.#checkHoles(now, log)) toAsk.get(neighbor)!.add(log.origin);
+      this.#timer.setBy(now + this.#io.load.scale(holeCheckMs));
     }
-    for (const [neighbor, ids] of unclear) this.#ask(neighbor, [...ids]);
+    for (const [neighbor, ids] of toAsk) this.#ask(neighbor, [...ids]);
   }
 
   /** Asks all neighbors what they have of these epochs. What they offer is fetched. */
@@ -146,7 +146,7 @@ export class Gaps {
   /** Reports a loss that only neighbors vouch for. The messages are still delivered if they arrive after all. */
   report(now: number, epoch: EpochId, seqs: Ranges): void {
     this.#emitUnsettled(now, epoch, seqs);
-    this.excuse(epoch, seqs);
+    this.suppress(epoch, seqs);
   }
 
   /** Reports that an epoch may have had more messages, and that nobody knows how many. */
@@ -156,7 +156,7 @@ export class Gaps {
   }
 
   /** These numbers need no `gap` event from now on. */
-  excuse(epoch: EpochId, seqs: Ranges): void {
+  suppress(epoch: EpochId, seqs: Ranges): void {
     this.#settled.set(epochKey(epoch), union(this.settled(epoch), seqs));
     if (this.#settled.size > settledMax) this.#settled.delete(this.#settled.keys().next().value!);
   }
@@ -176,29 +176,29 @@ export class Gaps {
   }
 
   /** A neighbor has told what it has of an origin. `epochs` is complete: it fits into one message. */
-  told(now: number, neighbor: Neighbor, origin: PeerId, epochs: readonly EpochInventory[]): void {
+  onInventory(now: number, neighbor: Neighbor, origin: PeerId, epochs: readonly EpochInventory[]): void {
     if (this.#holes.size === 0) return;
     for (const log of this.#history.epochsOf(origin)) {
       const hole = this.#holes.get(log);
       if (hole === undefined) continue;
-      hole.told.add(neighbor);
+      hole.replied.add(neighbor);
       const { seen, kept } = epochs.find(({ epoch }) => epoch === log.epoch) ?? { seen: noRanges, kept: noRanges };
       hole.gone = union(hole.gone, subtract(seen, kept));
-      if (!this.#io.neighbors.every((one) => hole.told.has(one))) continue;
+      if (!this.#io.neighbors.every((one) => hole.replied.has(one))) continue;
       const gone = intersect(union(hole.gone, this.settled(log)), holesOf(log.seen.bounds));
       this.giveUp(now, log, subtract(gone, this.#fetch.known(log.origin, log.epoch)));
     }
   }
 
   /** The end of the past is known. A peer that wants no past messages skips its holes without `gap` events. */
-  forgive(now: number): void {
-    if (!this.isNew) return;
-    this.#writable.isNew = false;
-    for (const log of [...this.#history.holed]) this.skipPast(now, log, holesOf(log.seen.bounds));
+  onBacklogKnown(now: number): void {
+    if (!this.isSkippingBacklog) return;
+    this.#writable.isSkippingBacklog = false;
+    for (const log of [...this.#history.holed]) this.skipBacklog(now, log, holesOf(log.seen.bounds));
   }
 
   /** Skips these numbers, as far as they are the past. A message that follows one that has arrived is only late. */
-  skipPast(now: number, { origin, epoch }: EpochId, seqs: Ranges): void {
+  skipBacklog(now: number, { origin, epoch }: EpochId, seqs: Ranges): void {
     const first = this.#history.epoch(origin, epoch)?.kept.bounds[0];
     this.#history.skip(
       now,
@@ -210,16 +210,16 @@ export class Gaps {
   }
 
   /** Gives up lost messages. @returns the neighbors that must still tell what they have */
-  #look(now: number, log: EpochView): readonly Neighbor[] {
+  #checkHoles(now: number, log: EpochView): readonly Neighbor[] {
     const { holeAfterMs } = this.#config.reconcile;
     // Under overload, batches on different paths overtake each other by seconds.
-    if (now < log.holedAt + Math.max(this.#io.load.scale(holeLookMs), this.#fetch.backlogMs)) return [];
+    if (now < log.holedAt + Math.max(this.#io.load.scale(holeCheckMs), this.#fetch.backlogMs)) return [];
     const holes = holesOf(log.seen.bounds);
     const hole = this.#holes.get(log) ?? {
       since: now,
       holes,
       askedAt: now,
-      told: new Set<Neighbor>(),
+      replied: new Set<Neighbor>(),
       gone: noRanges,
     };
     this.#holes.set(log, hole);
@@ -236,12 +236,12 @@ export class Gaps {
         hole.holes = holesOf(log.seen.bounds);
       }
     }
-    if (now >= hole.askedAt + toldMs) {
+    if (now >= hole.askedAt + replyValidMs) {
       hole.askedAt = now;
-      hole.told.clear();
+      hole.replied.clear();
       hole.gone = noRanges;
     }
-    return this.#io.neighbors.filter((neighbor) => !hole.told.has(neighbor));
+    return this.#io.neighbors.filter((neighbor) => !hole.replied.has(neighbor));
   }
 
   /** Gives up these numbers of an epoch, and emits the events. */
@@ -253,14 +253,14 @@ export class Gaps {
       const isLowest = first <= this.#history.frontier(origin, epoch) + 1;
       if (!isLowest && intersect([first, last], this.settled({ origin, epoch })).length > 0) continue;
       this.#history.skip(now, origin, epoch, [first, last]);
-      this.tell(now, gapOf(origin, epoch, first, last));
+      this.emitSkipped(now, gapOf(origin, epoch, first, last));
     }
   }
 
   /** Emits the events for numbers that were given up. */
-  tell(now: number, gap: Gap): void {
+  emitSkipped(now: number, gap: Gap): void {
     const { origin, epoch, first, last } = gap;
-    if (!this.isNew || first !== 1) this.#emitUnsettled(now, gap, [first, last]);
+    if (!this.isSkippingBacklog || first !== 1) this.#emitUnsettled(now, gap, [first, last]);
     this.#io.emit(now, { type: "skipped", origin, epoch, frontier: this.#history.frontier(origin, epoch) });
   }
 }

@@ -21,7 +21,7 @@ import { epochKey, type Ranges } from "../model/message.js";
 import type { Gap } from "../peer-events.js";
 import { type Timer, Timers } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
-import { EvictionBuffer, reserveMs } from "./eviction-buffer.js";
+import { EvictionBuffer, evictionGraceMs } from "./eviction-buffer.js";
 import { TopicIndex } from "./topic-index.js";
 
 /**
@@ -84,7 +84,7 @@ interface Kept extends Retained {
 export type Dropped = (now: number, retained: Retained, isLast: boolean) => void;
 
 /** A hole counts after this time, because messages can overtake each other. */
-export const holeLookMs = 1_000;
+export const holeCheckMs = 1_000;
 /** Limit for the epochs of one origin. All of them must fit into one message. */
 const epochsMax = 250;
 /** Limit for the average number of epochs per origin. Only attackers reach it. */
@@ -113,7 +113,7 @@ export class History {
   readonly #origins = new Map<PeerId, EpochLog[]>();
   #latestOrigin: PeerId | undefined;
   /** Origins that are classic texts. Their epoch is 0. */
-  readonly #texts = new Set<PeerId>();
+  readonly #classicOrigins = new Set<PeerId>();
   /** The last number of each epoch that `#limitEpochs` has removed. All numbers up to it count as seen. */
   readonly #ended = new Map<string, number>();
   readonly #versions = new DigestIndex();
@@ -134,7 +134,7 @@ export class History {
   readonly #lost: (now: number, gap: Gap) => void;
   readonly #gaps: Gap[] = [];
   readonly #dropped: Dropped;
-  readonly #reserve: EvictionBuffer<Retained>;
+  readonly #evicted: EvictionBuffer<Retained>;
   /** Made for the first reader that wants the past of a topic. Many processes have none. */
   #byTopic: TopicIndex<Kept> | undefined;
   #added = 0;
@@ -150,7 +150,7 @@ export class History {
     dropped: Dropped = () => {},
   ) {
     this.#dropped = dropped;
-    this.#reserve = new EvictionBuffer(config.retainedMaxBytes / 2);
+    this.#evicted = new EvictionBuffer(config.retainedMaxBytes / 2);
     this.#expiryTimer = timers.add("expire-history", (now) => this.wake(now));
     this.#holeTimer = timers.get("give-up-holes");
     this.#lost = lost;
@@ -175,8 +175,8 @@ export class History {
     const log = this.#find(origin, epoch);
     if (log === undefined) return undefined;
     const kept = log.batches[placeOf(log.batches, seq)];
-    const reserved = this.#reserve.next(log, seq);
-    return reserved === undefined || (kept !== undefined && kept.batch.seq < reserved.batch.seq) ? kept : reserved;
+    const evicted = this.#evicted.next(log, seq);
+    return evicted === undefined || (kept !== undefined && kept.batch.seq < evicted.batch.seq) ? kept : evicted;
   }
 
   /** The numbers that a neighbor can fetch: the kept ones, and those in the {@link EvictionBuffer}. */
@@ -184,7 +184,7 @@ export class History {
     // A burst can break the link, so the start of the process counts, unless its clock is ahead.
     const startedAt = Math.min(neighbor.since, neighbor.epoch);
     const log = this.#find(origin, epoch);
-    return log === undefined ? [] : union(log.kept.bounds, this.#reserve.seqs(log, startedAt)).slice(-2 * rangesMax);
+    return log === undefined ? [] : union(log.kept.bounds, this.#evicted.seqs(log, startedAt)).slice(-2 * rangesMax);
   }
 
   /** A neighbor gets an announcement in place of this batch, and may ask for it soon. */
@@ -244,7 +244,7 @@ export class History {
     if (!isNext) this.#noteHoles(now, log);
     this.#changed.add(log);
     this.#keep(now, { log, batch, round, from, arrivedAt: now - ageMs, number: this.#added++ });
-    this.#tellLost(now);
+    this.#reportLost(now);
     return true;
   }
 
@@ -257,7 +257,7 @@ export class History {
     log.seen.addAll(bounds);
     this.#changed.add(log);
     this.#noteHoles(now, log);
-    this.#tellLost(now);
+    this.#reportLost(now);
   }
 
   /** Drops a batch that must not be passed on. */
@@ -272,8 +272,8 @@ export class History {
 
   /** Drops messages that are too old. */
   wake(now: number): void {
-    this.#reserve.expire(now);
-    let next = this.#reserve.dueAt;
+    this.#evicted.expire(now);
+    let next = this.#evicted.dueAt;
     for (const kept of this.#kept) {
       const dueAt = this.#dueAt(kept.arrivedAt);
       if (dueAt <= now) this.#drop(now, kept);
@@ -336,7 +336,7 @@ export class History {
       this.#ended.delete(epochKey({ origin, epoch }));
       log.seen.addAll([1, end]);
     }
-    if (epoch === 0) this.#texts.add(origin);
+    if (epoch === 0) this.#classicOrigins.add(origin);
     const logs = this.#origins.get(origin) ?? [];
     this.#limitEpochs(now, logs);
     logs.push(log);
@@ -358,18 +358,18 @@ export class History {
   /** Forgets all of an epoch but its last number. */
   #end(now: number, logs: EpochLog[], log: EpochLog): void {
     logs.splice(logs.indexOf(log), 1);
-    this.#letGo(now, log);
+    this.#forgetEpoch(now, log);
     lruSet(this.#ended, epochKey(log), log.seen.last, endedMax);
   }
 
   /** Forgets the origin that was silent for longest. Classic texts go first: anybody can make thousands of them. */
   #forgetOrigin(now: number): void {
-    const [text] = this.#texts;
+    const [text] = this.#classicOrigins;
     const [oldest] = this.#origins.keys();
     const id = text ?? oldest!;
-    for (const log of this.#origins.get(id)!) this.#letGo(now, log);
+    for (const log of this.#origins.get(id)!) this.#forgetEpoch(now, log);
     this.#origins.delete(id);
-    this.#texts.delete(id);
+    this.#classicOrigins.delete(id);
     if (this.#latestOrigin === id) this.#latestOrigin = undefined;
   }
 
@@ -378,7 +378,7 @@ export class History {
     return (Math.floor(arrivedAt / this.#stepMs) + ageSteps + 1) * this.#stepMs;
   }
 
-  #letGo(now: number, log: EpochLog): void {
+  #forgetEpoch(now: number, log: EpochLog): void {
     this.#epochCount--;
     for (const kept of [...log.batches]) this.#drop(now, kept);
     const holes = holesOf(log.seen.bounds);
@@ -389,7 +389,7 @@ export class History {
   }
 
   /** Called after all other changes, because the callback reads the history. */
-  #tellLost(now: number): void {
+  #reportLost(now: number): void {
     if (this.#gaps.length > 0) for (const gap of this.#gaps.splice(0)) this.#lost(now, gap);
   }
 
@@ -400,7 +400,7 @@ export class History {
     }
     if (!this.#holed.has(log)) log.holedAt = now;
     this.#holed.add(log);
-    this.#holeTimer.setBy(this.hasTooManyHoles(log) ? now : now + holeLookMs);
+    this.#holeTimer.setBy(this.hasTooManyHoles(log) ? now : now + holeCheckMs);
   }
 
   #keep(now: number, kept: Kept): void {
@@ -453,7 +453,7 @@ export class History {
    */
   #spare(kept: Kept): boolean {
     const { log, batch } = kept;
-    if (log.spared !== undefined || log.batches.at(-1) !== kept || this.#texts.has(log.origin)) return false;
+    if (log.spared !== undefined || log.batches.at(-1) !== kept || this.#classicOrigins.has(log.origin)) return false;
     const bytes = this.#sparedBytes + batch.payloadBytes + overheadBytes;
     if (2 * bytes > this.#config.retainedMaxBytes) return false;
     this.#sparedSize += batch.count;
@@ -465,9 +465,9 @@ export class History {
   /** Drops a batch to make room. A young one that a neighbor may still ask for goes into the reserve. */
   #evict(now: number, kept: Kept): void {
     const { log, arrivedAt } = kept;
-    if (now - Math.min(arrivedAt, log.announcedAt) < reserveMs) {
-      this.#reserve.add(now, log, kept);
-      this.#expiryTimer.setBy(this.#reserve.dueAt);
+    if (now - Math.min(arrivedAt, log.announcedAt) < evictionGraceMs) {
+      this.#evicted.add(now, log, kept);
+      this.#expiryTimer.setBy(this.#evicted.dueAt);
     }
     this.#drop(now, kept);
   }

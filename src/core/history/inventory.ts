@@ -10,7 +10,7 @@ import type { ComponentContext } from "../component.js";
 import { capabilitiesOf } from "../model/capabilities.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import { type EpochInventory, type InventoryList, listMax } from "../model/message.js";
-import type { GapsEvent, HistoryParts } from "./gaps.js";
+import type { GapsEvent, HistorySources } from "./gaps.js";
 import type { History } from "./history.js";
 import { noTree } from "./repair-fetcher.js";
 
@@ -25,17 +25,17 @@ const messageMaxBytes = 32_768;
 
 /** One peer's messages, as its neighbors see them. */
 export class Inventory implements ReplicatedSet {
-  readonly #parts: HistoryParts;
+  readonly #sources: HistorySources;
   readonly #io: ComponentContext<GapsEvent>;
 
-  constructor(parts: HistoryParts, io: ComponentContext<GapsEvent>) {
-    this.#parts = parts;
+  constructor(sources: HistorySources, io: ComponentContext<GapsEvent>) {
+    this.#sources = sources;
     this.#io = io;
   }
 
   /** See {@link ReplicatedSet}. A newcomer that wants no past shows nothing, so neighbors tell it everything. */
   digestsFor(): DigestIndex {
-    return this.#parts.gaps.isNew ? noDigests : this.#parts.history.versions;
+    return this.#sources.gaps.isSkippingBacklog ? noDigests : this.#sources.history.versions;
   }
 
   /** See {@link ReplicatedSet}. `mayEnd`: the whole list ends the past of a newcomer. */
@@ -46,11 +46,11 @@ export class Inventory implements ReplicatedSet {
     isAll: boolean,
     mayEnd = !capabilitiesOf(neighbor).watermarks,
   ): number {
-    const { history, gaps, isCaughtUp } = this.#parts;
+    const { history, gaps, isCaughtUp } = this.#sources;
     const { link } = neighbor;
     let epochs: EpochInventory[] = [];
     let bytes = 0;
-    let told = 0;
+    let sentBytes = 0;
     // Includes origins without kept messages. A peer that wants no past learns from them where the past ends.
     const origins = isAll ? new Set(Array.from(history.allEpochs(), ({ origin }) => origin)) : ids;
     for (const id of origins) {
@@ -63,22 +63,22 @@ export class Inventory implements ReplicatedSet {
       }
       epochs.push(...its);
       bytes += itsBytes;
-      told += itsBytes;
+      sentBytes += itsBytes;
     }
     // A peer that does not have the past can't tell where it ends.
-    const isEnd = isAll && mayEnd && !gaps.isNew && isCaughtUp();
+    const isEnd = isAll && mayEnd && !gaps.isSkippingBacklog && isCaughtUp();
     if (isEnd || epochs.length > 0) this.#io.send(link, { type: "inventory", isAll: isEnd, epochs });
-    return told;
+    return sentBytes;
   }
 
   /** Tells a neighbor what this peer has of those origins that have published. */
   offer(now: number, neighbor: Neighbor, origins: readonly PeerId[]): void {
-    const publishers = origins.filter((id) => this.#parts.history.epochsOf(id).length > 0);
+    const publishers = origins.filter((id) => this.#sources.history.epochsOf(id).length > 0);
     this.tell(now, neighbor, publishers, false);
   }
 
   /** Reads what a neighbor has. @returns false if the message makes no sense */
-  told(now: number, neighbor: Neighbor, { isAll, epochs }: InventoryList): boolean {
+  onInventory(now: number, neighbor: Neighbor, { isAll, epochs }: InventoryList): boolean {
     const byOrigin = new Map<PeerId, EpochInventory[]>();
     for (const item of epochs) {
       if (!isRanges(item.seen) || !isRanges(item.kept) || subtract(item.kept, item.seen).length > 0) return false;
@@ -88,20 +88,20 @@ export class Inventory implements ReplicatedSet {
     }
     for (const [origin, its] of byOrigin) {
       for (const item of its) this.#learn(now, neighbor, item);
-      this.#parts.gaps.told(now, neighbor, origin, its);
+      this.#sources.gaps.onInventory(now, neighbor, origin, its);
     }
-    if (isAll) this.#parts.gaps.forgive(now);
+    if (isAll) this.#sources.gaps.onBacklogKnown(now);
     return true;
   }
 
   #learn(now: number, neighbor: Neighbor, item: EpochInventory): void {
-    const { history, fetch, gaps } = this.#parts;
+    const { history, fetch, gaps } = this.#sources;
     const { origin, epoch, seen, kept } = item;
-    if (gaps.isNew) {
-      gaps.skipPast(now, item, seen.length > 0 ? [1, lastOf(seen)] : noRanges);
+    if (gaps.isSkippingBacklog) {
+      gaps.skipBacklog(now, item, seen.length > 0 ? [1, lastOf(seen)] : noRanges);
       if (!history.epoch(origin, epoch)?.kept.size) return;
     }
-    fetch.told(now, neighbor, item, kept);
+    fetch.onInventory(now, neighbor, item, kept);
     const lacking = subtract(kept, history.seen(origin, epoch));
     const heardAt = history.epoch(origin, epoch)?.heardAt ?? Number.NEGATIVE_INFINITY;
     const isOld = now - neighbor.since < youngMs && now - heardAt > quietMs;

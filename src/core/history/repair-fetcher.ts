@@ -172,7 +172,7 @@ export class RepairFetcher {
     if (askedAt !== undefined || tree !== noTree) {
       this.#latenessMs = Math.max(now - (askedAt ?? knownSince), this.#latenessMs * (63 / 64));
     }
-    this.#tidy(missing);
+    this.#dropCompleted(missing);
     if (askedAt !== undefined) this.#noteSkipped(missing, from, seq, askedAt);
     return { tree, knownSince, holders: sources.map(({ neighbor }) => neighbor), isAsked };
   }
@@ -212,7 +212,7 @@ export class RepairFetcher {
   }
 
   /** A neighbor has told everything that it keeps of an epoch. Others are asked at once for the rest. */
-  told(now: number, neighbor: Neighbor, { origin, epoch }: EpochId, kept: Ranges): void {
+  onInventory(now: number, neighbor: Neighbor, { origin, epoch }: EpochId, kept: Ranges): void {
     const missing = this.#missing.get(epochKey({ origin, epoch }));
     if (missing === undefined) return;
     this.#lose(now, missing, (source) => source.neighbor === neighbor && intersect(source.seqs, kept).length === 0);
@@ -235,7 +235,7 @@ export class RepairFetcher {
     const requests: Request[] = [];
     let next = Number.POSITIVE_INFINITY;
     for (const missing of this.#missing.values()) {
-      if (missing.dueAt <= now) this.#look(now, missing, requests);
+      if (missing.dueAt <= now) this.#requestDue(now, missing, requests);
       next = Math.min(next, missing.dueAt);
     }
     this.#timer.set(this.#timing.load.coalesce(next));
@@ -243,13 +243,13 @@ export class RepairFetcher {
   }
 
   /** Gives up on neighbors whose time is over, and asks others. Those with the fewest open requests come first. */
-  #look(now: number, missing: Missing, requests: Request[]): void {
+  #requestDue(now: number, missing: Missing, requests: Request[]): void {
     const { origin, epoch } = missing;
     const answerMs = Math.min(
       Math.max(this.#timing.load.scale(retryMs), Math.ceil(1.5 * this.#latenessMs)),
       retryMaxMs,
     );
-    this.#tidy(missing);
+    this.#dropCompleted(missing);
     this.#keep(missing, (source) => {
       if (source.askedAt === undefined || source.dueAt > now) return true;
       if (source.isSkipped) return false;
@@ -302,7 +302,7 @@ export class RepairFetcher {
   }
 
   /** Forgets sources whose batches have all been seen. */
-  #tidy(missing: Missing): void {
+  #dropCompleted(missing: Missing): void {
     const seen = this.#history.seen(missing.origin, missing.epoch);
     this.#keep(missing, ({ seqs }) => subtract(seqs, seen).length > 0);
   }

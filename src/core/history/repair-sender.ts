@@ -24,7 +24,7 @@ export type RepairSenderEvent =
 
 type ServedLinks = Pick<ConnectionPool, "backlogOn" | "isSpareCopy">;
 
-interface Asker {
+interface Requester {
   /** What to send, by epoch. Only kept messages are added, which limits the size. */
   readonly wants: Map<string, Want>;
   /** Numbers sent since the neighbor last confirmed everything, by epoch. It may ask again for those under way. */
@@ -53,7 +53,7 @@ const windowMaxBytes = 4_194_304;
 /** The window doubles if an ack took at most this much longer than the fastest one. */
 const promptMs = 200;
 /** The window halves if an ack took at least this much longer than the fastest one. */
-const tardyMs = 1_000;
+const lateAckMs = 1_000;
 /** Upper limit for the round-trip time of an idle link. */
 const farthestMs = 500;
 /** Size of a repair beside its payload. */
@@ -70,7 +70,7 @@ export class RepairSender {
   readonly #io: ComponentContext<RepairSenderEvent>;
   readonly #timer: Timer;
   /** The neighbor that was served last comes last. */
-  readonly #askers = new Map<Neighbor, Asker>();
+  readonly #requesters = new Map<Neighbor, Requester>();
   readonly #signatures: Signatures;
   readonly #links: ServedLinks | undefined;
   readonly #verified = new WeakSet<Batch>();
@@ -91,7 +91,7 @@ export class RepairSender {
   }
 
   neighborUp(neighbor: Neighbor): void {
-    this.#askers.set(neighbor, {
+    this.#requesters.set(neighbor, {
       wants: new Map(),
       sent: new Map(),
       windowBytes: windowStartBytes,
@@ -102,32 +102,33 @@ export class RepairSender {
   }
 
   neighborDown(neighbor: Neighbor): void {
-    this.#askers.delete(neighbor);
+    this.#requesters.delete(neighbor);
   }
 
   /** A neighbor has received all that was sent before `askedAt`. */
   confirmed(now: number, neighbor: Neighbor, askedAt: number): void {
-    const asker = this.#askers.get(neighbor);
-    if (asker === undefined) return;
-    asker.quickestMs = Math.min(asker.quickestMs, now - askedAt);
-    if (asker.openBytes === 0) return;
-    const { openBytes, windowBytes } = asker;
-    while (asker.open.length > 0 && asker.open[0]!.at < askedAt) asker.openBytes -= asker.open.shift()!.bytes;
-    if (asker.openBytes === 0) asker.sent.clear();
+    const requester = this.#requesters.get(neighbor);
+    if (requester === undefined) return;
+    requester.quickestMs = Math.min(requester.quickestMs, now - askedAt);
+    if (requester.openBytes === 0) return;
+    const { openBytes, windowBytes } = requester;
+    while (requester.open.length > 0 && requester.open[0]!.at < askedAt)
+      requester.openBytes -= requester.open.shift()!.bytes;
+    if (requester.openBytes === 0) requester.sent.clear();
     // The window grows only if at least half of it was in use.
-    const waitedMs = now - askedAt - asker.quickestMs;
-    if (waitedMs >= tardyMs) asker.windowBytes = Math.max(windowMinBytes, windowBytes / 2);
+    const waitedMs = now - askedAt - requester.quickestMs;
+    if (waitedMs >= lateAckMs) requester.windowBytes = Math.max(windowMinBytes, windowBytes / 2);
     else if (waitedMs <= promptMs && 2 * openBytes >= windowBytes) {
-      asker.windowBytes = Math.min(windowMaxBytes, 2 * windowBytes);
+      requester.windowBytes = Math.min(windowMaxBytes, 2 * windowBytes);
     }
-    this.#follow(now, neighbor, asker);
+    this.#probeIfHalfFull(now, neighbor, requester);
     // Not at once: if others confirm in the same moment, the first one would take most of this millisecond's bytes.
-    if (asker.wants.size > 0) this.#timer.setBy(now);
+    if (requester.wants.size > 0) this.#timer.setBy(now);
   }
 
-  wanted(now: number, neighbor: Neighbor, want: Want): void {
+  onWant(now: number, neighbor: Neighbor, want: Want): void {
     const { origin, epoch } = want;
-    const { wants, sent } = this.#askers.get(neighbor)!;
+    const { wants, sent } = this.#requesters.get(neighbor)!;
     const key = epochKey(want);
     const offered = this.#history.offered(origin, epoch, neighbor);
     const seqs = subtract(intersect(want.seqs, offered), sent.get(key) ?? noRanges);
@@ -137,8 +138,8 @@ export class RepairSender {
   }
 
   /** A neighbor may have got messages elsewhere since it asked. On a narrow link, second copies would delay the rest. */
-  told(neighbor: Neighbor, { epochs }: InventoryList): void {
-    const { wants } = this.#askers.get(neighbor)!;
+  onInventory(neighbor: Neighbor, { epochs }: InventoryList): void {
+    const { wants } = this.#requesters.get(neighbor)!;
     for (const item of epochs) {
       const want = wants.get(epochKey(item));
       if (want !== undefined) wants.set(epochKey(item), { ...want, seqs: subtract(want.seqs, item.seen) });
@@ -152,35 +153,36 @@ export class RepairSender {
     this.#timer.clear();
     for (let isDone = false; !isDone; ) {
       isDone = true;
-      for (const [neighbor, asker] of [...this.#askers]) {
-        if (asker.wants.size === 0 || !this.#hasRoom(neighbor, asker)) continue;
+      for (const [neighbor, requester] of [...this.#requesters]) {
+        if (requester.wants.size === 0 || !this.#hasCapacity(neighbor, requester)) continue;
         if (this.#sentBytes >= sentMaxBytes) {
           this.#timer.set(now + 1);
           return;
         }
         isDone = false;
-        this.#askers.delete(neighbor);
-        this.#askers.set(neighbor, asker);
-        this.#serve(now, neighbor, asker);
+        this.#requesters.delete(neighbor);
+        this.#requesters.set(neighbor, requester);
+        this.#serve(now, neighbor, requester);
       }
     }
   }
 
   /** Data has left on a neighbor's link. */
   progressed(now: number, neighbor: Neighbor): void {
-    const asker = this.#askers.get(neighbor);
-    if (asker !== undefined && asker.wants.size > 0 && this.#hasRoom(neighbor, asker)) this.#timer.setBy(now);
+    const requester = this.#requesters.get(neighbor);
+    if (requester !== undefined && requester.wants.size > 0 && this.#hasCapacity(neighbor, requester))
+      this.#timer.setBy(now);
   }
 
   /** Behind a backlog, repairs take turns with broadcasts. The probes that open the window would wait for all of it. */
-  #hasRoom({ link, isCongested }: Neighbor, { openBytes, windowBytes }: Asker): boolean {
+  #hasCapacity({ link, isCongested }: Neighbor, { openBytes, windowBytes }: Requester): boolean {
     const backlog = this.#links?.backlogOn(link) ?? "none";
     return backlog === "none" ? !isCongested && openBytes < windowBytes : backlog === "broadcasts";
   }
 
   /** Sends a part of the neighbor's first request. */
-  #serve(now: number, neighbor: Neighbor, asker: Asker): void {
-    const [first] = asker.wants;
+  #serve(now: number, neighbor: Neighbor, requester: Requester): void {
+    const [first] = requester.wants;
     const [key, want] = first!;
     const { origin, epoch } = want;
     let left: Ranges = want.seqs;
@@ -194,13 +196,13 @@ export class RepairSender {
       // The neighbor gets it from another peer, or asks again.
       if (this.#links?.isSpareCopy(neighbor.link, retained.batch))
         spare = union(spare, [seq, lastOfBatch(retained.batch)]);
-      else if (this.#isGenuine(now, retained)) bytes += this.#send(now, neighbor, asker, retained);
+      else if (this.#isGenuine(now, retained)) bytes += this.#send(now, neighbor, requester, retained);
     }
     const sent = subtract(want.seqs, union(left, spare));
-    asker.sent.set(key, union(asker.sent.get(key) ?? noRanges, sent));
-    if (left.length === 0) asker.wants.delete(key);
-    else asker.wants.set(key, { ...want, seqs: left });
-    this.#follow(now, neighbor, asker);
+    requester.sent.set(key, union(requester.sent.get(key) ?? noRanges, sent));
+    if (left.length === 0) requester.wants.delete(key);
+    else requester.wants.set(key, { ...want, seqs: left });
+    this.#probeIfHalfFull(now, neighbor, requester);
   }
 
   /** The neighbor would hang up on this peer for a wrong signature, so a first-hand batch is checked now. */
@@ -214,21 +216,21 @@ export class RepairSender {
     return isGenuine;
   }
 
-  #send(now: number, neighbor: Neighbor, asker: Asker, retained: Retained): number {
+  #send(now: number, neighbor: Neighbor, requester: Requester, retained: Retained): number {
     const { batch } = retained;
     this.#io.send(neighbor.link, repairOf(now, retained));
     const bytes = batch.payloadBytes + overheadBytes;
     const weight = this.#signatures.isSigning ? Math.max(bytes, signatureBytes) : bytes;
     this.#sentBytes += bytes;
-    asker.openBytes += weight;
-    const last = asker.open.at(-1);
+    requester.openBytes += weight;
+    const last = requester.open.at(-1);
     if (last?.at === now) last.bytes += weight;
-    else asker.open.push({ at: now, bytes: weight });
+    else requester.open.push({ at: now, bytes: weight });
     this.#io.emit(now, { type: "served", neighbor, batch });
     return weight;
   }
 
-  #follow(now: number, neighbor: Neighbor, { openBytes, windowBytes }: Asker): void {
+  #probeIfHalfFull(now: number, neighbor: Neighbor, { openBytes, windowBytes }: Requester): void {
     if (2 * openBytes >= windowBytes) this.#io.emit(now, { type: "unconfirmed", neighbor });
   }
 }

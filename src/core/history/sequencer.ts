@@ -14,7 +14,7 @@ import type { PeerId } from "../model/identity.js";
 import { epochKey, type Ranges } from "../model/message.js";
 import type { Timer, Timers } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
-import { reserveMs } from "./eviction-buffer.js";
+import { evictionGraceMs } from "./eviction-buffer.js";
 import type { History, Retained } from "./history.js";
 
 /** Callbacks of a {@link Sequencer}. */
@@ -31,7 +31,7 @@ interface Waiting extends EpochId {
   readonly held: Map<number, Held>;
   lowest: number;
   /** When the wait began, or a message last arrived in its turn. */
-  movedAt: number;
+  progressAt: number;
 }
 
 /** Memory that a waiting batch takes beside its payloads. */
@@ -54,7 +54,7 @@ export class Sequencer {
   /** How much of a slice was released since the last pause. A whole slice is as large as the limits. */
   #sliceShare = 0;
   /** Whether the owner is giving up a hole to make room. More may have to follow. */
-  #isMakingRoom = false;
+  #isEnforcingLimits = false;
 
   /** @param timers - for {@link timeout}. Without them there are no slices, and young holes get no more room */
   constructor(config: HistoryConfig, history: History, owner: SequencerOwner, timers?: Timers) {
@@ -70,7 +70,7 @@ export class Sequencer {
     const waiting = this.size === 0 ? undefined : this.#waiting.get(epochKey({ origin, epoch }));
     const frontier = this.#history.frontier(origin, epoch);
     this.#now = now;
-    if (waiting !== undefined && seq <= frontier) waiting.movedAt = now;
+    if (waiting !== undefined && seq <= frontier) waiting.progressAt = now;
     if (seq > frontier) this.#hold(now, waiting, { batch, arrivedAt });
     else if (waiting !== undefined && waiting.lowest < seq) this.#put(waiting, { batch, arrivedAt });
     else {
@@ -84,9 +84,9 @@ export class Sequencer {
     const waiting = this.size === 0 ? undefined : this.#waiting.get(epochKey({ origin, epoch }));
     if (waiting === undefined) return;
     // If the history has forgotten this epoch, nothing else will arrive. All waiting messages are released.
-    const isLetGo = this.#history.epoch(origin, epoch) === undefined;
-    this.#release(waiting, isLetGo ? Number.POSITIVE_INFINITY : frontier);
-    if (this.#isMakingRoom) this.#makeRoom(this.#now);
+    const isForgotten = this.#history.epoch(origin, epoch) === undefined;
+    this.#release(waiting, isForgotten ? Number.POSITIVE_INFINITY : frontier);
+    if (this.#isEnforcingLimits) this.#enforceLimits(this.#now);
   }
 
   /** Whether the batch's turn has come, or a gap took its place. */
@@ -108,25 +108,25 @@ export class Sequencer {
 
   #hold(now: number, known: Waiting | undefined, held: Held): void {
     const { origin, epoch } = held.batch;
-    const waiting = known ?? { origin, epoch, held: new Map(), lowest: Number.POSITIVE_INFINITY, movedAt: now };
+    const waiting = known ?? { origin, epoch, held: new Map(), lowest: Number.POSITIVE_INFINITY, progressAt: now };
     if (known === undefined) this.#waiting.set(epochKey(waiting), waiting);
     this.#put(waiting, held);
-    this.#makeRoom(now);
+    this.#enforceLimits(now);
   }
 
   /** If too many messages wait, gives up the lowest hole of the epoch that has waited for longest. */
-  #makeRoom(now: number): void {
+  #enforceLimits(now: number): void {
     const { reorderMax, reorderMaxBytes } = this.#config;
-    this.#isMakingRoom = false;
+    this.#isEnforcingLimits = false;
     if (this.size <= reorderMax && this.#bytes <= reorderMaxBytes) return;
     const [longest] = this.#waiting.values();
-    const isYoung = this.#timer !== undefined && now - longest!.movedAt < reserveMs;
+    const isYoung = this.#timer !== undefined && now - longest!.progressAt < evictionGraceMs;
     if (isYoung && this.#bytes + this.size <= 2 * reorderMaxBytes) return;
     // The next slice makes room.
     if (this.#timer?.isOn) return;
     const hole = this.#history.epoch(longest!.origin, longest!.epoch)?.seen.lowestHole;
     if (hole === undefined) return;
-    this.#isMakingRoom = true;
+    this.#isEnforcingLimits = true;
     this.#owner.giveUp(now, longest!, hole);
   }
 
@@ -140,7 +140,7 @@ export class Sequencer {
   }
 
   /** @returns false if the slice is full. The next one follows when subscribers have had a turn */
-  #takeRoomInSlice({ count, payloadBytes }: Batch): boolean {
+  #admitToSlice({ count, payloadBytes }: Batch): boolean {
     if (this.#timer !== undefined && this.#sliceShare >= 1) {
       this.#timer.setBy(this.#now + 1);
       return false;
@@ -154,7 +154,7 @@ export class Sequencer {
     if (waiting.lowest > frontier) return;
     const { held } = waiting;
     const seqs = [...held.keys()].sort((a, b) => a - b);
-    const due = seqs.filter((seq) => seq <= frontier && this.#takeRoomInSlice(held.get(seq)!.batch));
+    const due = seqs.filter((seq) => seq <= frontier && this.#admitToSlice(held.get(seq)!.batch));
     waiting.lowest = seqs[due.length] ?? Number.POSITIVE_INFINITY;
     if (due.length === seqs.length) this.#waiting.delete(epochKey(waiting));
     for (const seq of due) {

@@ -10,7 +10,7 @@ export class TopicIndex<Item extends object> {
   /** A topic with one item has no set: there may be a topic for each message. */
   readonly #items = new Map<string, Item | Set<Item>>();
   /** All topics in order. Made for the first prefix, because most applications never use one. */
-  #sorted: SortedTexts | undefined;
+  #sorted: SortedStrings | undefined;
 
   add(topics: readonly string[], item: Item): void {
     for (const topic of topics) {
@@ -44,7 +44,7 @@ export class TopicIndex<Item extends object> {
 
   #topicsWith(prefix: string): Iterable<string> {
     if (this.#sorted === undefined) {
-      this.#sorted = new SortedTexts();
+      this.#sorted = new SortedStrings();
       for (const topic of this.#items.keys()) this.#sorted.add(topic);
     }
     return this.#sorted.withPrefix(prefix);
@@ -52,7 +52,7 @@ export class TopicIndex<Item extends object> {
 }
 
 /** A sorted set in pages, so that a change moves few elements. Only the sole page can be empty. */
-class SortedTexts {
+class SortedStrings {
   readonly #pages: string[][] = [[]];
 
   add(text: string): void {

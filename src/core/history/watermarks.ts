@@ -18,15 +18,15 @@ import { epochKey, listMax, type Watermark, type WatermarkList } from "../model/
 import type { PeerSelf } from "../peer-events.js";
 import type { Timer } from "../timing/timers.js";
 import { Absence } from "./absence.js";
-import type { HistoryParts } from "./gaps.js";
+import type { HistorySources } from "./gaps.js";
 import type { Retained } from "./history.js";
 
 /** Watermarks remembered. Far more than a neighbor is told, so that a forgotten one does not come back as news. */
 const marksMax = 20_000;
 /** Time between two looks at changed watermarks, and at missing messages. */
-const lookMs = 500;
+const checkMs = 500;
 /** Neighbors have this many looks to offer missing messages. Looks are counted, because this process may be stopped. */
-const looksMin = 4;
+const checksMin = 4;
 
 /** The neighbor must be probed. */
 export type WatermarksEvent = { readonly type: "unconfirmed"; readonly neighbor: Neighbor };
@@ -42,24 +42,24 @@ export class Watermarks {
   readonly absence: Absence;
   readonly #ownKey: string;
   readonly #config: PeerConfig;
-  readonly #parts: HistoryParts;
+  readonly #sources: HistorySources;
   readonly #io: ComponentContext<WatermarksEvent>;
   readonly #timer: Timer;
   /** The one that changed last is at the end. */
   readonly #marks = new Map<string, Mark>();
   #newest: Mark | undefined;
   /** For each neighbor that understands watermarks: the keys of those that it must still be told. */
-  readonly #untold = new Map<Neighbor, Set<string>>();
+  readonly #unsent = new Map<Neighbor, Set<string>>();
   /** Watermarks above all that has arrived, and how often each was looked at. */
   readonly #missing = new Map<string, number>();
   #startedAt = 0;
   /** The earliest start of all processes whose watermarks have reached this one. */
   #knownSince = 0;
 
-  constructor(self: PeerSelf, config: PeerConfig, parts: HistoryParts, io: ComponentContext<WatermarksEvent>) {
+  constructor(self: PeerSelf, config: PeerConfig, sources: HistorySources, io: ComponentContext<WatermarksEvent>) {
     this.#ownKey = epochKey({ origin: self.contact.id, epoch: self.epoch });
     this.#config = config;
-    this.#parts = parts;
+    this.#sources = sources;
     this.#io = io;
     this.absence = new Absence(config.links);
     this.#timer = io.timers.add("look-at-watermarks", (now) => this.timeout(now));
@@ -72,14 +72,14 @@ export class Watermarks {
   neighborUp(now: number, neighbor: Neighbor): void {
     this.absence.neighborUp(neighbor);
     if (!capabilitiesOf(neighbor).watermarks) return;
-    this.#untold.set(neighbor, new Set());
+    this.#unsent.set(neighbor, new Set());
     this.#send(now, neighbor, [...this.#marks.keys()].slice(-listMax));
   }
 
   /** `isSilent`: the neighbor was given up because it did not answer. */
   neighborDown(now: number, neighbor: Neighbor, isSilent: boolean): void {
     this.absence.neighborDown(now, neighbor, isSilent);
-    this.#untold.delete(neighbor);
+    this.#unsent.delete(neighbor);
   }
 
   /** A neighbor has answered the probe that was sent at `askedAt`. */
@@ -108,37 +108,37 @@ export class Watermarks {
   }
 
   receive(now: number, neighbor: Neighbor, list: WatermarkList): void {
-    this.absence.told(neighbor, list, this.#knownSince);
+    this.absence.onWatermarks(neighbor, list, this.#knownSince);
     this.#probeUnwitnessed(now);
     this.#knownSince = Math.min(this.#knownSince, now - list.knownForMs);
     for (const { origin, epoch, last, ageMs } of list.marks) {
       const mark = { origin, epoch, last, at: now - ageMs };
       const key = keyOf(mark);
       this.#learn(now, mark);
-      if (this.#marks.get(key)?.last === last) this.#untold.get(neighbor)?.delete(key);
+      if (this.#marks.get(key)?.last === last) this.#unsent.get(neighbor)?.delete(key);
     }
   }
 
   timeout(now: number): void {
-    for (const [neighbor, untold] of this.#untold) {
-      const keys = [...untold];
-      untold.clear();
+    for (const [neighbor, unsent] of this.#unsent) {
+      const keys = [...unsent];
+      unsent.clear();
       for (let i = 0; i < keys.length; i += listMax) this.#send(now, neighbor, keys.slice(i, i + listMax));
     }
-    const { history, fetch, gaps } = this.#parts;
-    const looksMax = this.#config.reconcile.holeAfterMs / lookMs;
+    const { history, fetch, gaps } = this.#sources;
+    const checksMax = this.#config.reconcile.holeAfterMs / checkMs;
     const unasked: Mark[] = [];
-    for (const [key, looks] of this.#missing) {
+    for (const [key, checks] of this.#missing) {
       const mark = this.#marks.get(key)!;
       const { origin, epoch, last } = mark;
       // Missing numbers below this one are holes, which `Gaps` finds by itself.
       const first = lastOf(history.seen(origin, epoch)) + 1;
-      const isInTime = looks < looksMax || gaps.isProgressing(now, mark, looks * lookMs);
-      const mayCome = looks < looksMin || (isInTime && lastOf(fetch.known(origin, epoch)) >= first);
+      const isInTime = checks < checksMax || gaps.isProgressing(now, mark, checks * checkMs);
+      const mayCome = checks < checksMin || (isInTime && lastOf(fetch.known(origin, epoch)) >= first);
       if (first <= last && mayCome) {
-        if (looks === 0) unasked.push(mark);
-        this.#missing.set(key, looks + 1);
-        this.#timer.setBy(now + lookMs);
+        if (checks === 0) unasked.push(mark);
+        this.#missing.set(key, checks + 1);
+        this.#timer.setBy(now + checkMs);
         continue;
       }
       this.#missing.delete(key);
@@ -152,7 +152,7 @@ export class Watermarks {
   }
 
   #learn(now: number, mark: Mark): void {
-    const { history, gaps } = this.#parts;
+    const { history, gaps } = this.#sources;
     const { origin, epoch, last, at } = mark;
     const key = keyOf(mark);
     // A peer that still keeps the message makes the watermark itself, later.
@@ -164,7 +164,7 @@ export class Watermarks {
       if (at >= this.#startedAt) gaps.reportUncounted(now, mark);
     } else if (at >= this.#startedAt || hasEarlier) this.#missing.set(key, this.#missing.get(key) ?? 0);
     else if (this.#config.reconcile.history === "none" || now - at >= this.#config.history.retainedMaxAgeMs) {
-      gaps.excuse(mark, [1, last]);
+      gaps.suppress(mark, [1, last]);
     }
   }
 
@@ -177,14 +177,14 @@ export class Watermarks {
     if (this.#marks.size <= marksMax) return true;
     // Many at once: an iterator must first pass all entries that were deleted recently.
     for (const oldest of [...this.#marks.keys()].slice(0, listMax)) {
-      for (const keys of [this.#marks, this.#missing, ...this.#untold.values()]) keys.delete(oldest);
+      for (const keys of [this.#marks, this.#missing, ...this.#unsent.values()]) keys.delete(oldest);
     }
     return true;
   }
 
   #spread(now: number, key: string): void {
-    for (const untold of this.#untold.values()) untold.add(key);
-    this.#timer.setBy(now + lookMs);
+    for (const unsent of this.#unsent.values()) unsent.add(key);
+    this.#timer.setBy(now + checkMs);
   }
 
   #send(now: number, { link }: Neighbor, keys: readonly string[]): void {
@@ -193,7 +193,7 @@ export class Watermarks {
       return { origin, epoch, last, ageMs: Math.max(0, now - at) };
     });
     const knownForMs = Math.max(0, now - this.#knownSince);
-    this.#io.send(link, { type: "watermarks", knownForMs, isCaughtUp: this.#parts.isCaughtUp(), marks });
+    this.#io.send(link, { type: "watermarks", knownForMs, isCaughtUp: this.#sources.isCaughtUp(), marks });
   }
 }
 

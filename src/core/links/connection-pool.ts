@@ -39,7 +39,7 @@ import { PendingReverseDials } from "./pending-reverse-dials.js";
 import type { Backlog } from "./send-queue.js";
 
 /** Time between two looks for connections that nobody needs. */
-const tidyMs = 10_000;
+const idleCheckMs = 10_000;
 /** Limit for the connections that only the other side wants, until the next look. */
 const unwantedMax = 1_024;
 /** Limit for the connections to one peer, while that peer should close the spare ones. */
@@ -159,7 +159,7 @@ export class ConnectionPool {
     }
     const { connection, number } = place;
     if (this.#mux.cancelOpening(link)) this.doubt(connection);
-    if (connection.channels.size === 0 && !this.#stays(connection)) this.#close(connection);
+    if (connection.channels.size === 0 && !this.#isNeeded(connection)) this.#close(connection);
     else {
       this.#mux.sendControl(connection, "close", number);
       this.#closeSpares(connection);
@@ -173,7 +173,7 @@ export class ConnectionPool {
   }
 
   /** Whether a link to this peer would be a channel, and need no handshake. */
-  isStandingTo(id: PeerId): boolean {
+  isPooledTo(id: PeerId): boolean {
     return this.#usable(id) !== undefined;
   }
 
@@ -244,38 +244,38 @@ export class ConnectionPool {
   }
 
   /** The standing link that carries a part's link, if there is one. */
-  standingOf(link: LinkId): PooledConnection | undefined {
+  pooledConnectionOf(link: LinkId): PooledConnection | undefined {
     const connection = this.#mux.places.get(link)?.connection;
-    return connection?.isStanding ? (connection as PooledConnection) : undefined;
+    return connection?.isPooled ? (connection as PooledConnection) : undefined;
   }
 
   /** A dialable peer with this address, to which a link stands. */
   peerAt(address: Address): PeerId | undefined {
     for (const [id, all] of this.#byPeer) {
-      if (all.at(-1)!.hello!.self.address === address && !this.#owner.needsCall(id)) return id;
+      if (all.at(-1)!.hello!.self.address === address && !this.#owner.needsReverseDial(id)) return id;
     }
     return undefined;
   }
 
   /** Whether a link waits for a connection from this peer. */
-  isCalled(id: PeerId): boolean {
+  awaitsReverseDial(id: PeerId): boolean {
     return this.#reverseDials.to(id).length > 0;
   }
 
   /** The links that wait for this peer dial its address after all. */
-  dialCalled(id: PeerId): void {
+  dialAwaiting(id: PeerId): void {
     for (const [link, { address }] of this.#reverseDials.take(id)) this.#connect({ address, id: undefined }, link);
   }
 
   /** The links that wait for this peer fail. No part may be running. */
-  failCalled(now: number, id: PeerId, reason: DownReason): void {
+  failAwaiting(now: number, id: PeerId, reason: DownReason): void {
     for (const [link] of this.#reverseDials.to(id)) {
       if (this.#reverseDials.delete(link)) this.#owner.linkDown(now, link, reason);
     }
   }
 
   /** A peer turns out to be undialable. Dials to it that are under way become calls. */
-  callInstead(id: PeerId): void {
+  switchToReverseDial(id: PeerId): void {
     for (const connection of [...this.#connections.values()]) {
       if (connection.dialedFor !== id) continue;
       const user = connection.channels.get(0)!;
@@ -287,8 +287,8 @@ export class ConnectionPool {
   /** A process has left this address. Its connections from there are dead, and so are the meetings there. */
   cutFrom(id: PeerId, epoch: number, address: Address): void {
     for (const connection of this.#connections.values()) {
-      const { hello, isStanding } = connection;
-      if (!isStanding) continue;
+      const { hello, isPooled } = connection;
+      if (!isPooled) continue;
       const isOwn = hello!.self.id === id && hello!.epoch === epoch && hello!.self.address === address;
       if (isOwn || connection.goesThrough(address)) this.#close(connection);
     }
@@ -320,7 +320,7 @@ export class ConnectionPool {
    */
   giveUp(link: LinkId | undefined): void {
     const connection = link === undefined ? undefined : this.#connections.get(link);
-    if (connection?.isStanding) connection.markSilent();
+    if (connection?.isPooled) connection.markSilent();
   }
 
   /** Closes a connection with all its channels, because the other side does not read or misbehaves. */
@@ -356,7 +356,7 @@ export class ConnectionPool {
     const connection = this.#connections.get(link);
     if (connection === undefined) return;
     this.#remove(connection);
-    this.#tellDown(now, connection, reason);
+    this.#notifyDown(now, connection, reason);
   }
 
   /** @returns false if the link is not a native one */
@@ -365,13 +365,14 @@ export class ConnectionPool {
     if (connection === undefined) return false;
     connection.onHeard(now, this.#timing, this.#owner);
     // Many small frames delay a reply as one large frame does.
-    if (connection.isStanding && "batch" in message) this.#timing.delays.receiving(now, connection.hello!.self.id);
-    if (connection.isStanding && this.#owner.receiveStanding(now, connection as PooledConnection, message)) return true;
-    if (connection.isStanding && message.type === "channel") this.#channel(now, connection, message);
-    else if (connection.isStanding && message.type === "progress") this.#uploaded(now, connection);
-    else if (message.type === "hello" && connection.hello === undefined) this.#hello(now, connection, message);
+    if (connection.isPooled && "batch" in message) this.#timing.delays.receiving(now, connection.hello!.self.id);
+    if (connection.isPooled && this.#owner.receiveOnConnection(now, connection as PooledConnection, message))
+      return true;
+    if (connection.isPooled && message.type === "channel") this.#onChannelFrame(now, connection, message);
+    else if (connection.isPooled && message.type === "progress") this.#uploaded(now, connection);
+    else if (message.type === "hello" && connection.hello === undefined) this.#onHello(now, connection, message);
     else {
-      const user = connection.channels.get(connection.reading);
+      const user = connection.channels.get(connection.incomingChannel);
       if (user !== undefined && !this.#mux.opening.has(user)) this.#owner.receive(now, user, message);
     }
     return true;
@@ -382,30 +383,30 @@ export class ConnectionPool {
     const connection = this.#connections.get(link);
     if (connection === undefined) return;
     connection.onHeard(now, this.#timing, this.#owner);
-    if (connection.isStanding) this.#timing.delays.receiving(now, connection.hello!.self.id);
+    if (connection.isPooled) this.#timing.delays.receiving(now, connection.hello!.self.id);
     if (!connection.onBytesReceived(now)) return;
     this.#writable.receivingAt = now;
-    this.#tellProgress(now, connection, "in");
+    this.#notifyProgress(now, connection, "in");
     if (connection.takeProgressReport(now)) this.#write(connection, { type: "progress" });
   }
 
   fragmentAcked(now: number, link: LinkId, timing: AckTiming | undefined): void {
     const connection = this.#connections.get(link);
     if (connection === undefined) return;
-    this.#tellCongestion(now, connection);
+    this.#notifyCongestion(now, connection);
     if (!connection.queue.acked(now, timing, this.stalledMs)) return;
     connection.onHeard(now, this.#timing, this.#owner);
     this.#uploaded(now, connection);
-    this.#tellCongestion(now, connection);
+    this.#notifyCongestion(now, connection);
   }
 
   #uploaded(now: number, connection: Connection): void {
     this.#writable.progressAt = now;
     connection.onUploadProgress(now);
-    this.#tellProgress(now, connection, "out");
+    this.#notifyProgress(now, connection, "out");
   }
 
-  #tellProgress(now: number, { channels }: Connection, direction: "in" | "out"): void {
+  #notifyProgress(now: number, { channels }: Connection, direction: "in" | "out"): void {
     for (const user of channels.values()) this.#owner.progressed(now, user, direction);
   }
 
@@ -413,15 +414,15 @@ export class ConnectionPool {
     const connection = this.#connections.get(link);
     if (connection === undefined) return;
     connection.onDriverCongestion(isCongested);
-    this.#tellCongestion(now, connection);
+    this.#notifyCongestion(now, connection);
   }
 
-  #tellCongestion(now: number, connection: Connection): void {
+  #notifyCongestion(now: number, connection: Connection): void {
     const { isCongested, wasCongested } = connection;
     if (isCongested === wasCongested) return;
     connection.markCongestionReported(isCongested);
     for (const user of [...connection.channels.values()]) this.#owner.congested(now, user, isCongested);
-    if (connection.isStanding && !isCongested) this.#owner.standingChanged(now, connection as PooledConnection);
+    if (connection.isPooled && !isCongested) this.#owner.pooledChanged(now, connection as PooledConnection);
   }
 
   /** A connection must be replaced. Idle ones go with it, as they cost only a dial. @returns the links that it carries */
@@ -449,45 +450,45 @@ export class ConnectionPool {
         this.#connect(target, link);
       }
     }
-    for (const connection of this.#connections.values()) this.#tellCongestion(now, connection);
-    for (const connection of this.#closed.splice(0)) this.#tellDown(now, connection, "closed");
+    for (const connection of this.#connections.values()) this.#notifyCongestion(now, connection);
+    for (const connection of this.#closed.splice(0)) this.#notifyDown(now, connection, "closed");
   }
 
-  #hello(now: number, connection: Connection, hello: Hello): void {
+  #onHello(now: number, connection: Connection, hello: Hello): void {
     connection.onHelloReceived(hello);
     if (capabilitiesOf(hello).sessions && !this.#hasLeft) connection.queue.pace(this.#timing.admission.uplink);
     // The side that dialed has greeted before. The other side does so while it reads this hello.
-    this.#stand(connection, hello);
+    this.#poolIfReady(connection, hello);
     this.#owner.receive(now, connection.channels.get(0)!, hello);
-    this.#stand(connection, hello);
-    if (!connection.isStanding || !this.isOpen(connection)) return;
+    this.#poolIfReady(connection, hello);
+    if (!connection.isPooled || !this.isOpen(connection)) return;
     for (const [link, target] of this.#reverseDials.take(hello.self.id))
       this.#mux.open(this.now, link, connection, target);
-    this.#owner.standingChanged(now, connection as PooledConnection);
+    this.#owner.pooledChanged(now, connection as PooledConnection);
   }
 
-  #stand(connection: Connection, { network, self: { id } }: Hello): void {
+  #poolIfReady(connection: Connection, { network, self: { id } }: Hello): void {
     if (id === this.#self.contact.id) return;
     const isAble = connection.capabilities.fanout && network === this.#self.network;
-    if (!isAble || connection.isStanding || !connection.hasGreeted || !this.isOpen(connection)) return;
+    if (!isAble || connection.isPooled || !connection.hasGreeted || !this.isOpen(connection)) return;
     connection.markPooled();
     this.#byPeer.set(id, [...(this.#byPeer.get(id) ?? []), connection]);
     this.#timing.admission.uplink.starts.setReceiverCount(this.#byPeer.size);
   }
 
-  #channel(now: number, connection: Connection, frame: Channel): void {
+  #onChannelFrame(now: number, connection: Connection, frame: Channel): void {
     const result = this.#mux.receive(now, connection, frame);
     if (result === "invalid") this.#close(connection);
     else if (result === "idle") {
-      const isTooMany = !this.#stays(connection) && ++this.#unwanted > unwantedMax;
+      const isTooMany = !this.#isNeeded(connection) && ++this.#unwanted > unwantedMax;
       if (isTooMany || connection.isRetired) this.#close(connection);
       else this.#closeSpares(connection);
     }
   }
 
-  #tellDown(now: number, connection: Connection, reason: DownReason): void {
+  #notifyDown(now: number, connection: Connection, reason: DownReason): void {
     for (const link of connection.channels.values()) this.#mux.end(now, link, reason);
-    if (connection.isStanding) this.#owner.standingChanged(now, connection as PooledConnection);
+    if (connection.isPooled) this.#owner.pooledChanged(now, connection as PooledConnection);
   }
 
   #usable(id: PeerId): Connection | undefined {
@@ -499,8 +500,8 @@ export class ConnectionPool {
     return current.find(({ channels }) => channels.size > 0) ?? current.at(-1);
   }
 
-  #stays({ isStanding, isRetired, hello }: Connection): boolean {
-    return isStanding && !isRetired && !this.#hasLeft && this.#owner.isWanted(hello!);
+  #isNeeded({ isPooled, isRetired, hello }: Connection): boolean {
+    return isPooled && !isRetired && !this.#hasLeft && this.#owner.isWanted(hello!);
   }
 
   #isBeforeRenewal({ link }: Connection): boolean {
@@ -511,7 +512,7 @@ export class ConnectionPool {
   #closeSpares({ hello }: Connection): void {
     const { id } = hello!.self;
     const all = this.#byPeer.get(id) ?? [];
-    if (all.some(({ channels }) => channels.size === 0)) this.#idleTimer.setBy(this.now + tidyMs);
+    if (all.some(({ channels }) => channels.size === 0)) this.#idleTimer.setBy(this.now + idleCheckMs);
     if (all.length <= (this.#self.contact.id < id ? 1 : sparesMax)) return;
     const best = this.#usable(id);
     for (const other of all) {
@@ -525,7 +526,7 @@ export class ConnectionPool {
     for (const connection of this.#connections.values()) {
       if (connection.channels.size > 0) continue;
       const isUseless =
-        !this.#stays(connection) ||
+        !this.#isNeeded(connection) ||
         (connection.liveness !== "responsive" && !this.#owner.mayPauseBehindNat(connection.hello!));
       // At a busy peer, an answer or a new request may wait unread. A new handshake could outlast that request.
       const isSpared =
@@ -539,10 +540,10 @@ export class ConnectionPool {
   }
 
   #connect({ address, id }: Target, user?: LinkId): LinkId {
-    if (id !== undefined && this.#owner.needsCall(id)) {
+    if (id !== undefined && this.#owner.needsReverseDial(id)) {
       const link = user ?? this.#mux.newLinkId();
       this.#reverseDials.add(link, { address, id });
-      this.#owner.call(this.now, id);
+      this.#owner.requestReverseDial(this.now, id);
       return link;
     }
     this.#writable.dialCount++;
@@ -561,7 +562,7 @@ export class ConnectionPool {
     if (!this.isOpen(connection)) return;
     this.#effects.close(connection.link);
     this.#remove(connection);
-    if (!connection.isStanding && connection.channels.size === 0) return;
+    if (!connection.isPooled && connection.channels.size === 0) return;
     this.#closed.push(connection);
     this.#tendTimer.setBy(this.now);
   }
@@ -569,7 +570,7 @@ export class ConnectionPool {
   #remove(connection: Connection): void {
     this.#connections.delete(connection.link);
     connection.queue.close();
-    if (!connection.isStanding) return;
+    if (!connection.isPooled) return;
     const { id } = connection.hello!.self;
     const others = this.#byPeer.get(id)!.filter((other) => other !== connection);
     if (others.length === 0) this.#byPeer.delete(id);

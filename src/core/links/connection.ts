@@ -63,7 +63,7 @@ export class Connection {
   readonly capabilities: Capabilities = capabilitiesOf({});
   /** Whether this side has sent its hello. */
   readonly hasGreeted: boolean = false;
-  readonly isStanding: boolean = false;
+  readonly isPooled: boolean = false;
   /**
    * Only a responsive connection gets new channels. Any incoming data makes it responsive again.
    * - `doubted`: something has gone unanswered.
@@ -82,13 +82,13 @@ export class Connection {
   /** When bulk data last arrived. */
   readonly receivingAt: number = Number.NEGATIVE_INFINITY;
   /** When the driver last reported arriving bytes. Small frames add up to a report too, but slowly. */
-  #steppedAt = Number.NEGATIVE_INFINITY;
+  #bytesReportedAt = Number.NEGATIVE_INFINITY;
   /** When this side last sent a `progress`. */
   #reportedAt = Number.NEGATIVE_INFINITY;
   /** It gets no new users, and ends with its last channel. */
   readonly isRetired: boolean = false;
   /** The channel that arriving frames belong to at the moment. */
-  readonly reading: number = 0;
+  readonly incomingChannel: number = 0;
   /** The side that dialed opens odd channels, the other side even ones. */
   #nextNumber: number;
 
@@ -126,7 +126,7 @@ export class Connection {
 
   markPooled(): void {
     if (!this.hasGreeted || this.hello === undefined) broken("a connection is pooled after both hellos");
-    this.#writable.isStanding = true;
+    this.#writable.isPooled = true;
   }
 
   markDoubted(): void {
@@ -151,8 +151,8 @@ export class Connection {
 
   /** The driver has reported incoming bytes. @returns whether such reports are frequent enough to mean bulk data */
   onBytesReceived(now: number): boolean {
-    const isBulk = now - this.#steppedAt < transferPauseMs;
-    this.#steppedAt = now;
+    const isBulk = now - this.#bytesReportedAt < transferPauseMs;
+    this.#bytesReportedAt = now;
     if (isBulk) this.#writable.receivingAt = now;
     return isBulk;
   }
@@ -168,7 +168,7 @@ export class Connection {
 
   /** @returns whether a `progress` frame is due, which the caller must then send */
   takeProgressReport(now: number): boolean {
-    if (!this.isStanding || now - this.#reportedAt < progressIntervalMs) return false;
+    if (!this.isPooled || now - this.#reportedAt < progressIntervalMs) return false;
     this.#reportedAt = now;
     return true;
   }
@@ -192,11 +192,11 @@ export class Connection {
 
   /** The following frames from the other side belong to this channel. */
   switchIncomingChannel(number: number): void {
-    this.#writable.reading = number;
+    this.#writable.incomingChannel = number;
   }
 
   /** Whether this is a meeting at that relay. */
   goesThrough(relay: Address): boolean {
-    return this.isStanding && this.remote === relay && this.hello!.self.address !== relay;
+    return this.isPooled && this.remote === relay && this.hello!.self.address !== relay;
   }
 }

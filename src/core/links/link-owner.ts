@@ -12,13 +12,13 @@ export interface LinkOwner extends Required<Pick<Core<Message>, "linkDown" | "re
   /** Bulk data moves on the connection that carries this link, in either direction. */
   progressed(now: number, link: LinkId, direction: "in" | "out"): void;
   /** A standing link has come up, has ended, or is no longer congested. */
-  standingChanged(now: number, connection: PooledConnection): void;
+  pooledChanged(now: number, connection: PooledConnection): void;
   /** Takes a frame that needs no channel. @returns false for any other frame */
-  receiveStanding(now: number, connection: PooledConnection, message: Message): boolean;
+  receiveOnConnection(now: number, connection: PooledConnection, message: Message): boolean;
   /** Whether a peer must be called, because it can't be dialed. */
-  needsCall(id: PeerId): boolean;
+  needsReverseDial(id: PeerId): boolean;
   /** A link waits for a connection from this peer. The only event that comes during a call of a part. */
-  call(now: number, id: PeerId): void;
+  requestReverseDial(now: number, id: PeerId): void;
   /** Whether a connection to this process should stay without any channel. */
   isWanted(hello: Hello): boolean;
   /** Whether a process may be in a declared pause, and can't be dialed. Its relays must not lose their links to it. */

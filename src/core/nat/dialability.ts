@@ -87,7 +87,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
     if (this.#sites.has(site) || this.#sites.size >= sitesMax) return;
     this.#sites.add(site);
     // If the neighbor opened this connection, that already proves the address reachable.
-    if (this.#sources.links.standingOf(link)?.isDialed) this.#ask(now, contact);
+    if (this.#sources.links.pooledConnectionOf(link)?.isDialed) this.#ask(now, contact);
     else this.#wasDialed = true;
   }
 
@@ -113,7 +113,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
   /** Handles a tester's hello. The link stays open until the report, to keep its connection from closing. */
   receive(now: number, link: LinkId, message: Message): void {
     const test = this.on(link)!;
-    const standing = this.#sources.links.standingOf(link);
+    const standing = this.#sources.links.pooledConnectionOf(link);
     if (message.type !== "hello" || standing === undefined || !capabilitiesOf(message).natTraversal) {
       this.close(test);
       return;

@@ -98,7 +98,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
     const search = this.#searches.get(id);
     if (search === undefined) return;
     this.#end(search);
-    if (this.#sources.links.isCalled(id)) this.request(now, id);
+    if (this.#sources.links.awaitsReverseDial(id)) this.request(now, id);
   }
 
   /** The status of the peer at this address has changed. Relays that are not alive are asked last. */
@@ -111,7 +111,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
   receive(now: number, link: LinkId, message: Message): void {
     const ask = this.on(link)!;
     const { links, meetings } = this.#sources;
-    const standing = links.standingOf(link);
+    const standing = links.pooledConnectionOf(link);
     // The target itself has answered. The pool moves the waiting links to this connection, which ends the search.
     if (standing?.hello.self.id === ask.search.id) return;
     const isAble = ask.isRelay && message.type === "hello" && capabilitiesOf(message).natTraversal;
@@ -132,7 +132,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
   onRelayRefused(now: number, standing: PooledConnection, { to }: CallFailed): void {
     const { links } = this.#sources;
     const ask = this.all.find(
-      (one) => one.search.id === to && one.isRelay && links.standingOf(one.links[0]!) === standing,
+      (one) => one.search.id === to && one.isRelay && links.pooledConnectionOf(one.links[0]!) === standing,
     );
     if (ask === undefined) return;
     ask.search.hasLinklessRelay = true;
@@ -198,9 +198,9 @@ export class ReverseDials extends PendingExchanges<Ask> {
         .reverse();
       search.isSentByMe = search.hasLinklessRelay = false;
     }
-    if (search.untried.length === 0 || !links.isCalled(id)) {
+    if (search.untried.length === 0 || !links.awaitsReverseDial(id)) {
       this.#end(search);
-      links.dialCalled(id);
+      links.dialAwaiting(id);
       return;
     }
     if (this.#mustWait(now, search)) {
@@ -264,7 +264,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
 
   #fail(now: number, search: Search, reason: DownReason): void {
     this.#end(search);
-    this.#sources.links.failCalled(now, search.id, reason);
+    this.#sources.links.failAwaiting(now, search.id, reason);
   }
 
   #end(search: Search): void {

@@ -15,11 +15,11 @@ import { never, type Timer, type TimerHandler } from "../timing/timers.js";
 import type { Timing } from "../timing/timing.js";
 
 /** The longest wait of an announcement while no message is missing. */
-export const calmMs = 8_000;
+export const slowIntervalMs = 8_000;
 /** The longest wait of an announcement right after a message was missing here, or a neighbor was lost. */
-const restlessMs = 250;
+const fastIntervalMs = 250;
 /** How long announcements stay frequent after a missing message or a lost neighbor. */
-const unrestMs = 10_000;
+const fastModeMs = 10_000;
 /** Full batches of announcements wait at least this long. */
 const pauseMs = 100;
 /** Neighbors wait out a backlog before they ask, so announcements may wait for it too, up to this long. */
@@ -32,7 +32,7 @@ type Entry = { -readonly [Name in keyof Announcement]: Announcement[Name] };
 /** Consecutive messages of one epoch, announced together. */
 interface Run extends Entry {
   /** Neighbors that do not know of it yet, ordered by slot. */
-  untold: readonly Neighbor[];
+  recipients: readonly Neighbor[];
   /** When its first message arrived. */
   readonly since: number;
 }
@@ -42,7 +42,7 @@ export const entriesMax = 1_024;
 /** Runs searched for the one that a message continues. This many peers may publish in turns. */
 const lookBack = 8;
 /** The most steps for removing what a neighbor has announced. More would cost more than it saves. */
-const strikeStepsMax = 16_384;
+const removalStepsMax = 16_384;
 
 /** The announcements for one neighbor. */
 interface Waiting {
@@ -63,7 +63,7 @@ export class Announcements {
   readonly #batchCount: number;
   readonly #waiting: Waiting[] = [];
   #runs: Run[] = [];
-  #unrestUntil = Number.NEGATIVE_INFINITY;
+  #fastUntil = Number.NEGATIVE_INFINITY;
 
   /**
    * @param jitter - 0 to 1, different for each peer, so that neighbors do not announce at the same time
@@ -88,16 +88,16 @@ export class Announcements {
     if (run !== undefined) run.count += count;
     else {
       if (this.#runs.length >= announcementsMax) this.#runs.splice(0, announcementsMax / 4);
-      this.#runs.push({ origin, epoch, seq, count, tree, untold: neighbors, since: now });
+      this.#runs.push({ origin, epoch, seq, count, tree, recipients: neighbors, since: now });
     }
     for (const neighbor of neighbors) {
       const waiting = this.#waitingOf(neighbor);
-      const isHasty = now < this.#unrestUntil || waiting.isNew;
+      const isFast = now < this.#fastUntil || waiting.isNew;
       const before = waiting.count;
       waiting.count += count;
       if (before === 0) {
         waiting.since = now;
-        this.#flushBy(waiting, now + (isHasty ? this.#restlessMs(now) : calmMs));
+        this.#flushBy(waiting, now + (isFast ? this.#fastIntervalMs(now) : slowIntervalMs));
       }
       if (before < this.#batchCount && waiting.count >= this.#batchCount) {
         this.#flushBy(waiting, Math.max(now, waiting.since + pauseMs));
@@ -115,7 +115,8 @@ export class Announcements {
       const run = runs[i]!;
       if (run.seq + run.count !== seq) continue;
       if (run.epoch !== epoch || run.origin !== origin || run.tree !== tree) continue;
-      if (run.untold.length === neighbors.length && run.untold.every((one, k) => one === neighbors[k])) return run;
+      if (run.recipients.length === neighbors.length && run.recipients.every((one, k) => one === neighbors[k]))
+        return run;
     }
     return undefined;
   }
@@ -128,15 +129,15 @@ export class Announcements {
   }
 
   /** A message was missing, or a neighbor was lost: announce often for a while, beginning with all that waits now. */
-  unrest(now: number): void {
-    this.#unrestUntil = now + unrestMs;
-    for (const waiting of this.#waiting) if (waiting.count > 0) this.#flushBy(waiting, now + this.#restlessMs(now));
+  speedUp(now: number): void {
+    this.#fastUntil = now + fastModeMs;
+    for (const waiting of this.#waiting) if (waiting.count > 0) this.#flushBy(waiting, now + this.#fastIntervalMs(now));
   }
 
   /** Near neighbors are told within a few round trips at first. Were it to stay so, each message would cost a write. */
-  #restlessMs(now: number): number {
-    const sinceMs = now < this.#unrestUntil ? now - (this.#unrestUntil - unrestMs) : 0;
-    return Math.max(this.#timing.delays.gossipMs(restlessMs), Math.floor(sinceMs / 4));
+  #fastIntervalMs(now: number): number {
+    const sinceMs = now < this.#fastUntil ? now - (this.#fastUntil - fastModeMs) : 0;
+    return Math.max(this.#timing.delays.gossipMs(fastIntervalMs), Math.floor(sinceMs / 4));
   }
 
   /** The neighbors that must get their announcements now. The caller must {@link take} these. */
@@ -151,11 +152,11 @@ export class Announcements {
   take(neighbor: Neighbor): Announcement[] {
     const entries: Entry[] = [];
     for (const run of this.#runs) {
-      if (!run.untold.includes(neighbor)) continue;
+      if (!run.recipients.includes(neighbor)) continue;
       append(entries, run);
-      run.untold = without(run.untold, neighbor);
+      run.recipients = without(run.recipients, neighbor);
     }
-    this.#runs = this.#runs.filter(({ untold }) => untold.length > 0);
+    this.#runs = this.#runs.filter(({ recipients }) => recipients.length > 0);
     const waiting = this.#waitingOf(neighbor);
     waiting.isNew = false;
     waiting.count = 0;
@@ -167,25 +168,25 @@ export class Announcements {
    * A neighbor has sent all its announcements, so it need not be told of these messages. It lacks the rest. If the
    * oldest of those arrived here before `settledBefore`, the neighbor is told at once.
    */
-  heard(now: number, neighbor: Neighbor, entries: readonly Announcement[], settledBefore: number): void {
+  onIHave(now: number, neighbor: Neighbor, entries: readonly Announcement[], settledBefore: number): void {
     const waiting = this.#waitingOf(neighbor);
     if (waiting.count === 0) return;
-    if (entries.length * this.#runs.length <= strikeStepsMax) {
+    if (entries.length * this.#runs.length <= removalStepsMax) {
       const origins = this.#runs.map(({ origin }) => origin);
-      for (const entry of entries) this.#strikeOff(neighbor, entry, origins);
+      for (const entry of entries) this.#removeKnown(neighbor, entry, origins);
     }
     let count = 0;
     let oldest = now;
     for (const run of this.#runs) {
-      if (!run.untold.includes(neighbor)) continue;
+      if (!run.recipients.includes(neighbor)) continue;
       count += run.count;
       if (run.since < oldest) oldest = run.since;
     }
     waiting.count = count;
     waiting.since = now;
     if (count > 0 && oldest <= settledBefore) this.#flushBy(waiting, now);
-    else if (now >= this.#unrestUntil) {
-      waiting.flushAt = count === 0 ? never : now + calmMs;
+    else if (now >= this.#fastUntil) {
+      waiting.flushAt = count === 0 ? never : now + slowIntervalMs;
     }
   }
 
@@ -205,7 +206,7 @@ export class Announcements {
   }
 
   /** @param origins - of all runs, and kept so. `indexOf` searches them faster than a loop that is not compiled yet */
-  #strikeOff(neighbor: Neighbor, { origin, epoch, seq, count, tree }: Announcement, origins: PeerId[]): void {
+  #removeKnown(neighbor: Neighbor, { origin, epoch, seq, count, tree }: Announcement, origins: PeerId[]): void {
     const end = seq + count;
     for (
       let i = origins.indexOf(origin);
@@ -213,7 +214,7 @@ export class Announcements {
       i = origins.indexOf(origin, i + 1)
     ) {
       const run = this.#runs[i]!;
-      if (run.epoch !== epoch || run.tree !== tree || !run.untold.includes(neighbor)) continue;
+      if (run.epoch !== epoch || run.tree !== tree || !run.recipients.includes(neighbor)) continue;
       const runEnd = run.seq + run.count;
       if (end <= run.seq || seq >= runEnd) continue;
       const at = i;
@@ -223,7 +224,7 @@ export class Announcements {
       while (origins.length < this.#runs.length) origins.splice(at, 0, origin);
       run.seq = Math.max(run.seq, seq);
       run.count = Math.min(runEnd, end) - run.seq;
-      run.untold = without(run.untold, neighbor);
+      run.recipients = without(run.recipients, neighbor);
     }
   }
 }

@@ -71,7 +71,7 @@ export class Plumtree {
     this.#announcements.neighborDown(neighbor);
     this.#fetch.neighborDown(now, neighbor);
     this.trees.neighborDown(now, neighbor);
-    this.#announcements.unrest(now);
+    this.#announcements.speedUp(now);
     // Ask for messages that were under way. Neighbors answer an `ihave`, even an empty one, with what it lacks.
     // Without any tree, nothing depended on that neighbor, so once is enough.
     this.#inquiriesLeft = [...this.trees.all()].length === 0 ? 1 : inquiriesMax + 1;
@@ -117,7 +117,7 @@ export class Plumtree {
     const log = count === 0 ? undefined : this.#history.epoch(origin, epoch);
     const kept = log === undefined ? [] : intersect(log.kept.bounds, [seq, lastOfBatch(messages)]);
     const others = this.#io.neighbors.filter(({ contact }) => contact.id !== origin);
-    if (kept.length > 0) this.#announcements.unrest(now);
+    if (kept.length > 0) this.#announcements.speedUp(now);
     for (let i = 0; i < kept.length; i += 2) {
       this.#announce(now, others, { origin, epoch, seq: kept[i]!, count: kept[i + 1]! - kept[i]! + 1 }, noTree);
     }
@@ -141,13 +141,13 @@ export class Plumtree {
         this.#announced(now, neighbor, message.entries);
         break;
       case "beacons":
-        this.trees.offered(now, neighbor, message.beacons);
+        this.trees.onBeacons(now, neighbor, message.beacons);
         break;
       case "graft":
         this.#graft(now, neighbor, message.tree);
         break;
       case "prune":
-        this.trees.pruned(now, neighbor, message.tree);
+        this.trees.onPrune(now, neighbor, message.tree);
         break;
     }
   }
@@ -167,7 +167,7 @@ export class Plumtree {
       const lacking = this.#io.neighbors.filter((other) => other !== neighbor && !expected?.holders.includes(other));
       this.#announce(now, lacking, batch, noTree);
       // Peers behind this one most likely lack the same messages.
-      this.#announcements.unrest(now);
+      this.#announcements.speedUp(now);
     }
   }
 
@@ -178,11 +178,11 @@ export class Plumtree {
       this.#io.emit(now, { type: "duplicate" });
       const slot = this.#history.get(batch)?.from;
       const from = this.#io.neighbors.find((other) => other.slot === slot);
-      this.trees.heardTwice(now, tree, neighbor, from);
+      this.trees.onDuplicate(now, tree, neighbor, from);
       return;
     }
-    this.trees.heard(now, tree, neighbor);
-    if (batch.origin === id) this.trees.heardRoot(now, tree, neighbor, batch.epoch);
+    this.trees.onGossip(now, tree, neighbor);
+    if (batch.origin === id) this.trees.onGossipFromRoot(now, tree, neighbor, batch.epoch);
     this.trees.othersPublished();
     const expected = this.#fetch.arrived(now, neighbor, batch);
     this.#io.emit(now, { type: "delivered", batch, round, arrivedAt: expected?.knownSince ?? now });
@@ -241,7 +241,7 @@ export class Plumtree {
         this.#fetch.add(now, neighbor, entry, lacking, tree, isDue ? 0 : this.#fetch.waitMs);
       }
     }
-    this.#announcements.heard(now, neighbor, entries, now - this.#fetch.waitMs);
+    this.#announcements.onIHave(now, neighbor, entries, now - this.#fetch.waitMs);
   }
 
   /**
@@ -261,15 +261,15 @@ export class Plumtree {
       if (tree !== undefined && this.trees.isBroken(now, tree, knownSince)) {
         grafted.add(id);
         this.trees.graft(now, tree, neighbor);
-        this.#announcements.unrest(now);
+        this.#announcements.speedUp(now);
       }
       this.#io.send(neighbor.link, { type: "want", origin, epoch, seqs });
     }
   }
 
   #graft(now: number, neighbor: Neighbor, id: PeerId | undefined): void {
-    if (id === undefined) this.trees.graftedAll(now, neighbor);
-    else this.trees.grafted(now, [this.trees.use(now, id)], neighbor);
+    if (id === undefined) this.trees.onGraftAll(now, neighbor);
+    else this.trees.onGraft(now, [this.trees.use(now, id)], neighbor);
     // Its former parent may be seconds behind this peer, and will not send what lies between.
     this.#flush(neighbor);
   }

@@ -32,7 +32,7 @@ const growDelayMs = 1_000;
 /** A tree is planted after this time. While a fleet starts, a peer soon hears of one with a lower id. */
 const plantDelayMs = 250;
 /** Other peers publish on a new tree only after this time: by then all peers know it. */
-const restMs = 2_000;
+const warmUpMs = 2_000;
 /** Two paths to a root count as equally long if they differ by less than this share. */
 const differenceShare = 0.1;
 /** A tree is not borrowed if its root has been silent for this long: its shape is out of date. */
@@ -161,9 +161,9 @@ export class Trees {
       const nearest = this.#nearest(now, false);
       const isCrowded = this.#trees.size >= 0.75 * treesMax;
       if (isCrowded || (nearest !== undefined && nearest.distance <= this.#borrowMsMax)) return;
-      own = this.#root(now, false, now + restMs);
+      own = this.#root(now, false, now + warmUpMs);
     }
-    this.#tell([own]);
+    this.#broadcastBeacons([own]);
   }
 
   /** Grows a tree soon if this peer knows none, and `isChosen` then. Others can publish on it from their first batch on. */
@@ -180,14 +180,14 @@ export class Trees {
   }
 
   /** A new message arrived from a neighbor. So the neighbor belongs to the tree, unless it was pruned a moment ago. */
-  heard(now: number, tree: Tree, neighbor: Neighbor): void {
+  onGossip(now: number, tree: Tree, neighbor: Neighbor): void {
     tree.activeAt = now;
     const edge = edgeTo(tree, neighbor);
     if (!this.#isPruned(now, edge)) edge.isEager = true;
   }
 
   /** A message of the root itself. The first copy of a flood takes the fastest path: its sender becomes the parent. */
-  heardRoot(now: number, tree: Tree, neighbor: Neighbor, epoch: number): void {
+  onGossipFromRoot(now: number, tree: Tree, neighbor: Neighbor, epoch: number): void {
     tree.heardAt = now;
     tree.epoch = Math.max(tree.epoch, epoch);
     if (tree.parent === undefined) this.graft(now, tree, neighbor);
@@ -200,7 +200,7 @@ export class Trees {
    *
    * @param from - the neighbor that sent the first copy; undefined for this peer's own message
    */
-  heardTwice(now: number, tree: Tree, neighbor: Neighbor, from: Neighbor | undefined): void {
+  onDuplicate(now: number, tree: Tree, neighbor: Neighbor, from: Neighbor | undefined): void {
     const spare = neighbor === tree.parent ? from : neighbor;
     if (spare === undefined || spare === tree.parent) return;
     const edge = edgeTo(tree, spare);
@@ -208,11 +208,11 @@ export class Trees {
   }
 
   /** A neighbor reports its distance from some roots. */
-  offered(now: number, neighbor: Neighbor, beacons: readonly Beacon[]): void {
+  onBeacons(now: number, neighbor: Neighbor, beacons: readonly Beacon[]): void {
     const changed: Tree[] = [];
     for (const { root, epoch, distance } of beacons) {
       if (root === this.#self) continue;
-      const tree = this.#trees.get(root) ?? this.#add(root, epoch, false, now + restMs);
+      const tree = this.#trees.get(root) ?? this.#add(root, epoch, false, now + warmUpMs);
       if (epoch < tree.epoch) continue;
       if (epoch > tree.epoch) {
         // The root has restarted. Until a shorter path is known, messages take the old ones.
@@ -225,19 +225,19 @@ export class Trees {
       const pathMs = distance + latencyMs(neighbor);
       if (pathMs < tree.distance * (1 - differenceShare)) {
         tree.distance = pathMs;
-        if (tree.parent !== neighbor) this.#turnTo(now, tree, neighbor);
+        if (tree.parent !== neighbor) this.#switchParent(now, tree, neighbor);
         changed.push(tree);
       } else if (tree.parent === neighbor || (acceptsAnyPath(tree) && !edge.isChild)) {
         if (this.#findParent(now, tree)) changed.push(tree);
       }
     }
-    this.#tell(changed);
+    this.#broadcastBeacons(changed);
   }
 
   /** Makes a neighbor the parent, and asks it for whole messages on this tree. */
   graft(now: number, tree: Tree, neighbor: Neighbor): void {
     tree.parent = neighbor;
-    this.#ask(now, tree, edgeTo(tree, neighbor));
+    this.#sendGraft(now, tree, edgeTo(tree, neighbor));
   }
 
   /**
@@ -258,7 +258,7 @@ export class Trees {
    * A neighbor has made this peer its parent on some trees. If it was the parent here, it has lost its path to the
    * root, and this peer needs another parent.
    */
-  grafted(now: number, trees: readonly Tree[], neighbor: Neighbor): void {
+  onGraft(now: number, trees: readonly Tree[], neighbor: Neighbor): void {
     const lost: Tree[] = [];
     for (const tree of trees) {
       const edge = edgeTo(tree, neighbor);
@@ -270,17 +270,17 @@ export class Trees {
       tree.parent = undefined;
       lost.push(tree);
     }
-    this.#tell(lost.filter((tree) => this.#findParent(now, tree, neighbor)));
+    this.#broadcastBeacons(lost.filter((tree) => this.#findParent(now, tree, neighbor)));
   }
 
   /** A neighbor wants announcements only. If its prune crosses this peer's graft, the graft wins on both sides. */
-  pruned(now: number, neighbor: Neighbor, id: PeerId): void {
+  onPrune(now: number, neighbor: Neighbor, id: PeerId): void {
     const tree = this.#trees.get(id);
     if (tree === undefined) return;
     const edge = edgeTo(tree, neighbor);
     if (now - edge.graftedAt < settlingMs) return;
     // No peer prunes a child, so the parent had not seen the graft. Under load, that can take any time.
-    if (tree.parent === neighbor) this.#ask(now, tree, edge);
+    if (tree.parent === neighbor) this.#sendGraft(now, tree, edge);
     else edge.isEager = edge.isChild = false;
   }
 
@@ -296,10 +296,10 @@ export class Trees {
   }
 
   /** A neighbor without other neighbors wants the messages of all trees. It gets beacons, since it knows no tree. */
-  graftedAll(now: number, neighbor: Neighbor): void {
+  onGraftAll(now: number, neighbor: Neighbor): void {
     const trees = [...this.#trees.values()];
-    this.grafted(now, trees, neighbor);
-    this.#tellOne(
+    this.onGraft(now, trees, neighbor);
+    this.#sendBeacons(
       neighbor,
       trees.filter((tree) => !this.#isOld(now, tree)),
     );
@@ -321,7 +321,7 @@ export class Trees {
     if (isFirst) this.#io.send(neighbor.link, { type: "graft", tree: undefined });
     const now = neighbor.since;
     const used = [...this.#trees.values()].filter((tree) => isInUse(now, tree) || now - tree.readyAt < inUseMs);
-    this.#tellOne(neighbor, used);
+    this.#sendBeacons(neighbor, used);
   }
 
   /** If the lost neighbor was a parent, the next best neighbor replaces it. */
@@ -333,7 +333,7 @@ export class Trees {
       if (tree.parent === neighbor) tree.parent = undefined;
       if (isCutOff && tree.id !== this.#self) cutOff.push(tree);
     }
-    this.#tell(cutOff.filter((tree) => this.#findParent(now, tree)));
+    this.#broadcastBeacons(cutOff.filter((tree) => this.#findParent(now, tree)));
   }
 
   /** Whether the link to a neighbor is a part of a tree. */
@@ -364,7 +364,7 @@ export class Trees {
   }
 
   /** Changes the parent. The old one sends for a moment longer, so that no message is lost between the two. */
-  #turnTo(now: number, tree: Tree, neighbor: Neighbor): void {
+  #switchParent(now: number, tree: Tree, neighbor: Neighbor): void {
     const old = tree.parent;
     this.graft(now, tree, neighbor);
     if (old === undefined) return;
@@ -376,7 +376,7 @@ export class Trees {
     this.#pruneTimer.setBy(at);
   }
 
-  #ask(now: number, tree: Tree, edge: Edge): void {
+  #sendGraft(now: number, tree: Tree, edge: Edge): void {
     edge.isEager = true;
     edge.isChild = false;
     edge.prunedAt = longAgo;
@@ -390,12 +390,12 @@ export class Trees {
     this.#io.send(edge.neighbor.link, { type: "prune", tree: tree.id });
   }
 
-  #tell(trees: readonly Tree[]): void {
-    for (const neighbor of this.#io.neighbors) this.#tellOne(neighbor, trees);
+  #broadcastBeacons(trees: readonly Tree[]): void {
+    for (const neighbor of this.#io.neighbors) this.#sendBeacons(neighbor, trees);
   }
 
   /** Tells a neighbor this peer's distance from some roots. A neighbor that is nearer to a root does not need it. */
-  #tellOne(neighbor: Neighbor, trees: readonly Tree[]): void {
+  #sendBeacons(neighbor: Neighbor, trees: readonly Tree[]): void {
     const beacons: Beacon[] = [];
     for (const tree of trees) {
       const { id: root, epoch, distance } = tree;
@@ -416,15 +416,15 @@ export class Trees {
    * @returns whether the path has become longer, or was unknown before
    */
   #findParent(now: number, tree: Tree, asker?: Neighbor): boolean {
-    const strangers = tree.edges.filter(({ isChild }) => !isChild);
-    const nearer = strangers.filter((edge) => edge.distance <= tree.distance || edge.neighbor === tree.parent);
-    const parent = shortest(nearer) ?? shortest(strangers);
+    const nonChildren = tree.edges.filter(({ isChild }) => !isChild);
+    const nearer = nonChildren.filter((edge) => edge.distance <= tree.distance || edge.neighbor === tree.parent);
+    const parent = shortest(nearer) ?? shortest(nonChildren);
     if (parent === undefined) {
-      const others = strangers.length > 0 ? strangers : tree.edges.filter(({ neighbor }) => neighbor !== asker);
-      for (const edge of others) this.#ask(now, tree, edge);
+      const others = nonChildren.length > 0 ? nonChildren : tree.edges.filter(({ neighbor }) => neighbor !== asker);
+      for (const edge of others) this.#sendGraft(now, tree, edge);
       return false;
     }
-    if (parent.neighbor !== tree.parent) this.#turnTo(now, tree, parent.neighbor);
+    if (parent.neighbor !== tree.parent) this.#switchParent(now, tree, parent.neighbor);
     const pathMs = parent.distance + latencyMs(parent.neighbor);
     if (tree.distance !== Number.POSITIVE_INFINITY && pathMs <= tree.distance * (1 + differenceShare)) return false;
     tree.distance = pathMs;

@@ -50,12 +50,12 @@ export interface PublishRequest {
 export type PublisherEvent = PeerEventOf<"published" | "publish-failed">;
 
 /** The parts that the publisher uses. */
-export interface PublisherParts {
+export interface PublisherSources {
   readonly own: Pick<OwnEpoch, "next" | "has">;
   readonly plumtree: Pick<Plumtree, "publish" | "keep" | "resend">;
-  readonly fanout: Pick<DirectFanout, "dispatch" | "publish" | "publishUnretained" | "uplink">;
+  readonly fanout: Pick<DirectFanout, "sender" | "publish" | "publishUnretained" | "bandwidth">;
   readonly keepalive: Pick<Keepalive, "request">;
-  readonly links: Pick<ConnectionPool, "progressAt" | "standingOf">;
+  readonly links: Pick<ConnectionPool, "progressAt" | "pooledConnectionOf">;
   /** Whether there is no other peer. */
   isAlone(): boolean;
   /** Whether the directory lists another peer as alive or suspect, with or without a link to it. */
@@ -99,12 +99,12 @@ interface Unretained extends Pick<Sent, "token" | "allowAlone" | "batch" | "dead
 }
 
 /** The receipt for a batch that went straight takes up to this long, if nobody asks for it. */
-const lazyReceiptMs = 2_500;
+const delayedAckMs = 2_500;
 
 /** The publishing side of one peer. */
 export class Publisher {
   readonly #config: PublishConfig;
-  readonly #parts: PublisherParts;
+  readonly #sources: PublisherSources;
   readonly #io: ComponentContext<PublisherEvent>;
   readonly #askTimer: Timer;
   readonly #deadlineTimer: Timer;
@@ -118,13 +118,13 @@ export class Publisher {
   /** By sequence number. They take no room in the window: their only reader may be frozen. */
   readonly #unretained = new Map<number, Unretained>();
   /** The neighbor that sent the last acknowledgement: it is alive and fast. */
-  #lastTaker: Neighbor | undefined;
+  #lastAcker: Neighbor | undefined;
   #lastMark = 0;
   #hasLeft = false;
 
-  constructor(config: PublishConfig, parts: PublisherParts, io: ComponentContext<PublisherEvent>) {
+  constructor(config: PublishConfig, sources: PublisherSources, io: ComponentContext<PublisherEvent>) {
     this.#config = config;
-    this.#parts = parts;
+    this.#sources = sources;
     this.#io = io;
     this.#askTimer = io.timers.add("ask-all-holders", (now) => this.askAll(now));
     this.#deadlineTimer = io.timers.add("expire-publishes", (now) => this.timeout(now));
@@ -138,11 +138,11 @@ export class Publisher {
     const waiting = { request, bytes, deadline: now + publishTimeoutMs };
     const count = this.#waitingCount;
     if (this.#hasLeft) this.#fail(now, token, "left");
-    else if (count === 0 && this.#mayGo(now, waiting)) this.#go(now, waiting);
-    else if (count === 0 && this.#io.neighbors.length === 0 && this.#parts.isAlone()) {
+    else if (count === 0 && this.#maySend(now, waiting)) this.#send(now, waiting);
+    else if (count === 0 && this.#io.neighbors.length === 0 && this.#sources.isAlone()) {
       this.#fail(now, token, "alone");
     } else if (count >= waitingMax || this.#waitingBytes + bytes > Math.max(waitingMaxBytes, bytes)) {
-      this.#fail(now, token, "busy", `${count} ${texts.busy}`);
+      this.#fail(now, token, "busy", `${count} ${errorMessages.busy}`);
     } else {
       this.#waiting.push(waiting);
       this.#waitingCount += contents.length;
@@ -152,8 +152,8 @@ export class Publisher {
   }
 
   /** A neighbor has received everything that was sent before this mark was requested. */
-  taken(now: number, neighbor: Neighbor, mark: number): void {
-    this.#lastTaker = neighbor;
+  onBarrierAcked(now: number, neighbor: Neighbor, mark: number): void {
+    this.#lastAcker = neighbor;
     for (const sent of this.#sent.values()) {
       if (sent.mark > mark) break;
       if (sent.holders.includes(neighbor)) this.#acked(now, sent);
@@ -164,7 +164,7 @@ export class Publisher {
   }
 
   /** A peer has a batch that went straight to `readers` peers. */
-  confirmed(now: number, batch: Batch, readers: number): void {
+  onFanoutAcked(now: number, batch: Batch, readers: number): void {
     const sent = this.#sent.get(batch.seq) ?? this.#unretained.get(batch.seq);
     if (sent === undefined) return;
     this.#settle(sent);
@@ -176,8 +176,8 @@ export class Publisher {
    * A neighbor's inventory acknowledges the batches that it retains. Probes are not enough: they wait behind the
    * backlog and are lost with their channel, so each change of neighbors would resend the whole window.
    */
-  told(now: number, { epochs }: InventoryList): void {
-    const kept = epochs.find((one) => this.#parts.own.has(one))?.kept;
+  onInventory(now: number, { epochs }: InventoryList): void {
+    const kept = epochs.find((one) => this.#sources.own.has(one))?.kept;
     if (kept === undefined || this.#sent.size === 0) return;
     for (const sent of this.#sent.values())
       if (sent.holders.length > 0 && includes(kept, sent.batch.seq)) this.#acked(now, sent);
@@ -188,13 +188,13 @@ export class Publisher {
    * A neighbor was sent a batch that it had asked for. If the batch is this peer's own, this neighbor may acknowledge
    * it, too: the first one may have gone to sleep.
    */
-  served(now: number, neighbor: Neighbor, batch: Batch): void {
+  onRepairSent(now: number, neighbor: Neighbor, batch: Batch): void {
     // A new peer is sent thousands of batches that were acknowledged long ago.
-    if (this.#sent.size === 0 || !this.#parts.own.has(batch)) return;
+    if (this.#sent.size === 0 || !this.#sources.own.has(batch)) return;
     const sent = this.#sent.get(batch.seq);
     if (sent === undefined || sent.holders.includes(neighbor)) return;
     sent.neighbors++;
-    this.#markAnew(now, sent, neighbor);
+    this.#addHolder(now, sent, neighbor);
   }
 
   /** A new neighbor gets the batches that no other neighbor may have. */
@@ -211,13 +211,14 @@ export class Publisher {
       sent.holders = sent.holders.filter((other) => other !== neighbor);
       sent.asked = sent.asked.filter((other) => other !== neighbor);
     }
-    if (this.#lastTaker === neighbor) this.#lastTaker = undefined;
+    if (this.#lastAcker === neighbor) this.#lastAcker = undefined;
     this.#resendOrphans(now);
   }
 
   /** There may be room for waiting messages. */
   onCapacity(now: number): void {
-    while (this.#waiting.first !== undefined && this.#mayGo(now, this.#waiting.first)) this.#go(now, this.#takeFirst());
+    while (this.#waiting.first !== undefined && this.#maySend(now, this.#waiting.first))
+      this.#send(now, this.#takeFirst());
   }
 
   /** There is no other peer. Waiting requests fail, unless they allow that. Those that do need no ack any more. */
@@ -244,7 +245,7 @@ export class Publisher {
 
   /** Fails overdue requests. */
   timeout(now: number): void {
-    const code = this.#io.neighbors.length === 0 && !this.#parts.listsOthers() ? "alone" : "timeout";
+    const code = this.#io.neighbors.length === 0 && !this.#sources.listsOthers() ? "alone" : "timeout";
     while (this.#waiting.first !== undefined && this.#dueAt(this.#waiting.first) <= now) this.#endWait(now, code);
     if (this.#waiting.first !== undefined) this.#deadlineTimer.setBy(this.#dueAt(this.#waiting.first));
     for (const sent of this.#unconfirmed()) {
@@ -253,7 +254,7 @@ export class Publisher {
       if (dueAt <= now && unretained !== undefined) {
         const { publishTimeoutMs } = this.#config;
         const since = sent.deadline - publishTimeoutMs;
-        dueAt = this.#parts.fanout.dispatch.readersDeadline(sent.batch, since, publishTimeoutMs);
+        dueAt = this.#sources.fanout.sender.readersDeadline(sent.batch, since, publishTimeoutMs);
         unretained.extendedTo = dueAt;
       }
       if (dueAt <= now) this.#giveUp(now, sent);
@@ -278,7 +279,7 @@ export class Publisher {
     this.#askTimer.set(next);
     // The newest mark covers everything sent so far.
     for (const neighbor of [...neighbors].sort((a, b) => a.slot - b.slot)) {
-      this.#parts.keepalive.request(now, neighbor, this.#lastMark);
+      this.#sources.keepalive.request(now, neighbor, this.#lastMark);
     }
   }
 
@@ -287,7 +288,7 @@ export class Publisher {
     const { publishTimeoutMs } = this.#config;
     const { load } = this.#io;
     // On a narrow uplink a large batch takes longer than any fixed limit. So the limit runs only while nothing moves.
-    const since = Math.max(deadline - publishTimeoutMs, this.#parts.links.progressAt);
+    const since = Math.max(deadline - publishTimeoutMs, this.#sources.links.progressAt);
     return load.afterTurns(since, load.scale(publishTimeoutMs, since));
   }
 
@@ -312,14 +313,14 @@ export class Publisher {
    * that is slow to acknowledge: batches enter the window, and the next neighbor gets them. Without such a peer,
    * requests wait for a neighbor or for the end of the last peer, so that `alone` can still say that nothing was sent.
    */
-  #mayGo(now: number, { request, bytes }: Waiting): boolean {
+  #maySend(now: number, { request, bytes }: Waiting): boolean {
     const { windowMax, windowMaxBytes } = this.#config;
     const { neighbors } = this.#io;
-    if (neighbors.length === 0 && (request.allowAlone || !this.#parts.hasSilentSuspect())) return request.allowAlone;
-    if (!this.#parts.fanout.dispatch.hasRoom(now)) return false;
+    if (neighbors.length === 0 && (request.allowAlone || !this.#sources.hasSilentSuspect())) return request.allowAlone;
+    if (!this.#sources.fanout.sender.hasCapacity(now)) return false;
     if (request.retain === false) return true;
     const { size } = this.#sent;
-    if (neighbors.length > 0 && !neighbors.some(hasRoom)) return false;
+    if (neighbors.length > 0 && !neighbors.some(isUncongested)) return false;
     return size < windowMax && (size === 0 || this.#sentBytes + bytes <= windowMaxBytes);
   }
 
@@ -333,18 +334,18 @@ export class Publisher {
   /** The first waiting request fails, unless it may go without a neighbor. */
   #endWait(now: number, code: "alone" | "timeout"): void {
     const waiting = this.#takeFirst();
-    if (waiting.request.allowAlone) this.#go(now, waiting);
-    else this.#fail(now, waiting.request.token, code, code === "timeout" ? texts.slow : undefined);
+    if (waiting.request.allowAlone) this.#send(now, waiting);
+    else this.#fail(now, waiting.request.token, code, code === "timeout" ? errorMessages.slow : undefined);
   }
 
-  #go(now: number, { request, deadline }: Waiting): void {
-    const { own, plumtree, fanout } = this.#parts;
+  #send(now: number, { request, deadline }: Waiting): void {
+    const { own, plumtree, fanout } = this.#sources;
     const { contents, allowAlone, retain = true, publishedAt = now } = request;
     // Without a neighbor, only an ack can show that the batch has left. This peer may be the one that is cut off.
     const ack = request.ack !== false || (!allowAlone && this.#io.neighbors.length === 0);
     const batch = own.next(publishedAt, contents, retain);
     if (!retain) {
-      this.#goUnretained(now, { token: request.token, allowAlone, batch, deadline }, ack);
+      this.#sendUnretained(now, { token: request.token, allowAlone, batch, deadline }, ack);
       return;
     }
     this.#io.admission.published(now, batch.count);
@@ -362,7 +363,7 @@ export class Publisher {
     }
     const token = ack ? request.token : undefined;
     const askAllAt = now + this.#io.load.scale(askAllAfterMs);
-    const resendAt = readers === undefined ? now : ack ? askAllAt : now + lazyReceiptMs;
+    const resendAt = readers === undefined ? now : ack ? askAllAt : now + delayedAckMs;
     const mark = ++this.#lastMark;
     const neighbors = readers ?? holders.length;
     const sent: Sent = {
@@ -388,17 +389,17 @@ export class Publisher {
 
   /** Sends a batch on a tree. Over a narrow uplink only one neighbor gets it, and announces it. @returns its holders */
   #gossip(now: number, batch: Batch): readonly Neighbor[] {
-    const { plumtree, fanout } = this.#parts;
-    const neighbor = this.#lastTaker ?? this.#io.neighbors[0];
-    if (neighbor === undefined || !fanout.uplink.isNarrow(now)) return plumtree.publish(now, batch);
+    const { plumtree, fanout } = this.#sources;
+    const neighbor = this.#lastAcker ?? this.#io.neighbors[0];
+    if (neighbor === undefined || !fanout.bandwidth.isLowBandwidth(now)) return plumtree.publish(now, batch);
     plumtree.keep(now, batch);
     plumtree.resend(now, neighbor, batch);
     return [neighbor];
   }
 
-  #goUnretained(now: number, unretained: Unretained & { readonly token: number }, ack: boolean): void {
+  #sendUnretained(now: number, unretained: Unretained & { readonly token: number }, ack: boolean): void {
     const { token, batch, deadline } = unretained;
-    const neighbors = this.#parts.fanout.publishUnretained(now, batch, ack);
+    const neighbors = this.#sources.fanout.publishUnretained(now, batch, ack);
     if (neighbors === 0 || !ack) this.#io.emit(now, { type: "published", token, batch, neighbors });
     else {
       this.#unretained.set(batch.seq, unretained);
@@ -409,9 +410,9 @@ export class Publisher {
   /** One acknowledgement is enough. Asks the neighbor that sent the last one, if it has this batch. */
   #askOne(now: number, sent: Sent): void {
     const { holders } = sent;
-    const neighbor = this.#lastTaker !== undefined && holders.includes(this.#lastTaker) ? this.#lastTaker : holders[0]!;
+    const neighbor = this.#lastAcker !== undefined && holders.includes(this.#lastAcker) ? this.#lastAcker : holders[0]!;
     sent.asked = [neighbor];
-    this.#parts.keepalive.request(now, neighbor, sent.mark);
+    this.#sources.keepalive.request(now, neighbor, sent.mark);
     this.#askTimer.setBy(sent.askAllAt);
   }
 
@@ -420,7 +421,7 @@ export class Publisher {
     const orphans = [...this.#sent.values()].filter(({ holders, resendAt }) => holders.length === 0 && now >= resendAt);
     if (orphans.length === 0) return;
     // These wait for a full uplink, and second copies would keep it full.
-    const inTransfer = this.#parts.fanout.dispatch.inTransfer(now);
+    const inTransfer = this.#sources.fanout.sender.inTransfer(now);
     // Readers deliver in order, and hold only so much behind a missing batch.
     orphans.sort((a, b) => a.batch.seq - b.batch.seq);
     for (const sent of orphans) if (!inTransfer.has(sent.batch)) this.#resend(now, sent);
@@ -430,12 +431,12 @@ export class Publisher {
   #resend(now: number, sent: Sent): void {
     const neighbor = this.#io.neighbors[0]!;
     sent.neighbors = 1;
-    this.#parts.plumtree.resend(now, neighbor, sent.batch);
-    this.#markAnew(now, sent, neighbor);
+    this.#sources.plumtree.resend(now, neighbor, sent.batch);
+    this.#addHolder(now, sent, neighbor);
   }
 
   /** A neighbor was sent the batch only now, so acks that are under way do not cover it. */
-  #markAnew(now: number, sent: Sent, neighbor: Neighbor): void {
+  #addHolder(now: number, sent: Sent, neighbor: Neighbor): void {
     sent.holders = [...sent.holders, neighbor];
     // The new mark also voids what the other holders were asked, so they are asked again if this one fails.
     sent.asked = [neighbor];
@@ -443,7 +444,7 @@ export class Publisher {
     sent.mark = ++this.#lastMark;
     this.#sent.delete(sent.batch.seq);
     this.#sent.set(sent.batch.seq, sent);
-    this.#parts.keepalive.request(now, neighbor, sent.mark);
+    this.#sources.keepalive.request(now, neighbor, sent.mark);
   }
 
   /** A batch that was sent to neighbors has reached one. */
@@ -451,9 +452,9 @@ export class Publisher {
     const { token, batch, neighbors, sentAt } = sent;
     this.#settle(sent);
     const upload = { bytes: batch.payloadBytes, readers: sent.holders.length, publishedAt: sentAt, isAwaited: true };
-    const { links, fanout } = this.#parts;
-    const isBusy = sent.holders.every(({ link }) => links.standingOf(link)?.queue.isWaitingForProcess);
-    fanout.uplink.carried(now, { ...upload, uplinkPlace: 0, underWayBytes: 0 }, this.#sentBytes, isBusy);
+    const { links, fanout } = this.#sources;
+    const isBusy = sent.holders.every(({ link }) => links.pooledConnectionOf(link)?.queue.isWaitingForProcess);
+    fanout.bandwidth.onAcked(now, { ...upload, sentOffset: 0, inFlightBytes: 0 }, this.#sentBytes, isBusy);
     if (token !== undefined) this.#io.emit(now, { type: "published", token, batch, neighbors });
   }
 
@@ -465,14 +466,14 @@ export class Publisher {
     batch.release?.();
   }
 
-  #fail(now: number, token: number | undefined, code: PublishFailure, message = texts[code]): void {
+  #fail(now: number, token: number | undefined, code: PublishFailure, message = errorMessages[code]): void {
     if (token !== undefined) this.#io.emit(now, { type: "publish-failed", token, code, message });
   }
 }
 
-const hasRoom = (neighbor: Neighbor): boolean => !neighbor.isCongested;
+const isUncongested = (neighbor: Neighbor): boolean => !neighbor.isCongested;
 
-const texts = {
+const errorMessages = {
   left: "the peer has left the network",
   alone: "no other Hearsay peer was found: start one, or check the addresses of seeds and peers",
   busy: "messages are already waiting to be published: publish more slowly, or await each one",

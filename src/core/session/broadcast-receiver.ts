@@ -12,8 +12,8 @@ import type { LaneContext, RemoteProcess } from "./remote-process.js";
 /** How long an ack waits to be piggybacked on a batch in the other direction. */
 export const ackDelayMs = 1_500;
 /** For retained batches, the delay grows by {@link ackDelayMs} per this many peers, up to the factor below. */
-const peersPerLaziness = 6;
-const lazinessMax = 20;
+const peersPerAckDelay = 6;
+const ackDelayFactorMax = 20;
 /** The receiver acknowledges at once after an eighth of the sender's window. */
 export const ackEveryBytes = broadcastLimits.windowBytes / 8;
 
@@ -29,8 +29,8 @@ export function queuedBytesOf({ payloadBytes, count }: Batch): number {
  * receiver. A longer delay is safe, because anti-entropy finds a lost retained batch within seconds.
  */
 export function retainedAckDelayMs({ members, topics }: LaneContext, id: PeerId): number {
-  if (members.present <= smallNetworkMax || topics.isLegacy(id)) return ackDelayMs;
-  return ackDelayMs * Math.min(lazinessMax, members.present / peersPerLaziness);
+  if (members.present <= smallNetworkMax || topics.needsDirectQuery(id)) return ackDelayMs;
+  return ackDelayMs * Math.min(ackDelayFactorMax, members.present / peersPerAckDelay);
 }
 
 /**
@@ -59,8 +59,8 @@ export class BroadcastReceiver {
   #receivedNumber = 0;
   #unackedBytes = 0;
   /** How many unretained messages were received or reported as lost, and the sequence number of the last one. */
-  #takenCount = 0;
-  #takenSeq = unretainedSeqMin - 1;
+  #accountedCount = 0;
+  #accountedSeq = unretainedSeqMin - 1;
   /** All losses up to this sequence number have been reported. */
   #reportedSeq = unretainedSeqMin - 1;
 
@@ -79,8 +79,8 @@ export class BroadcastReceiver {
         this.#writable.retainedAt = now;
         this.#writable.retainedSeq = batch.seq + batch.count - 1;
       } else {
-        isNew = this.#takeUnretained(batch);
-        if (isNew) this.#reportedSeq = this.#takenSeq;
+        isNew = this.#acceptUnretained(batch);
+        if (isNew) this.#reportedSeq = this.#accountedSeq;
       }
     }
     this.#unackedBytes += queuedBytesOf(batch);
@@ -96,19 +96,19 @@ export class BroadcastReceiver {
   /** Restores an unretained batch that arrived in the reliable lane. @returns undefined for a duplicate */
   receiveRelayed(seq: number, { origin, epoch, publishedAt, address, messages }: Batch): Batch | undefined {
     const original = new NewBatch({ origin, epoch, seq, publishedAt, address }, messages);
-    return this.#takeUnretained(original) ? original : undefined;
+    return this.#acceptUnretained(original) ? original : undefined;
   }
 
   /** The publisher has dropped batches for this peer. @returns the gap, if any of their messages never arrived */
   receiveDrop({ number, count: all, seq: last }: Dropped): Gap | undefined {
     const first = this.#reportedSeq + 1;
-    const count = number > this.#receivedNumber ? Math.min(all - this.#takenCount, last - first + 1) : 0;
+    const count = number > this.#receivedNumber ? Math.min(all - this.#accountedCount, last - first + 1) : 0;
     this.#receivedNumber = Math.max(this.#receivedNumber, number);
     // If later relayed batches have overtaken this frame, they hide losses until the next one.
-    if (last >= this.#takenSeq) this.#takenSeq = this.#reportedSeq = last;
+    if (last >= this.#accountedSeq) this.#accountedSeq = this.#reportedSeq = last;
     this.sendAck("nothing");
     if (count <= 0) return undefined;
-    this.#takenCount += count;
+    this.#accountedCount += count;
     return { origin: this.#remote.process.id, epoch: this.#remote.process.epoch, first, last, count };
   }
 
@@ -135,10 +135,10 @@ export class BroadcastReceiver {
   }
 
   /** @returns false if this batch, or a later one, has come before */
-  #takeUnretained({ seq, count }: Batch): boolean {
-    if (seq <= this.#takenSeq) return false;
-    this.#takenCount += count;
-    this.#takenSeq = seq + count - 1;
+  #acceptUnretained({ seq, count }: Batch): boolean {
+    if (seq <= this.#accountedSeq) return false;
+    this.#accountedCount += count;
+    this.#accountedSeq = seq + count - 1;
     return true;
   }
 }

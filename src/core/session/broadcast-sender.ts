@@ -38,10 +38,10 @@ export interface OutboundBatch {
   lanes: number;
   isAcked: boolean;
   /** Whether its readers announce it: they were asked to, or its audience lacks a peer. */
-  isSpread: boolean;
+  isAnnounced: boolean;
   /** The bytes of all copies up to its own, and those of them that had no ack then: see `fanout/bandwidth-estimator.ts`. */
-  uplinkPlace: number;
-  underWayBytes: number;
+  sentOffset: number;
+  inFlightBytes: number;
 }
 
 /** Is told what becomes of parcels. */
@@ -179,7 +179,7 @@ export class BroadcastSender {
     this.#isDropWritten = false;
     this.#askedUpTo = 0;
     if (link === undefined) return;
-    if (this.#interest.isUnacked) this.#interest.tell(now);
+    if (this.#interest.isUnacked) this.#interest.sendOwn(now);
     this.#receiver.onConnected();
     this.write(now);
   }
@@ -192,8 +192,8 @@ export class BroadcastSender {
     const isDue = isSubscribed || outbound.asked === this || forward !== undefined;
     if (number <= this.#lastNumber) broken("parcels come in the order of their numbers");
     if (!outbound.trustsTable || this.filter.tableEntry === undefined) {
-      if (this.#interest.theirs === undefined && this.#context.topics.isLegacy(this.remote.process.id))
-        this.#interest.ask(now);
+      if (this.#interest.theirs === undefined && this.#context.topics.needsDirectQuery(this.remote.process.id))
+        this.#interest.request(now);
       if (!isRetained && !this.filter.isInterestKnown) this.#unsureUpTo = number;
     }
     const mayHold = !isDue && this.#knowsPublisher;

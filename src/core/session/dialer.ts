@@ -127,7 +127,7 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
       this.fail(now, dial, "closed");
       return;
     }
-    const connection = links.standingOf(link);
+    const connection = links.pooledConnectionOf(link);
     // A relayed frame that was too large to wait will come again.
     const isUsed = session.hasReliableWork || session.reliableUsedAt >= session.dialedAt;
     const keepsLink = isUsed && (!connection || !capabilitiesOf(message).sessions);

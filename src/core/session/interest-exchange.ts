@@ -58,7 +58,7 @@ export class InterestExchange {
   }
 
   /** Asks for the interest, now and at each change. */
-  ask(now: number): void {
+  request(now: number): void {
     if (this.isAsking) return;
     this.#writable.isAsking = true;
     this.#session.broadcastIn.sendAck("interest");
@@ -66,7 +66,7 @@ export class InterestExchange {
   }
 
   /** Tells this peer's interest, now and at each change. */
-  tell(now: number, pages: readonly InterestPage[] = this.#own.whole()): void {
+  sendOwn(now: number, pages: readonly InterestPage[] = this.#own.whole()): void {
     this.#writable.isWatching = true;
     for (const page of pages) this.#session.sendControl(page);
     if (this.isUnacked) this.#session.broadcastOut.expectAck(now);
@@ -113,10 +113,10 @@ export class InterestExchange {
   }
 
   /** The other interest has a version that no link has brought. Until one does, the process reads everything. */
-  outdate(now: number, version: number): void {
+  markOutdated(now: number, version: number): void {
     if (version <= this.version) return;
     this.#outdatedBelow = Math.max(this.#outdatedBelow, version);
-    this.ask(now);
+    this.request(now);
   }
 
   /** The table serves again. */

@@ -5,14 +5,14 @@
  */
 
 import { type InterestPage, interestPageMax, type TopicEntry } from "../model/message.js";
-import { type OwnTopics, toldMax } from "../topics/own-topics.js";
+import { advertisedMax, type OwnTopics } from "../topics/own-topics.js";
 import { exact, type TopicSet } from "../topics/topic-set.js";
 import type { Writable } from "../writable.js";
 
 /** Applies a page of another peer. One that tells far more topics than any release does counts as reading all. */
 export function applyPage(interest: TopicSet, { added, removed }: InterestPage): void {
   const entryOf = (topic: string, value: number): TopicEntry => ({ role: "subscribes", topic, value });
-  const taken = interest.sizeOf("subscribes") < 2 * toldMax ? added : ["*"];
+  const taken = interest.sizeOf("subscribes") < 2 * advertisedMax ? added : ["*"];
   interest.change([...removed.map((topic) => entryOf(topic, 0)), ...taken.map((topic) => entryOf(topic, exact))]);
 }
 

@@ -5,7 +5,7 @@ import { Heap } from "../collections/heap.js";
 import type { PeerId } from "../model/identity.js";
 
 /** An open question. */
-export interface Question {
+export interface PendingRequest {
   readonly token: number;
   readonly to: PeerId;
   readonly deadline: number;
@@ -20,45 +20,45 @@ export interface Question {
 
 /** One peer's open questions. */
 export class PendingRequests {
-  readonly #byToken = new BusyMap<number, Question>();
+  readonly #byToken = new BusyMap<number, PendingRequest>();
   /** By process, then by number. */
-  readonly #byName = new Map<string, BusyMap<number, Question>>();
-  readonly #heap = new Heap<Question>((one, other) => one.deadline < other.deadline);
+  readonly #byName = new Map<string, BusyMap<number, PendingRequest>>();
+  readonly #heap = new Heap<PendingRequest>((one, other) => one.deadline < other.deadline);
 
   /** The question with the earliest deadline. */
-  get first(): Question | undefined {
+  get first(): PendingRequest | undefined {
     return this.#heap.items[0];
   }
 
   /** In the order of asking. Questions may be deleted meanwhile. */
-  all(): Iterable<Question> {
+  all(): Iterable<PendingRequest> {
     return this.#byToken.current.values();
   }
 
-  get(token: number): Question | undefined {
+  get(token: number): PendingRequest | undefined {
     return this.#byToken.current.get(token);
   }
 
   /** The question that a process, named by its `epochKey`, knows by this number. */
-  find(processKey: string, seq: number): Question | undefined {
+  find(processKey: string, seq: number): PendingRequest | undefined {
     return this.#byName.get(processKey)?.current.get(seq);
   }
 
   add(token: number, to: PeerId, deadline: number, staysOpen = false, isMovable = false): void {
-    const question = { token, to, deadline, staysOpen, isMovable, processKey: undefined, seq: 0, place: 0 };
-    this.#byToken.set(token, question);
-    this.#heap.add(question);
+    const request = { token, to, deadline, staysOpen, isMovable, processKey: undefined, seq: 0, place: 0 };
+    this.#byToken.set(token, request);
+    this.#heap.add(request);
   }
 
   /** A question has got its number. It may have ended while it waited for that. */
   numbered(token: number, processKey: string, seq: number): void {
-    const question = this.#byToken.current.get(token);
-    if (question === undefined) return;
-    question.processKey = processKey;
-    question.seq = seq;
+    const request = this.#byToken.current.get(token);
+    if (request === undefined) return;
+    request.processKey = processKey;
+    request.seq = seq;
     const others = this.#byName.get(processKey) ?? new BusyMap();
     if (others.current.size === 0) this.#byName.set(processKey, others);
-    others.set(seq, question);
+    others.set(seq, request);
   }
 
   /** Takes back a question that has not been written. @returns false if it may have left this process */
@@ -69,12 +69,12 @@ export class PendingRequests {
   }
 
   delete(token: number): void {
-    const question = this.#byToken.current.get(token);
-    if (question === undefined) return;
+    const request = this.#byToken.current.get(token);
+    if (request === undefined) return;
     this.#byToken.current.delete(token);
-    this.#heap.remove(question);
-    if (question.processKey === undefined) return;
-    const others = this.#byName.get(question.processKey);
-    if (others?.current.delete(question.seq) && others.current.size === 0) this.#byName.delete(question.processKey);
+    this.#heap.remove(request);
+    if (request.processKey === undefined) return;
+    const others = this.#byName.get(request.processKey);
+    if (others?.current.delete(request.seq) && others.current.size === 0) this.#byName.delete(request.processKey);
   }
 }

@@ -11,7 +11,7 @@ import { SliceJoiner } from "./slicer.js";
 import { subjectOf } from "./subject.js";
 
 /** How long the ack of a request waits to be piggybacked on the reply. */
-export const questionAckDelayMs = 50;
+export const requestAckDelayMs = 50;
 /** How long the ack of a reply waits for the next request. It is short, because a closing responder waits for it. */
 const replyAckDelayMs = 5;
 /** Smaller bursts get no timed ack. They cannot fill a window, and timing them would add load to a saturated machine. */
@@ -78,7 +78,7 @@ export class ReliableReceiver {
     this.#unackedBytes += batch.payloadBytes;
     // The sender's windows grow with these acks, and that of slices measures their delay.
     const isPrompt = kind === "message" || taken !== frame || this.#unackedBytes > smallMaxBytes;
-    const delayMs = isPrompt ? 0 : kind === "question" ? questionAckDelayMs : replyAckDelayMs;
+    const delayMs = isPrompt ? 0 : kind === "question" ? requestAckDelayMs : replyAckDelayMs;
     this.#writable.ackAt = Math.min(this.ackAt, now + delayMs);
     this.#ackRoute = route;
     this.#arrivedAt = Math.min(this.#arrivedAt, now - this.#context.links.stalledMs);
@@ -125,7 +125,7 @@ export class ReliableReceiver {
   /** Sends the ack with its delay, if the sender could mistake that delay for a slow link. @returns whether it was sent */
   #sendTimedAck(now: number): boolean {
     const [link, delayMs] = [this.#ackRoute, now - this.#arrivedAt];
-    const isLateBurst = this.#burstBytes >= burstMinBytes && delayMs > questionAckDelayMs + stallResolutionMs;
+    const isLateBurst = this.#burstBytes >= burstMinBytes && delayMs > requestAckDelayMs + stallResolutionMs;
     if (!this.#coversSlice && !isLateBurst) return false;
     // A relay would take the ack for its own.
     if (!hasAckDelay(link) || link.hello.self.id !== this.#remote.process.id) return false;

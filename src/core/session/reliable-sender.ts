@@ -126,7 +126,7 @@ export class ReliableSender {
   readonly retryAt: number = never;
   /** Whether it holds only failures for an absent asker. These cause no dials. */
   readonly isParked: boolean = false;
-  readonly distance = new MinRttEstimator();
+  readonly minRtt = new MinRttEstimator();
   readonly #writable: Writable<ReliableSender> = this;
   /** When the oldest unacknowledged frame was written, if it measures the distance. */
   #timedAt = never;
@@ -162,14 +162,14 @@ export class ReliableSender {
     let entry = this.#entryOf(messages, outcome);
     if (entry.load === requests && requests.count > 0) {
       if (requests.bytes + entry.bytes > limits.requestBytes || requests.count >= limits.requests) {
-        this.#tell(now, entry, "busy");
+        this.#settle(now, entry, "busy");
         return;
       }
     } else if (entry.load === replies) {
       if (replies.bytes >= limits.windowBytes && this.#context.replyBytes() >= limits.allReplyBytes)
         entry = this.#entryOf(this.#failureFor(messages, "its answer was dropped: too many answers wait"), outcome);
       // A peer that closes must not wait for an asker that is most likely dead.
-      if (this.#isDead && this.#remote.ownRoute === undefined) this.#tell(now, entry, "gone");
+      if (this.#isDead && this.#remote.ownRoute === undefined) this.#settle(now, entry, "gone");
     }
     this.#count(entry, 1);
     if (this.#isSliced(entry) || this.#lastOfKey.has(messages.orderingKey)) {
@@ -182,9 +182,9 @@ export class ReliableSender {
   }
 
   /** @returns a function that says whether the messages and questions that are queued now have had their outcome */
-  watermark(): () => boolean {
+  barrier(): () => boolean {
     const open = this.#all.filter(({ load }) => load !== this.replies);
-    return () => open.every((entry) => entry.outcome === undefined || this.#isGivenUp(entry));
+    return () => open.every((entry) => entry.outcome === undefined || this.#isAbandoned(entry));
   }
 
   /** The process has shown that it runs, so it gets the parked replies. */
@@ -206,8 +206,8 @@ export class ReliableSender {
     }
     if (route === undefined) return;
     while (queue.next && queue.writtenBytes < limits.windowBytes && queue.writtenCount < limits.windowFrames) {
-      if (this.#isGivenUp(queue.next)) {
-        for (const entry of queue.takeUnwritten((one) => this.#isGivenUp(one))) this.#release(entry);
+      if (this.#isAbandoned(queue.next)) {
+        for (const entry of queue.takeUnwritten((one) => this.#isAbandoned(one))) this.#release(entry);
         this.#slice(now);
         continue;
       }
@@ -232,19 +232,19 @@ export class ReliableSender {
   acked(now: number, seq: number, timing?: AckTiming): boolean {
     const queue = this.#queue;
     const before = queue.size;
-    const told = timing ?? (hasAckDelay(this.#writtenOn) ? "prompt" : undefined);
+    const ackTiming = timing ?? (hasAckDelay(this.#writtenOn) ? "prompt" : undefined);
     while (queue.first?.batch !== undefined && lastOfBatch(queue.first.batch) <= seq) {
       const { bytes, slicedAt, writtenAt } = queue.first;
-      const ackDelayMs = this.#ackDelay.measure(now, writtenAt, told, this.#context.links.stalledMs);
+      const ackDelayMs = this.#ackDelay.measure(now, writtenAt, ackTiming, this.#context.links.stalledMs);
       // A busy process acknowledges once per turn, so the window must last for that turn too.
       this.#recentBytes = bytes + this.#recentBytes * Math.max(0, 1 - (now - this.#ackedAt) / (rateMs + ackDelayMs));
       this.#ackedAt = now;
       if (slicedAt !== never) this.#slices.measured(now, bytes, slicedAt, ackDelayMs);
       if (slicedAt !== never) this.#context.links.onSliceAcked(now);
-      this.#tell(now, this.#release(queue.shift()));
+      this.#settle(now, this.#release(queue.shift()));
     }
     if (queue.size === before) return false;
-    if (this.#timedAt !== never) this.distance.measured(now, now - this.#timedAt);
+    if (this.#timedAt !== never) this.minRtt.measured(now, now - this.#timedAt);
     this.#timedAt = never;
     if (this.#bulk.size > 0) this.#slice(now);
     if (this.#writtenOn !== undefined && this.#writtenOn === this.#remote.ownRoute) this.#remote.prove(now);
@@ -278,7 +278,7 @@ export class ReliableSender {
     for (let left = this.#queue.size; left > 0; left--) {
       const entry = this.#release(this.#queue.shift());
       const { messages, offset, bytes } = entry;
-      this.#tell(now, entry, failure);
+      this.#settle(now, entry, failure);
       // The last slice of a reply stands for all of it.
       if (entry.load !== this.replies || !keepsReplies || offset + bytes < messages.contents[0]!.payload.length)
         continue;
@@ -294,7 +294,7 @@ export class ReliableSender {
       const entry = this.#queue.at(index);
       if (entry?.batch === undefined || entry.batch.seq > seq) return;
       if (entry.batch.seq < seq || entry.messages.kind !== "message") continue;
-      this.#tell(now, entry, "gone");
+      this.#settle(now, entry, "gone");
       this.acked(now, lastOfBatch(entry.batch));
       return;
     }
@@ -344,7 +344,7 @@ export class ReliableSender {
   }
 
   /** A call that nobody waits for is not sent any more. So its cancellation may pass it. */
-  #isGivenUp({ messages, batch, outcome }: Entry): boolean {
+  #isAbandoned({ messages, batch, outcome }: Entry): boolean {
     if (messages.kind !== "question" || messages.isControl || batch !== undefined) return false;
     return typeof outcome === "number" && this.#context.questions.get(outcome) === undefined;
   }
@@ -353,7 +353,7 @@ export class ReliableSender {
   #slice(now: number): void {
     for (let rest = this.#bulk.first; rest !== undefined; rest = this.#bulk.first) {
       const sliceBytes = this.#slices.nextSliceBytes(now);
-      if (this.#isGivenUp(rest)) this.#release(this.#shiftBulk());
+      if (this.#isAbandoned(rest)) this.#release(this.#shiftBulk());
       else if (!this.#isSliced(rest)) this.#queue.push(this.#shiftBulk());
       else if (sliceBytes === 0) return;
       else {
@@ -384,7 +384,7 @@ export class ReliableSender {
     return entry.batch;
   }
 
-  #tell(now: number, entry: Entry, failure?: DirectFailure): void {
+  #settle(now: number, entry: Entry, failure?: DirectFailure): void {
     const { outcome } = entry;
     entry.outcome = undefined;
     if (typeof outcome === "number") this.#context.settle(now, outcome, failure);
@@ -420,7 +420,7 @@ export class ReliableSender {
   #retry(now: number): void {
     const remote = this.#remote;
     const { io, links } = this.#context;
-    if (this.#isDead) for (const entry of this.#all) this.#tell(now, entry, "gone");
+    if (this.#isDead) for (const entry of this.#all) this.#settle(now, entry, "gone");
     // Under overload a link or a dial is slow, not stuck. Second copies would be as slow, and delay the first ones.
     const since = Math.max(this.#expiresAt - limits.timeoutMs, now - silenceMaxMs);
     const isSlow =
@@ -445,7 +445,7 @@ export class ReliableSender {
     const isAwaited = ({ outcome }: Entry) => typeof outcome === "number" && this.#context.questions.get(outcome);
     // A question has its own time limit. It keeps its number, or it could run twice, so all before it must stay too.
     if (!isListed || !all.some(isAwaited)) this.giveUp(now, "timeout");
-    else for (const entry of all) if (entry.messages.kind !== "question") this.#tell(now, entry, "timeout");
+    else for (const entry of all) if (entry.messages.kind !== "question") this.#settle(now, entry, "timeout");
     if (this.#queue.size === 0) return;
     if (isListed) this.#restart(now);
     else this.#writable.isParked = true;

@@ -14,7 +14,7 @@ const absentMax = 256;
 /** Of so many forgotten sessions the last numbers stay, because a process that returns would repeat or drop frames. */
 const forgottenMax = 100_000;
 /** A process that publishes counts as present for this long, even if the directory does not say so yet. */
-const vouchedMs = 10_000;
+const unlistedGraceMs = 10_000;
 /** A process that has ended is remembered this long: second copies of its last batches may be under way. */
 const endedMs = 60_000;
 
@@ -63,7 +63,7 @@ export class SessionTable {
     this.#forgotten.delete(key);
     this.#byId.set(process.id, [...this.ofPeer(process.id), session]);
     this.#all.add(session);
-    this.outdate();
+    this.invalidate();
     if (!session.isPresent) this.#context.checkBy(this.#context.links.now);
     return session;
   }
@@ -87,14 +87,14 @@ export class SessionTable {
   present(now: number): readonly Session[] {
     if (now >= this.#validUntil || !this.#hasAll) {
       this.#hasAll = true;
-      this.outdate();
+      this.invalidate();
       this.refresh(now);
     }
     return this.#present;
   }
 
   /** The directory or the neighbors have changed. */
-  outdate(): void {
+  invalidate(): void {
     this.#validUntil = -never;
   }
 
@@ -108,9 +108,9 @@ export class SessionTable {
     for (const session of this.#all) {
       const { process, link, broadcastUsedAt, reliableOut } = session;
       const isKnown = members.get(process.id)?.epoch === process.epoch;
-      const isVouched = !isKnown && link !== undefined && now < broadcastUsedAt + vouchedMs;
-      if (isVouched) this.#validUntil = Math.min(this.#validUntil, broadcastUsedAt + vouchedMs);
-      const isPresent = isVouched || neighbors.has(session) || session.isListed;
+      const isInGrace = !isKnown && link !== undefined && now < broadcastUsedAt + unlistedGraceMs;
+      if (isInGrace) this.#validUntil = Math.min(this.#validUntil, broadcastUsedAt + unlistedGraceMs);
+      const isPresent = isInGrace || neighbors.has(session) || session.isListed;
       if (session.isPresent !== isPresent || (session.reach === "legacy" && session.broadcastOut.queue.size > 0))
         changed.push(session);
       session.updatePresence(now, isPresent);
@@ -157,7 +157,7 @@ export class SessionTable {
 
   #returned(now: number, session: Session): void {
     // It may have subscribed to more while it took this peer for dead. The table finds that out by itself.
-    if (session.interest.theirs !== undefined) session.interest.ask(now);
+    if (session.interest.theirs !== undefined) session.interest.request(now);
     session.broadcastOut.progressed(now);
     this.#context.connect(now, session);
   }

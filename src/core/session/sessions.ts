@@ -57,7 +57,7 @@ export class Sessions {
   readonly dialer: Dialer;
   readonly #io: ComponentContext<SessionEvent>;
   readonly #timer: Timer;
-  readonly #questions = new PendingRequests();
+  readonly #requests = new PendingRequests();
   /** Sessions whose reliable lane has a deadline. */
   readonly #scheduled = new Set<Session>();
   /** Sessions that may have parked replies, the longest absent first. */
@@ -76,7 +76,7 @@ export class Sessions {
       ...sources,
       self,
       io,
-      questions: this.#questions,
+      questions: this.#requests,
       ownInterest: new OwnInterest(sources.topics.own),
       directLinks: new DirectLinks(self, sources.links, io, {
         receive: (now, link, from, frame) => this.receive(now, link, from, frame),
@@ -114,7 +114,7 @@ export class Sessions {
     const { token, to, asker, answerWithinMs, staysOpen, isMovable } = request;
     const { members, self } = this.context;
     const process = asker ?? (members.isPresent(to) ? members.get(to) : undefined);
-    if (answerWithinMs !== undefined) this.#questions.add(token, to, now + answerWithinMs, staysOpen, isMovable);
+    if (answerWithinMs !== undefined) this.#requests.add(token, to, now + answerWithinMs, staysOpen, isMovable);
     if (this.#hasLeft || process === undefined) this.#settle(now, token, this.#hasLeft ? "left" : "gone");
     else if (to === self.contact.id && process.epoch === self.epoch) this.#sendToSelf(now, request);
     else {
@@ -142,12 +142,12 @@ export class Sessions {
   /** A peer drains. @returns a function that says whether the messages and questions that it has coming are settled */
   flushTo(now: number, id: PeerId): () => boolean {
     this.#recall(now, id);
-    const watermarks = this.table.ofPeer(id).map(({ reliableOut }) => reliableOut.watermark());
+    const watermarks = this.table.ofPeer(id).map(({ reliableOut }) => reliableOut.barrier());
     return () => watermarks.every((isReached) => isReached());
   }
 
   /** Whether a session has a use for a connection to this process. */
-  wants(now: number, { self: { id }, epoch }: Hello): boolean {
+  needsConnection(now: number, { self: { id }, epoch }: Hello): boolean {
     const session = this.table.find(id, epoch);
     if (session === undefined) return false;
     if (session.hasReliableWork || now - session.reliableUsedAt < reliableIdleMs) return true;
@@ -155,7 +155,7 @@ export class Sessions {
   }
 
   /** A standing link has come up, has ended, or takes bytes again. */
-  linkChanged(now: number, connection: PooledConnection): void {
+  onConnectionChanged(now: number, connection: PooledConnection): void {
     const session = this.table.find(connection.hello.self.id, connection.hello.epoch);
     if (session === undefined || this.#hasLeft) return;
     if (session.link === connection && !this.context.links.isOpen(connection)) {
@@ -167,9 +167,9 @@ export class Sessions {
   }
 
   /** A peer has died, left or restarted. */
-  ended(now: number, process: PeerProcess, reason: "dead" | "left"): void {
+  onPeerEnded(now: number, process: PeerProcess, reason: "dead" | "left"): void {
     if (reason === "left") this.#recall(now, process.id);
-    for (const { token, to } of this.#questions.all()) if (to === process.id) this.#unanswered(now, token, reason);
+    for (const { token, to } of this.#requests.all()) if (to === process.id) this.#unanswered(now, token, reason);
     this.context.directLinks.closeTo(process);
     for (const session of this.table.ofPeer(process.id)) {
       if (session.process.epoch === process.epoch) {
@@ -190,7 +190,7 @@ export class Sessions {
   leave(now: number): void {
     this.#hasLeft = true;
     this.dialer.leave();
-    for (const { token } of this.#questions.all()) this.#unanswered(now, token, "closed");
+    for (const { token } of this.#requests.all()) this.#unanswered(now, token, "closed");
     for (const { reliableOut, reliableIn, broadcastIn } of this.table.all) {
       if (broadcastIn.ackAt !== never) broadcastIn.sendAck("nothing");
       reliableIn.sendAckBy(Number.MAX_VALUE);
@@ -240,7 +240,7 @@ export class Sessions {
     const record = members.isPresent(frame.to) ? members.get(frame.to) : undefined;
     if (record === undefined || from !== (frame.type === "receipt" ? frame.by : frame.batch.origin)) return;
     // Under overload the sender's own dial is slow, and one from here would make it slower.
-    if (!this.#io.admission.permits("redundant") && !links.isStandingTo(frame.to)) return;
+    if (!this.#io.admission.permits("redundant") && !links.isPooledTo(frame.to)) return;
     const neighbor = this.#io.neighbors.find(({ contact }) => contact.id === frame.to);
     if (neighbor !== undefined) this.#io.send(neighbor.link, frame);
     else this.table.open(record).forward(now, frame);
@@ -248,7 +248,7 @@ export class Sessions {
 
   /** A question gets its number with its last slice. So a long upload does not have to end, only to be refused. */
   #recall(now: number, id: PeerId): void {
-    for (const { token, to, seq, isMovable } of this.#questions.all()) {
+    for (const { token, to, seq, isMovable } of this.#requests.all()) {
       if (to === id && isMovable && seq === 0) this.#unanswered(now, token, "recalled");
     }
   }
@@ -263,7 +263,7 @@ export class Sessions {
     const batch = new NewBatch({ origin: to, epoch, seq, publishedAt, address: contact.address }, contents);
     const key = epochKey(batch);
     this.#ownSeq += contents.length;
-    this.#questions.numbered(token, key, seq);
+    this.#requests.numbered(token, key, seq);
     this.#settle(now, token);
     this.#deliver(now, key, { type: "direct", to, toEpoch: epoch, kind, about, first: seq, heard: 0, batch });
   }
@@ -272,15 +272,15 @@ export class Sessions {
     const subject = subjectOf(message);
     if (subject.type === "application") this.#io.emit(now, { type: "direct", message });
     else if (subject.type === "reply") {
-      const request = this.#questions.find(sessionKey, subject.seq);
+      const request = this.#requests.find(sessionKey, subject.seq);
       if (request === undefined) return;
-      if (!request.staysOpen) this.#questions.delete(request.token);
+      if (!request.staysOpen) this.#requests.delete(request.token);
       this.#io.emit(now, { type: "answered", token: request.token, message });
     } else this.#io.emit(now, { type: "fanout-relayed", subject, message });
   }
 
   #settle(now: number, token: number, code?: DirectFailure): void {
-    const question = code === undefined ? undefined : this.#questions.get(token);
+    const question = code === undefined ? undefined : this.#requests.get(token);
     if (code === undefined) this.#io.emit(now, { type: "sent", token });
     else if (question === undefined) this.#io.emit(now, { type: "send-failed", token, code });
     else {
@@ -291,7 +291,7 @@ export class Sessions {
   }
 
   #unanswered(now: number, token: number, reason: UnansweredReason): void {
-    this.#questions.delete(token);
+    this.#requests.delete(token);
     this.#io.emit(now, { type: "unanswered", token, reason });
   }
 
@@ -301,7 +301,7 @@ export class Sessions {
       session.reliableIn.sendAckBy(now);
       if (session.reliableOut.isParked) this.#park(session);
     }
-    for (let due = this.#questions.first; due !== undefined && due.deadline <= now; due = this.#questions.first) {
+    for (let due = this.#requests.first; due !== undefined && due.deadline <= now; due = this.#requests.first) {
       this.#unanswered(now, due.token, "timeout");
     }
     this.#setTimer();
@@ -322,7 +322,7 @@ export class Sessions {
 
   /** Sets the timer exactly, because most deadlines are met, and a wake-up in vain costs more than this loop. */
   #setTimer(): void {
-    let next = this.#questions.first?.deadline ?? never;
+    let next = this.#requests.first?.deadline ?? never;
     for (const session of this.#scheduled) {
       const dueAt = session.reliableDueAt;
       if (dueAt === never) this.#scheduled.delete(session);

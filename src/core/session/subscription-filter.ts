@@ -32,7 +32,7 @@ export class SubscriptionFilter {
     const { topics } = this.#context;
     const process = this.#process;
     if (this.#interest.theirs !== undefined) return true;
-    return topics.isFresh && topics.of(process.id, process.epoch) !== undefined && !topics.isLegacy(process.id);
+    return topics.isFresh && topics.of(process.id, process.epoch) !== undefined && !topics.needsDirectQuery(process.id);
   }
 
   /** Whether the process may subscribe to one of these topics. With `trustsTable`, a possibly stale table decides. */

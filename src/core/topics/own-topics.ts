@@ -5,7 +5,7 @@ import type { Writable } from "../writable.js";
 import { approximate, exact } from "./topic-set.js";
 
 /** More subscriptions or responders than this are told by their beginnings. Each peer pays some 200 bytes for one. */
-export const toldMax = 16_384;
+export const advertisedMax = 16_384;
 /** Limit for the workers of one process. A dispatcher needs the concurrency of each, so they can't be shortened. */
 export const workersMax = 131_072;
 
@@ -18,38 +18,38 @@ interface Uses {
 /** The subscriptions or the responders of this process. */
 class Patterns {
   readonly #uses = new Map<string, Uses>();
-  /** Topics are told up to this length. While that shortens none, `#told` is `#uses`. */
+  /** Topics are told up to this length. While that shortens none, `#advertised` is `#uses`. */
   #length = Number.POSITIVE_INFINITY;
-  #told = this.#uses;
+  #advertised = this.#uses;
 
   get size(): number {
-    return this.#told.size;
+    return this.#advertised.size;
   }
 
   topics(): Iterable<string> {
-    return this.#told.keys();
+    return this.#advertised.keys();
   }
 
-  valueOf(told: string): number {
-    const uses = this.#told.get(told);
+  valueOf(advertised: string): number {
+    const uses = this.#advertised.get(advertised);
     return uses === undefined ? 0 : uses.exact > 0 ? exact : approximate;
   }
 
   /** @returns the entry that has changed, if any */
   count(topic: string, step: 1 | -1, isExact: boolean): string | undefined {
-    const told = shortened(topic, this.#length);
-    const before = this.valueOf(told);
+    const advertised = shortened(topic, this.#length);
+    const before = this.valueOf(advertised);
     add(this.#uses, topic, step, isExact);
-    if (this.#told !== this.#uses) add(this.#told, told, step, isExact && told === topic);
-    return this.valueOf(told) === before ? undefined : told;
+    if (this.#advertised !== this.#uses) add(this.#advertised, advertised, step, isExact && advertised === topic);
+    return this.valueOf(advertised) === before ? undefined : advertised;
   }
 
   /** Shortens the topics if there are too many, or tells them whole again. @returns whether it has done either */
   fit(): boolean {
-    const isShortened = this.#told !== this.#uses;
+    const isShortened = this.#advertised !== this.#uses;
     // Half of the limit lies between the two steps, so that a single topic never switches back and forth.
-    if (isShortened && this.#uses.size <= toldMax / 2) this.#shorten(Number.POSITIVE_INFINITY);
-    else if (this.#told.size > toldMax) this.#shorten(this.#longestFit());
+    if (isShortened && this.#uses.size <= advertisedMax / 2) this.#shorten(Number.POSITIVE_INFINITY);
+    else if (this.#advertised.size > advertisedMax) this.#shorten(this.#longestFit());
     else return false;
     return true;
   }
@@ -59,9 +59,10 @@ class Patterns {
     let fits = 0;
     for (let tooLong = Math.min(this.#length, 255); tooLong - fits > 1; ) {
       const length = (fits + tooLong) >> 1;
-      const told = new Set<string>();
-      for (const topic of this.#uses.keys()) if (told.add(shortened(topic, length)).size > toldMax / 2) break;
-      if (told.size > toldMax / 2) tooLong = length;
+      const advertised = new Set<string>();
+      for (const topic of this.#uses.keys())
+        if (advertised.add(shortened(topic, length)).size > advertisedMax / 2) break;
+      if (advertised.size > advertisedMax / 2) tooLong = length;
       else fits = length;
     }
     return fits;
@@ -69,12 +70,12 @@ class Patterns {
 
   #shorten(length: number): void {
     this.#length = length;
-    this.#told = Number.isFinite(length) ? new Map() : this.#uses;
-    if (this.#told === this.#uses) return;
+    this.#advertised = Number.isFinite(length) ? new Map() : this.#uses;
+    if (this.#advertised === this.#uses) return;
     for (const [topic, uses] of this.#uses) {
-      const told = shortened(topic, length);
-      add(this.#told, told, uses.exact, told === topic);
-      add(this.#told, told, uses.approximate, false);
+      const advertised = shortened(topic, length);
+      add(this.#advertised, advertised, uses.exact, advertised === topic);
+      add(this.#advertised, advertised, uses.approximate, false);
     }
   }
 }
@@ -116,9 +117,9 @@ export class OwnTopics {
   /** A subscription or responder has begun (1) or ended (-1). @returns the entry that has changed, if any */
   count(role: "subscribes" | "answers", topic: string, step: 1 | -1, isExact = true): string | undefined {
     this.#hasServed ||= role === "answers";
-    const told = this.#patterns[role].count(topic, step, isExact);
-    if (told !== undefined && this.#isTold(role)) this.#changed[role].add(told);
-    return told;
+    const advertised = this.#patterns[role].count(topic, step, isExact);
+    if (advertised !== undefined && this.#isAdvertised(role)) this.#changed[role].add(advertised);
+    return advertised;
   }
 
   /** The concurrency 0 ends a worker. */
@@ -126,7 +127,7 @@ export class OwnTopics {
     this.#hasServed = true;
     if (concurrency === 0) this.#workers.delete(topic);
     else this.#workers.set(topic, concurrency);
-    if (this.#isTold("works")) this.#changed.works.add(topic);
+    if (this.#isAdvertised("works")) this.#changed.works.add(topic);
   }
 
   /**
@@ -145,7 +146,7 @@ export class OwnTopics {
   entries(roles: readonly TopicRole[] = topicRoles): TopicEntry[] {
     this.#fit();
     return roles
-      .filter((role) => this.#isTold(role))
+      .filter((role) => this.#isAdvertised(role))
       .flatMap((role) => this.entriesOf(role, role === "works" ? this.#workers.keys() : this.#patterns[role].topics()));
   }
 
@@ -176,7 +177,7 @@ export class OwnTopics {
     }
   }
 
-  #isTold(role: TopicRole): boolean {
+  #isAdvertised(role: TopicRole): boolean {
     return role === "subscribes" || !this.#isWithdrawn;
   }
 }

@@ -30,7 +30,7 @@ const routesMax = 16_384;
 const acksPerSecond = 200;
 const acksBurst = 1_000;
 /** The pause between two looks at the budget, or at an ack that must wait. */
-const lookMs = 10;
+const recheckMs = 10;
 /** An ack waits for messages until its poll is this old. A draining peer waits no longer for them. */
 const heldMaxMs = 5_000;
 /** An ack that waits for a log is given up after this time. Its poller asks again. */
@@ -116,7 +116,7 @@ export class Polls {
   readonly #sources: PollSources;
   readonly #io: ComponentContext<never>;
   readonly #timer: Timer;
-  readonly #budget = new TokenBucket(acksPerSecond, acksBurst);
+  readonly #readLimit = new TokenBucket(acksPerSecond, acksBurst);
   /** By nonce: the neighbor that brought the poll, or the place of an own poll. */
   readonly #routes = new Map<number, Route | { readonly series: Series; readonly number: number }>();
   readonly #series = new Map<PollKind, Series>();
@@ -142,7 +142,7 @@ export class Polls {
 
   /** Whether the network has seen few `read` polls lately. */
   isCalm(now: number): boolean {
-    return this.#budget.isHalfFull(now);
+    return this.#readLimit.isHalfFull(now);
   }
 
   receive(now: number, from: Neighbor, poll: Poll): void {
@@ -150,13 +150,13 @@ export class Polls {
     lruSet(this.#routes, poll.nonce, { from, poll, since: now }, routesMax);
     this.#sources.feed.spreadPoll(now, poll, from);
     if (poll.kind === "read") {
-      this.#budget.spend(now, this.#sources.members.present);
+      this.#readLimit.spend(now, this.#sources.members.present);
       this.#sources.writeChanges(now);
     }
     const deferred = { until: now + deferredMaxMs };
     if (this.#acknowledge(now, poll, deferred)) return;
     lruSet(this.#deferred, poll, deferred, routesMax);
-    this.#timer.setBy(now + lookMs);
+    this.#timer.setBy(now + recheckMs);
   }
 
   acked(now: number, ack: PollAck): void {
@@ -227,7 +227,7 @@ export class Polls {
     }
     // The feed sends later, so these go first.
     for (const [neighbor, origins] of offers) this.#sources.offerMessages(now, neighbor, [...origins]);
-    if (this.#held.size > 0) this.#timer.setBy(now + lookMs);
+    if (this.#held.size > 0) this.#timer.setBy(now + recheckMs);
   }
 
   #timeout(now: number): void {
@@ -235,7 +235,7 @@ export class Polls {
     for (const [poll, deferred] of this.#deferred) {
       const isOver = this.#acknowledge(now, poll, deferred) || (now >= deferred.until && !deferred.isFlushed);
       if (isOver) this.#deferred.delete(poll);
-      else this.#timer.setBy(poll.kind === "drain" ? now + lookMs : deferred.until);
+      else this.#timer.setBy(poll.kind === "drain" ? now + recheckMs : deferred.until);
     }
     for (const series of this.#series.values()) {
       for (const round of series.rounds) {
@@ -279,9 +279,9 @@ export class Polls {
     }
     if (kind !== "read") writeChanges(now);
     if (!this.#awaitsAny(kind, members.ids())) this.#end(now, series.waiters, true);
-    else if (kind === "read" && !this.#budget.take(now, members.present)) {
+    else if (kind === "read" && !this.#readLimit.take(now, members.present)) {
       this.#end(now, series.waiters, false);
-      this.#timer.setBy(now + lookMs);
+      this.#timer.setBy(now + recheckMs);
     } else {
       const awaited = new Map([...members.ids()].filter(isTarget).map((id) => [id, undefined]));
       const waiters = series.waiters.splice(0);

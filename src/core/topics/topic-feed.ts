@@ -94,7 +94,7 @@ export class TopicFeed {
   }
 
   /** A neighbor has a log up to this page. It need not be told what it knows. */
-  heard(neighbor: Neighbor, head: TopicHead): void {
+  onHead(neighbor: Neighbor, head: TopicHead): void {
     const isAll = this.#table.get(head.id)?.epoch === head.epoch && this.#table.lastVersionOf(head) <= head.version;
     if (isAll) this.#due.get(neighbor)?.pushed.delete(head.id);
   }
@@ -106,7 +106,7 @@ export class TopicFeed {
   }
 
   /** A neighbor asks for the pages after this one. */
-  wanted(now: number, neighbor: Neighbor, { id, epoch, version }: TopicHead): void {
+  onWant(now: number, neighbor: Neighbor, { id, epoch, version }: TopicHead): void {
     const due = this.#due.get(neighbor);
     if (due === undefined || this.#table.get(id)?.epoch !== epoch) return;
     due.pushed.delete(id);

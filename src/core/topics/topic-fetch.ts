@@ -24,7 +24,7 @@ interface PendingFetch {
   readonly heads: Map<Neighbor, TopicHead>;
   asked: { readonly neighbor: Neighbor; readonly head: TopicHead } | undefined;
   /** When it was asked for, or the last page came. */
-  movedAt: number;
+  progressAt: number;
   /** The first head that was asked for, if this peer had no topics of that process then. */
   first: TopicHead | undefined;
 }
@@ -67,27 +67,27 @@ export class TopicFetch {
   }
 
   /** A neighbor has a log up to this page. */
-  heard(now: number, neighbor: Neighbor, { id, epoch, version }: TopicHead): void {
+  onHead(now: number, neighbor: Neighbor, { id, epoch, version }: TopicHead): void {
     const head = { id, epoch, version };
     if (!this.#table.lacks(head)) return;
-    const fetch = this.#fetches.get(id) ?? { heads: new Map(), asked: undefined, movedAt: now, first: undefined };
+    const fetch = this.#fetches.get(id) ?? { heads: new Map(), asked: undefined, progressAt: now, first: undefined };
     lruSet(this.#fetches, id, fetch, fetchesMax);
     fetch.heads.set(neighbor, head);
     this.#advance(now, id, fetch);
   }
 
   /** A page or the record of a process has come. */
-  moved(now: number, id: PeerId): void {
+  onProgress(now: number, id: PeerId): void {
     const fetch = this.#fetches.get(id);
     if (fetch === undefined) return;
-    fetch.movedAt = now;
+    fetch.progressAt = now;
     this.#advance(now, id, fetch);
   }
 
   neighborDown(now: number, neighbor: Neighbor): void {
     for (const fetch of this.#fetches.values()) {
       fetch.heads.delete(neighbor);
-      if (fetch.asked?.neighbor === neighbor) fetch.movedAt = now - givenUpMs;
+      if (fetch.asked?.neighbor === neighbor) fetch.progressAt = now - givenUpMs;
     }
     this.#review(now);
   }
@@ -105,7 +105,7 @@ export class TopicFetch {
     const { heads, asked } = fetch;
     for (const [neighbor, head] of heads) if (!table.lacks(head)) heads.delete(neighbor);
     const next = [...heads].find(([, head]) => table.isOfKnownProcess(head));
-    const endAt = fetch.movedAt + (next === undefined ? givenUpMs : stalledMs);
+    const endAt = fetch.progressAt + (next === undefined ? givenUpMs : stalledMs);
     if (asked !== undefined && table.lacks(asked.head) && now < endAt) {
       this.#timer.setBy(endAt);
       return;
@@ -119,7 +119,7 @@ export class TopicFetch {
     const { epoch } = head;
     heads.delete(neighbor);
     fetch.asked = { neighbor, head };
-    fetch.movedAt = now;
+    fetch.progressAt = now;
     if (fetch.first?.epoch !== epoch && table.topicsOf(head) === undefined) fetch.first = head;
     this.#feed.want(now, neighbor, { id, epoch, version: table.lastVersionOf(head) });
     this.#timer.setBy(now + stalledMs);

@@ -36,7 +36,7 @@ interface Log {
   /** The version that `topics` has; 0 before that. */
   version: number;
   /** Whether it counts in comparisons: its process is present. */
-  isCompared: boolean;
+  isInDigest: boolean;
 }
 
 /** The logs that one peer holds, its own included. */
@@ -46,7 +46,7 @@ export class TopicTable {
   readonly #members: Members;
   readonly #logs = new Map<PeerId, Log>();
   /** Present processes that say that they have a neighbor of an older release. */
-  readonly #besideLegacy = new Set<PeerId>();
+  readonly #withLegacyNeighbor = new Set<PeerId>();
   #bytes = 0;
 
   constructor(members: Members) {
@@ -55,7 +55,7 @@ export class TopicTable {
 
   /** Whether a peer of an older release is in the network. Such a peer passes no pages on, so logs may be stale. */
   get isMixed(): boolean {
-    return this.#besideLegacy.size > 0;
+    return this.#withLegacyNeighbor.size > 0;
   }
 
   get(id: PeerId): Readonly<Log> | undefined {
@@ -107,16 +107,16 @@ export class TopicTable {
   append(page: TopicPage): boolean {
     const { id, epoch } = page;
     if (this.#logs.get(id)?.epoch !== epoch) this.#remove(id);
-    const log = this.#logs.get(id) ?? { epoch, pages: [], bytes: 0, topics: undefined, version: 0, isCompared: false };
+    const log = this.#logs.get(id) ?? { epoch, pages: [], bytes: 0, topics: undefined, version: 0, isInDigest: false };
     this.#logs.set(id, log);
-    this.#compare(id, log, false);
+    this.#setInDigest(id, log, false);
     this.#bytes -= log.bytes;
     if (page.isSnapshot) log.pages = [page];
     else log.pages.push(page);
     log.bytes = (page.isSnapshot ? 0 : log.bytes) + memoryOf(page.entries);
     this.#bytes += log.bytes;
     if (page.isLast) apply(log);
-    this.#compare(id, log, this.#members.isPresent(id));
+    this.#setInDigest(id, log, this.#members.isPresent(id));
     return page.isLast;
   }
 
@@ -125,7 +125,7 @@ export class TopicTable {
     const log = this.#logs.get(id);
     if (log === undefined) return;
     if (!this.isOfKnownProcess({ id, epoch: log.epoch })) this.#remove(id);
-    else this.#compare(id, log, this.#members.isPresent(id));
+    else this.#setInDigest(id, log, this.#members.isPresent(id));
   }
 
   /** Drops the logs of processes that the directory has forgotten. */
@@ -141,19 +141,19 @@ export class TopicTable {
   #remove(id: PeerId): void {
     const log = this.#logs.get(id);
     if (log === undefined) return;
-    this.#compare(id, log, false);
+    this.#setInDigest(id, log, false);
     this.#bytes -= log.bytes;
     this.#logs.delete(id);
     log.topics?.outdate();
   }
 
-  #compare(id: PeerId, log: Log, isCompared: boolean): void {
-    if (log.isCompared === isCompared) return;
-    log.isCompared = isCompared;
+  #setInDigest(id: PeerId, log: Log, isInDigest: boolean): void {
+    if (log.isInDigest === isInDigest) return;
+    log.isInDigest = isInDigest;
     const { version, hasLegacyNeighbor } = log.pages.at(-1)!;
-    this.versions.tally(id, hashOf(id, log.epoch, [version]), isCompared ? 1 : -1);
-    if (isCompared && hasLegacyNeighbor) this.#besideLegacy.add(id);
-    else this.#besideLegacy.delete(id);
+    this.versions.tally(id, hashOf(id, log.epoch, [version]), isInDigest ? 1 : -1);
+    if (isInDigest && hasLegacyNeighbor) this.#withLegacyNeighbor.add(id);
+    else this.#withLegacyNeighbor.delete(id);
   }
 }
 

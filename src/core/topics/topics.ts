@@ -108,7 +108,7 @@ export class Topics implements ReplicatedSet {
         table: this.#table,
         feed: this.#feed,
         ownHead: () => ({ id: self.contact.id, epoch: self.epoch, version: this.#ownLast?.version ?? 0 }),
-        isTarget: (id) => id !== self.contact.id && this.#members.isPresent(id) && !this.isLegacy(id),
+        isTarget: (id) => id !== self.contact.id && this.#members.isPresent(id) && !this.needsDirectQuery(id),
         isSubscriber: ({ id, epoch }) => this.of(id, epoch)?.subscribedBits !== 0,
         writeChanges: (now) => {
           if (!this.#isHeld || this.own.hasChanged) this.#write(now);
@@ -151,7 +151,7 @@ export class Topics implements ReplicatedSet {
   }
 
   /** Whether a peer must be asked and told directly. A tool of an older release does not make a network mixed. */
-  isLegacy(id: PeerId): boolean {
+  needsDirectQuery(id: PeerId): boolean {
     if (this.isMixed) return true;
     return this.#table.get(id) === undefined && isObserver(this.#members.get(id) ?? { tags: {} });
   }
@@ -253,13 +253,13 @@ export class Topics implements ReplicatedSet {
     this.#table.memberChanged(id);
     // The directory forgets the dead in silence. One look for as many deaths as there are peers keeps the cost constant.
     if (!this.#members.isPresent(id) && ++this.#endsSincePrune >= this.#members.present) this.#prune();
-    this.#fetch.moved(now, id);
+    this.#fetch.onProgress(now, id);
     this.#polls.changed(now, id);
     this.#peersChanged(now);
   }
 
   /** The directory was emptied. */
-  distrusted(now: number): void {
+  onDirectoryInvalidated(now: number): void {
     this.#prune();
     this.#peersChanged(now);
   }
@@ -275,7 +275,7 @@ export class Topics implements ReplicatedSet {
       else if (!isNext) this.#heard(now, neighbor, page);
     }
     for (const head of heads) this.#heard(now, neighbor, head);
-    for (const head of wants) this.#feed.wanted(now, neighbor, head);
+    for (const head of wants) this.#feed.onWant(now, neighbor, head);
     for (const poll of polls) this.#polls.receive(now, neighbor, poll);
     for (const ack of acks) this.#polls.acked(now, ack);
     return true;
@@ -314,8 +314,8 @@ export class Topics implements ReplicatedSet {
   }
 
   #heard(now: number, neighbor: Neighbor, head: TopicHead): void {
-    this.#feed.heard(neighbor, head);
-    if (head.id !== this.#self.contact.id) this.#fetch.heard(now, neighbor, head);
+    this.#feed.onHead(neighbor, head);
+    if (head.id !== this.#self.contact.id) this.#fetch.onHead(now, neighbor, head);
   }
 
   #prune(): void {
@@ -337,9 +337,9 @@ export class Topics implements ReplicatedSet {
     // Each snapshot is paid for by as many changes, so the cost of a change stays constant.
     const isOutweighed = bytes > this.#ownMaxBytes || 2 * size < this.#snapshotSize;
     const isSnapshot = changes === undefined || size <= scannedMax || isOutweighed;
-    const told = isSnapshot ? this.own.entries() : changes;
-    if (isSnapshot) [this.#ownMaxBytes, this.#snapshotSize] = [2 * memoryOf(told), size];
-    const chunks = chunksOf(told);
+    const advertised = isSnapshot ? this.own.entries() : changes;
+    if (isSnapshot) [this.#ownMaxBytes, this.#snapshotSize] = [2 * memoryOf(advertised), size];
+    const chunks = chunksOf(advertised);
     const before = this.#ownLast?.version ?? 0;
     for (const [index, entries] of chunks.entries()) {
       const place = { version: before + index + 1, isSnapshot: isSnapshot && index === 0 };
@@ -351,7 +351,7 @@ export class Topics implements ReplicatedSet {
   #append(now: number, page: TopicPage, from?: Neighbor): void {
     const isWhole = this.#table.append(page);
     this.#feed.spreadPage(now, page, from);
-    this.#fetch.moved(now, page.id);
+    this.#fetch.onProgress(now, page.id);
     if (isWhole) this.#logChanged(now, page.id);
     else this.#checkMixed(now);
   }

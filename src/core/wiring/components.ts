@@ -167,7 +167,7 @@ export class Components {
     this.history = new History(
       config.history,
       timers,
-      (now, gap) => this.gaps.tell(now, gap),
+      (now, gap) => this.gaps.emitSkipped(now, gap),
       (now, retained, isLast) => this.watermarks.dropped(now, retained, isLast),
     );
     this.own = new OwnEpoch(self, this.history);

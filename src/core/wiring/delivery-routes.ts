@@ -42,7 +42,7 @@ export class DeliveryRoutes {
   }
 
   /** A batch has come from its publisher by direct fan-out. */
-  onDirectBatch(now: number, event: EventOf<"first-hand">): void {
+  onDirectBatch(now: number, event: EventOf<"fanout-received">): void {
     const { history, counters, plumtree } = this.#components;
     if (!history.add(now, event.batch, 1, "origin", event.ageMs)) counters.duplicates++;
     else this.onNewBatch(now, event.batch, 1, now - event.ageMs);

@@ -47,7 +47,7 @@ export class DirectoryRoutes {
     if (hasRestarted) {
       timing.delays.joined(now, record.id, directory.table.present, now - joinStatus.startedAt);
       timing.delays.started(now, record.epoch);
-      fanout.moved(now);
+      fanout.onMembersChanged(now);
       flapDamping.onRestarted(record.id);
       if (this.#components.isDirectoryKnown) fanout.subscriptionTimes.appeared(now, record.id);
     }
@@ -64,13 +64,13 @@ export class DirectoryRoutes {
     const { overlay, fanout, maps, topics, sessions, self, effects, peerStates, joinStatus } = this.#components;
     this.markActive(now);
     overlay.onMemberChanged(now, change, record);
-    fanout.moved(now);
+    fanout.onMembersChanged(now);
     if (change === "join") plantFirstTree(now, this.#components);
     maps.onMemberChanged(now, record.id);
     topics.memberChanged(now, record.id);
     this.#nat.onMemberChanged(event);
-    if (change === "dead") sessions.ended(now, record, "dead");
-    else if (change === "leave") sessions.ended(now, record, "left");
+    if (change === "dead") sessions.onPeerEnded(now, record, "dead");
+    else if (change === "leave") sessions.onPeerEnded(now, record, "left");
     if (record.id !== self.contact.id) {
       effects.notify({ type: change, peer: peerStates.stateOf(record) });
       joinStatus.onMemberSeen(record);
@@ -85,8 +85,8 @@ export class DirectoryRoutes {
   onInvalidated(now: number): void {
     const { suspicion, topics, fanout } = this.#components;
     suspicion.clear();
-    topics.distrusted(now);
-    fanout.moved(now);
+    topics.onDirectoryInvalidated(now);
+    fanout.onMembersChanged(now);
   }
 
   onDigestCompared(now: number, event: EventOf<"compared">): void {

@@ -86,20 +86,20 @@ export class EventRouter {
       case "delivered":
         this.#delivery.onNewBatch(now, event.batch, event.round, event.arrivedAt);
         break;
-      case "first-hand":
+      case "fanout-received":
         this.#delivery.onDirectBatch(now, event);
         break;
       case "unretained":
         this.#delivery.onUnretainedBatch(event);
         break;
-      case "reader-confirmed":
-        components.publisher.confirmed(now, event.batch, event.readers);
+      case "fanout-acked":
+        components.publisher.onFanoutAcked(now, event.batch, event.readers);
         break;
-      case "readers-have-room":
+      case "fanout-capacity":
         components.publisher.onCapacity(now);
         break;
       case "taken":
-        components.publisher.taken(now, event.neighbor, event.mark);
+        components.publisher.onBarrierAcked(now, event.neighbor, event.mark);
         break;
       // These matter only to the application.
       case "published":
@@ -131,7 +131,7 @@ export class EventRouter {
 
       // Repair and catch-up
       case "served":
-        components.publisher.served(now, event.neighbor, event.batch);
+        components.publisher.onRepairSent(now, event.neighbor, event.batch);
         break;
       case "unconfirmed":
         components.keepalive.probeNow(now, event.neighbor);
@@ -282,10 +282,10 @@ export class EventRouter {
 
       // The topic table
       case "topics-changed":
-        components.fanout.topicsChanged(now, event.id);
+        components.fanout.onTopicsChanged(now, event.id);
         break;
       case "mixed-changed":
-        components.fanout.mixedChanged(now);
+        components.fanout.onMixedChanged(now);
         break;
 
       // Shared maps

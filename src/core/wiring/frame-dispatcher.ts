@@ -53,11 +53,11 @@ export class FrameDispatcher {
         else this.#userOf(link).receive(now, link, message);
       },
       congested: (now, link, isCongested) => this.#onCongestion(now, link, isCongested),
-      standingChanged: (now, connection) => {
+      pooledChanged: (now, connection) => {
         const { id } = connection.hello.self;
         if (links.isOpen(connection)) reverseDials.restart(now, id);
         else if (links.to(id, connection.hello.epoch) === undefined) relays.recheck(now, id);
-        fanout.linkChanged(now, connection);
+        fanout.onConnectionChanged(now, connection);
       },
       heard: (now, link) => {
         const neighbor = overlay.neighborOn(link);
@@ -70,10 +70,11 @@ export class FrameDispatcher {
         if (direction === "out") keepalive.onUploadAcked(now, neighbor);
         this.#components.repairSender.progressed(now, neighbor);
       },
-      receiveStanding: (now, connection, message) => this.#fromConnection(now, connection, message),
-      needsCall: (id) => needsReverseDial(directory.table, id),
-      call: (now, id) => reverseDials.request(now, id),
-      isWanted: (hello) => fanout.wants(links.now, hello) || relays.has(hello.self.id) || this.#isRelayOf(hello),
+      receiveOnConnection: (now, connection, message) => this.#fromConnection(now, connection, message),
+      needsReverseDial: (id) => needsReverseDial(directory.table, id),
+      requestReverseDial: (now, id) => reverseDials.request(now, id),
+      isWanted: (hello) =>
+        fanout.needsConnection(links.now, hello) || relays.has(hello.self.id) || this.#isRelayOf(hello),
       mayPauseBehindNat: (hello) => mayPauseBehindNat(directory.table, hello),
     };
   }
@@ -101,15 +102,15 @@ export class FrameDispatcher {
         components.plumtree.receive(now, neighbor, message);
         break;
       case "want":
-        components.repairSender.wanted(now, neighbor, components.fanout.unqueued(neighbor, message));
+        components.repairSender.onWant(now, neighbor, components.fanout.withoutQueued(neighbor, message));
         break;
       case "inventory":
-        if (components.inventory.told(now, neighbor, message)) {
-          components.catchUp.told(now, message);
-          components.finalSync.told(now, neighbor, message);
-          components.repairSender.told(neighbor, message);
-          components.fanout.told(neighbor, message);
-          components.publisher.told(now, message);
+        if (components.inventory.onInventory(now, neighbor, message)) {
+          components.catchUp.onInventory(now, message);
+          components.finalSync.onInventory(now, neighbor, message);
+          components.repairSender.onInventory(neighbor, message);
+          components.fanout.onInventory(neighbor, message);
+          components.publisher.onInventory(now, message);
         } else this.#router.drop(now, neighbor, "misbehaved");
         break;
       case "catching-up":

@@ -52,7 +52,7 @@ export class NatRoutes {
     if (before?.tags[relaysTag] === record.tags[relaysTag] && !hasMoved) return;
     relays.recheck(now, id);
     reverseDials.restart(now, id);
-    if (relaysOf(record).length > 0) links.callInstead(id);
+    if (relaysOf(record).length > 0) links.switchToReverseDial(id);
   }
 
   /** Publishes this peer's relays. Undefined means that it can be dialed. */

@@ -58,7 +58,7 @@ export class NeighborRoutes {
     topics.neighborUp(neighbor, !this.#components.isDirectoryKnown);
     keepalive.neighborUp(now, neighbor);
     plumtree.neighborUp(neighbor);
-    fanout.moved(now);
+    fanout.onMembersChanged(now);
     repairSender.neighborUp(neighbor);
     watermarks.neighborUp(now, neighbor);
     effects.notify({ type: "link", neighbor: keepalive.stateOf(neighbor) });
@@ -66,7 +66,7 @@ export class NeighborRoutes {
     directory.neighborUp(now, neighbor);
     topics.checkNeighbors(now);
     maps.neighborUp(now, neighbor);
-    const goesFirst = gaps.isNew || !maps.isKnown || self.contact.id < neighbor.contact.id;
+    const goesFirst = gaps.isSkippingBacklog || !maps.isKnown || self.contact.id < neighbor.contact.id;
     antiEntropy.neighborUp(now, neighbor, goesFirst);
     catchUp.neighborUp(now, neighbor);
     classic.becameNative(now, neighbor.contact.address);
@@ -86,7 +86,7 @@ export class NeighborRoutes {
     directoryBootstrap?.neighborDown(neighbor);
     keepalive.neighborDown(now, neighbor);
     plumtree.neighborDown(now, neighbor);
-    fanout.moved(now);
+    fanout.onMembersChanged(now);
     repairSender.neighborDown(neighbor);
     watermarks.neighborDown(now, neighbor, isSilent);
     antiEntropy.neighborDown(neighbor);

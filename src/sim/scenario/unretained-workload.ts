@@ -142,7 +142,7 @@ export class UnretainedWorkload {
     peer.call(({ fanout }, now) => {
       fanout.subscribed(now, pattern);
       if (pattern === workloadTopic) return;
-      fanout.tellAll(now, () => {
+      fanout.propagateInterest(now, () => {
         subscription.knownTo = before.filter(
           (other, i) => isAliveTo(peer, other) && peer.core.peer(other.id)!.incarnation === incarnations[i],
         );

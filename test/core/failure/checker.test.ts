@@ -59,7 +59,7 @@ function scene() {
     untested: new UntestedPeers(),
     isDirectoryKnown: () => true,
     links: {
-      isStandingTo: () => links.isStanding,
+      isPooledTo: () => links.isStanding,
       now: 1_000,
       wasHeardSince: () => links.wasHeard,
       isConnecting: () => false,

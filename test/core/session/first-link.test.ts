@@ -14,7 +14,7 @@ const reader = processOf(2);
 /** When a message fails that is never acknowledged: in seconds, rounded up. */
 function failureAt(isOverloaded: boolean, linkedAt: number, { others = 1, isConnecting = false } = {}) {
   const of = (id) => ({ match: () => Number(id === reader.id) });
-  const topics = { isFresh: true, refreshOnce() {}, isLegacy: () => false, of };
+  const topics = { isFresh: true, refreshOnce() {}, needsDirectQuery: () => false, of };
   const numbers = Array.from({ length: others }, (_, index) => 2 + index);
   const { io, run, events, neighbors, sessions, fanout } = sessionsWith(numbers, topics);
   io.delays.joined(0, reader.id, others, 60_000);

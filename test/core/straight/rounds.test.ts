@@ -4,17 +4,17 @@ import { sessionsWith } from "../session/scene.js";
 
 test("a peer without neighbors waits again for a suspect that is cleared while it waits for another", () => {
   // A mixed network, in which no poll is of use.
-  const topics = { isLegacy: () => true, of: () => undefined, poll: (now, _kind, end) => end(now) };
+  const topics = { needsDirectQuery: () => true, of: () => undefined, poll: (now, _kind, end) => end(now) };
   const { members, fanout, run } = sessionsWith([2, 3], topics);
   let suspects = [idOf(2)];
   members.statusOf = (id) => (suspects.includes(id) ? "suspect" : "alive");
   const told = vi.fn();
   const suspect = (now: number, ...numbers: number[]) => {
     suspects = numbers.map(idOf);
-    fanout.moved(now);
+    fanout.onMembersChanged(now);
     run(now, now);
   };
-  fanout.tellAll(0, told);
+  fanout.propagateInterest(0, told);
   run(2_900, 0);
   suspect(2_900, 3);
   expect(told).not.toHaveBeenCalled();

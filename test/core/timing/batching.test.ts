@@ -145,7 +145,7 @@ test.each([
     gaps.timeout(5_000);
   } else {
     const epochs = [{ origin: idOf(9), epoch: 1, seen: [1, 1], kept: [1, 1] }];
-    new Inventory({ history, fetch, gaps }, io).told(5_000, neighbor, { isAll: false, epochs });
+    new Inventory({ history, fetch, gaps }, io).onInventory(5_000, neighbor, { isAll: false, epochs });
   }
   expect(run(5_000, 12_000)).not.toContain(type);
   expect(run(12_000, 25_000)).toContain(type);

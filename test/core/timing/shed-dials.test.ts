@@ -80,7 +80,7 @@ test.each([
   const { io, dialed } = partIo();
   const relays = [101, 102, 103].map(addressOf);
   const members = { get: () => ({ address: "192.168.0.1:5000", tags: { [relaysTag]: relays.join(" ") } }) };
-  const links = { isCalled: () => true, peerAt: () => undefined };
+  const links = { awaitsReverseDial: () => true, peerAt: () => undefined };
   const calls = new ReverseDials(self, { members, links, checkTimeoutMs: 1_500 }, io);
   for (const number of numbers(20)) calls.request(0, idOf(number));
   runUnder(load, io.timers, 0, 2_900);
@@ -92,7 +92,7 @@ test.each([
   ["busy", 0],
 ])("a %s peer that others have reached asks %i of its accusers to test its address", (load, dials) => {
   const { io, dialed } = partIo();
-  const sources = { links: { standingOf: () => ({ isDialed: false }) }, members: { get: () => undefined } };
+  const sources = { links: { pooledConnectionOf: () => ({ isDialed: false }) }, members: { get: () => undefined } };
   const dialability = new Dialability(self, true, sources, io);
   dialability.neighborUp(0, { contact: processOf(9), capabilities: relayCapability });
   impose(load, io.load, 0);

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Members } from "../../../src/core/model/members.js";
 import type { TopicEntry, TopicPage } from "../../../src/core/model/message.js";
 import { seededRandom } from "../../../src/core/random.js";
-import { OwnTopics, toldMax } from "../../../src/core/topics/own-topics.js";
+import { advertisedMax, OwnTopics } from "../../../src/core/topics/own-topics.js";
 import { exact, TopicSet } from "../../../src/core/topics/topic-set.js";
 import { TopicTable } from "../../../src/core/topics/topic-table.js";
 import { seededRuns } from "../../seeded.js";
@@ -53,12 +53,12 @@ seededRuns("what is told covers all responders, and is exact only where it is tr
     const changes = own.takeChanges();
     if (changes === undefined) told = new TopicSet(own.entries());
     else told.change(changes);
-    expect(own.size).toBeLessThanOrEqual(toldMax);
+    expect(own.size).toBeLessThanOrEqual(advertisedMax);
     const prefixes = [...model].filter((topic) => topic.endsWith("*")).map((topic) => topic.slice(0, -1));
     const wrong = Array.from({ length: 2_000 }, () => anyTopic().replace("*", "")).filter((topic) => {
       const value = told.match("answers", topic);
       if (model.has(topic) || prefixes.some((prefix) => topic.startsWith(prefix))) return value === 0;
-      return size <= toldMax / 2 ? value !== 0 : value === exact;
+      return size <= advertisedMax / 2 ? value !== 0 : value === exact;
     });
     expect(wrong).toEqual([]);
   }
