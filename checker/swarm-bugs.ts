@@ -52,15 +52,15 @@ export const swarmBugs: readonly SwarmBug[] = [
   {
     name: "a gap is told with one message too few",
     file: "src/core/history/gaps.ts",
-    from: "this.tell(now, gapOf(origin, epoch, first, last));",
-    to: "this.tell(now, gapOf(origin, epoch, first + 1, last));",
+    from: "this.emitSkipped(now, gapOf(origin, epoch, first, last));",
+    to: "this.emitSkipped(now, gapOf(origin, epoch, first + 1, last));",
     violates: "all of it, or told",
     foundBy: 2_758,
   },
   {
     name: "holes are given up in silence",
     file: "src/core/history/gaps.ts",
-    from: "if (!this.isNew || first !== 1)",
+    from: "if (!this.isSkippingBacklog || first !== 1)",
     to: "if (now < 0)",
     violates: "all of it, or told",
     foundBy: 2_758,
@@ -125,8 +125,8 @@ export const swarmBugs: readonly SwarmBug[] = [
   {
     name: "a new subscription is not written into the log",
     file: "src/core/topics/own-topics.ts",
-    from: "if (told !== undefined && this.#isTold(role))",
-    to: "if (told !== undefined && this.#isTold(role) && step < 0)",
+    from: "if (advertised !== undefined && this.#isAdvertised(role))",
+    to: "if (advertised !== undefined && this.#isAdvertised(role) && step < 0)",
     violates: "everyone agrees",
     foundBy: 2,
   },
@@ -175,7 +175,7 @@ export const swarmBugs: readonly SwarmBug[] = [
   {
     name: "a comparison repairs no record",
     file: "src/core/directory/directory.ts",
-    from: "return this.news.sendEntries(now, neighbor, ids);",
+    from: "return this.gossip.sendEntries(now, neighbor, ids);",
     to: "return 0;",
     violates: "any",
     foundBy: 4,

@@ -54,11 +54,11 @@ import type { Published } from "./outbound/publications.js";
 import { inBursts, type Queued } from "./outbound/sender.js";
 import type { Answer, Answers } from "./outbound/unicast.js";
 import type { PeerCounters, PeerCounterValues } from "./peer-counters.js";
-import type { PeerInbox } from "./peer-services.js";
+import type { PeerServices } from "./peer-services.js";
 import type { PeerRunner } from "./runner.js";
 import { abortable } from "./scheduling/waiting.js";
 import type { DrainHook, DrainTasks } from "./shutdown/drain-hooks.js";
-import { LastWork } from "./shutdown/graceful-shutdown.js";
+import { GracefulShutdown } from "./shutdown/graceful-shutdown.js";
 import { watchedPromise } from "./shutdown/watched-promise.js";
 import { beginReading, type ReadingStart } from "./subscribe/begin-reading.js";
 import type { Listening, MessageHandler, MessageListenOptions } from "./subscribe/listeners.js";
@@ -94,7 +94,7 @@ export interface PeerTraits {
   readonly isObserver?: boolean;
   /** Whether it was given seeds or peers to join through. Default: false. */
   readonly hasContacts?: boolean;
-  /** How long its process may stand still. Default: 0. */
+  /** How long its process may stall without being declared dead. Default: 0. */
   readonly maxPauseMs?: number;
 }
 
@@ -118,33 +118,36 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   readonly #copies: PayloadCopies;
   readonly #traits: PeerTraits;
   readonly #runner: PeerRunner;
-  readonly #inbox: PeerInbox;
+  readonly #services: PeerServices;
   readonly #followers: Followers;
   #closing: Promise<void> | undefined;
   #draining: Promise<void> | undefined;
   /** Set by `close` when the responders have finished. Until then, they may still use this peer. */
   #refusesCalls = false;
 
-  /** For code that runs cores; see {@link PeerInbox}. Applications call `createPeer`. */
-  constructor(traits: PeerTraits, runner: PeerRunner, inbox: PeerInbox) {
+  /** For code that runs cores; see {@link PeerServices}. Applications call `createPeer`. */
+  constructor(traits: PeerTraits, runner: PeerRunner, services: PeerServices) {
     this.id = traits.id;
     this.network = traits.network;
     this.#copies = new PayloadCopies(traits.maxPayloadBytes);
     this.#traits = traits;
     this.#runner = runner;
-    this.#inbox = inbox;
+    this.#services = services;
     Object.defineProperty(this, "address", Peer.#addressProperty);
-    Object.defineProperty(this, extensionKey, { value: new ExtensionHooks(inbox, traits) });
+    Object.defineProperty(this, extensionKey, { value: new ExtensionHooks(services, traits) });
     this.#followers = new Followers({
-      schedule: inbox.schedule,
+      schedule: services.schedule,
       isClosed: () => this.#isClosed,
       candidates: () => this.#candidates(),
     });
-    inbox.onMembersChange = () => this.#followers.outdate();
-    inbox.start(runner, traits.id, traits.maxPayloadBytes);
+    services.onMembersChange = () => this.#followers.invalidate();
+    services.start(runner, traits.id, traits.maxPayloadBytes);
   }
 
-  /** An own property, so that `JSON.stringify` and a spread have it. All peers share the getter, and so their shape. */
+  /**
+   * An own property, so that `JSON.stringify` and spreads include it. A shared getter keeps one hidden class for all
+   * peers.
+   */
   static readonly #addressProperty: PropertyDescriptor = {
     enumerable: true,
     configurable: true,
@@ -172,7 +175,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     return this.#sending("publish", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.publish);
       this.#mayPublish(checked);
-      return this.#inbox.sender.publish(topic, payload, checked);
+      return this.#services.sender.publish(topic, payload, checked);
     });
   }
 
@@ -192,8 +195,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     return this.#sending("enqueue", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.enqueue);
       this.#mayPublish(checked);
-      const queued = this.#inbox.sender.enqueue(topic, payload, checked);
-      this.#inbox.slips.enqueued(topic);
+      const queued = this.#services.sender.enqueue(topic, payload, checked);
+      this.#services.queueHints.enqueued(topic);
       return queued;
     });
   }
@@ -205,7 +208,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @param to - id of the peer, as in `peers()`
    * @returns a promise that resolves when that peer has the message
    * @throws HearsayError as a rejection: `gone` if that peer has died or left, or is unknown; `busy` if too many
-   *   messages wait for it; `timeout` if it confirms nothing for 30 seconds (the message may still arrive);
+   *   messages wait for it; `timeout` if it acknowledges nothing for 30 seconds (the message may still arrive);
    *   `bad-topic`, `bad-payload`, `too-large`, `aborted`, `closed`
    */
   send<Topic extends TopicOf<Topics>>(
@@ -216,9 +219,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ): Promise<void> {
     return this.#sending("send", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.send);
-      this.#mustBeOpen();
+      this.#requireOpen();
       if (typeof to !== "string") throw new HearsayError("gone", "the receiver must be the id of a native peer");
-      const send = (): Promise<void> => this.#inbox.sender.send(to, topic, payload, checked);
+      const send = (): Promise<void> => this.#services.sender.send(to, topic, payload, checked);
       if (checked.signal === undefined) return send();
       return abortable(checked.signal, ({ resolve, reject }) => void send().then(resolve, reject));
     });
@@ -226,14 +229,14 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * Asks one living peer that answers the topic, which may be this one. The request moves to another peer only if the
-   * first has surely not begun it, or with `retry`.
+   * first has certainly not started it, or with `retry`.
    *
    * ```ts
    * const price = await peer.request("price", json({ item: "tea" }));
    * ```
    *
-   * @param payload - the question. Default: empty
-   * @returns the answer. The pieces of a stream are joined, up to 64 MiB
+   * @param payload - the request's body. Default: empty
+   * @returns the answer. The chunks of a stream are concatenated, up to 64 MiB
    * @throws HearsayError as a rejection: `no-responder`; `failed` with the message of the responder's error; `gone` if
    *   it has died or left; `timeout`, `expired`, `busy`, `bad-topic`, `bad-payload`, `too-large`, `bad-option`,
    *   `aborted`, `closed`
@@ -245,13 +248,13 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   request(topic: string, payload: Uint8Array | string = "", options: RequestOptions = {}): Promise<Answer> {
     return this.#sending("request", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.request);
-      this.#mustKnowAll("request");
-      return this.#inbox.caller.request(topic, payload, checked);
+      this.#requireFullDirectory("request");
+      return this.#services.caller.request(topic, payload, checked);
     });
   }
 
   /**
-   * Like {@link request}, but gives each piece of a streamed answer as it comes. A plain answer is one piece. The
+   * Like {@link request}, but yields each chunk of a streamed answer as it comes. A plain answer is one chunk. The
    * request goes out with the first read. `break` fires the responder's signal.
    */
   requestStream<Topic extends TopicOf<Topics>>(
@@ -267,8 +270,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     try {
       const first = await this.#sending("request", topic, payload, options, (checked) => {
         checkNames(checked, optionsOf.request);
-        this.#mustKnowAll("requestStream");
-        begun.push(this.#inbox.caller.begin(topic, payload, checked));
+        this.#requireFullDirectory("requestStream");
+        begun.push(this.#services.caller.begin(topic, payload, checked));
         return begun.at(-1)!;
       });
       if (first instanceof AnswerStream) yield* first.read(options.timeoutMs ?? defaultTimeoutMs);
@@ -299,8 +302,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   dispatch(topic: string, payload: Uint8Array | string = "", options: DispatchOptions = {}): Promise<Answer> {
     return this.#sending("dispatch", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.dispatch);
-      this.#mustKnowAll("dispatch");
-      return this.#inbox.caller.dispatch(topic, payload, checked);
+      this.#requireFullDirectory("dispatch");
+      return this.#services.caller.dispatch(topic, payload, checked);
     });
   }
 
@@ -319,19 +322,19 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     checkNames(options, { concurrency: true });
     // JSON has no Infinity.
     const concurrency = Math.min(limit("concurrency", options.concurrency ?? 1), Number.MAX_SAFE_INTEGER);
-    this.#mustKnowAll("work");
+    this.#requireFullDirectory("work");
     if (this.#traits.isObserver) throw new HearsayError("bad-option", "an observer can't run a worker");
-    return this.#inbox.server.work(topic, worker as unknown as Worker, concurrency);
+    return this.#services.server.work(topic, worker as unknown as Worker, concurrency);
   }
 
   /**
-   * Sends a question to all other peers, or to some. Resolves when each of them has answered, died, left or timed out.
+   * Sends a request to all other peers, or to some. Resolves when each of them has answered, died, left or timed out.
    *
    * ```ts
    * const { answers, missing } = await peer.ask("load");
    * ```
    *
-   * @param payload - the question. Default: empty
+   * @param payload - the request's body. Default: empty
    * @returns the answers, and the peers that did not answer, each with a reason
    * @throws HearsayError as a rejection: `gone` if an id in `to` is unknown; `bad-topic`, `bad-payload`, `too-large`,
    *   `bad-option`, `aborted`, `closed`. A missing answer is not an error
@@ -347,19 +350,19 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       const { to, where, timeoutMs = defaultTimeoutMs, signal } = checked;
       checkTopic(topic);
       timeLimit(timeoutMs);
-      this.#mustBeOpen();
+      this.#requireOpen();
       const wantsObservers = typeof where === "object" && where?.isObserver === true;
       const isAsked = ({ isSelf, isObserver }: PeerState) => !isSelf && isObserver === wantsObservers;
       const peers = to === undefined ? this.#present().filter(isAsked) : [to].flat().map((id) => this.#known(id));
-      const { requests, counts, schedule } = this.#inbox;
+      const { unicast, counts, schedule } = this.#services;
       const content = {
         topic,
         payload: this.#copies.copy(payload),
         note: writeNote(withTimeout(noteOf(checked, schedule.clockMs), timeoutMs)),
       };
-      // Dashboards ask for reports on such a topic. Their questions are not the application's.
+      // Dashboards request reports on internal topics, which must not show up in the application's counters.
       if (!topic.startsWith("\u0001")) counts.of(topic).requested++;
-      return requests.ask(peers.filter(isWanted(where)), content, { timeoutMs, signal });
+      return unicast.ask(peers.filter(isWanted(where)), content, { timeoutMs, signal });
     });
   }
 
@@ -377,15 +380,15 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   findPeers(options: FindOptions): Promise<NativePeerState[]> {
     return this.#paced(async () => {
       checkNames(options, optionsOf.findPeers);
-      this.#mustBeOpen();
+      this.#requireOpen();
       const isListed = isWanted(options.where);
-      return findPeers(this.#inbox, () => this.#present().filter(isListed), options);
+      return findPeers(this.#services, () => this.#present().filter(isListed), options);
     });
   }
 
   /**
    * The living peers that may answer a topic, this one included, as far as gossip has told this peer. It sends nothing, so
-   * it may be called for each question. Peers whose responders are not known are listed too.
+   * it may be called for each request. Peers whose responders are not known are listed too.
    *
    * ```ts
    * const loads = peer.mayAnswer("load").map(({ id }) => peer.ask("load", "", { to: id }));
@@ -394,8 +397,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @throws HearsayError `bad-topic`, `closed`
    */
   mayAnswer(topic: string): NativePeerState[] {
-    this.#mustBeOpen();
-    return mayAnswer(this.#inbox, this.#present(), topic);
+    this.#requireOpen();
+    return mayAnswer(this.#services, this.#present(), topic);
   }
 
   /**
@@ -409,14 +412,14 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   topics(options: TopicsOptions = {}): Promise<TopicsSurvey> {
     return this.#paced(async () => {
       checkNames(options, optionsOf.topics);
-      this.#mustBeOpen();
-      return topicsOf(this.#inbox.requests, this.#present(), options);
+      this.#requireOpen();
+      return topicsOf(this.#services.unicast, this.#present(), options);
     });
   }
 
   /** What this peer does with each topic: at most 1,000, the most used first. It needs no network. */
   ownTopics(): TopicState[] {
-    return this.#inbox.topics();
+    return this.#services.topics();
   }
 
   /**
@@ -428,7 +431,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     // An interceptor may keep its state in fields. Only a function can be a misspelled hook.
     const hooks = Object.entries(interceptor ?? {}).filter(([, value]) => typeof value === "function");
     warnOfUnknown("intercept", Object.fromEntries(hooks), { sending: true, handling: true }, this.#runner.warn);
-    return this.#inbox.interceptors.add(interceptor);
+    return this.#services.interceptors.add(interceptor);
   }
 
   /**
@@ -439,16 +442,16 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * split; and while a frozen process does not know that it counts as dead. If something must never happen twice, also
    * use a lock, for example in a database.
    *
-   * @param options - `where`: only peers with these traits can own the key. Must be the same at all peers
+   * @param options - `where`: only peers that match this filter can own the key. Must be the same at all peers
    * @throws HearsayError `bad-option`, also if peers know only their neighbors; `closed`
    */
   owner<State extends NativePeerState>(key: string, options?: OwnerOptions): NoInfer<State> | undefined;
-  // Twice: the compiler ignores the type parameters of overloads when it compares them, so a test double of release 0.2
-  // may return a `PeerState`.
+  // The overload is repeated on purpose. The compiler ignores type parameters when it compares overloaded methods,
+  // which lets a test double written for release 0.2 return a `PeerState`.
   owner<State extends NativePeerState>(key: string, options?: OwnerOptions): NoInfer<State> | undefined;
   owner(key: string, options: OwnerOptions = {}): NativePeerState | undefined {
     warnOfUnknown("owner", options, { where: true }, this.#runner.warn);
-    this.#mustKnowAll("owner");
+    this.#requireFullDirectory("owner");
     return ownerOf(key, this.#candidates().filter(isWanted(options.where)));
   }
 
@@ -464,7 +467,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     options: { readonly where?: PeersWhere | undefined } = {},
   ): () => void {
     warnOfUnknown("follow", options, { where: true }, this.#runner.warn);
-    this.#mustKnowAll("follow");
+    this.#requireFullDirectory("follow");
     return this.#followers.add(key, isWanted(options.where), listener);
   }
 
@@ -472,7 +475,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * Answers `ask` and `request` on a topic, or with `cache/*` on all topics that begin with `cache/`. If several
    * responders match, the one with the longest topic answers.
    *
-   * @param responder - gets the question, and returns the answer, a promise of it, or an async iterable of its pieces.
+   * @param responder - gets the request, and returns the answer, a promise of it, or an async iterable of its chunks.
    *   If it throws an error, the asking peer gets the error's message; of an `AnswerError` also its code and data
    * @returns a function that ends it
    * @throws HearsayError `bad-topic`; `bad-option` if this peer already has a responder for the topic; `closed`
@@ -486,8 +489,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     warnOfUnknown("answer", options, { awaitOnDrain: true }, this.#runner.warn);
     const awaitOnDrain = choice("awaitOnDrain", options?.awaitOnDrain ?? true, [true, false]);
     checkTopic(topic);
-    this.#mustBeOpen();
-    return this.#inbox.server.answer(topic, responder, "answer", awaitOnDrain);
+    this.#requireOpen();
+    return this.#services.server.answer(topic, responder, "answer", awaitOnDrain);
   }
 
   /**
@@ -499,8 +502,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   latest(name: string, options: LatestOptions = {}): Latest {
     warnOfUnknown("latest", options, { file: true }, this.#runner.warn);
-    this.#mustBeOpen();
-    return this.#inbox.maps.latest(name, options);
+    this.#requireOpen();
+    return this.#services.maps.latest(name, options);
   }
 
   /**
@@ -513,8 +516,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   presence(name: string): Presence;
   presence(name: string, options?: unknown): Presence {
     warnOfUnknown("presence", options, {}, this.#runner.warn);
-    this.#mustKnowAll("presence");
-    return this.#inbox.maps.presence(name);
+    this.#requireFullDirectory("presence");
+    return this.#services.maps.presence(name);
   }
 
   /**
@@ -538,8 +541,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     }
     checkNames(options, optionsOf.subscribe);
     const request = checkedRequest(topic, options);
-    const { past, ...start } = this.#beginReading("subscription", request, options.history ?? "retained");
-    return this.#inbox.subscribe({ ...request, ...start }, past);
+    const { replay, ...start } = this.#beginReading("subscription", request, options.history ?? "retained");
+    return this.#services.subscribe({ ...request, ...start }, replay);
   }
 
   /**
@@ -563,8 +566,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     if (filter.names.length === 0) throw new HearsayError("bad-topic", "listen needs at least one topic");
     if (typeof handler !== "function") throw new HearsayError("bad-option", "the handler must be a function");
     const muted = choice("echo", echo, [true, false]) ? undefined : this.id;
-    const { past, ...start } = this.#beginReading("listener", { filter, signal, order: "origin" }, history);
-    return this.#inbox.listeners.add({ filter, handler, muted, onError, signal, awaitOnDrain, ...start }, past);
+    const { replay, ...start } = this.#beginReading("listener", { filter, signal, order: "origin" }, history);
+    return this.#services.listeners.add({ filter, handler, muted, onError, signal, awaitOnDrain, ...start }, replay);
   }
 
   #beginReading(
@@ -573,9 +576,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     history: "retained" | "none",
   ): ReadingStart {
     choice("history", history, ["retained", "none"]);
-    this.#mustBeOpen();
+    this.#requireOpen();
     const until = (isDone: () => boolean): Promise<void> => this.#until(isDone, ["caught-up"], request.signal);
-    return beginReading({ runner: this.#runner, inbox: this.#inbox, until }, reader, request, history);
+    return beginReading({ runner: this.#runner, services: this.#services, until }, reader, request, history);
   }
 
   /**
@@ -591,12 +594,12 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ): () => void {
     checkEvent(type);
     warnOfUnknown("on", options, { signal: true }, this.#runner.warn);
-    return this.#inbox.events.on(type, listener, options);
+    return this.#services.events.on(type, listener, options);
   }
 
   /** Removes a listener that {@link on} has added. */
   off<Type extends keyof PeerEventMap>(type: Type, listener: Listener<PeerEventMap[Type]>): void {
-    this.#inbox.events.off(type, listener);
+    this.#services.events.off(type, listener);
   }
 
   /**
@@ -607,7 +610,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   once<Type extends keyof PeerEventMap>(type: Type, options?: ListenOptions): Promise<PeerEventMap[Type]> {
     checkEvent(type);
     warnOfUnknown("once", options, { signal: true }, this.#runner.warn);
-    return this.#inbox.schedule.pacing.paceUnordered(this.#inbox.events.once(type, options));
+    return this.#services.schedule.pacing.paceUnordered(this.#services.events.once(type, options));
   }
 
   /** True if no other peer is linked or known. False if this peer is closed. */
@@ -624,9 +627,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * The directory: all known peers as they are now, with this peer and classic neighbors. It is in this peer's memory,
    * so reading it needs no network. Dead and left peers stay in it for ten minutes. Empty if this peer is closed.
    *
-   * @param options - `where`: only peers with these traits, such as `{ status: "alive", tags: { role: "worker" } }`, or
+   * @param options - `where`: only peers that match a filter, such as `{ status: "alive", tags: { role: "worker" } }`, or
    *   those for which a function returns true
-   * @throws HearsayError `bad-option` for an unknown trait, an impossible value, or a trait outside `where`
+   * @throws HearsayError `bad-option` for an unknown filter, an impossible value, or a filter outside `where`
    */
   peers(options: { readonly where?: PeersWhere | undefined } = {}): PeerState[] {
     const { where, ...misplaced } = options;
@@ -641,20 +644,20 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /**
    * Replaces all tags of this peer. Each change goes to all peers.
    *
-   * @param tags - short texts by name: at most 64, and 1,024 bytes of UTF-8 in all
+   * @param tags - short strings by name: at most 64, and 1,024 bytes of UTF-8 in all
    * @throws HearsayError `bad-option` for invalid tags; `closed`
    */
   setTags(tags: Tags): void {
     const checked = ownTags(tags, this.#traits.isObserver, this.#traits.maxPauseMs);
-    this.#mustBeOpen();
+    this.#requireOpen();
     this.#runner.call((core, now) => core.setProfile(now, { tags: checked }));
-    // The peer's own record causes no event.
-    this.#inbox.caller.providers.outdate();
+    // A change to the local record emits no membership event, so invalidate what depends on tags by hand.
+    this.#services.caller.providers.invalidate();
     this.#followers.update();
   }
 
   /**
-   * Waits until this peer has joined, and enough peers are alive, this one included. There is no time limit, unless you
+   * Waits until this peer has joined, and enough peers are alive, this one included. There is no timeout, unless you
    * pass one: `signal: AbortSignal.timeout(10_000)`.
    *
    * @returns the living peers
@@ -665,8 +668,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       warnOfUnknown("ready", options, { atLeast: true, signal: true }, this.#runner.warn);
       const { atLeast = 2, signal } = options;
       checkedCount("atLeast", atLeast);
-      this.#mustBeOpen();
-      // The count comes first: a list for each join would cost the square of the network's size.
+      this.#requireOpen();
+      // Check the cheap count first. Listing all peers at every join would be quadratic in the size of the network.
       const isEnough = () =>
         this.#isDirectoryKnown &&
         this.#runner.call((core) => core.present + core.neighbors().length >= atLeast) &&
@@ -687,9 +690,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     return this.#paced(async () => {
       warnOfUnknown("caughtUp", options, { signal: true }, this.#runner.warn);
       const { signal } = options;
-      this.#mustBeOpen();
+      this.#requireOpen();
       await this.#until(() => this.#runner.call((core) => core.isCaughtUp), ["caught-up"], signal);
-      const { schedule } = this.#inbox;
+      const { schedule } = this.#services;
       if (!schedule.queue.isBehind) return;
       await schedule.wait(signal, ({ resolve }) => {
         schedule.queue.push({ bytes: 0, run: () => void resolve() });
@@ -699,24 +702,24 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /** Waits until a condition is true. It is checked now, and at each of these events. */
-  #until(isSo: () => boolean, types: (keyof PeerEventMap)[], signal: AbortSignal | undefined): Promise<void> {
-    return this.#inbox.schedule.wait(signal, ({ resolve }) => {
-      const look = (): void => {
-        if (!this.#isClosed && isSo()) resolve();
+  #until(isMet: () => boolean, types: (keyof PeerEventMap)[], signal: AbortSignal | undefined): Promise<void> {
+    return this.#services.schedule.wait(signal, ({ resolve }) => {
+      const check = (): void => {
+        if (!this.#isClosed && isMet()) resolve();
       };
-      look();
-      return types.map((type) => this.#inbox.events.on(type, look));
+      check();
+      return types.map((type) => this.#services.events.on(type, check));
     });
   }
 
   /** This peer's clock, in milliseconds since 1970. Unlike `Date.now()`, it never goes back. */
   now(): number {
-    return this.#inbox.schedule.now;
+    return this.#services.schedule.now;
   }
 
   /** Counts since the start. All are 0 if this peer is closed. */
   counters<Values extends PeerCounterValues>(): NoInfer<Values>;
-  // Twice, as for `owner`: a test double of release 0.4 may return undefined counters.
+  // Repeated on purpose, as for `owner`: a test double written for release 0.4 may return undefined counters.
   counters<Values extends PeerCounterValues>(): NoInfer<Values>;
   counters(): PeerCounters {
     if (this.#isClosed) return { delivered: 0, published: 0, duplicates: 0, gaps: 0, dials: 0, checks: 0, repairs: 0 };
@@ -733,7 +736,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    */
   close(options: CloseOptions = {}): Promise<void> {
     try {
-      this.#closing ??= new LastWork(this.#inbox, closeLimitOf(options)).close(() => {
+      this.#closing ??= new GracefulShutdown(this.#services, closeLimitOf(options)).close(() => {
         this.#refusesCalls = true;
       });
     } catch (error) {
@@ -754,8 +757,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     try {
       this.#draining ??=
         this.#closing ??
-        watchedPromise(new LastWork(this.#inbox, closeLimitOf(options) ?? drainTimeoutMs).drain(this), () =>
-          this.#inbox.drainHooks.awaited(),
+        watchedPromise(new GracefulShutdown(this.#services, closeLimitOf(options) ?? drainTimeoutMs).drain(this), () =>
+          this.#services.drainHooks.awaited(),
         );
     } catch (error) {
       return Promise.reject(error);
@@ -778,7 +781,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * @throws HearsayError `bad-option`
    */
   onDrain(hook: DrainHook | { backlog(): number } | DrainTasks): () => void {
-    const { drainHooks } = this.#inbox;
+    const { drainHooks } = this.#services;
     const work = (typeof hook === "object" ? hook : undefined) as DrainTasks | undefined;
     const removers: (() => void)[] = [];
     if (typeof work?.backlog === "function") removers.push(drainHooks.addBacklog(() => work.backlog()));
@@ -796,7 +799,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * Lets the process end while this peer is open, like `unref` of Node's servers. Promises of this peer don't keep the
-   * process running either. Other peers then report a death. To leave in good order, close the peer on `beforeExit`.
+   * process running either. Other peers then report a death. To leave gracefully, close the peer on `beforeExit`.
    *
    * @returns this peer
    */
@@ -818,16 +821,16 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     options: Options,
     send: (options: Options) => Promise<Result>,
   ): Promise<Result> {
-    const { interceptors, schedule } = this.#inbox;
+    const { interceptors, schedule } = this.#services;
     const promise = interceptors.sending(kind, topic, payload, options, send);
-    // The messages of a burst share one promise.
+    // The messages of a burst share one promise, and pacing would allocate one for each.
     if (kind === "enqueue" && inBursts in Object(options)) return promise;
     const isMessage = kind === "publish" || kind === "send" || kind === "enqueue";
     return isMessage ? schedule.pacing.paceMessage(promise) : schedule.pacing.pace(promise);
   }
 
   #paced<Result>(call: () => Promise<Result>): Promise<Result> {
-    return this.#inbox.schedule.pacing.paceUnordered(call());
+    return this.#services.schedule.pacing.paceUnordered(call());
   }
 
   /** Native peers that are alive or suspect, this one included. */
@@ -851,23 +854,23 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   get #isClosed(): boolean {
-    return this.#refusesCalls || this.#inbox.schedule.isEnded;
+    return this.#refusesCalls || this.#services.schedule.isEnded;
   }
 
-  #mustBeOpen(): void {
+  #requireOpen(): void {
     if (this.#isClosed) throw closedError();
   }
 
-  /** Peers that know only their neighbors would give different answers. */
-  #mustKnowAll(method: string): void {
-    this.#mustBeOpen();
+  /** Guards methods that need the full directory. Peers that know only their neighbors would disagree on the result. */
+  #requireFullDirectory(method: string): void {
+    this.#requireOpen();
     if (this.#traits.directory === "full") return;
     throw new HearsayError("bad-option", `${method} needs to know all peers: start them with directory: "full"`);
   }
 
   #mayPublish({ retain = true }: Pick<PublishOptions, "retain">): void {
     if (typeof retain !== "boolean") throw new HearsayError("bad-option", "retain must be true or false");
-    if (retain) this.#mustBeOpen();
-    else this.#mustKnowAll("retain: false");
+    if (retain) this.#requireOpen();
+    else this.#requireFullDirectory("retain: false");
   }
 }

@@ -22,7 +22,7 @@ export interface SavedMap {
 
 /** A file that keeps the entries of a shared map while no peer runs. */
 export interface Snapshot {
-  /** The same for all paths that lead to this file. */
+  /** The file's canonical location, which is equal for all paths that lead to it. */
   readonly place: string;
   /** Restores the file's entries, or reports why it can't. Never rejects. */
   open(): Promise<void>;
@@ -51,7 +51,7 @@ export interface PeerRunner {
    * Calls back when the code that runs now has returned or awaits. Under load it waits a little longer, so that batches
    * grow. `unconfirmed`: the earlier batches that wait for their acknowledgement.
    */
-  soon(callback: () => void, unconfirmed?: number): void;
+  soon(callback: () => void, unacked?: number): void;
   /**
    * Waits until the condition is true, for `limitMs` at most: a peer that leaves wants to finish its work.
    *
@@ -68,8 +68,8 @@ export interface PeerRunner {
   readonly markActive?: () => void;
   /** A monotonic clock that also moves while code computes. Virtual time has none. */
   readonly monotonicMs?: () => number;
-  /** The processor time of the process. Reading it takes a system call. */
-  readonly processorMs?: () => number;
+  /** The CPU time of the process. Reading it takes a system call. */
+  readonly cpuMs?: () => number;
   /** The file of a map. Nothing is read or written before its `open`. */
   snapshot(path: string, map: SavedMap): Snapshot;
   /** Only in a virtual network, where they replace real files. */

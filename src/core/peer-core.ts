@@ -5,7 +5,8 @@ import type { DirectFanout } from "./fanout/direct-fanout.js";
 import type { SyncWait } from "./history/final-sync.js";
 import { inReleaseOrder } from "./history/sequencer.js";
 import { Inspection } from "./inspection.js";
-import { type ConnectionPool, transferPauseMs } from "./links/connection-pool.js";
+import { transferPauseMs } from "./links/connection.js";
+import type { ConnectionPool } from "./links/connection-pool.js";
 import type { EntryRequest } from "./maps/replica.js";
 import type { ReplicatedMaps } from "./maps/replicated-maps.js";
 import type { StoreLimit } from "./maps/store.js";
@@ -18,7 +19,7 @@ import type { Beginning, NeighborState, PeerCounters, PeerSelf } from "./peer-ev
 import type { PublishRequest } from "./publish/publisher.js";
 import type { Random } from "./random.js";
 import type { PendingRequests } from "./session/pending-requests.js";
-import { questionAckDelayMs } from "./session/reliable-receiver.js";
+import { requestAckDelayMs } from "./session/reliable-receiver.js";
 import type { DirectRequest } from "./session/sessions.js";
 import type { AckTiming } from "./timing/ack-delay.js";
 import type { SheddableWork } from "./timing/admission.js";
@@ -49,7 +50,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#components = new Components(self, config, makeClassic, random, effects);
     this.inspection = new Inspection(this.#components);
     this.#router = new EventRouter(this.#components);
-    this.#components.links.owner = new FrameDispatcher(this.#components, this.#router).linkOwner();
+    this.#components.links.setOwner(new FrameDispatcher(this.#components, this.#router).linkOwner());
   }
 
   get self(): PeerSelf {
@@ -164,8 +165,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#components.finalSync.begin(now);
   }
 
-  /** What this peer subscribes to, and its last batches. The methods that take the time are inputs, but emit nothing. */
-  get fanout(): Pick<DirectFanout, "subscribed" | "unsubscribed" | "tellAll" | "drain"> {
+  /**
+   * What this peer subscribes to, and its last batches. The methods that take the time are inputs, but emit nothing.
+   */
+  get fanout(): Pick<DirectFanout, "subscribed" | "unsubscribed" | "propagateInterest" | "drain"> {
     return this.#components.fanout;
   }
 
@@ -179,7 +182,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#components.alarms;
   }
 
-  /** The shared maps. Its methods that take the time are inputs, but emit nothing. Those that emit are wrapped below. */
+  /** The shared maps. Methods that emit events are left out here, and wrapped below. */
   get maps(): Omit<ReplicatedMaps, "set" | "restore" | "work"> {
     return this.#components.maps;
   }
@@ -211,7 +214,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Whether this peer skips retained messages and cannot yet tell them from new ones. False by `caught-up`. */
   get isSkippingHistory(): boolean {
-    return this.#components.gaps.isNew;
+    return this.#components.gaps.isSkippingBacklog;
   }
 
   /** Whether this peer has got the directory of the network, or has found no other peer. `joined` tells when. */
@@ -229,14 +232,14 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     const { timing, sessions } = this.#components;
     const probedMs = timing.delays.baseRttMs(id);
     if (probedMs !== undefined) return { minMs: probedMs, maxMs: probedMs };
-    const calledMs = sessions.table.find(id, epoch)?.reliableOut.distance.rttMs(now);
+    const calledMs = sessions.table.find(id, epoch)?.reliableOut.minRtt.rttMs(now);
     // The ack of a request may have waited for its reply, and a slow handler must not look like a long path.
-    return calledMs === undefined ? undefined : { minMs: Math.max(0, calledMs - questionAckDelayMs), maxMs: calledMs };
+    return calledMs === undefined ? undefined : { minMs: Math.max(0, calledMs - requestAckDelayMs), maxMs: calledMs };
   }
 
   /** Whether messages reach a peer without a handshake. */
   isLinkedTo(id: PeerId): boolean {
-    return id === this.#components.self.contact.id || this.#components.links.isStandingTo(id);
+    return id === this.#components.self.contact.id || this.#components.links.isPooledTo(id);
   }
 
   /** Whether a message to or from a peer may have to wait behind bulk data, or behind the backlog of the trees. */
@@ -316,7 +319,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   receive(now: number, link: LinkId, message: Message | ClassicMessage): void {
     const { classic, links } = this.#components;
-    links.now = now;
+    links.beginInput(now);
     const isNative = links.receive(now, link, message as Message);
     if (!isNative && classic.owns(link)) classic.receive(now, link, message as ClassicMessage);
     this.#router.drain(now);
@@ -339,7 +342,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** Dialing and closing take no time argument, so every input that may cause them records its time first. */
   #beginInput(now: number): ConnectionPool {
     this.#components.timers.beginInput(now);
-    this.#components.links.now = now;
+    this.#components.links.beginInput(now);
     return this.#components.links;
   }
 

@@ -2,7 +2,7 @@
  * Simulates TCP for all processes of a network: what a program notices of it, not segments and windows.
  *
  * Data of one side arrives in order, including its end or reset. A link without traffic survives any partition, because
- * keep-alive is simulated only for the guests of a meeting. The methods below say what happens to dials, losses, ends and
+ * keep-alive is simulated only for relayed connections. The methods below say what happens to dials, losses, ends and
  * crashes. Bandwidth is in `uplink.ts`, closed and clogged paths are in `paths.ts`.
  */
 
@@ -12,7 +12,7 @@ import type { AckTiming } from "../core/timing/ack-delay.js";
 import { frameHeadBytes } from "../wire/native/byte-writer.js";
 import { Alarms } from "./alarms.js";
 import { SimulationError } from "./errors.js";
-import { type Endpoint, type Farewell, LinkEnd, SimEvent, type Unacknowledged } from "./link-ends.js";
+import { type CloseMode, type Endpoint, LinkEnd, SimEvent, type Unacknowledged } from "./link-ends.js";
 import { LinkTable } from "./link-table.js";
 import type { Paths } from "./paths.js";
 import { EventQueue } from "./queue.js";
@@ -40,7 +40,7 @@ export class Tcp<Message> {
   sentAt: WeakMap<SimEvent<Message>, number> | undefined;
   /** Called for each message that leaves, with its arrival time. */
   departed: ((event: SimEvent<Message>, arrivesAt: number) => void) | undefined;
-  /** Lets the machine of this number work. Set only if work takes time. */
+  /** Runs the due tasks of the machine with this number. Set only if CPU time is simulated. */
   runMachine: ((number: number) => void) | undefined;
   readonly #paths: Paths;
   readonly #measure: (message: Message) => number;
@@ -163,16 +163,16 @@ export class Tcp<Message> {
    * its input. Earlier data still arrives first. If the path is closed, nothing more arrives, and the other side
    * notices the crash only when it sends.
    */
-  abort(owner: Endpoint<Message>, farewell: Farewell): void {
+  abort(owner: Endpoint<Message>, closeMode: CloseMode): void {
     for (const end of owner.links.slice()) {
       const { other } = end;
       const isOpen = other === undefined || this.#paths.isOpen(owner.address, other.owner.address);
       if (!isOpen) {
         this.#discard(end);
-        // A relay never sends by itself, so only its kernel can find out.
+        // A relay sends nothing of its own, so only a TCP keepalive can reveal the crash to it.
         if (other.meeting !== undefined)
           this.queue.schedule(new SimEvent("keep-alive", other.owner, other), this.queue.now + keepAliveMs);
-      } else if (end.socket === "open" && farewell === "reset") {
+      } else if (end.socket === "open" && closeMode === "reset") {
         this.#transmit(end, new SimEvent<Message>("down", other!.owner, other, undefined, "reset"));
         end.isSettled = true;
       } else if (end.socket === "open" && !end.hasEnded) this.#sendFin(end);
@@ -427,7 +427,7 @@ export class Tcp<Message> {
     } else this.#awaitAcknowledgement(other);
   }
 
-  // Trying again
+  // Retransmission
 
   #awaitAcknowledgement(end: LinkEnd<Message>): Unacknowledged<Message> {
     if (end.unacknowledged !== undefined) return end.unacknowledged;
@@ -504,7 +504,7 @@ export class Tcp<Message> {
     if (end.lastSentAt === now) return end.lastArrival;
     end.lastSentAt = now;
     const paths = this.#paths;
-    // In most runs, this needs no access to the processes.
+    // Fast path: without faults on any path, the addresses need not be loaded from the processes.
     const arrival = paths.arePlain ? paths.plainArrival(now) : paths.arrival(now, end.owner.address, end.to);
     end.lastArrival = Math.max(arrival, end.lastArrival);
     return end.lastArrival;

@@ -1,7 +1,7 @@
 /** Two connections, between which the test carries the bytes. */
 import { Duplex } from "node:stream";
 import { expect, test } from "vitest";
-import { helloOf } from "../../src/core/links/handshake.js";
+import { helloOf } from "../../src/core/links/hello.js";
 import { SendQueue } from "../../src/core/links/send-queue.js";
 import { NewBatch } from "../../src/core/model/batch.js";
 import { sessionCapability } from "../../src/core/model/message.js";
@@ -30,16 +30,16 @@ function side() {
     writes: { add() {} },
     stalls: { watch() {}, stalledMs: 0 },
     readBreak: { bulkRead() {} },
-    fragmentsAcked(_from, acks) {
+    onFragmentsAcked(_from, acks) {
       timings.push(...acks);
       for (const timing of acks) queue.acked(0, timing, 0);
       connection.flush(0);
     },
-    receiving: () => bulk.reports++,
+    onProgress: () => bulk.reports++,
     reads: { handled: () => bulk.reads++ },
-    received: (_from, messages) => got.push(...messages),
-    turned: ({ why, nativeRefusal }) => events.push(why ?? nativeRefusal.message),
-    ...Object.fromEntries(["congestionChanged", "lingers", "closed", "down"].map((name) => [name, () => {}])),
+    onMessages: (_from, messages) => got.push(...messages),
+    onRefusal: ({ why, nativeRefusal }) => events.push(why ?? nativeRefusal.message),
+    ...Object.fromEntries(["onCongestionChanged", "onLingering", "onClosed", "onDown"].map((name) => [name, () => {}])),
   };
   const limits = { maxPayloadBytes: undefined, queueMaxBytes: 1_500_000, queueHardMaxBytes: 5_000_000 };
   const connection = new NativeConnection(owner, limits, socket, 1, contact.address, false);
@@ -120,7 +120,7 @@ test("a small change of a map passes a broadcast, and large pages keep their pla
   expect(types()).toEqual(["entries", "repair", "copy", "probe", "copy", "probe"]);
 });
 
-test("repairs count toward a slice of bulk reads, and straight batches do not", () => {
+test("repairs count toward a slice of bulk reads, and direct fan-out batches do not", () => {
   const { sender, reader, carryAll, types } = linked();
   const batch = new NewBatch(head, [{ topic: "t", payload: payload.subarray(0, 60_000) }]);
   const straight = { number: 1, heard: 0, ageMs: 0, audience: 0, isRetained: true, wantsReceipt: true };
@@ -224,8 +224,8 @@ test.each([
 ])("on a link that has just written, %s waits only if no window depends on it", (_name, ack, readBytes, isUrgent) => {
   const { sender, reader, carry } = linked();
   reader.connection.flush(1);
-  reader.owner.received = () => reader.connection.send(ack);
+  reader.owner.onMessages = () => reader.connection.send(ack);
   sender.send({ ...large, batch: new NewBatch(head, [{ topic: "t", payload: payload.subarray(0, readBytes) }]) });
   carry(sender, reader);
-  expect(reader.connection.isAwaited).toBe(isUrgent);
+  expect(reader.connection.hasUrgent).toBe(isUrgent);
 });

@@ -7,7 +7,7 @@ import type { PeerState } from "../../core/model/record.js";
 import type { Random } from "../../core/random.js";
 import { abortError, closedError, HearsayError, type HearsayErrorCode, rejectionWithCaller } from "../errors.js";
 import type { Note } from "../messages/message-note.js";
-import type { Asked, Miss } from "../outbound/unicast.js";
+import type { NoReplyReason, ReplyHandler } from "../outbound/unicast.js";
 import { onAbort } from "../scheduling/waiting.js";
 import type { CallContext } from "./context.js";
 import type { Provider, Providers } from "./providers.js";
@@ -19,19 +19,19 @@ export interface OpenCall {
   awaits(id: PeerId): boolean;
 }
 
-/** What calls need of their peer. */
+/** What calls need from their peer. */
 export interface CallSources extends CallContext {
   readonly providers: Providers;
   /** All calls that are not settled, by number. */
   readonly open: BusyMap<number, OpenCall>;
-  /** The requests that wait for the offers of other peers. */
+  /** Requests that have no responder yet, and are waiting for the topic table to be updated. */
   readonly parked: Set<{ place(): void }>;
   readonly random: Random;
 }
 
-/** What the application has passed, checked. */
+/** The validated arguments of a request or job. */
 export interface CallRequest extends Omit<Content, "note"> {
-  /** With the number of the call. */
+  /** Its metadata, including the call number. */
   readonly note: Note & { readonly call: number };
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
@@ -40,14 +40,14 @@ export interface CallRequest extends Omit<Content, "note"> {
 /** How long a caller waits, unless it says otherwise. */
 export const defaultTimeoutMs = 30_000;
 
-/** Adds to a note how long its asker waits. Not if that is about the default, so the usual question stays short. */
+/** Adds the caller's timeout to a note. A timeout within 1 % of the default is omitted, to keep requests small. */
 export function withTimeout(note: Note | undefined, timeoutMs: number): Note | undefined {
   if (Math.abs(timeoutMs - defaultTimeoutMs) < defaultTimeoutMs / 100) return note;
   // JSON has no Infinity.
   return { ...note, timeoutMs: Math.min(timeoutMs, Number.MAX_SAFE_INTEGER) };
 }
 
-const codes: Readonly<Record<Miss, HearsayErrorCode>> = {
+const codes: Readonly<Record<NoReplyReason, HearsayErrorCode>> = {
   dead: "gone",
   left: "gone",
   timeout: "timeout",
@@ -58,9 +58,9 @@ const codes: Readonly<Record<Miss, HearsayErrorCode>> = {
   "no-handler": "no-responder",
 };
 
-/** The error for a question that a peer has not answered. The text of a responder's error stays as it is. */
+/** The error for an unanswered request. The message of a responder's own error is passed on unchanged. */
 export function errorOf(
-  reason: Miss,
+  reason: NoReplyReason,
   message: string,
   topic: string,
   { address }: PeerState,
@@ -71,16 +71,21 @@ export function errorOf(
   return new HearsayError(codes[reason], text, { detail: note?.detail });
 }
 
-/** What requests and jobs have in common: a time limit, a signal, and at most one open question. */
-export abstract class Call<Result> implements Asked {
+/**
+ * The base of requests and jobs. A call alternates between waiting for a provider and being in flight at one, until it
+ * settles. It settles once, and is listed in `CallSources.open` until then.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Requests and jobs".
+ */
+export abstract class Call<Result> implements ReplyHandler {
   readonly promise: Promise<Result>;
   readonly isMovable = true;
   readonly group: object = this.constructor;
   protected readonly request: CallRequest;
   protected readonly sources: CallSources;
-  /** The provider that has the open question. */
+  /** The provider that has the request in flight. Undefined while the call is waiting. */
   protected provider: Provider | undefined;
-  /** That of the open question. */
+  /** Token of the request in flight, used to cancel it. */
   protected token = 0;
   protected isSettled = false;
   #resolve!: (result: Result | PromiseLike<never>) => void;
@@ -95,17 +100,17 @@ export abstract class Call<Result> implements Asked {
     });
   }
 
-  abstract answered(...reply: Parameters<Asked["answered"]>): void;
-  abstract missing(...miss: Parameters<Asked["missing"]>): void;
+  abstract answered(...reply: Parameters<ReplyHandler["answered"]>): void;
+  abstract missing(...miss: Parameters<ReplyHandler["missing"]>): void;
 
-  /** The call is settled, and leaves all lists. `provider`: it had an open question there. */
+  /** Cleans up after the call has settled. `provider` is where it was in flight, if anywhere. */
   protected abstract ended(provider: Provider | undefined): void;
 
   awaits(id: PeerId): boolean {
     return this.provider?.peer.id === id;
   }
 
-  /** Rejects the promise. An open question is cancelled, so the core may call this only if there is none. */
+  /** Rejects the promise. Canceling a request in flight calls the core, so during a core input there must be none. */
   fail(error: unknown): void {
     if (this.isSettled) return;
     const { provider } = this;
@@ -114,14 +119,14 @@ export abstract class Call<Result> implements Asked {
     if (provider !== undefined) this.cancelAt(provider);
   }
 
-  /** Gives up the open question. Not for code that the core has called. */
+  /** Cancels the request in flight. Must not be called during a core input. */
   protected cancelAt(provider: Provider): void {
     if (this.sources.schedule.isEnded) return;
-    this.sources.requests.forget(this.token);
+    this.sources.unicast.forget(this.token);
     if (!provider.isLegacy) this.sources.providers.cancel(provider.peer, { call: this.request.note.call });
   }
 
-  /** Starts the time limit. The signal must not have fired yet. */
+  /** Registers the call, and starts its timeout. The signal must not have fired yet. */
   protected begin(): void {
     const { timeoutMs, signal } = this.request;
     this.sources.open.set(this.request.note.call, this);
@@ -133,7 +138,7 @@ export abstract class Call<Result> implements Asked {
   #startTimer(): void {
     const { topic, timeoutMs } = this.request;
     const tokens = (): number[] => [this.token];
-    this.#stopTimer = this.sources.requests.timeout(timeoutMs, tokens, () => {
+    this.#stopTimer = this.sources.unicast.timeout(timeoutMs, tokens, () => {
       const who = this.provider === undefined ? "no peer has taken" : `${this.provider.peer.address} has not finished`;
       this.fail(new HearsayError("timeout", `${who} the call on ${JSON.stringify(topic)} within ${timeoutMs} ms`));
     });
@@ -141,7 +146,7 @@ export abstract class Call<Result> implements Asked {
 
   protected send(provider: Provider, content: Content, orderingKey: "job" | "none"): void {
     this.provider = provider;
-    this.token = this.sources.requests.question(provider.peer.id, orderingKey, content, Number.POSITIVE_INFINITY, this);
+    this.token = this.sources.unicast.question(provider.peer.id, orderingKey, content, Number.POSITIVE_INFINITY, this);
   }
 
   protected succeed(result: Result): void {

@@ -22,7 +22,7 @@ export type Json<Value> = Uint8Array & { readonly [holds]?: Value };
 
 const RuntimeBuffer = (globalThis as { Buffer?: { from: typeof viewOf } }).Buffer;
 
-/** A part of some memory as a payload for an application, without a copy. */
+/** Wraps a range of memory as an application's payload, without copying. */
 export function viewOf(memory: ArrayBuffer, offset: number, length: number): Bytes {
   return RuntimeBuffer?.from(memory, offset, length) ?? (new Uint8Array(memory, offset, length) as Bytes);
 }
@@ -64,7 +64,7 @@ export function checkPayload(payload: unknown): asserts payload is Uint8Array | 
   throw new HearsayError("bad-payload", `a payload can't be ${nameOf(payload)}; ${hint}`);
 }
 
-/** Puts payloads together, in memory of their own. */
+/** Concatenates payloads into a new buffer. */
 export function joined(payloads: readonly Uint8Array[]): Bytes {
   const length = payloads.reduce((sum, payload) => sum + payload.length, 0);
   const whole = viewOf(new ArrayBuffer(length), 0, length);
@@ -109,10 +109,10 @@ export class PayloadCopies {
 
   #copyBytes(bytes: Uint8Array): Uint8Array {
     if (bytes.length > sharedBytesMax) return new Uint8Array(bytes);
-    const room = this.#room(bytes.length);
-    room.set(bytes);
+    const target = this.#allocate(bytes.length);
+    target.set(bytes);
     this.#used += bytes.length;
-    return room;
+    return target;
   }
 
   #encode(text: string): Uint8Array {
@@ -123,14 +123,14 @@ export class PayloadCopies {
       this.#mustFit(bytes.length);
       return bytes;
     }
-    const room = this.#room(most);
-    const { written } = encoder.encodeInto(text, room);
+    const target = this.#allocate(most);
+    const { written } = encoder.encodeInto(text, target);
     this.#mustFit(written);
     this.#used += written;
-    return room.subarray(0, written);
+    return target.subarray(0, written);
   }
 
-  #room(bytes: number): Uint8Array {
+  #allocate(bytes: number): Uint8Array {
     if (this.#used + bytes > this.#block.byteLength) {
       this.#block = new ArrayBuffer(blockBytes);
       this.#used = 0;

@@ -13,8 +13,7 @@ import type { DirectoryConfig } from "../config.js";
 import type { ConnectionPool } from "../links/connection-pool.js";
 import type { Keepalive } from "../links/keepalive.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
-import type { Members } from "../model/members.js";
-import { smallNetworkMax } from "../model/members.js";
+import { type Members, smallNetworkMax } from "../model/members.js";
 import type { Accusation, Evidence, PeerRecord } from "../model/record.js";
 import { isUndialable, maxPauseMsOf, relaysOf } from "../model/reserved-tags.js";
 import { never, type Timer } from "../timing/timers.js";
@@ -37,7 +36,9 @@ export type SuspicionEvent =
   | { readonly type: "cleared"; readonly record: PeerRecord }
   /** A suspect has too few accusers, or doubtful ones: this peer must check it. */
   | { readonly type: "check-needed"; readonly record: PeerRecord }
-  /** This peer has heard from no other peer for a while. An answer of a seed would show that the fault is not its own. */
+  /**
+   * This peer has heard from no other peer for a while. An answer of a seed would show that the fault is not its own.
+   */
   | { readonly type: "peers-silent" }
   | { readonly type: "died"; readonly record: PeerRecord; readonly accusations: readonly Accusation[] };
 

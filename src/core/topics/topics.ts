@@ -11,19 +11,14 @@ import type { DigestSource } from "../anti-entropy/digest-index.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { DirectoryConfig } from "../config.js";
 import type { Directory } from "../directory/directory.js";
-import { isCapable, type Neighbor, type PeerId } from "../model/identity.js";
+import { capabilitiesOf } from "../model/capabilities.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
 import { smallNetworkMax } from "../model/members.js";
-import {
-  type PollKind,
-  type TopicEntry,
-  type TopicHead,
-  type TopicNews,
-  type TopicPage,
-  topicsCapability,
-} from "../model/message.js";
+import type { PollKind, TopicEntry, TopicHead, TopicNews, TopicPage } from "../model/message.js";
 import { isObserver } from "../model/reserved-tags.js";
 import { Throttle } from "../timing/rate-limits.js";
 import { never, type Timer } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
 import { OwnTopics } from "./own-topics.js";
 import { type PollSources, Polls } from "./polls.js";
 import { entryBytes, TopicFeed } from "./topic-feed.js";
@@ -58,12 +53,12 @@ const legacyLingerMs = 10_000;
 
 /** One peer's table of topics. */
 export class Topics implements ReplicatedSet {
-  /** Called after each change of the table or (`isOfPeers`) the directory, within the core's input. */
-  onChange: (isOfPeers: boolean) => void = () => {};
   /** Whether {@link refreshOnce} has ended. */
-  isFresh = false;
+  readonly isFresh: boolean = false;
   /** The topics of this process. A change of them is no input: see {@link announce}. */
   readonly own = new OwnTopics();
+  readonly #writable: Writable<Topics> = this;
+  #onChange: (isOfPeers: boolean) => void = () => {};
   #firstUsers: ((now: number) => void)[] | undefined;
   readonly #self: ComponentSelf;
   readonly #config: DirectoryConfig;
@@ -113,7 +108,7 @@ export class Topics implements ReplicatedSet {
         table: this.#table,
         feed: this.#feed,
         ownHead: () => ({ id: self.contact.id, epoch: self.epoch, version: this.#ownLast?.version ?? 0 }),
-        isTarget: (id) => id !== self.contact.id && this.#members.isPresent(id) && !this.isLegacy(id),
+        isTarget: (id) => id !== self.contact.id && this.#members.isPresent(id) && !this.needsDirectQuery(id),
         isSubscriber: ({ id, epoch }) => this.of(id, epoch)?.subscribedBits !== 0,
         writeChanges: (now) => {
           if (!this.#isHeld || this.own.hasChanged) this.#write(now);
@@ -126,6 +121,11 @@ export class Topics implements ReplicatedSet {
   }
 
   // Reading
+
+  /** Sets the one listener for changes of the table or (`isOfPeers`) the directory. It runs within the core's input. */
+  onChange(listener: (isOfPeers: boolean) => void): void {
+    this.#onChange = listener;
+  }
 
   /** The topics of a process. Undefined while they have not come. */
   of(id: PeerId, epoch: number): TopicSet | undefined {
@@ -151,7 +151,7 @@ export class Topics implements ReplicatedSet {
   }
 
   /** Whether a peer must be asked and told directly. A tool of an older release does not make a network mixed. */
-  isLegacy(id: PeerId): boolean {
+  needsDirectQuery(id: PeerId): boolean {
     if (this.isMixed) return true;
     return this.#table.get(id) === undefined && isObserver(this.#members.get(id) ?? { tags: {} });
   }
@@ -174,10 +174,10 @@ export class Topics implements ReplicatedSet {
   refreshOnce(now: number, end: (now: number) => void): void {
     if (this.#firstUsers === undefined && !this.isFresh) {
       this.#firstUsers = [];
-      if (this.#members.present > smallNetworkMax || !this.#polls.isCalm(now)) this.isFresh = true;
+      if (this.#members.present > smallNetworkMax || !this.#polls.isCalm(now)) this.#writable.isFresh = true;
       else {
         this.poll(now, "read", (then) => {
-          this.isFresh = true;
+          this.#writable.isFresh = true;
           for (const one of this.#firstUsers!.splice(0)) one(then);
         });
       }
@@ -236,7 +236,7 @@ export class Topics implements ReplicatedSet {
   /** The neighbors have changed, or one of their records has. */
   checkNeighbors(now: number): void {
     const isLegacy = (neighbor: Neighbor): boolean => {
-      const record = isCapable(neighbor, topicsCapability) ? undefined : this.#members.get(neighbor.contact.id);
+      const record = capabilitiesOf(neighbor).topicTable ? undefined : this.#members.get(neighbor.contact.id);
       return record !== undefined && !isObserver(record);
     };
     if (this.#io.neighbors.some(isLegacy)) {
@@ -253,13 +253,13 @@ export class Topics implements ReplicatedSet {
     this.#table.memberChanged(id);
     // The directory forgets the dead in silence. One look for as many deaths as there are peers keeps the cost constant.
     if (!this.#members.isPresent(id) && ++this.#endsSincePrune >= this.#members.present) this.#prune();
-    this.#fetch.moved(now, id);
+    this.#fetch.onProgress(now, id);
     this.#polls.changed(now, id);
     this.#peersChanged(now);
   }
 
   /** The directory was emptied. */
-  distrusted(now: number): void {
+  onDirectoryInvalidated(now: number): void {
     this.#prune();
     this.#peersChanged(now);
   }
@@ -275,7 +275,7 @@ export class Topics implements ReplicatedSet {
       else if (!isNext) this.#heard(now, neighbor, page);
     }
     for (const head of heads) this.#heard(now, neighbor, head);
-    for (const head of wants) this.#feed.wanted(now, neighbor, head);
+    for (const head of wants) this.#feed.onWant(now, neighbor, head);
     for (const poll of polls) this.#polls.receive(now, neighbor, poll);
     for (const ack of acks) this.#polls.acked(now, ack);
     return true;
@@ -285,7 +285,7 @@ export class Topics implements ReplicatedSet {
 
   /** See {@link ReplicatedSet}. */
   digestsFor(neighbor: Neighbor): DigestSource | undefined {
-    const isShared = this.#config.directory === "full" && isCapable(neighbor, topicsCapability);
+    const isShared = this.#config.directory === "full" && capabilitiesOf(neighbor).topicTable;
     return isShared ? this.#table.versions : undefined;
   }
 
@@ -314,8 +314,8 @@ export class Topics implements ReplicatedSet {
   }
 
   #heard(now: number, neighbor: Neighbor, head: TopicHead): void {
-    this.#feed.heard(neighbor, head);
-    if (head.id !== this.#self.contact.id) this.#fetch.heard(now, neighbor, head);
+    this.#feed.onHead(neighbor, head);
+    if (head.id !== this.#self.contact.id) this.#fetch.onHead(now, neighbor, head);
   }
 
   #prune(): void {
@@ -337,9 +337,9 @@ export class Topics implements ReplicatedSet {
     // Each snapshot is paid for by as many changes, so the cost of a change stays constant.
     const isOutweighed = bytes > this.#ownMaxBytes || 2 * size < this.#snapshotSize;
     const isSnapshot = changes === undefined || size <= scannedMax || isOutweighed;
-    const told = isSnapshot ? this.own.entries() : changes;
-    if (isSnapshot) [this.#ownMaxBytes, this.#snapshotSize] = [2 * memoryOf(told), size];
-    const chunks = chunksOf(told);
+    const advertised = isSnapshot ? this.own.entries() : changes;
+    if (isSnapshot) [this.#ownMaxBytes, this.#snapshotSize] = [2 * memoryOf(advertised), size];
+    const chunks = chunksOf(advertised);
     const before = this.#ownLast?.version ?? 0;
     for (const [index, entries] of chunks.entries()) {
       const place = { version: before + index + 1, isSnapshot: isSnapshot && index === 0 };
@@ -351,7 +351,7 @@ export class Topics implements ReplicatedSet {
   #append(now: number, page: TopicPage, from?: Neighbor): void {
     const isWhole = this.#table.append(page);
     this.#feed.spreadPage(now, page, from);
-    this.#fetch.moved(now, page.id);
+    this.#fetch.onProgress(now, page.id);
     if (isWhole) this.#logChanged(now, page.id);
     else this.#checkMixed(now);
   }
@@ -359,20 +359,20 @@ export class Topics implements ReplicatedSet {
   #logChanged(now: number, id: PeerId): void {
     this.#polls.changed(now, id);
     this.#io.emit(now, { type: "topics-changed", id });
-    this.onChange(false);
+    this.#onChange(false);
     this.#checkMixed(now);
   }
 
   #peersChanged(now: number): void {
     if (this.knowsPeers) for (const [kind, end] of this.#early.splice(0)) this.#polls.begin(now, kind, end);
-    this.onChange(true);
+    this.#onChange(true);
     this.#checkMixed(now);
   }
 
   #checkMixed(now: number): void {
     if (this.#wasMixed === this.isMixed) return;
     this.#wasMixed = this.isMixed;
-    this.onChange(true);
+    this.#onChange(true);
     this.#polls.review(now);
     this.#io.emit(now, { type: "mixed-changed" });
   }

@@ -1,4 +1,3 @@
-import { firstHand } from "../history/history.js";
 import type { Batch } from "../model/batch.js";
 import type { Components, EventOf } from "./components.js";
 
@@ -43,9 +42,9 @@ export class DeliveryRoutes {
   }
 
   /** A batch has come from its publisher by direct fan-out. */
-  onDirectBatch(now: number, event: EventOf<"first-hand">): void {
+  onDirectBatch(now: number, event: EventOf<"fanout-received">): void {
     const { history, counters, plumtree } = this.#components;
-    if (!history.add(now, event.batch, 1, firstHand, event.ageMs)) counters.duplicates++;
+    if (!history.add(now, event.batch, 1, "origin", event.ageMs)) counters.duplicates++;
     else this.onNewBatch(now, event.batch, 1, now - event.ageMs);
     if (!event.isForAll) plumtree.announce(now, event.batch);
   }

@@ -1,11 +1,12 @@
 import type { LinkId } from "../effects.js";
-import { type LinkOwner, type PooledConnection } from "../links/connection-pool.js";
+import type { PooledConnection } from "../links/connection.js";
+import type { LinkOwner } from "../links/link-owner.js";
 import { streamNonceMin } from "../links/probe-nonces.js";
 import type { Neighbor } from "../model/identity.js";
-import { type Hello, type Message, sessionCapability } from "../model/message.js";
+import type { Hello, Message } from "../model/message.js";
 import { mayPauseBehindNat, needsReverseDial, usesRelay } from "../nat/relay-rules.js";
 import { BatchVerifier } from "./batch-verifier.js";
-import { type Components } from "./components.js";
+import type { Components } from "./components.js";
 import type { EventRouter } from "./event-router.js";
 
 /** A component that opens links of its own, and receives their events. */
@@ -52,11 +53,11 @@ export class FrameDispatcher {
         else this.#userOf(link).receive(now, link, message);
       },
       congested: (now, link, isCongested) => this.#onCongestion(now, link, isCongested),
-      standingChanged: (now, connection) => {
+      pooledChanged: (now, connection) => {
         const { id } = connection.hello.self;
         if (links.isOpen(connection)) reverseDials.restart(now, id);
         else if (links.to(id, connection.hello.epoch) === undefined) relays.recheck(now, id);
-        fanout.linkChanged(now, connection);
+        fanout.onConnectionChanged(now, connection);
       },
       heard: (now, link) => {
         const neighbor = overlay.neighborOn(link);
@@ -69,10 +70,11 @@ export class FrameDispatcher {
         if (direction === "out") keepalive.onUploadAcked(now, neighbor);
         this.#components.repairSender.progressed(now, neighbor);
       },
-      receiveStanding: (now, connection, message) => this.#fromConnection(now, connection, message),
-      needsCall: (id) => needsReverseDial(directory.table, id),
-      call: (now, id) => reverseDials.request(now, id),
-      isWanted: (hello) => fanout.wants(links.now, hello) || relays.has(hello.self.id) || this.#isRelayOf(hello),
+      receiveOnConnection: (now, connection, message) => this.#fromConnection(now, connection, message),
+      needsReverseDial: (id) => needsReverseDial(directory.table, id),
+      requestReverseDial: (now, id) => reverseDials.request(now, id),
+      isWanted: (hello) =>
+        fanout.needsConnection(links.now, hello) || relays.has(hello.self.id) || this.#isRelayOf(hello),
       mayPauseBehindNat: (hello) => mayPauseBehindNat(directory.table, hello),
     };
   }
@@ -100,15 +102,15 @@ export class FrameDispatcher {
         components.plumtree.receive(now, neighbor, message);
         break;
       case "want":
-        components.repairSender.wanted(now, neighbor, components.fanout.unqueued(neighbor, message));
+        components.repairSender.onWant(now, neighbor, components.fanout.withoutQueued(neighbor, message));
         break;
       case "inventory":
-        if (components.inventory.told(now, neighbor, message)) {
-          components.catchUp.told(now, message);
-          components.finalSync.told(now, neighbor, message);
-          components.repairSender.told(neighbor, message);
-          components.fanout.told(neighbor, message);
-          components.publisher.told(now, message);
+        if (components.inventory.onInventory(now, neighbor, message)) {
+          components.catchUp.onInventory(now, message);
+          components.finalSync.onInventory(now, neighbor, message);
+          components.repairSender.onInventory(neighbor, message);
+          components.fanout.onInventory(neighbor, message);
+          components.publisher.onInventory(now, message);
         } else this.#router.drop(now, neighbor, "misbehaved");
         break;
       case "catching-up":
@@ -153,7 +155,7 @@ export class FrameDispatcher {
     const { type } = message;
     if (type === "direct" || type === "receipt") {
       // Older releases send these on a channel.
-      if ((connection.hello.capabilities & sessionCapability) === 0) return false;
+      if (!connection.capabilities.sessions) return false;
       sessions.receive(now, connection, connection.hello.self.id, message);
     } else if (type === "straight" || type === "straight-receipt") fanout.receiver.receive(now, connection, message);
     else if (type === "timed-receipt") sessions.receiveTimed(now, connection, message);

@@ -1,6 +1,6 @@
 /**
- * A connection of the classic protocol, whose texts have no frames. A text that may be complete counts as complete
- * after a short silence, or at once if the sender ends its side, as Hearsay does.
+ * A connection of the classic protocol, whose messages have no framing. Input that could be a complete message is taken
+ * as one after a short silence, or at once if the sender half-closes, as Hearsay does.
  */
 import type { Socket } from "node:net";
 import type { ClassicMessage } from "../../core/classic.js";
@@ -9,18 +9,24 @@ import { type Address, isWildcard, splitAddress, withIp } from "../../core/model
 import { answerTo, ClassicReader, type ClassicReading, encodeClassic } from "../../wire/classic.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
 
-/** A connection with more unsent bytes than this does not read at all. */
+/** With more unsent bytes than this, the other side is evidently not reading, and the connection is reset. */
 const maxUnreadBytes = 262_144;
 
 /** Receives the events of a classic connection. */
 export interface ClassicOwner extends ConnectionOwner {
-  /** The text so far may be complete. Call {@link ClassicConnection.quiet} if nothing more arrives for a moment. */
-  settling(connection: ClassicConnection): void;
-  /** Cancels the wait that {@link settling} started. */
-  settled(connection: ClassicConnection): void;
+  /**
+   * The input so far may be a complete message. Call {@link ClassicConnection.onSilence} if nothing follows shortly.
+   */
+  awaitSilence(connection: ClassicConnection): void;
+  /** Cancels the wait that {@link awaitSilence} started. */
+  cancelSilence(connection: ClassicConnection): void;
 }
 
-/** A connection of the classic dialect. */
+/**
+ * A short-lived classic connection. An inbound one reads requests, and an outbound one the reply to what it has sent.
+ *
+ * See docs/internals/classic.md.
+ */
 export class ClassicConnection extends Connection {
   readonly dialect = "classic";
   readonly #owner: ClassicOwner;
@@ -35,14 +41,14 @@ export class ClassicConnection extends Connection {
   }
 
   take(bytes: Uint8Array): void {
-    if (!this.isKnown || this.#reader === undefined) return;
-    this.#owner.settled(this);
+    if (!this.isAttached || this.#reader === undefined) return;
+    this.#owner.cancelSilence(this);
     this.#read(this.#reader.push(bytes));
-    if (this.isKnown && this.#reader.waiting) this.#owner.settling(this);
+    if (this.isAttached && this.#reader.waiting) this.#owner.awaitSilence(this);
   }
 
-  /** Nothing has arrived for a moment: a text that may be complete now counts as complete. */
-  quiet(): void {
+  /** Nothing has arrived for a moment, so the buffered input is taken as a complete message. */
+  onSilence(): void {
     if (this.#reader !== undefined) this.#read(this.#reader.quiet());
   }
 
@@ -57,8 +63,8 @@ export class ClassicConnection extends Connection {
     this.socket.write(encodeClassic(message));
     if (this.socket.writableLength > maxUnreadBytes) {
       // Answers pile up because the other side does not read. 'close' follows, and tells the core.
-      this.#owner.turned({ remote: this.remote, why: "does-not-read" });
-      this.doom("reset");
+      this.#owner.onRefusal({ remote: this.remote, why: "does-not-read" });
+      this.abort("reset");
     }
   }
 
@@ -67,18 +73,18 @@ export class ClassicConnection extends Connection {
   }
 
   close(): void {
-    this.#owner.settled(this);
+    this.#owner.cancelSilence(this);
     if (this.socket.connecting) this.socket.destroy();
     else this.socket.destroySoon();
   }
 
   expire(): void {
-    if (this.isKnown && this.isInbound) {
+    if (this.isAttached && this.isInbound) {
       const why = this.#hasSpoken ? "stayed-too-long" : "took-too-long";
-      this.#owner.turned({ remote: this.remote, why });
+      this.#owner.onRefusal({ remote: this.remote, why });
     }
-    this.#owner.closed(this);
-    this.#owner.down(this, "timeout");
+    this.#owner.onClosed(this);
+    this.#owner.onDown(this, "timeout");
     this.socket.destroy();
   }
 
@@ -90,12 +96,12 @@ export class ClassicConnection extends Connection {
   }
 
   protected remoteEnded(): void {
-    this.#owner.settled(this);
-    if (this.isKnown && this.#reader !== undefined) this.#read(this.#reader.end());
-    if (!this.isKnown) this.socket.destroySoon();
-    else if (this.isInbound) this.#owner.ended(this);
+    this.#owner.cancelSilence(this);
+    if (this.isAttached && this.#reader !== undefined) this.#read(this.#reader.end());
+    if (!this.isAttached) this.socket.destroySoon();
+    else if (this.isInbound) this.#owner.onEnded(this);
     else {
-      this.#owner.down(this, "closed");
+      this.#owner.onDown(this, "closed");
       this.socket.destroySoon();
     }
   }
@@ -103,12 +109,12 @@ export class ClassicConnection extends Connection {
   #read(reading: ClassicReading): void {
     if (reading.messages.length > 0) {
       this.#hasSpoken = true;
-      this.#owner.received(this, reading.messages);
+      this.#owner.onMessages(this, reading.messages);
     }
     if (reading.refusal === undefined || !this.isOpen) return;
-    this.#owner.turned({ remote: this.remote, refusal: reading.refusal });
-    this.#owner.settled(this);
-    this.#owner.down(this, "garbage");
+    this.#owner.onRefusal({ remote: this.remote, refusal: reading.refusal });
+    this.#owner.cancelSilence(this);
+    this.#owner.onDown(this, "garbage");
     this.socket.destroySoon();
   }
 }

@@ -1,10 +1,10 @@
 /**
- * Deadlines of things that all get the same time span. The first to start is the first to end, so the next deadline is
- * always that of the oldest entry. This needs no heap, and no timer for each thing.
+ * Deadlines of items that all have the same timeout. They expire in insertion order, so this needs neither a heap nor a
+ * timer per item.
  */
-export class Deadlines<Thing> {
+export class Deadlines<Item> {
   readonly #spanMs: number;
-  readonly #endsAt = new Map<Thing, number>();
+  readonly #endsAt = new Map<Item, number>();
 
   constructor(spanMs: number) {
     this.#spanMs = spanMs;
@@ -16,24 +16,24 @@ export class Deadlines<Thing> {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Gives a thing its whole time span from now on, even if it had some left. */
-  start(thing: Thing, now: number): void {
-    this.#endsAt.delete(thing);
-    this.#endsAt.set(thing, now + this.#spanMs);
+  /** Starts or restarts an item's timeout. */
+  start(item: Item, now: number): void {
+    this.#endsAt.delete(item);
+    this.#endsAt.set(item, now + this.#spanMs);
   }
 
-  /** Cancels the deadline of a thing, if it has one. */
-  stop(thing: Thing): void {
-    this.#endsAt.delete(thing);
+  /** Cancels an item's deadline, if it has one. */
+  stop(item: Item): void {
+    this.#endsAt.delete(item);
   }
 
-  /** Returns the things whose time is over, and forgets them. */
-  takeDue(now: number): Thing[] {
-    const due: Thing[] = [];
-    for (const [thing, endsAt] of this.#endsAt) {
+  /** Removes and returns the items that have timed out. */
+  takeDue(now: number): Item[] {
+    const due: Item[] = [];
+    for (const [item, endsAt] of this.#endsAt) {
       if (endsAt > now) break;
-      this.#endsAt.delete(thing);
-      due.push(thing);
+      this.#endsAt.delete(item);
+      due.push(item);
     }
     return due;
   }

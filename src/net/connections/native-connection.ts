@@ -9,7 +9,8 @@ import type { Socket } from "node:net";
 import { type LinkId, progressBytes } from "../../core/effects.js";
 import type { Address } from "../../core/model/address.js";
 import type { Batch } from "../../core/model/batch.js";
-import { type Message, sessionCapability } from "../../core/model/message.js";
+import { capabilitiesOf } from "../../core/model/capabilities.js";
+import type { Message } from "../../core/model/message.js";
 import type { AckTiming } from "../../core/timing/ack-delay.js";
 import { distrustNotice, FrameWriter, NativeReader, nativePreamble, referencedBytes } from "../../wire/native.js";
 import type { ReadBreak } from "../pacing/read-break.js";
@@ -22,16 +23,22 @@ import { Fragmenter } from "./fragmenter.js";
 /** With this many bytes, messages are written at once, so that the kernel can begin to send. */
 const flushAtBytes = 131_072;
 
-/** A read of this size may have dozens of signatures to check. A read or write of this size may fill a window. */
+/**
+ * Reads and writes from this size on are *bulk*: they can hold dozens of signatures to verify, or fill a send window.
+ */
 const bulkBytes = 4_096;
-/** A fast link brings {@link progressBytes} many times in a millisecond, and the core needs no input for each. */
+/**
+ * Rate limit for progress reports to the core. A fast link receives {@link progressBytes} many times per millisecond.
+ */
 const progressPauseMs = 10;
 
-/** A link carries a stream after this many writes in a row, each within this time, and no batch in the other direction. */
+/**
+ * After this many writes less than `streamPauseMaxMs` apart, with no batch received, batches are coalesced as a stream.
+ */
 const streamWritesMin = 8;
 const streamPauseMaxMs = 2;
 
-const isStraight = ({ type }: Message): boolean => type === "straight";
+const isFanout = ({ type }: Message): boolean => type === "straight";
 
 type TlsInternals = { readonly _handle?: { readonly _parent?: { readonly bytesRead?: number } } };
 
@@ -57,16 +64,24 @@ export interface NativeOwner extends ConnectionOwner {
   /** Whether the application awaits each `publish` in a loop. */
   readonly isInPublishLoop: boolean;
   /** See `Core.fragmentAcked`. */
-  fragmentsAcked(connection: NativeConnection, acks: readonly (AckTiming | undefined)[]): void;
+  onFragmentsAcked(connection: NativeConnection, acks: readonly (AckTiming | undefined)[]): void;
   /** See `Core.receiving`. */
-  receiving(connection: NativeConnection): void;
+  onProgress(connection: NativeConnection): void;
   /** The link has become congested, or is no longer. May be called during a flush. */
-  congestionChanged(connection: NativeConnection): void;
+  onCongestionChanged(connection: NativeConnection): void;
   /** The core has closed the link. Call {@link NativeConnection.expire} if the other side does not end it soon. */
-  lingers(connection: NativeConnection): void;
+  onLingering(connection: NativeConnection): void;
 }
 
-/** A connection of the native protocol. */
+/**
+ * Encodes and decodes the frames of one link.
+ *
+ * With TLS, nothing reaches the core until the first message, a hello, has proven the sender's id. Unsent bytes are
+ * bounded: the link becomes congested at `queueMaxBytes`, and is reset at `queueHardMaxBytes`. The public fields are
+ * for `WriteCoalescing`, which holds a read-only view.
+ *
+ * Specification: docs/internals/protocol/README.md, "Framing".
+ */
 export class NativeConnection extends Connection {
   readonly dialect = "native";
   readonly #owner: NativeOwner;
@@ -74,7 +89,9 @@ export class NativeConnection extends Connection {
   readonly #reader: NativeReader;
   readonly #writer = new FrameWriter();
   #fragmenter: Fragmenter | undefined;
-  /** What the last read has brought: a fragment, any ack for one, and the acks that the core awaits. */
+  /**
+   * Whether the last read contained a fragment to acknowledge. The next two fields record the acks that it contained.
+   */
   #owesAck = false;
   #hasReadAck = false;
   #acks: (AckTiming | undefined)[] = [];
@@ -85,10 +102,10 @@ export class NativeConnection extends Connection {
   /** Sent with the first frames. */
   #preamble: Uint8Array | undefined = nativePreamble();
   /** Whether the first message has arrived. It says who the other side is. */
-  #isIntroduced = false;
+  #hasFirstMessage = false;
   #isFlushDue = false;
   #isCongested = false;
-  #isCongestionTold = false;
+  #reportedCongestion = false;
   #streamWrites = 0;
   #collectedBatches = 0;
   /** When the last new batch was sent, by the clock of the core. */
@@ -98,8 +115,10 @@ export class NativeConnection extends Connection {
   #hasReadSincePoll = false;
   #reportedAt = Number.NEGATIVE_INFINITY;
   /** Whether a message waits to be written that must not be delayed. */
-  isAwaited = false;
-  /** Whether the last write had batches of a publish loop, or more than one per millisecond, as only a loop makes. */
+  hasUrgent = false;
+  /**
+   * Whether the last write came from a publish loop: one was detected, or it had more than one batch per millisecond.
+   */
   isInLoop = false;
   /** Time of the last write, by `performance.now()`. */
   writtenAt = Number.NEGATIVE_INFINITY;
@@ -140,8 +159,8 @@ export class NativeConnection extends Connection {
 
   /** Whether {@link isCongested} has changed since the last call. The core must be told then. */
   takeCongestion(): boolean {
-    if (!this.isOpen || this.#isCongested === this.#isCongestionTold) return false;
-    this.#isCongestionTold = this.#isCongested;
+    if (!this.isOpen || this.#isCongested === this.#reportedCongestion) return false;
+    this.#reportedCongestion = this.#isCongested;
     return true;
   }
 
@@ -165,21 +184,21 @@ export class NativeConnection extends Connection {
     const { messages } = reading;
     if (this.#owesAck) this.#write();
     if (messages.length > 0) {
-      if (!this.#isIntroduced && !this.#introduce(messages)) return;
+      if (!this.#hasFirstMessage && !this.#verifyHello(messages)) return;
       if (messages[0]!.type === "straight") this.#streamWrites = 0;
       this.#isReadingBulk = isBulk;
-      this.#owner.received(this, messages);
+      this.#owner.onMessages(this, messages);
       this.#isReadingBulk = false;
-      // Straight batches need no check, and their receipts must not wait: the publisher would blame its uplink.
-      if (isBulk && !messages.some(isStraight)) this.#owner.reads.handled(this, begunAt);
+      // Don't throttle direct fan-out. It needs no signature checks, and late acks would look like a slow uplink.
+      if (isBulk && !messages.some(isFanout)) this.#owner.reads.handled(this, begunAt);
     }
     this.#unreportedBytes += bytes.length;
-    if (this.#acks.length > 0) this.#owner.fragmentsAcked(this, this.#acks.splice(0));
-    const isPartial = messages.length === 0 && !this.#hasReadAck && this.#isIntroduced;
+    if (this.#acks.length > 0) this.#owner.onFragmentsAcked(this, this.#acks.splice(0));
+    const isPartial = messages.length === 0 && !this.#hasReadAck && this.#hasFirstMessage;
     if (isPartial || this.#unreportedBytes >= progressBytes) this.#reportProgress(begunAt || performance.now());
     if (reading.refusal === undefined || !this.isOpen) return;
-    this.#owner.turned({ remote: this.remote, nativeRefusal: reading.refusal });
-    this.#owner.down(this, reading.refusal.reason === "untrusted" ? "untrusted" : "garbage");
+    this.#owner.onRefusal({ remote: this.remote, nativeRefusal: reading.refusal });
+    this.#owner.onDown(this, reading.refusal.reason === "untrusted" ? "untrusted" : "garbage");
     this.#endSoon();
   }
 
@@ -190,14 +209,14 @@ export class NativeConnection extends Connection {
     const isArriving = bytes > this.#encryptedBytes && !this.#hasReadSincePoll;
     this.#encryptedBytes = bytes;
     this.#hasReadSincePoll = false;
-    return isArriving && this.#isIntroduced && this.isOpen && !this.socket.isPaused();
+    return isArriving && this.#hasFirstMessage && this.isOpen && !this.socket.isPaused();
   }
 
   #reportProgress(at: number): void {
     this.#unreportedBytes %= progressBytes;
     if (at - this.#reportedAt < progressPauseMs) return;
     this.#reportedAt = at;
-    this.#owner.receiving(this);
+    this.#owner.onProgress(this);
   }
 
   /**
@@ -205,18 +224,18 @@ export class NativeConnection extends Connection {
    *
    * @returns false if that message does not prove who the other side is. The link has then ended
    */
-  #introduce(messages: Message[]): boolean {
+  #verifyHello(messages: Message[]): boolean {
     const { proof } = this;
     const first = messages[0]!;
-    this.#isIntroduced = true;
-    this.#writer.hasNoteFields = first.type === "hello" && (first.capabilities & sessionCapability) !== 0;
+    this.#hasFirstMessage = true;
+    this.#writer.hasNoteFields = first.type === "hello" && capabilitiesOf(first).sessions;
     if (proof === undefined) return true;
     if (first.type === "hello" && proof.confirms(first)) {
       if (proof.names.length > 0) messages[0] = { ...first, self: { ...first.self, names: proof.names } };
       return true;
     }
-    this.#owner.turned({ remote: this.remote, why: "impostor" });
-    this.#owner.down(this, "untrusted");
+    this.#owner.onRefusal({ remote: this.remote, why: "impostor" });
+    this.#owner.onDown(this, "untrusted");
     this.#write();
     this.socket.write(distrustNotice());
     this.#endSoon();
@@ -232,7 +251,7 @@ export class NativeConnection extends Connection {
     } catch (error) {
       // The core has made a message that no reader would accept. Only this message is lost.
       if (!(error instanceof RangeError)) throw error;
-      this.#owner.turned({ remote: this.remote, why: "unwritable", error });
+      this.#owner.onRefusal({ remote: this.remote, why: "unwritable", error });
       return;
     }
     if (writer.bytes - bytesBefore >= referencedBytes && "batch" in message) {
@@ -240,7 +259,7 @@ export class NativeConnection extends Connection {
       this.#held.push(message.batch);
     }
     if (message.type === "straight") {
-      // A single new batch goes before the publisher's own work. So does any whose receipt the publisher waits for.
+      // For latency, write at once if this is an isolated new batch, or if the publisher awaits its acknowledgement.
       const { inputAt } = this.#owner;
       const isSingle = message.ageMs === 0 && inputAt - this.#batchAt >= streamPauseMaxMs;
       if (message.ageMs === 0) this.#batchAt = inputAt;
@@ -250,10 +269,10 @@ export class NativeConnection extends Connection {
       }
       this.#collectedBatches++;
     }
-    const isAwaited = !this.isAwaited && this.#isUrgent(message);
-    if (isAwaited) this.isAwaited = true;
-    // Such a message does not wait, even if the connection waits for its next write.
-    if (isAwaited || !this.#isFlushDue) this.#owner.writes.add(this);
+    const hasUrgent = !this.hasUrgent && this.#isUrgent(message);
+    if (hasUrgent) this.hasUrgent = true;
+    // Register an urgent message even if a flush is already due, so that it skips the coalescing delay.
+    if (hasUrgent || !this.#isFlushDue) this.#owner.writes.add(this);
     this.#isFlushDue = true;
     if (writer.bytes >= flushAtBytes) this.#write();
   }
@@ -270,9 +289,10 @@ export class NativeConnection extends Connection {
       this.#beginFragment().write(message as Message, from, to);
     } catch (error) {
       if (!(error instanceof RangeError)) throw error;
-      this.#owner.turned({ remote: this.remote, why: "unwritable", error });
+      this.#owner.onRefusal({ remote: this.remote, why: "unwritable", error });
     }
-    // A fragment that shared a TLS record with the next one would be acknowledged only with that.
+    // Write each fragment separately. If two shared a TLS record, the first could not be acknowledged before the
+    // second.
     this.#write();
   }
 
@@ -280,8 +300,8 @@ export class NativeConnection extends Connection {
   requestAck(): void {
     if (!this.isOpen) return;
     this.#beginFragment().requestAck();
-    if (!this.isAwaited) this.#owner.writes.add(this);
-    this.isAwaited = this.#isFlushDue = true;
+    if (!this.hasUrgent) this.#owner.writes.add(this);
+    this.hasUrgent = this.#isFlushDue = true;
   }
 
   #beginFragment(): Fragmenter {
@@ -289,11 +309,11 @@ export class NativeConnection extends Connection {
     return this.#fragmenter;
   }
 
-  /** Whether somebody probably waits for a message. The batches of a stream share writes, as they do at a broker. */
+  /** Whether a message should skip write coalescing, because somebody is probably waiting for it. */
   #isUrgent({ type }: AnyMessage): boolean {
-    // The sender's window waits for these. If they waited for a timer, a busy process would stall before it fires.
+    // These acks reopen the sender's window. A busy process could stall before the coalescing timer fires.
     if (type === "timed-receipt" || (type === "receipt" && this.#isReadingBulk)) return true;
-    // A second write in a row is mostly the last one, and waiting would only add a timer and its wake-up.
+    // Don't delay the second write in a row: it is usually the last, so waiting would only cost a timer.
     if (type !== "straight") return this.#streamWrites === 0 || type === "direct" || type === "straight-receipt";
     // After `unref`, the process may end before a later write.
     return this.#streamWrites < streamWritesMin || this.isUnref;
@@ -317,7 +337,7 @@ export class NativeConnection extends Connection {
   /** Writes the collected messages. `at`: now, by `performance.now()`. */
   flush(at: number): void {
     this.#isFlushDue = false;
-    this.isAwaited = false;
+    this.hasUrgent = false;
     this.isInLoop = this.#collectedBatches > (this.#owner.isInPublishLoop ? 0 : Math.max(1, at - this.writtenAt));
     this.#collectedBatches = 0;
     this.#streamWrites = this.isInLoop || at - this.writtenAt < streamPauseMaxMs ? this.#streamWrites + 1 : 0;
@@ -326,14 +346,14 @@ export class NativeConnection extends Connection {
   }
 
   expire(): void {
-    this.#owner.closed(this);
-    this.#owner.down(this, "timeout");
+    this.#owner.onClosed(this);
+    this.#owner.onDown(this, "timeout");
     this.socket.destroy();
   }
 
   protected remoteEnded(): void {
-    // An incomplete frame at the end is no offence: the other side was probably killed.
-    if (this.isKnown) this.#owner.ended(this);
+    // A truncated last frame is not reported as a protocol error, because the other side was probably killed.
+    if (this.isAttached) this.#owner.onEnded(this);
   }
 
   /**
@@ -343,7 +363,7 @@ export class NativeConnection extends Connection {
   #endSoon(): void {
     this.#write();
     this.socket.end();
-    this.#owner.lingers(this);
+    this.#owner.onLingering(this);
   }
 
   #write(): void {
@@ -363,7 +383,7 @@ export class NativeConnection extends Connection {
     }
     const last = pieces.length - 1;
     if (last < 0) {
-      if (mayCongest) this.#congest();
+      if (mayCongest) this.#checkCongestion();
       return;
     }
     if (last > 0) {
@@ -376,27 +396,27 @@ export class NativeConnection extends Connection {
       const held = this.#held.splice(0);
       socket.write(pieces[last]!, (error) => {
         if (!error) for (const batch of held) batch.release?.();
-        this.#written();
+        this.#onWritten();
       });
     }
     if (last > 0) socket.uncork();
-    if (mayCongest) this.#congest();
+    if (mayCongest) this.#checkCongestion();
   }
 
-  #congest(): void {
+  #checkCongestion(): void {
     if (this.socket.writableLength <= this.#limits.queueMaxBytes) return;
     if (this.socket.writableLength > this.#limits.queueHardMaxBytes) {
-      this.#owner.turned({ remote: this.remote, why: "does-not-read" });
-      this.doom("reset");
+      this.#owner.onRefusal({ remote: this.remote, why: "does-not-read" });
+      this.abort("reset");
     } else if (!this.#isCongested) {
       this.#isCongested = true;
-      this.#owner.congestionChanged(this);
+      this.#owner.onCongestionChanged(this);
     }
   }
 
-  #written(): void {
+  #onWritten(): void {
     if (!this.#isCongested || !this.isOpen || this.socket.writableLength >= this.#limits.queueMaxBytes / 4) return;
     this.#isCongested = false;
-    this.#owner.congestionChanged(this);
+    this.#owner.onCongestionChanged(this);
   }
 }

@@ -11,7 +11,7 @@ import type { ClassicRefusal, NativeRefusal } from "../../wire/refusals.js";
 /** Reasons that have nothing to do with trust. */
 export const nuisances = {
   "too-many-connections": "too many connections are open",
-  /** They have not shown what they speak, or who they are. The oldest is closed. */
+  /** Too many sockets have not yet revealed their protocol or identity, so the oldest is closed. */
   "too-many-silent": "too many connections have sent nothing yet",
   "not-spoken": "it speaks a protocol that is turned off here",
   "took-too-long": "it sent no complete message in time",
@@ -47,7 +47,7 @@ export const seedCauses: Readonly<Record<Extract<SeedEvent, { type: "refused" }>
 };
 
 /** A refusal: of bytes that are not a message, or of a connection. */
-export interface Turned {
+export interface Refusal {
   /** Address of the other side, or `unknown`. */
   readonly remote: string;
   /** Refused classic bytes. */
@@ -61,12 +61,12 @@ export interface Turned {
 }
 
 /** The reason in one word. */
-export function reasonOf({ why, nativeRefusal, refusal }: Turned): string {
+export function reasonOf({ why, nativeRefusal, refusal }: Refusal): string {
   return why ?? nativeRefusal?.reason ?? refusal?.reason ?? "unknown";
 }
 
 /** The reason, for people. */
-export function causeOf({ why, nativeRefusal, refusal, error }: Turned): string {
+export function causeOf({ why, nativeRefusal, refusal, error }: Refusal): string {
   if (why === undefined) return nativeRefusal?.message ?? refusal?.preview ?? "unknown";
   if (error === undefined) return causes[why];
   // Errors of OpenSSL have a reason in words, and a message full of numbers.

@@ -1,8 +1,8 @@
 /**
- * Connects two peers that can't dial each other, through a third: see `core/nat/reverse-dials.ts`.
+ * Connects two peers that can't dial each other through a third, the relay.
  *
- * Both dial the relay, and send the name of their meeting. The relay joins the two sockets. From then on it only copies
- * bytes, and the two peers treat the result like any connection, with TLS of their own.
+ * Both dial the relay and send the same name, which identifies their *meeting*. The relay pairs the two sockets, and
+ * from then on only copies bytes. The peers treat the result like any connection, with end-to-end TLS.
  */
 
 import { connect, type Socket, type TcpNetConnectOpts } from "node:net";
@@ -14,25 +14,34 @@ const waitMs = 3_000;
 /** Limit for the sockets that wait, and for the meetings that were announced. Beyond it, the oldest goes. */
 const waitingMax = 256;
 
-/** One side of a meeting at this relay. */
-interface Guest {
+/** A socket at this relay that is waiting for its counterpart. */
+interface WaitingSocket {
   readonly socket: Socket;
   readonly timer: NodeJS.Timeout;
-  /** Undefined until all of it has come. */
+  /** The meeting's name. Undefined until the whole preamble has arrived. */
   name: string | undefined;
 }
 
-/** The meetings of one driver: those that it hosts, and those that it goes to. */
-export class Meetings {
+/**
+ * The sockets of relayed connections, both as the relay and as an endpoint that is still connecting.
+ *
+ * At the relay, a socket sends its preamble, waits, and is then paired or times out. Two sockets are paired only if a
+ * member has announced their meeting, and each announcement is used once.
+ *
+ * Specification: docs/internals/protocol/connections.md, "Relayed connections".
+ */
+export class RelaySockets {
   readonly #sockets = new Set<Socket>();
   /** Oldest first. */
-  readonly #guests = new Set<Guest>();
-  /** Meetings that a member has asked for, on a link that proves who it is. Strangers get no others. */
+  readonly #waiters = new Set<WaitingSocket>();
+  /**
+   * Meetings that members have requested over established links. Only these are paired, so this is not an open relay.
+   */
   readonly #announced = new Set<string>();
-  readonly #joined = new Map<Socket, Socket>();
+  readonly #paired = new Map<Socket, Socket>();
   #isUnref = false;
 
-  /** Sockets that are no connection of the driver. */
+  /** Number of sockets held here, which are not in the driver's connection table. */
   get size(): number {
     return this.#sockets.size;
   }
@@ -41,17 +50,21 @@ export class Meetings {
   host(name: string): void {
     this.#announced.add(name);
     if (this.#announced.size > waitingMax) this.#announced.delete(this.#announced.values().next().value!);
-    this.#join(name);
+    this.#pair(name);
   }
 
   /** Takes an accepted socket whose first bytes are those of a meeting. */
   receive(socket: Socket, first: Uint8Array): void {
-    this.#keep(socket);
-    const guest: Guest = { socket, name: undefined, timer: setTimeout(() => socket.destroy(), waitMs).unref() };
-    this.#guests.add(guest);
-    socket.once("close", () => this.#remove(guest));
-    if (this.#guests.size > waitingMax) {
-      const oldest = this.#guests.values().next().value!;
+    this.#track(socket);
+    const waiter: WaitingSocket = {
+      socket,
+      name: undefined,
+      timer: setTimeout(() => socket.destroy(), waitMs).unref(),
+    };
+    this.#waiters.add(waiter);
+    socket.once("close", () => this.#remove(waiter));
+    if (this.#waiters.size > waitingMax) {
+      const oldest = this.#waiters.values().next().value!;
       this.#remove(oldest);
       oldest.socket.destroy();
     }
@@ -61,15 +74,15 @@ export class Meetings {
       if (held.length < meetingBytes) return;
       socket.off("data", take).pause();
       if (held.length > meetingBytes) socket.unshift(held.subarray(meetingBytes));
-      guest.name = meetingNameOf(held);
-      this.#join(guest.name);
+      waiter.name = meetingNameOf(held);
+      this.#pair(waiter.name);
     };
     socket.on("data", take).resume();
     take(first);
   }
 
   /**
-   * Goes to a meeting at a relay.
+   * Connects to a relay as one endpoint of a meeting.
    *
    * @param speaksFirst - whether this side begins the connection. The other side waits for its first bytes
    * @param done - gets the socket, which the caller then owns, or the error
@@ -83,29 +96,29 @@ export class Meetings {
       clearTimeout(timer);
       done(failure);
     };
-    const met = () => {
+    const onReady = () => {
       clearTimeout(timer);
       this.#sockets.delete(socket);
       done(socket.off("end", ended).off("close", closed));
     };
-    this.#keep(socket);
+    this.#track(socket);
     socket.on("end", ended).on("close", closed);
     socket.on("error", (error) => {
       failure = error;
     });
     socket.write(meetingPreamble(name), (error) => {
-      if (!error && speaksFirst && !socket.destroyed) met();
+      if (!error && speaksFirst && !socket.destroyed) onReady();
     });
     if (speaksFirst) return;
     socket.once("data", (first: Uint8Array) => {
       socket.pause().unshift(first);
-      met();
+      onReady();
     });
   }
 
-  /** Stops or continues the copying, as if the process did. */
+  /** Pauses or resumes relaying, to simulate a frozen process. */
   setFrozen(isFrozen: boolean): void {
-    for (const [from, to] of this.#joined) isFrozen ? from.unpipe(to) : from.pipe(to);
+    for (const [from, to] of this.#paired) isFrozen ? from.unpipe(to) : from.pipe(to);
   }
 
   unref(): void {
@@ -117,30 +130,30 @@ export class Meetings {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  #join(name: string): void {
-    const [one, other] = [...this.#guests].filter((guest) => guest.name === name && !guest.socket.destroyed);
+  #pair(name: string): void {
+    const [one, other] = [...this.#waiters].filter((waiter) => waiter.name === name && !waiter.socket.destroyed);
     if (one === undefined || other === undefined || !this.#announced.delete(name)) return;
     this.#copy(one, other.socket);
     this.#copy(other, one.socket);
   }
 
-  #copy(guest: Guest, to: Socket): void {
-    const from = guest.socket;
-    this.#remove(guest);
-    this.#joined.set(from, to);
+  #copy(waiter: WaitingSocket, to: Socket): void {
+    const from = waiter.socket;
+    this.#remove(waiter);
+    this.#paired.set(from, to);
     from.pipe(to);
     from.once("close", (hadError) => {
-      this.#joined.delete(from);
+      this.#paired.delete(from);
       if (hadError || !from.readableEnded) to.destroy();
     });
   }
 
-  #remove(guest: Guest): void {
-    clearTimeout(guest.timer);
-    this.#guests.delete(guest);
+  #remove(waiter: WaitingSocket): void {
+    clearTimeout(waiter.timer);
+    this.#waiters.delete(waiter);
   }
 
-  #keep(socket: Socket): void {
+  #track(socket: Socket): void {
     this.#sockets.add(socket);
     if (this.#isUnref) socket.unref();
     // 'close' follows each error.

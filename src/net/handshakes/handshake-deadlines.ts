@@ -9,15 +9,19 @@ import type { LocalLoad } from "../../core/timing/local-load.js";
 /** Overload extends a timeout up to this. It outlasts a burst of load, and still frees the socket of a dead remote. */
 export const handshakeMaxMs = 30_000;
 
-/** Deadlines of things that all have the same timeout. The oldest is always the next to expire. */
-export class HandshakeDeadlines<Thing> {
+/**
+ * Deadlines of items that all have the same timeout, so the oldest always expires first.
+ *
+ * Specification: docs/internals/protocol/timing.md, "Local load".
+ */
+export class HandshakeDeadlines<Item> {
   readonly #timeoutMs: number;
   readonly #maxMs: number;
   readonly #load: LocalLoad;
   /** Oldest first. */
-  readonly #startedAt = new Map<Thing, number>();
+  readonly #startedAt = new Map<Item, number>();
 
-  /** @param maxMs - the longest timeout under overload. Stalls count toward neither */
+  /** @param maxMs - the longest timeout under overload. Time in which this process was stalled counts toward neither */
   constructor(timeoutMs: number, load: LocalLoad, maxMs: number = handshakeMaxMs) {
     this.#timeoutMs = timeoutMs;
     this.#maxMs = Math.max(timeoutMs, maxMs);
@@ -28,8 +32,8 @@ export class HandshakeDeadlines<Thing> {
     return this.#startedAt.size;
   }
 
-  /** The thing that has waited longest. */
-  get first(): Thing | undefined {
+  /** The item that has waited longest. */
+  get first(): Item | undefined {
     return this.#startedAt.keys().next().value;
   }
 
@@ -41,23 +45,23 @@ export class HandshakeDeadlines<Thing> {
     return Number.POSITIVE_INFINITY;
   }
 
-  start(thing: Thing, now: number): void {
-    this.#startedAt.delete(thing);
-    this.#startedAt.set(thing, now);
+  start(item: Item, now: number): void {
+    this.#startedAt.delete(item);
+    this.#startedAt.set(item, now);
   }
 
-  /** Cancels the deadline of a thing, if it has one. */
-  stop(thing: Thing): void {
-    this.#startedAt.delete(thing);
+  /** Cancels an item's deadline, if it has one. */
+  stop(item: Item): void {
+    this.#startedAt.delete(item);
   }
 
-  /** Returns the things that have timed out, and forgets them. */
-  takeDue(now: number): Thing[] {
-    const due: Thing[] = [];
-    for (const thing of this.#startedAt.keys()) {
+  /** Removes and returns the items that have timed out. */
+  takeDue(now: number): Item[] {
+    const due: Item[] = [];
+    for (const item of this.#startedAt.keys()) {
       if (this.next > now) break;
-      this.#startedAt.delete(thing);
-      due.push(thing);
+      this.#startedAt.delete(item);
+      due.push(item);
     }
     return due;
   }

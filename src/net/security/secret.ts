@@ -8,7 +8,7 @@ import { ed25519KeyOf } from "./keys.js";
 /** The certificate authority that follows from a secret. */
 export interface Authority {
   /** 16 hex digits of the key's hash. They name the secret in logs, without revealing it. */
-  readonly mark: string;
+  readonly fingerprint: string;
   /** The authority's own certificate in PEM, the same at all peers. */
   readonly certificate: string;
   readonly publicKey: KeyObject;
@@ -39,15 +39,15 @@ export function createSecret(): string {
  * The authority for a secret.
  *
  * @param secret - white space around it is ignored
- * @throws HearsayError `bad-option` for a text that is too short, or a generated secret with a typing error
+ * @throws HearsayError `bad-option` for a secret that is too short, or a generated secret with a typing error
  */
 export async function authorityOf(secret: string): Promise<Authority> {
   const privateKey = ed25519KeyOf(await keySeedOf(secret));
   const publicKey = createPublicKey(privateKey);
-  const mark = markOf(publicKey);
-  const name = authorityName(mark);
+  const fingerprint = fingerprintOf(publicKey);
+  const name = authorityName(fingerprint);
   return {
-    mark,
+    fingerprint,
     publicKey,
     privateKey,
     // Handshakes don't need it, so a start does not pay for the signature.
@@ -57,17 +57,17 @@ export async function authorityOf(secret: string): Promise<Authority> {
   };
 }
 
-/** The name of an authority in logs and records: 16 hex digits of its key's hash. */
-export function markOf(publicKey: KeyObject): string {
+/** The fingerprint that identifies an authority in logs and records: 16 hex digits of its key's hash. */
+export function fingerprintOf(publicKey: KeyObject): string {
   return createHash("sha256")
     .update(publicKey.export({ format: "der", type: "spki" }))
     .digest("hex")
     .slice(0, 16);
 }
 
-/** The authority's name in certificates. It contains the mark: of two equal names, TLS would check only one. */
-export function authorityName(mark: string): string {
-  return `hearsay ${mark}`;
+/** The authority's name in certificates. It includes the fingerprint, because TLS tries only one authority per name. */
+export function authorityName(fingerprint: string): string {
+  return `hearsay ${fingerprint}`;
 }
 
 async function keySeedOf(text: string): Promise<Buffer> {
@@ -76,7 +76,7 @@ async function keySeedOf(text: string): Promise<Buffer> {
   if (/\p{Cc}/u.test(secret)) {
     throw new HearsayError("bad-option", "a secret must be one line of UTF-8 text, without control characters");
   }
-  // Not only at the start: quotation marks around the secret are a typing error too.
+  // Look for the prefix anywhere, so that a generated secret in quotation marks is rejected, not used as a passphrase.
   if (secret.includes(secretPrefix)) return Buffer.from(hkdfSync("sha256", randomOf(secret), "", "hearsay secret", 32));
   if ([...secret].length >= secretMinLength) return slowHash(secret.normalize("NFC"), "hearsay secret", 32, scryptCost);
   throw new HearsayError(

@@ -2,7 +2,7 @@
  * Mutual TLS 1.3 between peers. A {@link Trust} decides whom to trust: peers with the same secret, or with a
  * certificate of an authority.
  *
- * TLS accepts every certificate. {@link Security.judge} then checks it, and untrusted connections are closed. So both
+ * TLS accepts every certificate. {@link Security.verify} then checks it, and untrusted connections are closed. So both
  * sides can name the cause. Host names are not checked.
  */
 
@@ -26,8 +26,10 @@ import { preferredGroups } from "./key-exchange.js";
 
 /** What a handshake has proven about the other side. */
 export interface Proof {
-  /** The mark of the secret, or those of all authorities accepted at the handshake. Valid while all are accepted. */
-  readonly marks: readonly string[];
+  /**
+   * Fingerprints of the secret, or of all authorities trusted at the handshake. The proof holds while all are trusted.
+   */
+  readonly fingerprints: readonly string[];
   /** When the other side's certificate expires, in milliseconds since 1970; `Infinity` with a secret. */
   readonly expiresAt: number;
   /** The other side's names in its certificate: URIs, such as SPIFFE ids. Empty with a secret. */
@@ -39,7 +41,7 @@ export interface Proof {
 }
 
 /** Why the other side is not trusted. */
-export interface Distrust {
+export interface AuthFailure {
   /** See `../refusals.ts`. */
   readonly why: "no-certificate" | "wrong-secret" | "bad-certificate";
   readonly error?: Error;
@@ -48,13 +50,13 @@ export interface Distrust {
 /** How a program proves its identity, and whom it trusts. */
 export interface Trust {
   readonly id: PeerId;
-  /** Marks of the accepted secrets or authorities: 16 hex digits of each key's hash. This program's own comes first. */
-  readonly marks: readonly string[];
+  /** Fingerprints of the accepted secrets or authorities. This program's own comes first. */
+  readonly fingerprints: readonly string[];
   /** When this program's certificate expires, in milliseconds since 1970; undefined with a secret. */
   readonly expiresAt: number | undefined;
   readonly credentials: Credentials;
-  /** See {@link Security.judge}. */
-  judge(socket: TLSSocket, isInbound: boolean, marks: readonly string[]): Proof | Distrust;
+  /** See {@link Security.verify}. */
+  verify(socket: TLSSocket, isInbound: boolean, fingerprints: readonly string[]): Proof | AuthFailure;
 }
 
 /** This program's key and certificates, in PEM. */
@@ -68,7 +70,7 @@ export interface Credentials {
 }
 
 /**
- * The rest of a sentence that begins with a dialed address: why the connection failed.
+ * Explains why authentication failed. The result is appended to the dialed address.
  *
  * @param isEncrypted - whether this program has a secret or certificate
  */
@@ -85,27 +87,32 @@ export function distrustText(
 
 /** Receives the events of inbound handshakes. */
 export interface SecurityOwner {
-  /** A handshake is complete. This proves nothing yet: see {@link Security.judge}. */
+  /** A handshake is complete. This proves nothing yet: see {@link Security.verify}. */
   secured(socket: TLSSocket): void;
   /** A handshake has failed, or took too long. The socket is closed afterwards. */
   failed(socket: TLSSocket, error: Error): void;
 }
 
 /** Whether a certificate has expired, by the system's clock, as in TLS. That clock may be set back. */
-export function isOver(expiresAt: number | undefined): boolean {
+export function hasExpired(expiresAt: number | undefined): boolean {
   return expiresAt !== undefined && expiresAt <= Date.now();
 }
 
-/** All handshakes of one peer or seed. */
+/**
+ * The TLS configuration of one peer or seed. {@link replace} swaps it atomically when credentials rotate. No socket may
+ * carry messages before {@link verify} has accepted it.
+ *
+ * Specification: docs/internals/protocol/security.md, "TLS".
+ */
 export class Security {
   #trust: Trust;
   /** Shared by all dials, because creating it takes longer than a handshake. */
   #context: SecureContext;
   #server: Server | undefined;
   /** Called when existing links may no longer be accepted: see {@link accepts}. */
-  onDoubt: (() => void) | undefined;
-  /** Called afterwards if the {@link marks} have changed, to tell other peers. */
-  onMarks: (() => void) | undefined;
+  onRevalidate: (() => void) | undefined;
+  /** Called afterwards if the {@link fingerprints} have changed, to tell other peers. */
+  onFingerprintsChanged: (() => void) | undefined;
   /** Called if this program's own secret or certificate has a problem. */
   onTrouble: ((event: CredentialsEvent) => void) | undefined;
   /** Called when this side has stopped listening and dialing. */
@@ -120,14 +127,14 @@ export class Security {
     return this.#trust.id;
   }
 
-  /** See {@link Trust.marks}. */
-  get marks(): readonly string[] {
-    return this.#trust.marks;
+  /** See {@link Trust.fingerprints}. */
+  get fingerprints(): readonly string[] {
+    return this.#trust.fingerprints;
   }
 
-  /** The {@link marks} for a peer's record: fewer, and shorter. */
+  /** The {@link fingerprints} for a peer's record: fewer, and shorter. */
   get secrets(): string[] {
-    return this.marks.slice(0, secretsMax).map((mark) => mark.slice(0, secretDigits));
+    return this.fingerprints.slice(0, secretsMax).map((fingerprint) => fingerprint.slice(0, secretDigits));
   }
 
   /** See {@link Trust.expiresAt}. */
@@ -137,18 +144,18 @@ export class Security {
 
   /** Uses another trust from now on. Existing links stay: see {@link accepts}. */
   replace(trust: Trust): void {
-    const marks = this.marks.join();
+    const fingerprints = this.fingerprints.join();
     // This comes first, because it throws for files that TLS can't use. Then nothing has changed.
     this.#context = dialContextOf(trust);
     this.#trust = trust;
     this.#server?.setSecureContext(optionsOf(trust));
-    this.onDoubt?.();
-    if (this.marks.join() !== marks) this.onMarks?.();
+    this.onRevalidate?.();
+    if (this.fingerprints.join() !== fingerprints) this.onFingerprintsChanged?.();
   }
 
   /** Whether a link with this proof may stay. */
-  accepts({ marks, expiresAt }: Proof): boolean {
-    return !isOver(expiresAt) && marks.every((mark) => this.marks.includes(mark));
+  accepts({ fingerprints, expiresAt }: Proof): boolean {
+    return !hasExpired(expiresAt) && fingerprints.every((fingerprint) => this.fingerprints.includes(fingerprint));
   }
 
   /** Makes a server for handshakes. Give it each socket as its `connection` event, and limit its time. */
@@ -156,7 +163,8 @@ export class Security {
     const server = createServer({
       ...optionsOf(this.#trust),
       allowHalfOpen: true,
-      // No timer: the socket would keep it after the handshake, and refresh it at each read and write. 0 means 2 minutes.
+      // Disable Node's timeout, which would outlive the handshake and be refreshed at each read and write. 0 means 2
+      // minutes.
       handshakeTimeout: -1,
       requestCert: true,
       rejectUnauthorized: false,
@@ -185,17 +193,17 @@ export class Security {
    * What a complete handshake proves.
    *
    * @param isInbound - whether the other side has dialed
-   * @param marks - the {@link marks} when the handshake began, by which TLS has checked the certificate. They may have
+   * @param fingerprints - the {@link fingerprints} when the handshake began, by which TLS has checked the certificate. They may have
    *   changed since: the other side decides how long a handshake takes
    */
-  judge(socket: TLSSocket, isInbound: boolean, marks: readonly string[]): Proof | Distrust {
-    const judged = this.#trust.judge(socket, isInbound, marks);
-    if ("why" in judged || this.accepts(judged)) return judged;
+  verify(socket: TLSSocket, isInbound: boolean, fingerprints: readonly string[]): Proof | AuthFailure {
+    const verdict = this.#trust.verify(socket, isInbound, fingerprints);
+    if ("why" in verdict || this.accepts(verdict)) return verdict;
     return { why: "bad-certificate", error: new Error("secrets or certificates changed during the handshake") };
   }
 }
 
-/** The dialer's first group counts, if the other side allows it. So only dials need a preference. */
+/** The dialer's first key exchange group is used if the other side allows it, so only dials need a preference. */
 function dialContextOf(trust: Trust): SecureContext {
   const context = createSecureContext(optionsOf(trust));
   const ecdhCurve = preferredGroups(context);

@@ -50,8 +50,8 @@ function scene() {
     suspicion: {
       damping: new AccusationDamping(),
       accuse: (_now: number, _record: PeerRecord, evidence: Evidence) => void accused.push(evidence),
-      found: (_now: number, one: PeerRecord) => void found.push(one),
-      isSaidGone: () => false,
+      onCheckPassed: (_now: number, one: PeerRecord) => void found.push(one),
+      isReportedGone: () => false,
       hasEnoughAccusers: () => false,
     },
     keepalive: { isUnresponsive: () => false },
@@ -59,7 +59,7 @@ function scene() {
     untested: new UntestedPeers(),
     isDirectoryKnown: () => true,
     links: {
-      isStandingTo: () => links.isStanding,
+      isPooledTo: () => links.isStanding,
       now: 1_000,
       wasHeardSince: () => links.wasHeard,
       isConnecting: () => false,
