@@ -1,6 +1,6 @@
 /** The replica that orders a queue's changes. It joins replication with job semantics, and routes requests to them. */
 import { ExportPages } from "./backup/export-pages.js";
-import { importPage } from "./backup/import-page.js";
+import { Importer } from "./backup/importer.js";
 import { ClaimDesk } from "./claims/claim-desk.js";
 import { Executor } from "./commands/executor.js";
 import { jobChanges } from "./commands/job-changes.js";
@@ -49,6 +49,7 @@ export class Leader implements Term {
   readonly #operations: Operations;
   readonly #admission: Admission;
   readonly #executor: Executor;
+  readonly #importer: Importer;
   readonly #events = new EventSource(this);
   readonly #exports = new ExportPages(this);
 
@@ -91,6 +92,7 @@ export class Leader implements Term {
       admission: this.#admission,
       operations: this.#operations,
     };
+    this.#importer = new Importer(parts);
     this.#executor = new Executor(this, {
       ...jobReads(parts),
       ...jobChanges(parts),
@@ -162,7 +164,7 @@ export class Leader implements Term {
         // Another process can wait for the next replica. This one's handlers must finish, and its drain reports the loss.
         if (this.handover.isLast && !this.handover.isOnDisk && from !== this.group.leader!.id)
           return { ok: false, reason: "all its replicas are shutting down" };
-        if (request.op === "import") return this.#change(() => importPage(this, request.records ?? []));
+        if (request.op === "import") return this.#change(() => this.#importer.page(request.records ?? []));
         return this.#change(
           () => this.#admission.add(request.records ?? [], new Set(request.resent)),
           request.isFirstTry ? from : undefined,

@@ -16,6 +16,14 @@ export interface FailedCursor extends JobKey {
   readonly until: number;
 }
 
+/** The last thing in a page of an export. */
+export interface ExportCursor {
+  /** Undefined once all entries are listed. Until then, `job` is the run of this schedule. */
+  readonly entry?: string | undefined;
+  readonly job?: JobKey;
+  readonly attribute?: { readonly name: string; readonly version: number };
+}
+
 /** From any process to a leader of format 2. */
 export interface CommandsRequest {
   readonly op: "commands";
@@ -36,8 +44,7 @@ export type LeaderRequest =
   | { readonly op: "retry" | "remove"; readonly key: JobKey; readonly name?: string; readonly version?: number }
   | { readonly op: "pause" | "resume" | "status" }
   | { readonly op: "failed"; readonly cursor: FailedCursor | undefined; readonly doubtful?: boolean }
-  /** `after`: the last job of the previous page. */
-  | { readonly op: "export"; readonly after: JobKey | undefined }
+  | { readonly op: "export"; readonly after: ExportCursor | undefined }
   | { readonly op: "import" }
   | { readonly op: "hello" | "release"; readonly member: string }
   | { readonly op: "report"; readonly member: string; readonly session: string };
@@ -92,6 +99,12 @@ export interface ImportCounts {
   present: number;
   /** The queue remembers that they were completed or removed. */
   finished: number;
+  /** Another job has their key, or is the next run of their schedule. */
+  duplicates: number;
+  /** Completed jobs for which the queue had no space. */
+  dropped: number;
+  /** Not jobs: the settings, schedules and other entries that were added. */
+  entries: number;
 }
 
 /** Any reply. */
@@ -135,6 +148,8 @@ export interface Reply extends WithRecords {
   readonly status?: QueueStatus;
   /** Of `status`: whether the leader knows `export` and `import`. One of release 0.5 refuses them without a reason. */
   readonly canTransfer?: boolean;
+  /** Of `export`: where it continues. Undefined after the last page. */
+  readonly cursor?: ExportCursor;
   /** Of `import`. With a `reason`, the remaining jobs did not fit. */
   readonly imported?: Readonly<ImportCounts>;
 }

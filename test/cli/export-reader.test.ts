@@ -1,8 +1,9 @@
 /** Reading exports of queues, as they were written and as people save them. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { jobLine } from "../../src/cli/commands/queue/export-format.js";
+import { itemLines } from "../../src/cli/commands/queue/export-format.js";
 import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
+import { isJob } from "../../src/queue/backup/items.js";
 import { doubtfulError } from "../../src/queue/records.js";
 
 const stored = readFileSync("test/cli/queue-export-1.jsonl", "utf8");
@@ -17,7 +18,7 @@ async function read(content: string | Buffer, allowIncomplete = false) {
 
 test("an export of version 1 is read with all that its jobs had", async () => {
   const jobs = await read(stored);
-  expect(jobs.map(({ record }) => Buffer.from(record.payload, "latin1"))).toEqual(
+  expect(jobs.filter(isJob).map(({ record }) => Buffer.from(record.payload, "latin1"))).toEqual(
     ["\ufeffZoë 😀\r\n\0", Buffer.of(255, 0, 128), "", '{"to":"ann"}', "\ufffd", "old"].map((one) => Buffer.from(one)),
   );
   expect(jobs).toMatchObject([
@@ -28,7 +29,7 @@ test("an export of version 1 is read with all that its jobs had", async () => {
     { state: { phase: "running", attempts: 2 } },
     { record: { settings: '{"maxCrashes":2}' }, state: { phase: "failed", detail: doubtfulError } },
   ]);
-  expect(jobs.map(jobLine)).toEqual(jobLines);
+  expect(jobs.map(itemLines)).toEqual(jobLines);
 });
 
 const unescaped = stored.replace(/^.+$/gm, (line) => JSON.stringify(JSON.parse(line)));
@@ -41,7 +42,7 @@ test.each<[string, string | Buffer]>([
   ["UTF-16", Buffer.from(`\ufeff${unescaped}`, "utf16le")],
   ["big-endian UTF-16 without a mark", Buffer.from(unescaped, "utf16le").swap16()],
 ])("an export that was saved with %s has the same jobs", async (_name, content) => {
-  expect((await read(content)).map(jobLine)).toEqual(jobLines);
+  expect((await read(content)).map(itemLines)).toEqual(jobLines);
 });
 
 test("an export that is cut off at any byte is rejected", async () => {
@@ -56,7 +57,7 @@ test("an export that is cut off at any byte is rejected", async () => {
 
 test("an escaped U+FFFD in an error is not damage", async () => {
   const jobs = await read(stored.replace("ECONNREFUSED", "\\ufffd"));
-  expect(jobs[3]!.state!.detail).toBe("\ufffd smtp.example.org");
+  expect(jobs[3]).toMatchObject({ state: { detail: "\ufffd smtp.example.org" } });
 });
 
 test("missing jobs or a missing last line are accepted only on request", async () => {
@@ -67,7 +68,7 @@ test("missing jobs or a missing last line are accepted only on request", async (
 });
 
 test.each<[string, string | Buffer]>([
-  ["line 1: the export has version 2", stored.replace('"version":1', '"version":2')],
+  ["line 1: the export has version 3", stored.replace('"version":1', '"version":3')],
   ["line 1: it is not the header", jobLines.join("")],
   ["line 2: text has damaged characters", Buffer.from(stored.replace("\\u00eb", "ë"), "latin1")],
   ['line 2: a job has no field "dueat"', stored.replace("dueAt", "dueat")],
@@ -83,4 +84,51 @@ test.each<[string, string | Buffer]>([
   ["line 9: it follows the last line", stored + stored],
 ])("bad input is named: %s", async (message, content) => {
   await expect(read(content)).rejects.toThrow(`backup, ${message}`);
+});
+
+const second = readFileSync("test/cli/queue-export-2.jsonl", "utf8");
+
+test("an export of version 2 is read with all its entries and attributes", async () => {
+  expect((await read(second)).map(itemLines).join("")).toBe(
+    second
+      .split(/(?<=\n)/)
+      .slice(1, -1)
+      .join(""),
+  );
+});
+
+test("the attributes of a deleted job are skipped only on request", async () => {
+  const edited = second.replace(/.*"key":"bounce".*\n/, "");
+  await expect(read(edited)).rejects.toThrow("line 19: an attribute must follow its job");
+  expect((await read(edited, true)).at(-1)).toMatchObject({ record: { seq: 3 }, attributes: [] });
+});
+
+test.each<[string, string | RegExp, string]>([
+  ["entry must be one of", '"entry":"label"', '"entry":"constructor"'],
+  ["expiresAt must be", /"expiresAt":\d+,/, ""],
+  ["id must be the ID", '-1.1","name"', '","name"'],
+  ["a list of integers", "[2,0]", "2"],
+  ["not a valid cron expression", "0 3 * * *", "0 33 * * *"],
+  ["there is no time zone", "Berlin", "Bonn"],
+  ["everyMs must be", /"cron".*?Berlin"/, '"everyMs":0'],
+  ["names this schedule", '"name":"nightly"', '"name":"daily"'],
+  ["an incomplete option", '"settings":"{', '"settings":"{\\"backoff\\":{},'],
+  ["run must be the ID", '"seq":4', '"seq":0'],
+  ["the same run.producer", /.*"entry":"schedule".*\n/, "$&$&"],
+  ["name must be one of", "concurrency", "speed"],
+  ["keepCompleted.count must be", '"count":100', '"count":-1'],
+  ["must have a value", '{"count":100}', "null"],
+  ["perMs must be", '"perMs":1000', '"perMs":0.5'],
+  ["key must be", '"key":"welcome"', '"key":7'],
+  ["attribute must be one of", '"progress"', '"payload"'],
+  ["progress must contain JSON", '"value":"100"', '"value":"half"'],
+  ["value must have at most", "to Zo", "x".repeat(1_000)],
+  ["a parked job must", '"dedupeKey":"sync",', ""],
+  ["placement must be", '"kept"', '"middle"'],
+  ["claims must be", '"claims":1', '"claims":-1'],
+  ["adapter must be", '"adapter":{}', '"adapter":null'],
+  ["had 6 attributes, but this copy has 5", /.*"trace".*\n/, ""],
+  ["had 9 entry lines, but this copy has 8", /.*"concurrency".*\n/, ""],
+])("bad input of version 2 is named: %s", async (message, good, bad) => {
+  await expect(read(second.replace(good, bad))).rejects.toThrow(message);
 });

@@ -46,7 +46,9 @@ test("a repeated import adds nothing, and --new-ids brings a removed job back on
   const counts = async (...words: string[]) => (await run("import", [file, "--json", ...words])).lines();
   await counts();
   await queue.remove("77e0d1-lp0a2c-1.1");
-  expect(await counts()).toEqual([{ name: "renamed", added: 0, present: 5, finished: 1 }]);
+  expect(await counts()).toEqual([
+    { name: "renamed", added: 0, present: 5, finished: 1, duplicates: 0, dropped: 0, entries: 0 },
+  ]);
   expect(await counts("--new-ids")).toMatchObject([{ added: 6 }]);
   expect(await counts("--new-ids")).toMatchObject([{ added: 0, present: 6 }]);
   const { value: job } = await queue.failed().next();
@@ -64,5 +66,22 @@ test("a file that is cut off adds nothing, and a queue that fills up says how fa
   expect(await run("import", [file, "--allow-incomplete"])).toMatchObject({
     code: 1,
     stderr: expect.stringMatching(/after adding 3 jobs.*is full.*maxJobs is 3/s),
+  });
+});
+
+test("an export of version 2 is restored with everything but the claim, and --new-ids takes no key twice", async () => {
+  const { run } = await service();
+  const second = readFileSync("test/cli/queue-export-2.jsonl", "utf8");
+  const body = (text: string) =>
+    text
+      .replace(/"addedAt":\d+,/g, "")
+      .split("\n")
+      .slice(1);
+  expect((await run("import", ["--json"], second)).lines()).toMatchObject([{ added: 5, entries: 9 }]);
+  const expected = second.replace(/"running"(.*)"attempts":1(.*)"claims":1/, '"waiting"$1"attempts":0$2"claims":0');
+  expect(body((await run("export", [])).stdout)).toEqual(body(expected));
+  expect(await run("import", ["--new-ids"], second)).toMatchObject({
+    code: 0,
+    stderr: expect.stringContaining("skipped 3 jobs whose key"),
   });
 });

@@ -1,41 +1,14 @@
 /** Exports and imports of queues that keep running. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { AnswerError } from "../../src/index.js";
-import { Transfer } from "../../src/queue/backup/transfer.js";
-import type { WholeJob } from "../../src/queue/backup/whole-job.js";
+import { isJob, type WholeJob } from "../../src/queue/backup/items.js";
 import { Leader } from "../../src/queue/leader.js";
 import { doubtfulError, idOf } from "../../src/queue/records.js";
-import { empty, numbers, queueWorld, TestDisk } from "./world.js";
+import { transferWorld } from "./transfer-world.js";
+import { empty, numbers, TestDisk } from "./world.js";
 
 /** About ten of these fill a page. */
 const large = (count: number) => numbers(count).map((number) => number.padEnd(25_000));
-
-async function transferWorld(options = {}, skewMs = 0) {
-  const world = await queueWorld();
-  const { network } = world;
-  const leader = await world.replica(options, skewMs);
-  await world.replica(options, skewMs);
-  const begin = () => network.until(Transfer.begin(network.peers[0]!, "mail", 30_000));
-  return {
-    ...world,
-    leader,
-    async exported(afterPage: (pages: number) => unknown = () => {}) {
-      const jobs: WholeJob[] = [];
-      const reading = (await begin()).read();
-      for (let pages = 1; ; pages++) {
-        const { value } = await network.until(reading.next());
-        if (value === undefined) return jobs;
-        jobs.push(...value);
-        await afterPage(pages);
-      }
-    },
-    async imported(jobs: Iterable<WholeJob>) {
-      const transfer = await begin();
-      await network.until(transfer.write(jobs));
-      return transfer.imported;
-    },
-  };
-}
 
 test("an export lists each remaining job once, although jobs come and go and the leader crashes", async () => {
   const { network, client, add, leader, replica, exported } = await transferWorld();
@@ -53,6 +26,7 @@ test("an export lists each remaining job once, although jobs come and go and the
   const lasting = (id: string) => ids.includes(id) && !removed.includes(id);
   expect(
     jobs
+      .filter(isJob)
       .map(({ record }) => idOf(record))
       .filter(lasting)
       .sort(),
@@ -84,7 +58,7 @@ test("an import that is repeated after the queue was full runs each job once", a
   await expect(imported(jobs)).rejects.toMatchObject({ code: "busy" });
   (await start()).work();
   await network.advance(5_000);
-  expect(await imported(jobs)).toEqual({ added: 5, present: 0, finished: 25 });
+  expect(await imported(jobs)).toEqual({ added: 5, present: 0, finished: 25, duplicates: 0, dropped: 0, entries: 0 });
   await network.advance(5_000);
   expect([runs.sort(), await counts()]).toEqual([large(30).sort(), empty]);
 });

@@ -1,12 +1,15 @@
-/** Reads and writes whole jobs from any process. Their times are on this machine's clock, not on the queue's. */
+/** Reads and writes the items of an export from any process. Their times are on this machine's clock, not on the queue's. */
 import { HearsayError } from "../../api/errors.js";
 import type { Peer } from "../../api/peer.js";
 import type { Endpoint } from "../endpoint.js";
+import { errorOf } from "../jobs/client.js";
 import { registryOf } from "../local-queues.js";
-import type { ImportCounts, LeaderRequest, Reply, WithRecords } from "../messages.js";
-import { type JobKey, type QueueRecord, recordBytes } from "../records.js";
+import type { ExportCursor, ImportCounts, LeaderRequest, Reply, WithRecords } from "../messages.js";
 import type { QueueStatus } from "../types.js";
-import { jobsOf, shifted, type WholeJob } from "./whole-job.js";
+import { ExportAssembler } from "./export-assembler.js";
+import { importPages } from "./import-pages.js";
+import { emptyCounts } from "./importer.js";
+import { type Item, shifted } from "./items.js";
 
 /** A smaller difference between the clocks is mostly latency, and would only blur the times of the jobs. */
 const skewMinMs = 1_000;
@@ -16,7 +19,7 @@ export class Transfer {
   /** The status when the transfer began. */
   readonly status: QueueStatus;
   /** What the leader has confirmed so far. */
-  readonly imported: ImportCounts = { added: 0, present: 0, finished: 0 };
+  readonly imported: ImportCounts = emptyCounts();
   readonly #endpoint: Endpoint;
   readonly #waitMs: number;
   readonly #skewMs: number;
@@ -43,40 +46,35 @@ export class Transfer {
     return this.#endpoint.group.jobMaxBytes;
   }
 
-  /** All jobs, a page at a time. Each has the state that it had when its page was read. */
-  async *read(): AsyncGenerator<WholeJob[], void, void> {
-    for (let after: JobKey | undefined; ; ) {
-      const { records = [], hasMore } = await this.#call({ op: "export", after });
-      const jobs = jobsOf(records);
-      yield jobs.map((job) => shifted(job, -this.#skewMs));
-      if (!hasMore) return;
-      const { producer, seq } = jobs.at(-1)!.record;
-      after = { producer, seq };
-    }
+  /** All entries and jobs, a page at a time. Each has the state that it had when its page was read. */
+  async *read(): AsyncGenerator<Item[], void, void> {
+    const assembler = new ExportAssembler();
+    let after: ExportCursor | undefined;
+    do {
+      const { records = [], cursor } = await this.#call({ op: "export", after });
+      yield Array.from(assembler.take(records, cursor === undefined), (item) => shifted(item, -this.#skewMs));
+      after = cursor;
+    } while (after !== undefined);
   }
 
-  /** Adds jobs in order. @throws HearsayError as a rejection: `busy` if the queue is full; `timeout`, `closed` */
-  async write(jobs: AsyncIterable<WholeJob> | Iterable<WholeJob>): Promise<void> {
-    let page: QueueRecord[] = [];
-    let pageBytes = 0;
-    for await (const job of jobs) {
-      const { record, state } = shifted(job, this.#skewMs);
-      const bytes = recordBytes(record) + (state === undefined ? 0 : recordBytes(state));
-      if (page.length > 0 && pageBytes + bytes > this.#endpoint.group.pageBytes) {
-        await this.#writePage({ records: page });
-        page = [];
-        pageBytes = 0;
-      }
-      page.push(record);
-      if (state !== undefined) page.push(state);
-      pageBytes += bytes;
-    }
-    if (page.length > 0) await this.#writePage({ records: page });
+  /**
+   * Adds items, which the caller must have validated. A schedule must come before its next run.
+   *
+   * @throws HearsayError as a rejection: `busy` if the queue is full; `failed` if a replica is too old; `timeout`, `closed`
+   */
+  async write(items: AsyncIterable<Item> | Iterable<Item>): Promise<void> {
+    for await (const records of importPages(this.#onQueueClock(items), this.#endpoint.group))
+      await this.#writePage({ records });
+  }
+
+  async *#onQueueClock(items: AsyncIterable<Item> | Iterable<Item>): AsyncIterable<Item> {
+    for await (const item of items) yield shifted(item, this.#skewMs);
   }
 
   async #writePage(page: WithRecords): Promise<void> {
-    const { imported, reason } = await this.#call({ op: "import", ...page });
-    for (const name of ["added", "present", "finished"] as const) this.imported[name] += imported![name];
+    const { imported, reason, outdated } = await this.#call({ op: "import", ...page });
+    for (const name of Object.keys(this.imported) as (keyof ImportCounts)[]) this.imported[name] += imported![name];
+    if (outdated !== undefined) throw errorOf(this.status.name, { refusal: "failed", reason: outdated });
     if (reason !== undefined)
       throw new HearsayError("busy", `the queue ${JSON.stringify(this.status.name)} is full: ${reason}`);
   }

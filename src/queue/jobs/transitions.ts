@@ -22,7 +22,7 @@ import { detachedSuffix, stateAfter, stateOf, type Transition } from "./life-cyc
 const retryVersions = 2 ** 24;
 
 /** So does a completion, or the job would run again. But a retry outranks that. */
-const completionVersions = 2 ** 20;
+export const completionVersions: number = 2 ** 20;
 
 /** A job's extension, or the one that says what its other records imply. */
 export function extensionOf({ record, state }: Pick<StoredJob, "record" | "state">): StateExtension {

@@ -1,13 +1,18 @@
 /** Reads an export from a stream of bytes, in the encodings and with the line ends that people save. */
 import { counted } from "../../../observe/words.js";
-import type { WholeJob } from "../../../queue/backup/whole-job.js";
+import { type Item, scheduleIn, type WholeJob } from "../../../queue/backup/items.js";
+import { type AttributeRecord, type EntryRecord, idOf } from "../../../queue/records.js";
 import { usageFailure } from "../../failure.js";
 import { type InputLine, LineSplitter, tooLong } from "../../terminal/line-splitter.js";
-import { fieldsOf, type Header, headerOf, trailerOf, wholeJobOf } from "./export-format.js";
+import { entryOf } from "./export-entries.js";
+import { type Fields, fieldsOf } from "./export-fields.js";
+import { type Header, headerOf, type LineCounts, trailerOf } from "./export-format.js";
+import { attributeOf, wholeJobOf } from "./export-jobs.js";
 
 /** JSON writes a control character as six bytes, and headers are escaped in the same way. */
 const escapedBytes = 6;
 const otherFieldsMaxBytes = 65_536;
+const nouns = { jobs: "job", attributes: "attribute", entries: "entry line" } as const;
 
 /** What an export is checked against. */
 export interface ReaderRules {
@@ -22,9 +27,12 @@ export interface ReaderRules {
 export class ExportReader {
   /** Known from the first job on. Read-only outside. */
   header: Header | undefined;
-  /** The jobs that were read so far. Read-only outside. */
-  jobs = 0;
+  /** The lines that were read so far. Read-only outside. */
+  readonly counts: LineCounts = { jobs: 0, attributes: 0, entries: 0 };
+  readonly #scheduleProducers = new Set<string>();
   readonly #rules: ReaderRules;
+  /** The last item. It is held back, because attributes may follow. */
+  #open: (WholeJob & { attributes: AttributeRecord[] }) | EntryRecord | undefined;
   #lineNumber = 0;
   #hasEnded = false;
 
@@ -33,58 +41,89 @@ export class ExportReader {
   }
 
   /** Throws a usage failure that names the first bad line. */
-  async *read(input: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<WholeJob, void, void> {
+  async *read(input: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): AsyncGenerator<Item, void, void> {
     const { source, jobMaxBytes, allowIncomplete } = this.#rules;
     const splitter = new LineSplitter(escapedBytes * jobMaxBytes + otherFieldsMaxBytes);
-    for await (const piece of input) yield* this.#jobsIn(splitter.push(piece));
-    yield* this.#jobsIn(splitter.end());
+    for await (const piece of input) yield* this.#itemsIn(splitter.push(piece));
+    yield* this.#itemsIn(splitter.end());
     if (this.header === undefined) throw usageFailure(`${source} is empty`);
-    if (this.#hasEnded || allowIncomplete) return;
-    throw usageFailure(
-      `${source} is cut off after line ${this.#lineNumber}: the last line of an export is missing. To import its ${counted(this.jobs, "job")} anyway, pass --allow-incomplete`,
-    );
+    if (!this.#hasEnded && !allowIncomplete)
+      throw usageFailure(
+        `${source} is cut off after line ${this.#lineNumber}: the last line of an export is missing. To import its ${counted(this.counts.jobs, "job")} anyway, pass --allow-incomplete`,
+      );
+    if (this.#open !== undefined) yield this.#open;
   }
 
-  *#jobsIn(lines: readonly InputLine[]): Iterable<WholeJob> {
+  *#itemsIn(lines: readonly InputLine[]): Iterable<Item> {
     for (const line of lines) {
       this.#lineNumber++;
-      let job: WholeJob | undefined;
+      const previous = this.#open;
       try {
-        job = this.#take(line);
+        this.#take(line);
       } catch (error) {
         throw usageFailure(`${this.#rules.source}, line ${this.#lineNumber}: ${(error as Error).message}`);
       }
-      if (job !== undefined) yield job;
+      if (previous !== undefined && previous !== this.#open) yield previous;
     }
   }
 
-  #take(line: InputLine): WholeJob | undefined {
-    const { jobMaxBytes, allowIncomplete } = this.#rules;
+  #take(line: InputLine): void {
+    const { jobMaxBytes } = this.#rules;
     if (line === tooLong) throw new Error(`it is too long for a job of at most ${jobMaxBytes} bytes`);
     // Besides spaces, this drops byte order marks, and the end-of-file mark that `copy` appends on Windows.
     const text = line.trim();
-    if (text === "" || text === "\x1a") return undefined;
+    if (text === "" || text === "\x1a") return;
     if (this.#hasEnded) throw new Error("it follows the last line of the export. Import each export by itself");
     const fields = fieldsOf(text);
     if (this.header === undefined) {
       this.header = headerOf(fields);
-      return undefined;
+      return;
     }
+    if ("format" in fields) throw new Error("another export begins here. Import each one by itself");
     const expected = trailerOf(fields);
-    if (expected === undefined) {
-      const job = wholeJobOf(fields, jobMaxBytes);
-      // A wrong encoding also changes keys and headers. An export escapes U+FFFD, so a bare one shows the damage.
-      if (text.includes("\ufffd"))
-        throw new Error(
-          "it has damaged characters. Save the file as UTF-8, or write U+FFFD as \\ufffd if it is intended",
-        );
-      this.jobs++;
-      return job;
+    if (expected !== undefined) this.#end(expected);
+    else if ("attribute" in fields) this.#takeAttribute(fields);
+    else if ("entry" in fields) this.#takeEntry(fields);
+    else {
+      this.#open = { ...wholeJobOf(fields, jobMaxBytes), attributes: [] };
+      this.counts.jobs++;
     }
+    // A wrong encoding also changes keys and headers. An export escapes U+FFFD, so a bare one shows the damage.
+    if (text.includes("\ufffd"))
+      throw new Error(
+        "it has damaged characters. Save the file as UTF-8, or write U+FFFD as \\ufffd if it is intended",
+      );
+  }
+
+  #takeAttribute(fields: Fields): void {
+    const attribute = attributeOf(fields, this.#rules.jobMaxBytes);
+    const job = this.#open;
+    if (job !== undefined && "record" in job && idOf(job.record) === idOf(attribute)) job.attributes.push(attribute);
+    else if (!this.#rules.allowIncomplete)
+      throw new Error("an attribute must follow its job. If you have deleted that job, pass --allow-incomplete");
+    this.counts.attributes++;
+  }
+
+  #takeEntry(fields: Fields): void {
+    const entry = entryOf(fields, this.#rules.jobMaxBytes);
+    const producer = scheduleIn(entry)?.run.producer;
+    if (producer !== undefined) {
+      // Their runs would get the same IDs.
+      if (this.#scheduleProducers.has(producer)) throw new Error("another schedule has the same run.producer");
+      this.#scheduleProducers.add(producer);
+    }
+    this.#open = entry;
+    this.counts.entries++;
+  }
+
+  #end(expected: LineCounts): void {
     this.#hasEnded = true;
-    if (expected === this.jobs || allowIncomplete) return undefined;
-    throw new Error(
-      `the export had ${counted(expected, "job")}, but this copy has ${this.jobs}. If you have edited it, pass --allow-incomplete`,
-    );
+    if (this.#rules.allowIncomplete) return;
+    for (const kind of ["jobs", "attributes", "entries"] as const) {
+      if (expected[kind] === this.counts[kind]) continue;
+      throw new Error(
+        `the export had ${counted(expected[kind], nouns[kind])}, but this copy has ${this.counts[kind]}. If you have edited it, pass --allow-incomplete`,
+      );
+    }
   }
 }

@@ -2,6 +2,7 @@
 import { type FileHandle, open, rename, stat } from "node:fs/promises";
 import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/words.js";
+import { isJob } from "../../../queue/backup/items.js";
 import { Transfer } from "../../../queue/backup/transfer.js";
 import { storedJobsOf } from "../../../queue/health/troubles.js";
 import type { Queue } from "../../../queue/types.js";
@@ -10,25 +11,30 @@ import { exitFine, exitUnwritable } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { type Output, withProgress } from "../../terminal/output.js";
 import type { VisitOptions } from "../../visit.js";
-import { headerLine, jobLine, trailerLine } from "./export-format.js";
+import { headerLine, itemLines, trailerLine } from "./export-format.js";
 import { reporting } from "./progress.js";
 import { visitQueue } from "./visit-queue.js";
 
-/** Writes all jobs to a file or to stdout. Resolves with the exit code. */
+/** Writes all jobs and entries to a file or to stdout. Resolves with the exit code. */
 export function runExport(name: string, given: string | undefined, options: VisitOptions): Promise<number> {
   const file = given === "-" ? undefined : given;
   const work = async (_queue: Queue, output: Output, peer: Peer): Promise<number> => {
     const transfer = await withProgress(output, "waiting for the queue", Transfer.begin(peer, name, options.timeout));
     const { isPaused } = transfer.status;
-    const total = storedJobsOf(transfer.status);
+    const total = storedJobsOf(transfer.status) + (transfer.status.completedJobs ?? 0);
     let jobs = 0;
+    let attributes = 0;
+    let entries = 0;
     async function* lines(): AsyncIterable<string> {
       yield headerLine({ queue: name, exportedAt: Date.now(), isPaused });
       for await (const page of transfer.read()) {
-        yield page.map(jobLine).join("");
-        jobs += page.length;
+        yield page.map(itemLines).join("");
+        const wholeJobs = page.filter(isJob);
+        jobs += wholeJobs.length;
+        entries += page.length - wholeJobs.length;
+        for (const job of wholeJobs) attributes += job.attributes?.length ?? 0;
       }
-      yield trailerLine(jobs);
+      yield trailerLine({ jobs, attributes, entries });
     }
     const writing = file === undefined ? print(lines(), output) : save(lines(), file);
     await reporting(output, () => `exported ${jobs} of about ${counted(total, "job")}`, writing);

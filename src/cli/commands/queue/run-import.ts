@@ -4,8 +4,9 @@ import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/words.js";
+import { type Item, withProducers } from "../../../queue/backup/items.js";
 import { Transfer } from "../../../queue/backup/transfer.js";
-import type { WholeJob } from "../../../queue/backup/whole-job.js";
+import type { ImportCounts } from "../../../queue/messages.js";
 import type { Queue } from "../../../queue/types.js";
 import { exitFine } from "../../exit-codes.js";
 import { type Failure, usageFailure } from "../../failure.js";
@@ -40,34 +41,42 @@ export async function runImport(
     // Jobs may run as soon as they are added, so a file is checked first. A pipe can be read only once.
     const total = stats?.isFile() ? await check(new ExportReader(rules), file!, output) : undefined;
     const reader = new ExportReader(rules);
-    async function* jobs(): AsyncIterable<WholeJob> {
-      for await (const job of reader.read(file === undefined ? process.stdin : bytesOf(file)))
-        yield newIds ? withNewId(job, reader.header!) : job;
+    async function* items(): AsyncIterable<Item> {
+      for await (const item of reader.read(file === undefined ? process.stdin : bytesOf(file)))
+        yield newIds ? withProducers(item, (producer) => newProducer(producer, reader.header!)) : item;
     }
     const { imported } = transfer;
     const progress = (): string =>
-      `imported ${imported.added + imported.present + imported.finished}${total === undefined ? "" : ` of ${total}`} jobs`;
+      `imported ${imported.added + imported.present + imported.finished + imported.duplicates + imported.dropped}${total === undefined ? "" : ` of ${total}`} jobs`;
     try {
-      await reporting(output, progress, transfer.write(jobs()));
+      await reporting(output, progress, transfer.write(items()));
     } catch (error) {
-      if (reader.jobs > 0)
+      if (reader.counts.jobs > 0)
         output.warning(
           `the import stopped after adding ${counted(imported.added, "job")}. It is safe to repeat, and then adds only the rest`,
         );
       throw error;
     }
-    const { added, present, finished } = imported;
-    output.note(`Imported ${counted(added, "job")} into ${name}${present === 0 ? "" : `; it already had ${present}`}`);
-    if (finished > 0) {
-      const hint = newIds ? "" : ". To add them again, pass --new-ids";
-      output.warning(`skipped ${counted(finished, "job")} that this queue has already completed or removed${hint}`);
-    }
+    summarize(name, imported, newIds, output);
     if (reader.header!.isPaused && !transfer.status.isPaused)
       output.note(`${reader.header!.queue} was paused when it was exported, but ${name} is not paused`);
-    output.jsonLine({ name, added, present, finished });
+    output.jsonLine({ name, ...imported });
     return exitFine;
   };
   return visitQueue(name, options, work, "import");
+}
+
+function summarize(name: string, counts: ImportCounts, hasNewIds: boolean, output: Output): void {
+  const { added, present, finished, duplicates, dropped, entries } = counts;
+  output.note(`Imported ${counted(added, "job")} into ${name}${present === 0 ? "" : `; it already had ${present}`}`);
+  if (entries > 0) output.note(`Restored ${entries} of its settings, schedules and other entries`);
+  if (finished > 0) {
+    const hint = hasNewIds ? "" : ". To add them again, pass --new-ids";
+    output.warning(`skipped ${counted(finished, "job")} that this queue has already completed or removed${hint}`);
+  }
+  if (duplicates > 0)
+    output.warning(`skipped ${counted(duplicates, "job")} whose key or schedule already has another job`);
+  if (dropped > 0) output.warning(`skipped ${counted(dropped, "completed job")}, because the queue is full`);
 }
 
 /** Resolves with the number of jobs. */
@@ -75,8 +84,8 @@ async function check(reader: ExportReader, file: string, output: Output): Promis
   const readAll = async (): Promise<void> => {
     for await (const _ of reader.read(bytesOf(file)));
   };
-  await reporting(output, () => `checked ${counted(reader.jobs, "job")}`, readAll());
-  return reader.jobs;
+  await reporting(output, () => `checked ${counted(reader.counts.jobs, "job")}`, readAll());
+  return reader.counts.jobs;
 }
 
 async function* bytesOf(file: string): AsyncIterable<Uint8Array> {
@@ -92,8 +101,7 @@ function unreadable(file: string, error: unknown): Failure {
 }
 
 /** The ID depends only on the export, so that an import can still be repeated. It keeps the job's origin. */
-function withNewId({ record, state }: WholeJob, { queue, exportedAt }: Header): WholeJob {
-  const hash = createHash("sha256").update(`${exportedAt} ${record.producer} ${queue}`).digest("hex");
-  const producer = `${record.producer.split("-", 2).join("-").slice(0, 51)}-${hash.slice(0, 12)}`;
-  return { record: { ...record, producer }, state: state && { ...state, producer } };
+function newProducer(producer: string, { queue, exportedAt }: Header): string {
+  const hash = createHash("sha256").update(`${exportedAt} ${producer} ${queue}`).digest("hex");
+  return `${producer.split("-", 2).join("-").slice(0, 51)}-${hash.slice(0, 12)}`;
 }

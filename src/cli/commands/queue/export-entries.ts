@@ -1,0 +1,117 @@
+/** The lines for a queue's entries in an export. A leader trusts its entries, so each kind is checked completely. */
+import { isDeepStrictEqual } from "node:util";
+import { splitName } from "../../../queue/backup/items.js";
+import { checkedKey } from "../../../queue/options.js";
+import { contentBytes, durationMaxMs, type EntryRecord } from "../../../queue/records.js";
+import type { EntryKind } from "../../../queue/replication/entries.js";
+import { checkedScheduleName, checkedSettings, timingOf } from "../../../queue/stored-options.js";
+import {
+  checkedObject,
+  choiceOf,
+  type Fields,
+  integerOf,
+  isObject,
+  jobKeyOf,
+  lineOf,
+  parsed,
+  stringOf,
+  timeMax,
+} from "./export-fields.js";
+import { contentOf } from "./export-jobs.js";
+
+/** The name is part of an export's cursor, which must fit into the head of a message. */
+const nameMaxBytes = 1_024;
+
+const checks: Readonly<Record<EntryKind, (name: string, value: unknown) => void>> = {
+  setting: checkSetting,
+  schedule: checkSchedule,
+  history: checkHistory,
+  label: (_name, value) => stringOf({ value }, "value"),
+  rate: (_name, value) => integerOf({ value }, "value"),
+  dedupe(name, value) {
+    checkedKey("name", name);
+    const window = checkedObject("value", value, ["id", "name"]);
+    jobKeyOf(window, "id");
+    checkedKey("value.name", window.name);
+  },
+};
+
+/** The line of one entry. */
+export function entryLine(entry: EntryRecord): string {
+  const [kind, name] = splitName(entry);
+  return lineOf({ entry: kind, name, expiresAt: entry.expiresAt || undefined, value: JSON.parse(entry.value) });
+}
+
+/** Reads an entry. @param maxBytes - the limit for its size */
+export function entryOf(fields: Fields, maxBytes: number): EntryRecord {
+  const kind = choiceOf(fields, "entry", Object.keys(checks) as EntryKind[]);
+  const expires = kind === "dedupe" || kind === "rate";
+  checkedObject(`a ${kind} entry`, fields, ["entry", "name", "value", ...(expires ? ["expiresAt"] : [])]);
+  const name = stringOf(fields, "name", nameMaxBytes);
+  const expiresAt = expires ? integerOf(fields, "expiresAt", timeMax, 1) : 0;
+  if (fields.value === undefined || fields.value === null) throw new Error("an entry must have a value");
+  checks[kind](name, fields.value);
+  const entry: EntryRecord = {
+    type: "entry",
+    name: `${kind}:${name}`,
+    at: 0,
+    step: 0,
+    expiresAt,
+    value: JSON.stringify(fields.value),
+  };
+  // A schedule grows a little as it advances, and must still fit into a message then.
+  const limit = kind === "schedule" ? Math.floor(0.75 * maxBytes) : maxBytes;
+  if (contentBytes(entry) > limit)
+    throw new Error(`the ${kind} has ${contentBytes(entry)} bytes, and the limit is ${limit}`);
+  return entry;
+}
+
+/** Unlike `configure`, BullMQ can set a limit of 0. */
+function checkSetting(name: string, value: unknown): void {
+  if (name === "concurrency") integerOf({ concurrency: value }, name);
+  else if (name === "rateLimit") {
+    const limit = checkedObject(name, value, ["max", "perMs"]);
+    integerOf(limit, "max");
+    integerOf(limit, "perMs", durationMaxMs, 1);
+  } else
+    checkedSettings({
+      [choiceOf({ name }, "name", ["concurrency", "rateLimit", "keepCompleted", "keepFailed"])]: value,
+    });
+}
+
+function checkSchedule(name: string, value: unknown): void {
+  checkedScheduleName(name);
+  const schedule = checkedObject("a schedule", value, ["timing", "template", "run", "nextAt", "adapter"]);
+  integerOf(schedule, "nextAt", schedule.timing === undefined ? Number.MAX_SAFE_INTEGER : 10 * timeMax);
+  if (schedule.timing !== undefined) {
+    const timing = checkedObject("timing", schedule.timing, ["everyMs", "cron", "timeZone"]);
+    if ("cron" in timing) stringOf(timing, "timeZone");
+    // An expression whose last time has passed since the export is still valid.
+    timingOf(timing, 0);
+  }
+  if (schedule.adapter !== undefined && !isObject(schedule.adapter)) throw new Error("adapter must be an object");
+
+  const run = checkedObject("run", schedule.run, ["producer", "seq", "addedAt", "dueAt"]);
+  jobKeyOf({ run: `${stringOf(run, "producer")}.${integerOf(run, "seq")}` }, "run");
+  for (const time of ["addedAt", "dueAt"]) integerOf(run, time, timeMax);
+
+  const template = checkedObject("template", schedule.template, ["priority", "settings", "base64"]);
+  integerOf(template, "priority", 2 ** 31 - 1, -(2 ** 31));
+  const options = parsed(stringOf(template, "settings"));
+  if (!isObject(options) || options.schedule !== name)
+    throw new Error("settings must be JSON that names this schedule");
+  // Runs get these settings as they are, so nothing may be left to the defaults of `add`.
+  const checked = contentOf({ base64: template.base64, options }, Number.POSITIVE_INFINITY);
+  if (!isDeepStrictEqual(parsed(checked.settings), options)) throw new Error("settings has an incomplete option");
+}
+
+function checkHistory(name: string, value: unknown): void {
+  if (name.endsWith(" minutes")) {
+    if (!Array.isArray(value) || !value.every(Number.isSafeInteger))
+      throw new Error("value must be a list of integers");
+    return;
+  }
+  const names = ["total", "minuteAt", "minuteTotal"];
+  const history = checkedObject("value", value, names);
+  for (const field of names) integerOf(history, field);
+}

@@ -1,0 +1,133 @@
+/** Exports and imports of keys, attributes, completed jobs, settings and schedules. */
+import { readFileSync } from "node:fs";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
+import { type Item, isJob, withProducers } from "../../src/queue/backup/items.js";
+import { Leader } from "../../src/queue/leader.js";
+import { transferWorld } from "./transfer-world.js";
+import { empty, numbers } from "./world.js";
+
+const large = numbers(40).map((number) => number.padEnd(25_000));
+
+async function storedItems() {
+  const items: Item[] = [];
+  const reader = new ExportReader({ source: "backup", jobMaxBytes: 1_000, allowIncomplete: false });
+  for await (const item of reader.read([readFileSync("test/cli/queue-export-2.jsonl")])) items.push(item);
+  return items;
+}
+
+test("a log of several pages survives a failover during the export, and a repeated import completes it", async () => {
+  const source = await transferWorld();
+  await source.replica();
+  await source.add(["old"], { key: "report" });
+  source.client.work(async (job) => {
+    await Promise.all([job.progress(7), ...large.map((line) => job.log(line))]);
+    job.postpone(3_600_000);
+  });
+  await source.network.advance(5_000);
+  await source.network.until(source.client.update("report", { payload: "new", priority: 3 }));
+  const items = await source.exported((pages) => pages === 2 && source.network.crash(source.leader.peer));
+  expect(items.filter(isJob).map((job) => job.attributes!.length)).toEqual([41]);
+  const { network, client, leader, imported } = await transferWorld({ maxBytes: 1_020_000 });
+  // The clients of both networks give their jobs the same IDs.
+  const filler = await network.until(leader.queue.add("x".repeat(500_000)));
+  await expect(imported(items)).rejects.toMatchObject({ code: "busy" });
+  await network.until(client.remove(filler));
+  for (const _ of numbers(2)) expect(await imported(items)).toMatchObject({ added: 0, present: 1 });
+  const job = await network.until(client.get("report"));
+  expect([job!.text(), job!.priority, job!.progress]).toEqual(["new", 3, 7]);
+  expect(await network.until(client.logs("report"))).toEqual(large);
+});
+
+test("a schedule that advances during the export goes on once, on another clock and after a second import", async () => {
+  const source = await transferWorld({}, -7_200_000);
+  await source.network.until(source.client.configure({ keepCompleted: {} }));
+  await source.network.until(source.client.schedule("tick", "tick", { everyMs: 60_000 }));
+  await source.add(large, { delayMs: 3_600_000 });
+  source.client.work(() => {});
+  const items = await source.exported(async (pages) => {
+    if (pages > 1) return;
+    await source.network.advance(130_000);
+  });
+  const { network, imported, start, runs, counts } = await transferWorld({}, 3_600_000);
+  (await start()).work();
+  expect(await imported(items)).toMatchObject({ added: 41, present: 0, entries: 2 });
+  await network.advance(90_000);
+  expect(await imported(items)).toMatchObject({ added: 0, entries: 0 });
+  await network.advance(120_000);
+  expect([runs, await counts()]).toEqual([["tick", "tick", "tick"], { ...empty, delayed: 41 }]);
+});
+
+test("the queue's own keys, settings and schedules win, and a removed schedule comes back", async () => {
+  const { network, client, add, imported } = await transferWorld();
+  const [id] = await add(["mine"], { key: "welcome" });
+  await network.until(client.configure({ concurrency: 1 }));
+  await network.until(client.schedule("nightly", "mine", { everyMs: 3_600_000 }));
+  expect(await imported(await storedItems())).toMatchObject({ added: 3, duplicates: 2, entries: 7 });
+  expect(
+    await network.until(Promise.all([client.get("welcome"), client.settings(), client.schedules()])),
+  ).toMatchObject([
+    { id, result: undefined },
+    { concurrency: 1, keepCompleted: { count: 100 } },
+    [{ everyMs: 3_600_000 }],
+  ]);
+  for (const _ of numbers(2)) {
+    await network.until(client.unschedule("nightly"));
+    await imported(await storedItems());
+    expect(await network.until(client.schedules())).toMatchObject([{ cron: "0 3 * * *" }]);
+  }
+});
+
+test("new IDs reach attributes, schedules and deduplication windows", async () => {
+  const { network, client, add, imported } = await transferWorld();
+  await imported((await storedItems()).map((item) => withProducers(item, (producer) => `${producer}x`)));
+  const id = "3f9c2a-lp0a1b-1x.1";
+  expect(await add(["again"], { dedupeKey: "digest" })).toEqual([id]);
+  expect(await network.until(client.logs(id))).toEqual(["to Zoë"]);
+  expect(await network.until(client.get("repeat:nightly:4700000000000"))).toMatchObject({ id: "3f9c2a-lp0a1b-1-1x.4" });
+});
+
+test.each([[["holder", "follower"]], [["follower"]]])(
+  "a parked job runs after its holder, if it has one: %j",
+  async (payloads) => {
+    const { network, imported, start, runs } = await transferWorld();
+    (await start()).work(10_000);
+    const jobs = (await storedItems()).filter(isJob).filter(({ record }) => payloads.includes(record.payload));
+    await imported(jobs.map((job) => ({ ...job, state: { ...job.state!, at: 0 } })));
+    await network.advance(5_000);
+    expect(runs).toEqual(payloads.slice(0, 1));
+    await network.advance(10_000);
+    expect(runs).toEqual(payloads);
+  },
+);
+
+test("an import ends a claim, but not the claims that follow", async () => {
+  const { imported, exported } = await transferWorld();
+  const { record, state } = (await storedItems()).filter(isJob).find((job) => job.state?.phase === "running")!;
+  await imported([
+    { record, state: { ...state!, version: 9, extension: { ...state!.extension!, token: "t", endedVersion: 7 } } },
+  ]);
+  expect(await exported()).toMatchObject([{ state: { phase: "waiting", extension: { token: "", endedVersion: 0 } } }]);
+});
+
+test("completed jobs make way for others, and never stop an import", async () => {
+  const [run, completed] = (await storedItems()).filter(isJob);
+  const evicting = await transferWorld({ maxJobs: 1 });
+  expect(await evicting.imported([completed!, run!])).toMatchObject({ added: 2 });
+  expect(await evicting.exported()).toMatchObject([{ record: { payload: "run" } }]);
+  expect(await (await transferWorld({ maxJobs: 1 })).imported([run!, completed!])).toMatchObject({
+    added: 1,
+    dropped: 1,
+  });
+});
+
+test("records that an old replica can't store are refused with the reason", async () => {
+  const { imported, exported } = await transferWorld();
+  const old = vi.spyOn(Leader.prototype, "whyOutdated", "get").mockReturnValue("upgrade all replicas first");
+  onTestFinished(() => old.mockRestore());
+  await expect(imported(await storedItems())).rejects.toMatchObject({
+    code: "failed",
+    message: expect.stringContaining("upgrade all"),
+  });
+  expect(await exported()).toEqual([]);
+});
