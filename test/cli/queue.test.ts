@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
 import { startTestPeer } from "../support/loopback.js";
-import { addFailedJobs } from "../support/queues.js";
+import { addCompletedJob, addFailedJobs } from "../support/queues.js";
 import { until, Workshop } from "./running.js";
 
 async function service() {
@@ -117,4 +117,44 @@ test("dedicated replicas serve a queue while no application is running, and one 
   first.child.kill("SIGKILL");
   const status = run("status", "mail", "--json");
   expect([await status.exit(), status.events()]).toMatchObject([0, [{ counts: { waiting: 1 }, missingCopies: 1 }]]);
+});
+
+test("a job is shown and removed by its key, and the status has completed jobs and settings", async () => {
+  const { peer, run } = await service();
+  const queue = await openQueue(peer, "mail", { store: true, copies: 1 });
+  const key = "a\x1b[2J";
+  const id = await addCompletedJob(queue, key, "ann", [key]);
+  expect((await run(["show", "mail", key])).stdout).toContain(
+    '  key:      a\\x1b[2J\n  payload:  ann\n  progress: 50\n  result:   "ann"\n  log:      a\\x1b[2J\n',
+  );
+  expect((await run(["show", "mail", id, "--json"])).lines()).toMatchObject([
+    { key, state: "completed", result: "ann", log: [key] },
+  ]);
+  expect((await run(["status", "mail"])).stdout).toMatch(/completed 1\n.*settings +keep the last 10 completed jobs\n/s);
+  expect((await run(["remove", "mail", key])).code).toBe(0);
+  expect(await run(["show", "mail", id])).toMatchObject({
+    code: 1,
+    stdout: "",
+    stderr: expect.stringContaining("has no job"),
+  });
+});
+
+test("more jobs than a page holds are listed, counted and purged, and the schedule keeps its next run", async () => {
+  const { peer, run } = await service();
+  const queue = await openQueue(peer, "mail", { store: true, copies: 1 });
+  const ids = await Promise.all(Array.from({ length: 2_500 }, () => queue.add("ann", { delayMs: 3_600_000 })));
+  await queue.schedule("daily", "run", { everyMs: 86_400_000 });
+  expect((await run(["jobs", "mail", "delayed", "--limit", "2500", "--json"])).lines()).toMatchObject(
+    ids.map((id) => ({ id })),
+  );
+  expect((await run(["schedules", "mail"])).stdout).toMatch(/Z +every 86400s +daily\n$/);
+  expect(await run(["purge", "mail", "all"])).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining("waiting, delayed"),
+  });
+  expect((await run(["purge", "mail", "delayed", "--older-than", "24h"])).stdout).toBe("0\n");
+  expect((await run(["purge", "mail", "delayed", "--json"])).lines()).toEqual([
+    { name: "mail", state: "delayed", removed: 2_500 },
+  ]);
+  expect((await run(["jobs", "mail", "delayed", "--count"])).stdout).toBe("1\n");
 });

@@ -1,5 +1,5 @@
 /** The flags and the help of `hearsay queue` and its subcommands. */
-import { Command, InvalidArgumentError } from "commander";
+import { Argument, Command, InvalidArgumentError, Option } from "commander";
 import { lazyAction } from "../action.js";
 import {
   contactOptions,
@@ -14,6 +14,7 @@ import {
 import { countValue, durationValue, tagValues } from "../options/values.js";
 
 const inspect = () => import("./queue/inspect.js");
+const browse = () => import("./queue/browse.js");
 const change = () => import("./queue/change.js");
 const positive = countValue(1, 1e12);
 
@@ -21,23 +22,41 @@ const positive = countValue(1, 1e12);
 export function queueCommand(): Command {
   const commands = [
     clientCommand("list", "list the queues of a network").action(lazyAction(async () => (await inspect()).runList)),
-    namedCommand("status", "print a queue's job counts, oldest job and replicas")
+    namedCommand("status", "print a queue's job counts, oldest job, replicas and settings")
       .alias("counts")
       .action(lazyAction(async () => (await inspect()).runStatus)),
     addCommand(),
+    stateCommand("jobs", "list or count the jobs in one state")
+      .option("--limit <count>", "print at most this many jobs (default: all)", positive)
+      .addOption(new Option("--count", "print only their number").conflicts("limit"))
+      .action(lazyAction(async () => (await browse()).runJobList)),
+    namedCommand("show", "print one job with its progress, result and log")
+      .argument("<job>", "key or id of the job")
+      .action(lazyAction(async () => (await browse()).runShow)),
+    namedCommand("schedules", "list the schedules with their next runs").action(
+      lazyAction(async () => (await browse()).runSchedules),
+    ),
     namedCommand("failed", "list the failed jobs with their last errors, oldest first")
       .option("--limit <count>", "print at most this many jobs (default: all)", positive)
       .option("--doubtful", "list the jobs from outdated files instead, which may already have run")
       .action(lazyAction(async () => (await inspect()).runFailed)),
     jobsCommand("retry", "give failed jobs all their attempts again"),
     jobsCommand("remove", "delete jobs in any state"),
+    stateCommand("purge", "delete the jobs in one state, and print their number")
+      .option(
+        "--older-than <time>",
+        "only jobs that finished, or else were added, this long ago",
+        durationValue(0, 3_650 * day),
+      )
+      .option("--limit <count>", "delete at most this many jobs (default: all)", positive)
+      .action(lazyAction(async () => (await import("./queue/run-purge.js")).runPurge)),
     namedCommand("pause", "stop giving jobs to workers; new jobs are still accepted").action(
       lazyAction(async () => (await change()).runPause.bind(undefined, "pause")),
     ),
     namedCommand("resume", "resume a paused queue").action(
       lazyAction(async () => (await change()).runPause.bind(undefined, "resume")),
     ),
-    namedCommand("export", "write all jobs as JSON Lines, for a backup or a rename")
+    namedCommand("export", "write all jobs, settings and schedules as JSON Lines")
       .argument("[file]", "file to write, or - for standard output (default: -)")
       .action(lazyAction(async () => (await import("./queue/run-export.js")).runExport)),
     namedCommand("import", "add the jobs of an export; repeating it adds no job twice")
@@ -66,6 +85,11 @@ function namedCommand(name: string, summary: string): Command {
   return clientCommand(name, summary).argument("<queue>", "name of the queue");
 }
 
+function stateCommand(name: string, summary: string): Command {
+  const states = ["waiting", "delayed", "running", "completed", "failed", "doubtful"];
+  return namedCommand(name, summary).addArgument(new Argument("<state>", "state of the jobs").choices(states));
+}
+
 function addCommand(): Command {
   return namedCommand("add", "add a job, and print its id once the replicas have it")
     .argument("[text]", "payload of the job, or - to read it from standard input (default: empty)")
@@ -81,7 +105,7 @@ function addCommand(): Command {
 
 function jobsCommand(name: "retry" | "remove", summary: string): Command {
   return namedCommand(name, summary)
-    .argument("[ids...]", "ids of the jobs")
+    .argument("[ids...]", "keys or ids of the jobs")
     .option("--all-failed", `${name} all failed jobs`)
     .option("--all-doubtful", `${name} all jobs from outdated files, which may already have run`)
     .action(lazyAction(async () => (await change()).runJobs.bind(undefined, name)));
@@ -119,6 +143,8 @@ Examples:
   hearsay queue add mail '{"to":"ann"}' --delay 10m
   hearsay queue failed mail --json | jq .error
   hearsay queue retry mail --all-failed
+  hearsay queue jobs mail delayed --limit 10
+  hearsay queue purge mail completed --older-than 24h
   hearsay queue export mail mail.jsonl
   hearsay queue import newsletter mail.jsonl
   hearsay queue replica mail reports --data-dir /var/lib/hearsay`;

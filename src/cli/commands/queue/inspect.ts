@@ -1,16 +1,14 @@
 /** `hearsay queue list`, `status` and `failed`. */
 import { knownQueues, surveyQueue, usageOf } from "../../../observe/queue-survey.js";
-import { counted, printable, textOf } from "../../../observe/words.js";
-import type { FailedJob, QueueStatus, ReplicaStatus } from "../../../queue/index.js";
+import { counted, printable } from "../../../observe/words.js";
+import type { QueueSettings, QueueStatus, ReplicaStatus, Retention } from "../../../queue/index.js";
 import { exitFine, exitTimeout } from "../../exit-codes.js";
 import { payloadFields } from "../../terminal/message-print.js";
 import { withProgress } from "../../terminal/output.js";
 import { tableLines } from "../../terminal/table.js";
 import { type VisitOptions, visiting } from "../../visit.js";
+import { previewOf } from "./job-print.js";
 import { visitQueue } from "./visit-queue.js";
-
-/** Longest part of a payload that is printed without `--json`, in characters. */
-const previewMax = 200;
 
 const columns: Readonly<Record<string, (status: QueueStatus) => number | string>> = {
   state: stateOf,
@@ -48,13 +46,17 @@ export function runList(options: VisitOptions): Promise<number> {
 export function runStatus(name: string, options: VisitOptions): Promise<number> {
   return visitQueue(name, options, async (queue, output) => {
     const status = await queue.status({ waitMs: options.timeout });
+    // A leader of release 0.5 has neither completed jobs nor settings.
+    const settings = status.completedJobs === undefined ? {} : await queue.settings({ waitMs: options.timeout });
     const field = (label: string, value: number | string): void => output.line(`${label.padEnd(10)}${value}`);
     for (const [label, read] of Object.entries(columns)) field(label, read(status));
     for (const replica of status.replicas) field("", replicaText(replica));
+    if (status.completedJobs !== undefined) field("completed", status.completedJobs);
     if (status.doubtfulJobs) field("doubtful", status.doubtfulJobs);
     field("copies", `${status.copies} required, ${status.missingCopies} missing`);
     field("usage", `${Math.floor(100 * usageOf(status))}% of the limit, ${counted(status.bytes, "byte")}`);
-    output.jsonLine(status);
+    for (const [index, text] of settingsText(settings).entries()) field(index === 0 ? "settings" : "", text);
+    output.jsonLine({ ...status, settings });
     return exitFine;
   });
 }
@@ -98,10 +100,15 @@ function replicaText({ address, role, hasFile, isSynced, isDraining }: ReplicaSt
   return printable(`${address}  ${traits.join(", ")}`);
 }
 
-function previewOf(job: FailedJob): string {
-  const text = textOf(job);
-  const size = counted(job.payload.length, "byte");
-  if (text === undefined) return `(binary, ${size})`;
-  const start = [...text.slice(0, 2 * previewMax)].slice(0, previewMax).join("");
-  return printable(start === text ? text : `${start}… (${size})`);
+function settingsText({ concurrency, rateLimit, keepCompleted, keepFailed }: QueueSettings): string[] {
+  const kept = (state: string, { count, ageMs }: Retention): string => {
+    const which = count === undefined ? `all ${state} jobs` : `the last ${counted(count, `${state} job`)}`;
+    return `keep ${which}${ageMs === undefined ? "" : ` for ${ageMs / 1_000}s`}`;
+  };
+  return [
+    concurrency === undefined ? undefined : `run at most ${counted(concurrency, "job")} at a time`,
+    rateLimit && `start at most ${counted(rateLimit.max, "job")} in ${rateLimit.perMs / 1_000}s`,
+    keepCompleted && kept("completed", keepCompleted),
+    keepFailed && kept("failed", keepFailed),
+  ].filter((text) => text !== undefined);
 }

@@ -12,20 +12,20 @@ import { type VisitOptions, visiting } from "../../visit.js";
 /**
  * Resolves with the exit code of the work. With `--json`, an error of the queue is also printed as a result.
  *
- * @param transfer - names long work that prints its own progress
+ * @param longWork - names long work that prints its own progress
  */
 export function visitQueue(
   name: string,
   options: VisitOptions,
   work: (queue: Queue, output: Output, peer: Peer) => Promise<number>,
-  transfer?: "export" | "import",
+  longWork?: "export" | "import" | "purge",
 ): Promise<number> {
   checkName(name);
-  const unfinished = transfer === undefined ? "the queue had responded" : `the ${transfer} was complete`;
+  const unfinished = longWork === undefined ? "the queue had responded" : `the ${longWork} was complete`;
   return visiting(options, `stopped before ${unfinished}`, async (peer, output) => {
     try {
       const working = withQueue(peer, name, options.timeout, (queue) => work(queue, output, peer));
-      return await (transfer === undefined ? withProgress(output, "waiting for the queue", working) : working);
+      return await (longWork === undefined ? withProgress(output, "waiting for the queue", working) : working);
     } catch (error) {
       if (!(error instanceof HearsayError) || error.code === "closed") throw error;
       output.jsonLine({ error: error.code, message: error.message });

@@ -1,0 +1,73 @@
+/** `hearsay queue jobs`, `show` and `schedules`. */
+import { printable } from "../../../observe/words.js";
+import type { JobListState, ScheduleInfo } from "../../../queue/index.js";
+import { exitFailed, exitFine } from "../../exit-codes.js";
+import { Failure } from "../../failure.js";
+import { tableLines } from "../../terminal/table.js";
+import type { VisitOptions } from "../../visit.js";
+import { jobFields, jobText, timeText, valueLine } from "./job-print.js";
+import { visitQueue } from "./visit-queue.js";
+
+/** Prints the jobs in a state as they are fetched, or their number. Resolves with the exit code. */
+export function runJobList(
+  name: string,
+  state: JobListState,
+  options: VisitOptions & { readonly limit?: number; readonly count?: boolean },
+): Promise<number> {
+  const call = { waitMs: options.timeout };
+  return visitQueue(name, options, async (queue, output) => {
+    if (options.count) {
+      const count = await queue.count(state, call);
+      output.line(String(count));
+      output.jsonLine({ name, state, count });
+      return exitFine;
+    }
+    let printed = 0;
+    for await (const job of queue.list(state, call)) {
+      output.jsonLine(jobFields(job));
+      for (const line of jobText(job)) output.line(line);
+      if (++printed === options.limit) break;
+      await output.room();
+    }
+    if (printed === 0) output.note(`No ${state} jobs`);
+    return exitFine;
+  });
+}
+
+/** Prints one job with its log. Resolves with the exit code. */
+export function runShow(name: string, keyOrId: string, options: VisitOptions): Promise<number> {
+  const call = { waitMs: options.timeout };
+  return visitQueue(name, options, async (queue, output) => {
+    const job = await queue.get(keyOrId, call);
+    if (job === undefined) {
+      const message = `the queue ${JSON.stringify(name)} has no job with the key or ID ${JSON.stringify(keyOrId)}`;
+      output.jsonLine({ error: "no-job", message });
+      throw new Failure(message, exitFailed);
+    }
+    const log = await queue.logs(job.id, call);
+    output.jsonLine({ ...jobFields(job), log });
+    for (const line of jobText(job)) output.line(line);
+    for (const line of log) {
+      output.line(valueLine("log", printable(line)));
+      await output.room();
+    }
+    return exitFine;
+  });
+}
+
+/** Prints one row for each schedule. Resolves with the exit code. */
+export function runSchedules(name: string, options: VisitOptions): Promise<number> {
+  return visitQueue(name, options, async (queue, output) => {
+    const schedules = await queue.schedules({ waitMs: options.timeout });
+    const rows = schedules.map((one) => [timeText(one.nextAt), printable(timingText(one)), printable(one.name)]);
+    if (rows.length === 0) output.note("No schedules");
+    else for (const line of tableLines([["next run", "repeats", "schedule"], ...rows])) output.line(line);
+    for (const schedule of schedules) output.jsonLine(schedule);
+    return exitFine;
+  });
+}
+
+function timingText({ everyMs, cron, timeZone }: ScheduleInfo): string {
+  if (everyMs !== undefined) return `every ${everyMs / 1_000}s`;
+  return cron === undefined ? "set by BullMQ" : `${cron} (${timeZone})`;
+}

@@ -1,0 +1,70 @@
+/** Jobs as the command line prints them. */
+import type { WithPayload } from "../../../api/messages/payload.js";
+import { counted, printable, textOf } from "../../../observe/words.js";
+import type { JobInfo } from "../../../queue/index.js";
+import { payloadFields } from "../../terminal/message-print.js";
+
+/** Longest part of a value that is printed without `--json`, in characters. */
+const previewMax = 200;
+
+/** The start of a payload, safe for a terminal. */
+export function previewOf(job: WithPayload): string {
+  const text = textOf(job);
+  return text === undefined ? `(binary, ${counted(job.payload.length, "byte")})` : shortened(text, job.payload.length);
+}
+
+/** A time in milliseconds since 1970. */
+export function timeText(at: number): string {
+  // BullMQ lets a schedule name a time that no date can hold.
+  return new Date(at).toJSON() ?? String(at);
+}
+
+/** A job for `--json`. */
+export function jobFields(job: JobInfo): object {
+  const { id, key, state, priority, attempts, addedAt, dueAt, finishedAt, error, progress, result, headers } = job;
+  return {
+    id,
+    key,
+    state,
+    priority,
+    attempts,
+    addedAt,
+    dueAt,
+    finishedAt,
+    error,
+    progress,
+    result,
+    headers,
+    ...payloadFields(job),
+  };
+}
+
+/** A job for people: a heading, and a line for each value that it has. */
+export function jobText(job: JobInfo): string[] {
+  const { id, key, state, priority, attempts, dueAt, finishedAt, error, progress, result } = job;
+  const json = (value: unknown): string | undefined =>
+    value === undefined ? undefined : shortened(JSON.stringify(value));
+  const values = {
+    key: key && printable(key),
+    priority: priority || undefined,
+    error: error && printable(error),
+    payload: previewOf(job),
+    progress: json(progress),
+    result: json(result),
+  };
+  const time = finishedAt === undefined ? `due ${timeText(dueAt!)}` : timeText(finishedAt);
+  return [
+    `${printable(id)}  ${state}  ${time}  ${counted(attempts, "attempt")}`,
+    ...Object.entries(values).flatMap(([label, value]) => (value === undefined ? [] : valueLine(label, value))),
+  ];
+}
+
+/** One line below a job's heading. */
+export function valueLine(label: string, value: number | string): string {
+  return `  ${`${label}:`.padEnd(10)}${value}`;
+}
+
+function shortened(text: string, bytes: number = Buffer.byteLength(text)): string {
+  const start = [...text.slice(0, 2 * previewMax)].slice(0, previewMax).join("");
+  return printable(start === text ? text : `${start}… (${counted(bytes, "byte")})`);
+}
