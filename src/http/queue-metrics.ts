@@ -20,6 +20,8 @@ const leaderGauges: readonly (readonly [name: string, help: string, read: (statu
     (status) => status.oldestWaitingMs / 1_000,
   ],
   ["usage_ratio", "The used share of maxJobs or maxBytes, whichever is larger.", usageOf],
+  // As a state of `jobs`, they would count as backlog in existing sums.
+  ["completed_jobs", "Completed jobs that are retained.", ({ completedJobs = 0 }) => completedJobs],
   ["paused", "1 if the queue is paused, else 0.", ({ isPaused }) => Number(isPaused)],
   ["workers", "Processes that can be given jobs.", ({ workers }) => workers],
   ["replicas", "Running replicas, including standbys.", ({ replicas }) => replicas.length],

@@ -1,7 +1,10 @@
 /** The routes for durable queues. A queue's name may be any string, such as `..`, so it is never part of a path. */
 import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
+import type { Peer } from "../api/peer.js";
+import { logTail } from "../observe/queue-pages.js";
 import { withQueue } from "../observe/queue-survey.js";
-import type { FailedJob, Queue } from "../queue/index.js";
+import type { Queue } from "../queue/index.js";
+import { failedJobOf, jobAnswerOf, jobPage, shortened } from "./queue-jobs.js";
 import { type FailureStatus, RequestFailure } from "./request-failure.js";
 import { type Backing, get, post, type Route } from "./route.js";
 import * as schemas from "./schemas.js";
@@ -40,7 +43,55 @@ export const queueRoutes: readonly Route[] = [
     summary: "The failed jobs of a queue; in pages.",
     query: schemas.failedJobsQuerySchema,
     answer: schemas.failedJobsSchema,
-    run: ({ backing, query }) => onQueue(backing, query.queue, (queue) => failedPage(queue, query.offset, query.limit)),
+    run: ({ backing, query }) =>
+      onQueue(backing, query.queue, (queue) => jobPage(queue.failed({ waitMs }), query, failedJobOf)),
+  }),
+  get("/api/v1/queues/jobs", {
+    kinds,
+    summary: "The jobs of a queue in one state, and their number; in pages.",
+    query: schemas.jobsQuerySchema,
+    answer: schemas.jobsSchema,
+    run: ({ backing, query }) =>
+      onQueue(backing, query.queue, async (queue) => ({
+        total: await queue.count(query.state, { waitMs }),
+        ...(await jobPage(queue.list(query.state, { waitMs }), query, jobAnswerOf)),
+      })),
+  }),
+  get("/api/v1/queues/job", {
+    kinds,
+    summary: "One job by its key or id, with its progress, result and the end of its log.",
+    query: schemas.jobQuerySchema,
+    answer: schemas.jobDetailsSchema,
+    run: ({ backing, query }) =>
+      onQueue(backing, query.queue, async (queue, peer) => {
+        const job = await queue.get(query.job, { waitMs });
+        if (job === undefined)
+          throw new RequestFailure(404, "no-job", `there is no job with the key or id ${JSON.stringify(query.job)}`);
+        const { lines, total } = await logTail(peer, queue, job.id, { count: schemas.logLinesMax, waitMs });
+        return { ...jobAnswerOf(job), log: lines.map(shortened), logLines: total };
+      }),
+  }),
+  get("/api/v1/queues/schedules", {
+    kinds,
+    summary: "The schedules of a queue, with their next runs; in pages.",
+    query: schemas.schedulesQuerySchema,
+    answer: schemas.schedulesSchema,
+    async run({ backing, query }) {
+      const all = await onQueue(backing, query.queue, (queue) => queue.schedules({ waitMs }));
+      const schedules = all
+        .slice(query.offset, query.offset + query.limit)
+        .map(({ everyMs = null, cron = null, timeZone = null, ...rest }) => ({ ...rest, everyMs, cron, timeZone }));
+      return { total: all.length, schedules };
+    },
+  }),
+  post("/api/v1/queues/purge", {
+    kinds,
+    summary: "Deletes the jobs in one state, apart from the next runs of schedules.",
+    body: schemas.purgeRequestSchema,
+    answer: schemas.purgedJobsSchema,
+    async run({ backing, body: { queue: name, state, ...options } }) {
+      return { removed: await change(backing, name, (queue) => queue.purge(state, { ...options, waitMs })) };
+    },
   }),
   post("/api/v1/queues/add", {
     kinds,
@@ -92,33 +143,14 @@ async function onPeer<Result>({ subject }: Backing, use: (pages: PeerPages) => P
   }
 }
 
-function onQueue<Result>(backing: Backing, name: string, use: (queue: Queue) => Promise<Result>): Promise<Result> {
-  return onPeer(backing, ({ peer }) => withQueue(peer, name, waitMs, use));
+function onQueue<Result>(
+  backing: Backing,
+  name: string,
+  use: (queue: Queue, peer: Peer) => Promise<Result>,
+): Promise<Result> {
+  return onPeer(backing, ({ peer }) => withQueue(peer, name, waitMs, (queue) => use(queue, peer)));
 }
 
 function change<Result>(backing: Backing, name: string, use: (queue: Queue) => Promise<Result>): Promise<Result> {
   return onQueue(backing, name, use).finally(() => backing.queues.invalidate());
-}
-
-async function failedPage(queue: Queue, offset: number, limit: number): Promise<schemas.FailedJobsAnswer> {
-  const jobs: schemas.FailedJobAnswer[] = [];
-  let index = 0;
-  for await (const job of queue.failed({ waitMs })) {
-    if (jobs.length === limit) return { jobs, hasMore: true };
-    if (index++ >= offset) jobs.push(failedJobOf(job));
-  }
-  return { jobs, hasMore: false };
-}
-
-function failedJobOf({ id, attempts, error, addedAt, failedAt, payload }: FailedJob): schemas.FailedJobAnswer {
-  const start = payload.subarray(0, schemas.payloadPreviewBytes);
-  const isCut = start.length < payload.length;
-  const job = { id, attempts, error, addedAt, failedAt, bytes: payload.length, isCut };
-  try {
-    // As a stream, the decoder accepts a cut inside the last character.
-    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(start, { stream: isCut });
-    return { ...job, text, base64: null };
-  } catch {
-    return { ...job, text: null, base64: Buffer.from(start).toString("base64") };
-  }
 }

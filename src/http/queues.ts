@@ -88,6 +88,8 @@ export function statusAnswerOf({ at, status }: QueueSample, previous: QueueSampl
   return {
     isPaused,
     counts,
+    completedJobs: status.completedJobs ?? null,
+    doubtfulJobs: status.doubtfulJobs ?? null,
     oldestWaitingMs,
     addedPerS: perS("added"),
     completedPerS: perS("completed"),

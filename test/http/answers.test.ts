@@ -28,11 +28,19 @@ const bodies: Record<string, unknown> = {
   "/api/v1/queues/add": { queue: "mail", text: "ann" },
   "/api/v1/queues/retry": { queue: "mail", ids: ["unknown"] },
   "/api/v1/queues/remove": { queue: "mail", ids: ["unknown"] },
+  "/api/v1/queues/purge": { queue: "mail", state: "failed" },
   "/api/v1/queues/pause": { queue: "mail" },
   "/api/v1/queues/resume": { queue: "mail" },
   "/api/v1/peers": { count: 1 },
   "/api/v1/links/cut": { a: "p1", b: "p2" },
   "/api/v1/partition": { groups: [["p1", "s1"]] },
+};
+
+const queries: Record<string, string> = {
+  "/api/v1/queues/failed": "?queue=mail",
+  "/api/v1/queues/jobs": "?queue=mail&state=waiting",
+  "/api/v1/queues/job": "?queue=mail&job=welcome",
+  "/api/v1/queues/schedules": "?queue=mail",
 };
 
 interface Operation {
@@ -55,12 +63,12 @@ describe("the description is what is answered", () => {
       const rebased = (schema: object) =>
         JSON.parse(JSON.stringify(schema).replaceAll('"#/components', '"api#/components')) as object;
       for (const pages of scene.subject.peers().slice(0, 1))
-        await openQueue(pages.peer, "mail", { store: true, copies: 1 });
+        await (await openQueue(pages.peer, "mail", { store: true, copies: 1 })).add("ann", { key: "welcome" });
       const called: string[] = [];
       for (const [path, operations] of Object.entries(description.paths)) {
         for (const [method, { responses }] of Object.entries(operations)) {
           // Kills come last: see below.
-          const url = path.replace("{name}", path.endsWith("/leave") ? "p4" : "p3").replace(/failed$/, "$&?queue=mail");
+          const url = path.replace("{name}", path.endsWith("/leave") ? "p4" : "p3") + (queries[path] ?? "");
           if (path.endsWith("/events")) continue;
           const answer = method === "get" ? await scene.get(url) : await scene.post(url, bodies[path] ?? {});
           const { content } = responses[String(answer.status)]!;
@@ -73,7 +81,7 @@ describe("the description is what is answered", () => {
           called.push(`${method} ${path}`);
         }
       }
-      expect(called).toHaveLength({ peer: 26, seed: 8, network: 36 }[kind]);
+      expect(called).toHaveLength({ peer: 30, seed: 8, network: 40 }[kind]);
       const failure = await scene.get("/api/v1/nothing");
       const error = description.paths["/healthz"]!.get!.responses.default!.content["application/json"]!.schema;
       expect(ajv.validate(rebased(error), await failure.json())).toBe(true);

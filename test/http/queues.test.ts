@@ -8,7 +8,7 @@ import { failedJobsSchema, queuesSchema } from "../../src/http/schemas.js";
 import type { Peer } from "../../src/index.js";
 import { listQueues, localQueues, openQueue, type QueueOptions } from "../../src/queue/index.js";
 import { linkedPeers } from "../support/loopback.js";
-import { addFailedJobs } from "../support/queues.js";
+import { addCompletedJob, addFailedJobs } from "../support/queues.js";
 import { json, peerScene } from "./endpoints.js";
 
 const name = '../mail?x="1"&\\\n';
@@ -26,6 +26,10 @@ async function queueScene(options: QueueOptions = {}) {
       failedJobsSchema.parse(
         await json(await scene.get(`/api/v1/queues/failed?queue=${encodeURIComponent(name)}${query}`)),
       ),
+    async read(path: string, query: Record<string, string> = {}) {
+      const response = await scene.get(`/api/v1/queues/${path}?${new URLSearchParams({ queue: name, ...query })}`);
+      return { status: response.status, ...(await json(response)) };
+    },
     async act(action: string, body = {}) {
       const response = await scene.post(`/api/v1/queues/${action}`, { queue: name, ...body });
       return { status: response.status, ...(await json(response)) };
@@ -102,7 +106,7 @@ test("every queue route needs the token", async () => {
   const responses = await Promise.all(
     queueRoutes.map(({ method, path }) => (method === "GET" ? get(path) : post(path))),
   );
-  expect(responses.map(({ status }) => status)).toEqual(Array(7).fill(401));
+  expect(responses.map(({ status }) => status)).toEqual(Array(11).fill(401));
 });
 
 test("a rate comes from two recent samples of the same leader", async () => {
@@ -144,4 +148,47 @@ test("only the current leader has metrics of a queue's state", async () => {
   await queue.close();
   await expect.poll(ofSecond!).toEqual(expect.arrayContaining(state));
   expect(await ofFirst!()).toEqual([]);
+});
+
+test("jobs in any state are counted, listed in pages and purged, apart from the next run of a schedule", async () => {
+  const { queue, read, act } = await queueScene();
+  for (const text of ["a", "b", "c"]) await queue.add(text, { delayMs: 3_600_000 });
+  await queue.schedule("daily", "run", { everyMs: 86_400_000 });
+  const state = "delayed";
+  expect(await read("jobs", { state, offset: "1", limit: "1" })).toMatchObject({
+    total: 4,
+    jobs: [{ text: "b", state, key: null, finishedAt: null }],
+    hasMore: true,
+  });
+  expect(await read("schedules")).toMatchObject({
+    total: 1,
+    schedules: [{ name: "daily", everyMs: 86_400_000, cron: null }],
+  });
+  expect([await read("jobs", { state: "done" }), await act("purge")]).toMatchObject([{ status: 400 }, { status: 400 }]);
+  expect(await act("purge", { state, olderThanMs: 3_600_000 })).toMatchObject({ removed: 0 });
+  expect(await act("purge", { state, limit: 1 })).toMatchObject({ removed: 1 });
+  expect(await act("purge", { state })).toMatchObject({ removed: 2 });
+});
+
+test("a completed job is counted, shown without its headers and with large values cut, and removed by its key", async () => {
+  const { queue, second, list, read, act } = await queueScene();
+  const [key, large] = ["k".repeat(1_024), "€".repeat(1_000)];
+  const id = await addCompletedJob(queue, key, large, [...Array(100).fill("line"), large]);
+  const job = await read("job", { job: key });
+  const start = "€".repeat(341);
+  expect(job).toMatchObject({
+    id,
+    text: start,
+    progress: "50",
+    result: `"${start}…`,
+    log: [...Array(99).fill("line"), `${start}…`],
+    logLines: 101,
+  });
+  expect(job).not.toHaveProperty("headers");
+  expect(await list()).toMatchObject([{ status: { completedJobs: 1, doubtfulJobs: 0 } }]);
+  const registry = new Registry();
+  registerMetrics(second.peer, registry);
+  expect(await registry.metrics()).toMatch(/^hearsay_queue_completed_jobs\{.*\} 1$/m);
+  expect(await act("remove", { ids: [key] })).toMatchObject({ changed: 1 });
+  expect(await read("job", { job: id })).toMatchObject({ status: 404, error: { code: "no-job" } });
 });

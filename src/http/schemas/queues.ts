@@ -1,11 +1,19 @@
-/** Durable queues: their status, their failed jobs, and the requests that change them. */
+/** Durable queues: their status, their jobs, and the requests that change them. */
 import { z } from "zod";
 import { boundedName } from "./maps.js";
 import { count, milliseconds, someoneSchema, time } from "./parts.js";
 
-/** Longest part of a failed job's payload in a response. */
+/** Longest part of a job's payload, progress, result or log line in a response. */
 export const payloadPreviewBytes = 1_024;
+/** The most lines of a job's log in a response. */
+export const logLinesMax = 100;
 
+const jobName = z
+  .string()
+  .min(1)
+  .refine((text) => text.length <= 1_024, "at most 1024 characters")
+  .describe("key or id of a job");
+const state = z.enum(["waiting", "delayed", "running", "completed", "failed", "doubtful"]);
 const queue = boundedName.describe("name of the queue");
 const perS = z.number().min(0).nullable();
 
@@ -14,6 +22,8 @@ export const queueStatusSchema = z
   .object({
     isPaused: z.boolean(),
     counts: z.object({ waiting: count, delayed: count, running: count, failed: count }),
+    completedJobs: count.nullable().describe("retained completed jobs; null if the leader runs release 0.5"),
+    doubtfulJobs: count.nullable().describe("jobs that may already have run; null if the leader runs release 0.5"),
     oldestWaitingMs: milliseconds.describe("how long the oldest waiting job has been due; 0 if none is waiting"),
     addedPerS: perS.describe("since the previous round; null after a minute without one, or a change of leader"),
     completedPerS: perS,
@@ -91,12 +101,90 @@ export const failedJobsSchema = z
   .object({ jobs: z.array(failedJobSchema).describe("oldest failure first"), hasMore: z.boolean() })
   .meta({ id: "FailedJobs" });
 
+/** The query of `GET /api/v1/queues/jobs`. */
+export const jobsQuerySchema = failedJobsQuerySchema.extend({ state });
+
+const cut = `cut with an ellipsis after ${payloadPreviewBytes} bytes`;
+
+/** A job in any state. */
+export const jobSchema = failedJobSchema
+  .omit({ failedAt: true })
+  .extend({
+    key: z.string().nullable(),
+    state,
+    priority: z.int32(),
+    dueAt: time.nullable().describe("null once it has finished"),
+    finishedAt: time.nullable(),
+    error: z.string().nullable().describe("of a failed or doubtful job"),
+    progress: z.string().nullable().describe(`as JSON, ${cut}`),
+    result: z.string().nullable().describe(`as JSON, ${cut}`),
+  })
+  .meta({ id: "Job" });
+
+/** `GET /api/v1/queues/jobs`. */
+export const jobsSchema = z
+  .object({
+    total: count.describe("number of jobs in this state"),
+    jobs: z.array(jobSchema).describe("in the order in which they start or have finished"),
+    hasMore: z.boolean(),
+  })
+  .meta({ id: "Jobs" });
+
+/** The query of `GET /api/v1/queues/job`. */
+export const jobQuerySchema = z.strictObject({ queue, job: jobName });
+
+/** `GET /api/v1/queues/job`. */
+export const jobDetailsSchema = jobSchema
+  .extend({
+    log: z.array(z.string()).describe(`the last ${logLinesMax} lines, oldest first, each ${cut}`),
+    logLines: count.describe("number of all lines"),
+  })
+  .meta({ id: "JobDetails" });
+
+/** The query of `GET /api/v1/queues/schedules`. */
+export const schedulesQuerySchema = z.strictObject({
+  queue,
+  limit: failedJobsQuerySchema.shape.limit.describe("schedules on a page"),
+  offset: failedJobsQuerySchema.shape.offset.describe("schedules to skip"),
+});
+
+/** `GET /api/v1/queues/schedules`. */
+export const schedulesSchema = z
+  .object({
+    total: count,
+    schedules: z
+      .array(
+        z.object({
+          name: z.string(),
+          everyMs: milliseconds.nullable(),
+          cron: z.string().nullable(),
+          timeZone: z.string().nullable(),
+          nextAt: time,
+        }),
+      )
+      .describe("sorted by name; those of BullMQ have only name and nextAt"),
+  })
+  .meta({ id: "Schedules" });
+
+/** `POST /api/v1/queues/purge`. */
+export const purgeRequestSchema = z
+  .strictObject({
+    queue,
+    state,
+    olderThanMs: count.optional().describe("only jobs that finished, or else were added, at least this long ago"),
+    limit: z.int().min(1).optional().describe("at most this many jobs"),
+  })
+  .meta({ id: "PurgeRequest" });
+
+/** The response to {@link purgeRequestSchema}. */
+export const purgedJobsSchema = z.object({ removed: count }).meta({ id: "PurgedJobs" });
+
 /** `POST /api/v1/queues/pause` and `resume`. */
 export const queueRequestSchema = z.strictObject({ queue }).meta({ id: "QueueRequest" });
 
 /** `POST /api/v1/queues/retry` and `remove`. */
 export const jobsRequestSchema = z
-  .strictObject({ queue, ids: z.array(boundedName).min(1).max(1_000) })
+  .strictObject({ queue, ids: z.array(jobName).min(1).max(1_000) })
   .meta({ id: "JobsRequest" });
 
 /** The response to {@link jobsRequestSchema}. */
@@ -136,3 +224,11 @@ export type FailedJobAnswer = z.infer<typeof failedJobSchema>;
 export type FailedJobsAnswer = z.infer<typeof failedJobsSchema>;
 /** See {@link changedJobsSchema}. */
 export type ChangedJobsAnswer = z.infer<typeof changedJobsSchema>;
+/** See {@link jobSchema}. */
+export type JobAnswer = z.infer<typeof jobSchema>;
+/** See {@link jobDetailsSchema}. */
+export type JobDetailsAnswer = z.infer<typeof jobDetailsSchema>;
+/** See {@link schedulesSchema}. */
+export type SchedulesAnswer = z.infer<typeof schedulesSchema>;
+/** See {@link purgedJobsSchema}. */
+export type PurgedJobsAnswer = z.infer<typeof purgedJobsSchema>;
