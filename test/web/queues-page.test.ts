@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Peer } from "../../src/index.js";
 import type { Queue } from "../../src/queue/index.js";
 import { atEnd, closedAtEnd } from "../support/cleanup.js";
-import { addFailedJobs } from "../support/queues.js";
+import { addCompletedJob, addFailedJobs } from "../support/queues.js";
 import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
 
 const token = "correct-horse-battery-staple";
@@ -97,6 +97,26 @@ describe.skipIf(!hasBrowser())("the Queues tab", () => {
     expect(await page.locator(".queues img").count()).toBe(0);
     await click(shownMarkup, "Retry");
     await expect.poll(() => queue.counts()).toMatchObject({ waiting: 1, failed: 1 });
+  });
+
+  test("browses every state and the schedules, shows a result and a log as text, and purges after confirmation", async () => {
+    const queue = await openQueue(store, "invoices", { store: true, copies: 1 });
+    await addCompletedJob(queue, markup, markup, [`sent ${markup}`]);
+    await Promise.all([queue.add("first"), queue.add("second"), queue.schedule("daily", "", { everyMs: 86_400_000 })]);
+    await click("invoices", "Browse");
+    await expect.poll(() => textOf("invoices")).toMatch(/1–2 of 2, next first .* first .* second/);
+    page.once("dialog", (dialog) => void dialog.accept());
+    await click("invoices", "Purge");
+    await page.getByText("No waiting jobs.").waitFor();
+    await click("invoices", "Schedules");
+    await expect.poll(() => textOf("invoices")).toContain("daily every 86400 s");
+    await click("invoices", "Completed 1");
+    page.once("dialog", (dialog) => void dialog.dismiss());
+    await click("invoices", "Purge");
+    await click("invoices", "Log");
+    await expect.poll(() => textOf("invoices")).toContain(`sent ${shownMarkup}`);
+    expect(await textOf("invoices")).toContain(`Progress: 50 Result: "${shownMarkup}"`);
+    expect([await page.locator(".queues img").count(), await queue.count("completed")]).toEqual([0, 1]);
   });
 
   test("the Incidents page names queues in trouble with the remedy, until they recover", async () => {

@@ -3,8 +3,10 @@ import type {
   AddedPeersAnswer,
   ChangedJobsAnswer,
   DoneAnswer,
+  JobAnswer,
   PartitionRequest,
   PublishedAnswer,
+  PurgedJobsAnswer,
 } from "../../src/http/schemas.js";
 import type { Endpoint } from "./endpoint.js";
 import { ending, selected, tell } from "./state.js";
@@ -84,6 +86,15 @@ export class Deeds {
       if (changed === 0) return "Already retried or removed.";
       return `${action === "retry" ? "Retried" : "Removed"} ${some(changed, "job")}.`;
     });
+  }
+
+  async purge(queue: string, state: JobAnswer["state"]): Promise<boolean> {
+    const spared = state === "waiting" || state === "delayed" ? " The next runs of schedules are kept." : "";
+    return this.#attempt(
+      "queues/purge",
+      { queue, state },
+      ({ removed }: PurgedJobsAnswer) => `Removed ${some(removed, "job")}.${spared}`,
+    );
   }
 
   async #attempt<Answer>(path: string, body: object, words: (answer: Answer) => string): Promise<boolean> {

@@ -5,7 +5,7 @@ import { keyOf } from "../graph/picture.js";
 import { Deed } from "./actions-view.js";
 import { Deeds, open } from "./deeds.js";
 import type { Endpoint } from "./endpoint.js";
-import { FailedJobs } from "./failed-jobs.js";
+import { canBrowse, JobList, type Listing } from "./job-list.js";
 import { Reading } from "./reading.js";
 import { connection, nameOf, network } from "./state.js";
 import { visibleText } from "./visible.js";
@@ -19,8 +19,8 @@ const search = signal("");
 const answer = signal<QueuesAnswer | undefined>(undefined);
 /** Why the latest reading has failed. */
 const failure = signal<string | undefined>(undefined);
-/** The queue whose failed jobs are shown. */
-const expanded = signal<string | undefined>(undefined);
+/** The queue whose jobs are shown. */
+const expanded = signal<{ readonly name: string; readonly listing: Listing } | undefined>(undefined);
 
 /** The durable queues of the whole network. They stay in the order of their names, so that buttons don't move. */
 export function QueuesView({ endpoint }: { readonly endpoint: Endpoint }) {
@@ -93,7 +93,12 @@ interface QueueProps {
 }
 
 function Queue({ queue: { name, status, error }, endpoint, deeds }: QueueProps) {
-  const isExpanded = expanded.value === name;
+  const shown = expanded.value?.name === name ? expanded.value.listing : undefined;
+  const showsFailed = shown === "failed";
+  const showsOthers = shown !== undefined && !showsFailed;
+  const show = (listing: Listing | undefined): void => {
+    expanded.value = listing && { name, listing };
+  };
   return (
     <article class="queue" aria-label={visibleText(name)}>
       <header>
@@ -108,11 +113,17 @@ function Queue({ queue: { name, status, error }, endpoint, deeds }: QueueProps) 
             <KillLeader status={status} deeds={deeds} />
             <button
               type="button"
-              aria-expanded={isExpanded}
-              disabled={status.counts.failed === 0 && !isExpanded}
-              onClick={() => {
-                expanded.value = isExpanded ? undefined : name;
-              }}
+              aria-expanded={showsOthers}
+              disabled={!canBrowse(status) && !showsOthers}
+              onClick={() => show(showsOthers ? undefined : "waiting")}
+            >
+              Browse
+            </button>
+            <button
+              type="button"
+              aria-expanded={showsFailed}
+              disabled={status.counts.failed === 0 && !showsFailed}
+              onClick={() => show(showsFailed ? undefined : "failed")}
             >
               Failed jobs
             </button>
@@ -126,7 +137,9 @@ function Queue({ queue: { name, status, error }, endpoint, deeds }: QueueProps) 
         <>
           <Figures status={status} />
           <Replicas status={status} />
-          {isExpanded ? <FailedJobs queue={name} status={status} endpoint={endpoint} deeds={deeds} /> : null}
+          {shown ? (
+            <JobList shown={shown} show={show} queue={name} status={status} endpoint={endpoint} deeds={deeds} />
+          ) : null}
         </>
       )}
     </article>

@@ -1,0 +1,39 @@
+import { useEffect, useMemo, useState } from "preact/hooks";
+import type { Endpoint, Query } from "./endpoint.js";
+import { Reading } from "./reading.js";
+
+/** The leader sends whole payloads, so jobs are read rarely unless the queue's status shows a change. */
+const pace = { soonMs: 0, restMs: 15_000 };
+
+/** Keeps the response of a queue route up to date while a component is shown. */
+export function useAnswer<Answer>(
+  endpoint: Endpoint,
+  path: string,
+  query: Query,
+): { answer: Answer | undefined; failure: string | undefined; reading: Reading } {
+  const [answer, setAnswer] = useState<Answer>();
+  const [failure, setFailure] = useState<string>();
+  // Each render has a new object, which must not restart the reading.
+  const queryJson = JSON.stringify(query);
+  const [reading, abort] = useMemo(() => {
+    const controller = new AbortController();
+    const read = async (): Promise<void> => {
+      if (document.visibilityState !== "visible") return;
+      try {
+        setAnswer(await endpoint.read<Answer>(path, JSON.parse(queryJson), controller.signal));
+        setFailure(undefined);
+      } catch (error) {
+        if (!controller.signal.aborted) setFailure((error as Error).message);
+      }
+    };
+    return [new Reading(read, pace), () => controller.abort()] as const;
+  }, [endpoint, path, queryJson]);
+  useEffect(() => {
+    reading.start();
+    return () => {
+      reading.stop();
+      abort();
+    };
+  }, [reading, abort]);
+  return { answer, failure, reading };
+}
