@@ -119,6 +119,19 @@ describe.skipIf(!hasBrowser())("the Queues tab", () => {
     expect([await page.locator(".queues img").count(), await queue.count("completed")]).toEqual([0, 1]);
   });
 
+  test("lists only the failed jobs of a leader of release 0.5", async () => {
+    await page.route("**/api/v1/queues", async (route) => {
+      const body = (await (await route.fetch()).text()).replace(/"completedJobs":\d+/g, '"completedJobs":null');
+      await route.fulfill({ body });
+    });
+    await expect.poll(() => card(shownMarkup).getByRole("button", { name: "Browse" }).isDisabled()).toBe(true);
+    await Promise.all([page.waitForResponse(/queues\/failed/), click(shownMarkup, "Failed jobs")]);
+    await expect.poll(() => textOf(shownMarkup)).toContain("1–1 of 1");
+    expect(await textOf(shownMarkup)).not.toMatch(/Purge|Log/);
+    await page.unrouteAll({ behavior: "wait" });
+    await click("invoices", "Browse");
+  });
+
   test("the Incidents page names queues in trouble with the remedy, until they recover", async () => {
     await page.locator(".stage").getByText("Incidents").first().click();
     const troubles = page.getByRole("list", { name: "Queues in trouble" });
