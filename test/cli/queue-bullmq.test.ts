@@ -22,7 +22,13 @@ test("BullMQ finds its jobs, limits and schedulers after an import", async () =>
   await source.add(
     "digest",
     {},
-    { jobId: "later", delay: 3_600_000, priority: 2, deduplication: { id: "d", ttl: 3_600_000 } },
+    {
+      jobId: "later",
+      timestamp: Date.now(),
+      delay: 3_600_000,
+      priority: 2,
+      deduplication: { id: "d", ttl: 3_600_000 },
+    },
   );
   const done = await oldWorker.getNextJob("t");
   await Promise.all([done.log("sent"), done.updateProgress(100), done.updateData({ to: "Zoë" })]);
@@ -58,5 +64,6 @@ test("BullMQ finds its jobs, limits and schedulers after an import", async () =>
   await run(["import", "bull:new"], backup);
   expect(await runNext()).toBe("hourly");
   expect(await target.getJobCounts("waiting", "delayed")).toMatchObject({ waiting: 0, delayed: 2 });
+  await run(["import", "bull:old"], await run(["export", "bull:new"]));
   await Promise.all([oldWorker.close(true), newWorker.close(true), source.close(), target.close()]);
 });

@@ -7,7 +7,7 @@
  */
 import { logPrefix } from "../jobs/attributes.js";
 import type { StoredJob } from "../jobs/job-index.js";
-import { partitionPoint } from "../jobs/sorted-list.js";
+import { firstReaching } from "../jobs/sorted-list.js";
 import { currentRecordOf } from "../jobs/views.js";
 import type { Change, ExportCursor } from "../messages.js";
 import { contentBytes, type EntryRecord, type JobKey, type QueueRecord, recordBytes } from "../records.js";
@@ -89,7 +89,7 @@ export class ExportPages {
     const lastJob = after.job && store.get(after.job);
     if (lastJob !== undefined) yield* attributeSteps(lastJob, after);
     if (after.entry !== undefined) yield* this.#entrySteps(entries, after.entry);
-    const first = after.entry === undefined ? partitionPoint(jobs, (key) => compareKeys(key, after.job!) > 0) : 0;
+    const first = after.entry === undefined ? firstReaching(jobs, (key) => compareKeys(key, after.job!) > 0) : 0;
     for (let i = first; i < jobs.length; i++) {
       const job = store.get(jobs[i]!);
       if (job !== undefined) yield* jobSteps(job);
@@ -98,7 +98,7 @@ export class ExportPages {
 
   *#entrySteps(entries: readonly EntryRecord[], after: string): Iterable<Step> {
     const { store, now } = this.#term.copy;
-    for (let i = partitionPoint(entries, ({ name }) => name > after); i < entries.length; i++) {
+    for (let i = firstReaching(entries, ({ name }) => name > after); i < entries.length; i++) {
       const entry = store.entries.record(...splitName(entries[i]!));
       if (!entry?.value || (entry.expiresAt !== 0 && entry.expiresAt <= now)) continue;
       const schedule = scheduleIn(entry);
@@ -123,7 +123,7 @@ function* attributeSteps({ attributes }: StoredJob, after: ExportCursor): Iterab
   const isAhead = (one: AttributePosition): boolean =>
     after.attribute === undefined || compareAttributes(one, after.attribute) > 0;
   for (const list of [named, attributes.lines]) {
-    for (let i = partitionPoint(list, isAhead); i < list.length; i++) {
+    for (let i = firstReaching(list, isAhead); i < list.length; i++) {
       const record = list[i]!;
       yield [[record], { ...after, attribute: { name: record.name, version: record.version } }];
     }

@@ -6,7 +6,7 @@ import type { LeaderParts } from "../commands/leader-parts.js";
 import { logPrefix } from "../jobs/attributes.js";
 import type { StoredJob } from "../jobs/job-index.js";
 import { stateOf } from "../jobs/life-cycle.js";
-import { partitionPoint } from "../jobs/sorted-list.js";
+import { firstReaching } from "../jobs/sorted-list.js";
 import { done } from "../jobs/transitions.js";
 import type { Change, ImportCounts } from "../messages.js";
 import {
@@ -150,8 +150,6 @@ export class Importer {
 function hasAttribute({ attributes }: StoredJob, { name, version }: AttributeRecord): boolean {
   if (!name.startsWith(logPrefix)) return attributes?.get(name) !== undefined;
   const lines = attributes?.lines ?? [];
-  const place = partitionPoint(lines, (line) =>
-    line.version === version ? line.name >= name : line.version > version,
-  );
+  const place = firstReaching(lines, (line) => (line.version === version ? line.name >= name : line.version > version));
   return lines[place]?.name === name;
 }

@@ -58,6 +58,7 @@ const extendedSettings = Object.keys({
   schedule: true,
   label: true,
   createdAt: true,
+  dueAt: true,
   adapter: true,
 } satisfies Record<Exclude<keyof JobSettings, keyof AddOptions>, true>);
 const settingFields = [
@@ -145,6 +146,7 @@ function checkExtendedSettings(settings: Fields): void {
   const { schedule, createdAt, adapter = {}, dedupe = {} } = settings;
   if (schedule !== undefined && schedule !== null) stringOf(settings, "schedule");
   if (typeof createdAt === "object" && createdAt !== null) throw new Error("createdAt must be a number");
+  if (settings.dueAt !== undefined) integerOf(settings, "dueAt", timeMax);
   if (!isObject(adapter)) throw new Error("adapter must be an object");
   const mode = checkedObject("dedupe", dedupe, ["windowMs", "extends", "replaces", "reschedules", "follows"]);
   if (mode.windowMs !== undefined) integerOf(mode, "windowMs", durationMaxMs);
