@@ -84,6 +84,7 @@ export class Fetcher {
     this.#isInterrupted = isInterrupted;
     // A worker that closes calls this just before it sets its own `closing`.
     await undefined;
+    if (!this.#wantsJobs()) this.#claims?.rest(this);
     this.#claims?.changes.notify();
   }
 

@@ -1,5 +1,6 @@
 /** The methods about a queue as a whole. BullMQ keeps its limits among its metadata, where the queue has settings. */
 import type { IQueueBackend } from "bullmq";
+import { checkedKey } from "../queue/options.js";
 import type { Connection } from "./connection.js";
 import { durationOf, integerOf } from "./translate.js";
 
@@ -54,7 +55,10 @@ export function settings(connection: Connection): Pick<IQueueBackend, Methods> {
       limits.rateLimit =
         max === null ? null : { max: integerOf("max", max), perMs: durationOf("duration", duration, 1) };
     const labels = Object.fromEntries(
-      Object.entries(others).map(([name, value]) => [name, value === null ? null : String(value)]),
+      Object.entries(others).map(([name, value]) => [
+        checkedKey("the name of a field", name),
+        value === null ? null : String(value),
+      ]),
     );
     // Each new `Queue` writes its version, and nobody waits for that.
     const { existed } = (

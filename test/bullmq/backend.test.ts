@@ -200,3 +200,15 @@ test("adds and removals that are not awaited keep their order, also across a clo
   expect(job.data).toBe(3);
   await job.updateData("語".repeat(300_000));
 });
+
+test("of two replicas without files, the one whose worker is not paused runs the jobs", async () => {
+  const replicas = await bullPeers({ store: true }, { store: true });
+  const workers = replicas.map((one, index) => one.worker(async () => index));
+  await Promise.all(workers.map((worker) => once(worker, "drained")));
+  const [queue, events] = [replicas[0].queue(), replicas[0].events()];
+  for (const [index, worker] of workers.entries()) {
+    await worker.pause();
+    expect(await (await queue.add("a", 1)).waitUntilFinished(events)).toBe(1 - index);
+    await worker.resume();
+  }
+});

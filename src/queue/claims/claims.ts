@@ -108,7 +108,13 @@ export class Claims {
         session === undefined ? undefined : repeatDelayMs(failures),
       );
     }
+    this.rest(claimer);
     return {};
+  }
+
+  /** The claimer pauses until its next claim. The leader must know, or it may reserve the only replica that works. */
+  rest(claimer: object): void {
+    if (this.#claimers.delete(claimer) && !this.isActive) this.#host.announce();
   }
 
   /**
@@ -151,7 +157,7 @@ export class Claims {
   /** The claimer asks for no more jobs. Its claims stay open, since whoever has their tokens may still finish them. */
   close(claimer: object): void {
     this.#closed.add(claimer);
-    if (this.#claimers.delete(claimer) && !this.isActive) this.#host.announce();
+    this.rest(claimer);
     this.#handBackAbandoned();
     this.changes.notify();
   }
