@@ -25,21 +25,24 @@ function scene() {
 test.each([
   ["the same beginning, as it looks after some hops", 300, false],
   ["a later beginning", 1_500, true],
-])("after a loss in the first moments, a neighbor tells of %s", (_, knownSince, isUnwitnessed) => {
-  const { absence, meet } = scene();
-  absence.neighborDown(3_000, meet(20), true);
-  const next = meet(9_000, { knownForMs: 9_000 - knownSince });
-  expect(absence.confirmed(next, 9_000) !== undefined).toBe(isUnwitnessed);
-});
+])(
+  "after a neighbor is lost at startup, absence detection handles a neighbor that reports %s",
+  (_, knownSince, isUnwitnessed) => {
+    const { absence, meet } = scene();
+    absence.neighborDown(3_000, meet(20), true);
+    const next = meet(9_000, { knownForMs: 9_000 - knownSince });
+    expect(absence.confirmed(next, 9_000) !== undefined).toBe(isUnwitnessed);
+  },
+);
 
-test("an answer to the handshake that was read late does not make the neighbor younger", () => {
+test("a handshake reply that is read late does not shorten the period that a neighbor has witnessed", () => {
   const { absence, meet } = scene();
   absence.neighborDown(8_000, meet(5_000), true);
   const next = meet(69_000, { rttMs: 60_000, knownForMs: 9_000 });
   expect(absence.confirmed(next, 69_000)).toBeUndefined();
 });
 
-test("a later list of a witness is not judged, however stale it is", () => {
+test("only a neighbor's first watermarks decide whether it is a witness", () => {
   const { absence, tell, meet } = scene();
   const [lost, other] = [meet(5_000), meet(60_000)];
   absence.neighborDown(61_000, lost, true);
@@ -47,7 +50,7 @@ test("a later list of a witness is not judged, however stale it is", () => {
   expect(absence.confirmed(other, 62_000)).toBeUndefined();
 });
 
-test("a newcomer that came before the losses counts once, when it answers after the last witness is lost", () => {
+test("a loss is reported once when only a recently joined neighbor replies after the last witness is lost", () => {
   const { absence, meet } = scene();
   const [first, last] = [meet(5_000), meet(6_000)];
   const newcomer = meet(60_000, { knownForMs: 100, isCaughtUp: false });
@@ -59,7 +62,7 @@ test("a newcomer that came before the losses counts once, when it answers after 
   expect(absence.confirmed(newcomer, 63_500)).toBeUndefined();
 });
 
-test("a network that began anew and has caught up is no witness, although other neighbors are left", () => {
+test("a restarted network that has caught up is not a witness, even if other neighbors remain", () => {
   const { absence, meet } = scene();
   const [lost, other] = [meet(5_000), meet(6_000)];
   const successor = meet(60_000, { knownForMs: 20_000 });

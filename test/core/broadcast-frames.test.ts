@@ -102,7 +102,7 @@ describe("under overload", () => {
     expect(asked(overloadedTo(50_400, 50_500))).toContainEqual(want(1));
   });
 
-  test("the wait ends with the overload, as after a stop of this process", () => {
+  test("the extended wait for an announced batch ends with the overload", () => {
     const { gossip, ihave, overloadedTo, runTo } = leaf();
     for (let seq = 2; seq <= 40; seq++) gossip(30_000, 0, 9, 2, batch(8, seq));
     overloadedTo(30_000, 30_000);
@@ -130,7 +130,7 @@ describe("under overload", () => {
     expect(grows(runTo(35_000))).toBe(true);
   });
 
-  test("a new child is told at once what has passed here before", () => {
+  test("a new child immediately gets announcements of earlier batches", () => {
     const { gossip, overloadedTo, receive, take } = leaf();
     overloadedTo(30_000, 30_000);
     gossip(30_000, 0, 9, 2, batch(9, 2));
@@ -140,7 +140,7 @@ describe("under overload", () => {
 });
 
 describe("announcements", () => {
-  test("a busy stream costs one entry a frame, whatever its length", () => {
+  test("a stream of any length needs one entry per announcement frame", () => {
     const { gossip, runTo } = leaf();
     for (let seq = 2; seq <= 1_001; seq++) gossip(30_000, 0, 9, 2, batch(9, seq));
     const frames = runTo(40_000);
@@ -172,7 +172,7 @@ describe("announcements", () => {
     expect(told(2).map(({ seq, count }) => [seq, count])).toEqual([[2, 8]]);
   });
 
-  test("a frame of announcements is answered at once by what it lacks, when that is no longer under way", () => {
+  test("an ihave is answered immediately with the older batches that its sender lacks", () => {
     const { gossip, ihave, runTo } = leaf();
     gossip(30_000, 0, 9, 2, batch(9, 2));
     ihave(30_100, 1);
@@ -181,7 +181,7 @@ describe("announcements", () => {
     expect(runTo(31_000)).toEqual([{ slot: 1, message: { type: "ihave", entries: [entry(9, 2)] } }]);
   });
 
-  test("what is announced and doesn't come is asked for, of the next announcer if the first is silent", () => {
+  test("a missing announced batch is requested, from the next announcer if the first is silent", () => {
     const { ihave, runTo } = leaf();
     ihave(30_000, 1, entry(9, 2, { count: 50 }));
     ihave(30_010, 2, entry(9, 2, { count: 50 }));
@@ -194,7 +194,7 @@ describe("announcements", () => {
     expect(runTo(60_000)).toEqual([]);
   });
 
-  test("only what is still lacking is asked for, and goes on along the tree when it comes", () => {
+  test("only batches that are still missing are requested, and they continue along their tree", () => {
     const { gossip, ihave, receive, runTo } = leaf();
     ihave(30_000, 1, entry(9, 2, { count: 50 }));
     gossip(30_010, 0, 9, 2, batch(9, 10, 5));
@@ -206,7 +206,7 @@ describe("announcements", () => {
     expect(sent).toMatchObject([{ slot: 0 }, { slot: 2, message: { tree: idOf(9), round: 4 } }]);
   });
 
-  test("runs of absurd length are neither counted through nor remembered", () => {
+  test("absurdly long announced ranges are neither iterated nor stored", () => {
     const { broadcast, ihave, runTo } = leaf();
     const most = Number.MAX_SAFE_INTEGER;
     const entries = Array.from({ length: 1_024 }, (_, i) => entry(i + 50, 1, { count: most - 5 }));
@@ -217,8 +217,8 @@ describe("announcements", () => {
   });
 });
 
-describe("what came by reconciliation", () => {
-  test("is announced to those who have not announced it, and they ask for it at once", () => {
+describe("batches repaired by anti-entropy", () => {
+  test("a repaired batch is announced to the neighbors that may lack it, which request it immediately", () => {
     const { delivered, ihave, receive, runTo } = peerWith(4);
     ihave(5, 2, entry(9, 1, { tree: noTree }));
     const want = { type: "want", origin: idOf(9), epoch: 1, seqs: [1, 1] };
@@ -232,7 +232,7 @@ describe("what came by reconciliation", () => {
 });
 
 describe("a congested neighbor", () => {
-  test("gets announcements instead of messages, until it has caught up", () => {
+  test("a congested neighbor gets announcements instead of batches until it has caught up", () => {
     const { neighbors, publish, take } = peerWith(2);
     neighbors[0]!.isCongested = true;
     expect(publish(2, batch(0, 1))).toEqual([1]);
@@ -241,7 +241,7 @@ describe("a congested neighbor", () => {
     expect(publish(4, batch(0, 2))).toEqual([0, 1]);
   });
 
-  test("costs a bounded number of announcements, whatever is published", () => {
+  test("the announcements queued for a congested neighbor are bounded", () => {
     const { neighbors, receive, runTo } = peerWith(2);
     neighbors[0]!.isCongested = true;
     for (let origin = 1; origin <= 5_000; origin++) {
@@ -254,7 +254,7 @@ describe("a congested neighbor", () => {
 });
 
 describe("trees", () => {
-  test("a shorter path is taken, and told at once to those who are farther away", () => {
+  test("a shorter path to the root is adopted, and advertised immediately to more distant neighbors", () => {
     const { beacons, runTo } = peerWith(3);
     beacons(5, 0, beacon(9, 3));
     beacons(6, 1, beacon(9, 1));
@@ -293,7 +293,7 @@ describe("trees", () => {
     expect(grafts).toEqual([{ slot: 3, message: { type: "graft", tree: idOf(9) } }]);
   });
 
-  test("a neighbor that has nobody else is told of all trees", () => {
+  test("a neighbor without other neighbors gets the beacons of all trees", () => {
     const { beacons, receive, runTo } = peerWith(2);
     for (const root of [7, 8, 9]) beacons(5, 0, beacon(root));
     runTo(10_000);
@@ -311,7 +311,7 @@ describe("trees", () => {
     expect(runTo(30_100).map(({ slot, message }) => [slot, message.type])).toContainEqual([1, "gossip"]);
   });
 
-  test("are bounded, and the one unused for longest is forgotten", () => {
+  test("the number of trees is bounded, and the least recently used is evicted", () => {
     const { beacons, broadcast, gossip, take } = peerWith(2);
     gossip(1, 0, 9_999, 1, batch(9_999, 1));
     for (let root = 1; root <= 3_000; root++) beacons(5, 0, beacon(root));

@@ -11,7 +11,7 @@ describe("the broadcast", () => {
     expect(forest.duplicates).toBe(before);
   });
 
-  test("shortens its tree until the last hop is that of a flood, or nearly so", () => {
+  test("a tree shortens until it is nearly as shallow as a flood", () => {
     const forest = new Forest(1, 200);
     const first = forest.lastHop(forest.publish(0));
     for (let i = 0; i < 20; i++) forest.publish(0);

@@ -11,7 +11,7 @@ const { holeAfterMs } = reconcile;
 test.each([
   ["is given up", holeAfterMs],
   ["arrives", 20_000 + holeAfterMs],
-])("a message of the past %s after 20 s: the wait for those that nobody offers ends at %d ms", (what, endMs) => {
+])("if an awaited message %s after 20 s, catch-up stops waiting for unavailable ones at %d ms", (what, endMs) => {
   const history = new History(peerDefaults.history);
   const ends = [];
   const { io, run } = partIo((now) => ends.push(now));

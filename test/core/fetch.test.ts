@@ -5,7 +5,7 @@ import { noTree, RepairFetcher } from "../../src/core/history/repair-fetcher.js"
 import { type Neighbor, parsePeerId } from "../../src/core/model/identity.js";
 import { createTiming } from "../../src/core/timing/timing.js";
 
-test("a neighbor that keeps a message no longer is not waited for: another one is asked at once", () => {
+test("another neighbor is asked immediately when the first no longer retains a message", () => {
   const fetch = new RepairFetcher(new History(peerDefaults.history), createTiming());
   const life = { origin: parsePeerId("ab".repeat(16))!, epoch: 1 };
   const [first, second] = [1, 2].map((link) => ({ link }) as Neighbor);

@@ -12,7 +12,7 @@ const config = { ...peerDefaults.history, retainedMax: 100, holesMax: 8, origins
 const keptOf = (history, origin, epoch) => history.epoch(origin, epoch)?.kept.bounds.slice() ?? [];
 
 describe("the history", () => {
-  test("takes a message once, in whatever order messages come", () => {
+  test("the history accepts each message once, in any order", () => {
     const history = new History(config);
     for (const seq of [3, 1, 2, 3, 1]) history.add(0, batch(1, 1, seq), 1, 0);
     expect(history.size).toBe(3);
@@ -21,7 +21,7 @@ describe("the history", () => {
     expect(history.retained().map(({ seq }) => seq)).toEqual([3, 1, 2]);
   });
 
-  test("keeps a bounded number whole, and remembers of the others that they were seen", () => {
+  test("the history retains a bounded number of messages, and remembers the rest as seen", () => {
     const history = new History(config);
     for (let seq = 1; seq <= 5_000; seq++)
       expect(history.add(0, batch(seq % 3, 1, Math.ceil(seq / 3)), 1, 0)).toBe(true);
@@ -31,7 +31,7 @@ describe("the history", () => {
     expect(history.get(batch(5_000 % 3, 1, Math.ceil(5_000 / 3)))).toBeDefined();
   });
 
-  test("keeps the last batch of a quiet publisher through a flood, until its next one comes", () => {
+  test("a quiet publisher's last batch survives a flood until its next one arrives", () => {
     const history = new History(config);
     for (const seq of [1, 2]) history.add(0, batch(1, 1, seq), 1, 0);
     for (let seq = 1; seq <= 500; seq++) history.add(0, batch(2, 1, seq), 1, 0);
@@ -40,7 +40,7 @@ describe("the history", () => {
     expect([history.size, keptOf(history, idOf(1), 1)]).toEqual([100, [3, 3]]);
   });
 
-  test("gives last batches half of its bytes at most, and drops them for a batch that needs all of them", () => {
+  test("the last batches of epochs use at most half of the byte limit, and yield to a batch that needs all of it", () => {
     const history = new History({ ...config, retainedMax: 10, retainedMaxBytes: 10_000 });
     for (let origin = 2; origin <= 20; origin++) history.add(0, batch(origin, 1, 1, 900), 1, 0);
     for (let seq = 1; seq <= 50; seq++) history.add(0, batch(1, 1, seq, 10), 1, 0);
@@ -49,7 +49,7 @@ describe("the history", () => {
     expect([history.size, keptOf(history, idOf(1), 1)]).toEqual([1, [51, 51]]);
   });
 
-  test("bounds what is kept by weight, and what is kept of one life by number", () => {
+  test("retention is limited by total bytes, and by the message count of each epoch", () => {
     const history = new History({ ...config, retainedMaxBytes: 10_000, retainedPerOriginMax: 5 });
     for (let seq = 1; seq <= 20; seq++) history.add(0, batch(1, 1, seq, 100), 1, 0);
     expect(keptOf(history, idOf(1), 1)).toEqual([16, 20]);
@@ -60,7 +60,7 @@ describe("the history", () => {
     expect(history.seen(idOf(1), 1)).toEqual([1, 20]);
   });
 
-  test("lets go of what is too old, and counts the age of a repaired message from its beginning", () => {
+  test("old messages expire, and a repaired message ages from its publication", () => {
     const timers = new Timers();
     const history = new History({ ...config, retainedMaxAgeMs: 12_800 }, timers);
     history.add(100_000, batch(1, 1, 1), 1, 0);
@@ -78,7 +78,7 @@ describe("the history", () => {
     expect(history.add(200_000, batch(1, 1, 2), 1, 0)).toBe(false);
   });
 
-  test("gives up numbers at the cost of ranges, whatever they hold", () => {
+  test("the cost of skipping numbers depends on the number of ranges, not on their size", () => {
     const history = new History(config);
     history.add(0, batch(1, 1, 5), 1, 0);
     history.skip(0, idOf(1), 1, [1, 2, 7, 2 ** 53 - 1]);
@@ -90,7 +90,7 @@ describe("the history", () => {
     expect(history.add(0, batch(2, 7, 10), 1, 0)).toBe(true);
   });
 
-  test("wants somebody's attention soon for a hole, and at once for too many", () => {
+  test("a hole schedules a check soon, and too many holes schedule one immediately", () => {
     const timers = new Timers();
     const history = new History({ ...config, holesMax: 3 }, timers);
     for (const seq of [3, 5, 7]) history.add(10, batch(1, 1, seq), 1, 0);
@@ -101,7 +101,7 @@ describe("the history", () => {
     expect(history.hasTooManyHoles(life!)).toBe(true);
   });
 
-  test("keeps what up to 250 lives of an origin have said, whatever their epochs; the quietest goes first", () => {
+  test("up to 250 epochs of an origin are retained, and the least recently heard is evicted first", () => {
     const lost: Gap[] = [];
     const history = new History({ ...config, retainedMax: 1_000 }, undefined, (_now, gap) => lost.push(gap));
     // The clock goes backwards.
@@ -120,7 +120,7 @@ describe("the history", () => {
     expect(history.frontier(idOf(1), 998)).toBe(3);
   });
 
-  test("remembers a number of each life of which nothing is kept, once there is another life", () => {
+  test("an epoch without retained messages shrinks to its last number once another epoch begins", () => {
     const lost: Gap[] = [];
     const history = new History({ ...config, retainedMaxAgeMs: 128 }, undefined, (_now, gap) => lost.push(gap));
     for (let epoch = 1; epoch <= 1_000; epoch++) {
@@ -133,7 +133,7 @@ describe("the history", () => {
     expect(lost).toEqual([]);
   });
 
-  test("bounds the lives of all origins together", () => {
+  test("the total number of epochs is bounded", () => {
     const history = new History(config);
     for (let epoch = 1; epoch <= 200; epoch++) {
       for (let origin = 1; origin <= 50; origin++) history.add(epoch, batch(origin, epoch, 2), 1, 0);
@@ -142,7 +142,7 @@ describe("the history", () => {
     expect(history.size).toBe([...history.allEpochs()].length);
   });
 
-  test("bounds the origins it remembers: the one unheard for longest goes first", () => {
+  test("the number of origins is bounded, and the least recently heard is evicted first", () => {
     const history = new History(config);
     for (let origin = 1; origin <= 50; origin++) history.add(origin, batch(origin, 1, 1), 1, 0);
     history.add(60, batch(1, 1, 2), 1, 0);
@@ -204,7 +204,7 @@ describe("the history", () => {
     expect([twin.versions.lower, twin.versions.upper]).toEqual([history.versions.lower, history.versions.upper]);
   });
 
-  test("claims of any size leave it quick and small", () => {
+  test("huge claimed ranges cost the history little time and memory", () => {
     fc.assert(
       fc.property(fc.array(fc.tuple(fc.maxSafeNat(), fc.maxSafeNat()), { maxLength: 50 }), (pairs) => {
         const history = new History(config);

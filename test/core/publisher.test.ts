@@ -78,7 +78,7 @@ function own(seq: number): Batch {
 }
 
 describe("a publisher", () => {
-  test("calls a message published when the first neighbor has taken it", () => {
+  test("a publish succeeds with the first neighbor's ack", () => {
     const world = scene();
     world.publish(1);
     expect(world.log).toEqual(["spread #1", "request 0 1"]);
@@ -88,7 +88,7 @@ describe("a publisher", () => {
     expect(world.log).toHaveLength(3);
   });
 
-  test("asks one neighbor for an acknowledgement, the one that gave the last, and all when that one takes long", () => {
+  test("the neighbor that acknowledged last is asked first, and all are asked if it is slow", () => {
     const world = scene();
     world.publish(1);
     world.run(250);
@@ -103,7 +103,7 @@ describe("a publisher", () => {
     expect(world.log.slice(6)).toEqual(["request 0 2"]);
   });
 
-  test("takes what a neighbor retains as acknowledged, but not what it has given up or has from others", () => {
+  test("an inventory acknowledges our retained batches, but not skipped ones or those of other origins", () => {
     const world = scene();
     world.publish(1);
     world.publish(2);
@@ -116,7 +116,7 @@ describe("a publisher", () => {
     expect(world.log).toEqual(["published 2 #2 to 2"]);
   });
 
-  test("resends the oldest batch first, even if it was served last", () => {
+  test("the oldest batch is resent first, even if it was repaired last", () => {
     const world = scene();
     world.slots = [0];
     world.publish(1);
@@ -128,7 +128,7 @@ describe("a publisher", () => {
     expect(world.log.filter((line) => line.startsWith("resend"))).toEqual(["resend #1 to 2", "resend #2 to 2"]);
   });
 
-  test("fails nothing after a pause of its process before the acks that waited have been read", () => {
+  test("after a process pause, no publish fails before the pending acks have been read", () => {
     const world = scene();
     world.publish(1);
     world.publish(2);
@@ -140,7 +140,7 @@ describe("a publisher", () => {
     expect(world.log.at(-1)).toBe("failed 2 timeout");
   });
 
-  test("keeps the longer time limit of an overload that ends while a message waits", () => {
+  test("a publish keeps its extended timeout if the overload ends while it waits", () => {
     const world = scene();
     world.publish(1);
     world.timers.load.penalize(100);
@@ -153,14 +153,14 @@ describe("a publisher", () => {
     expect(world.log.filter((line) => line.startsWith("failed"))).toEqual(["failed 1 timeout", "failed 2 timeout"]);
   });
 
-  test("wakes about once a second for the timeouts of 200 messages under overload", () => {
+  test("under overload, 200 publish timeouts cause about one wake-up per second", () => {
     const { timers, publish, log } = scene();
     runUnder("overloaded", timers, 0, 19_000, (now) => now < 2_000 && now % 10 === 0 && publish(now, { now }));
     expect(runUnder("overloaded", timers, 19_000, 24_000)).toBeLessThanOrEqual(5);
     expect(log.filter((line) => line.startsWith("failed"))).toHaveLength(200);
   });
 
-  test("waits when the window is full, and goes on in order as it empties", () => {
+  test("publishes wait while the window is full, and resume in order", () => {
     const world = scene({ windowMaxBytes: 100 });
     for (const token of [1, 2, 3]) world.publish(token, { bytes: 60 });
     expect(world.log.filter((line) => line.startsWith("spread"))).toEqual(["spread #1"]);
@@ -171,13 +171,13 @@ describe("a publisher", () => {
     expect(world.log.filter((line) => line.startsWith("published"))).toHaveLength(3);
   });
 
-  test("takes a message larger than the window when nothing else is under way", () => {
+  test("a message larger than the window is sent when nothing else is in flight", () => {
     const world = scene({ windowMaxBytes: 100 });
     world.publish(1, { bytes: 1_000 });
     expect(world.log[0]).toBe("spread #1");
   });
 
-  test("refuses what finds too many waiting, and lets no wait go on for ever", () => {
+  test("a publish is rejected if too many are waiting, and every wait times out", () => {
     const world = scene({ waitingMax: 2, publishTimeoutMs: 1_000 });
     world.hasRoom = false;
     for (const token of [1, 2, 3]) world.publish(token);
@@ -205,7 +205,7 @@ describe("a publisher", () => {
     expect(world.log.at(-1)).toBe("published 2 #2 to 0");
   });
 
-  test("without ack, calls it published when it is sent, and sends it again all the same if nobody has taken it", () => {
+  test("a publish without ack succeeds when sent, but is still resent if nobody acknowledges it", () => {
     const world = scene();
     world.publish(1, { ack: false });
     expect(world.log).toEqual(["spread #1", "published 1 #1 to 2", "request 0 1"]);
@@ -216,7 +216,7 @@ describe("a publisher", () => {
     expect(world.log.filter((line) => line.startsWith("published"))).toHaveLength(1);
   });
 
-  test("alone: fails at once when there is nobody to turn to, waits while there may be, succeeds with allowAlone", () => {
+  test("without neighbors, a publish waits while peers may exist and otherwise fails, unless allowAlone is set", () => {
     const world = scene();
     world.slots = [];
     world.publish(1);
@@ -230,7 +230,7 @@ describe("a publisher", () => {
     expect(world.log.slice(3)).toEqual(["failed 3 alone", "spread #2", "published 4 #2 to 0"]);
   });
 
-  test("sends what only a lost neighbor may have to another; an older ack does not count for it", () => {
+  test("a batch sent only to a lost neighbor is resent, and older acks do not cover it", () => {
     const world = scene();
     world.slots = [0];
     world.publish(1);
@@ -244,7 +244,7 @@ describe("a publisher", () => {
     expect(world.log.at(-1)).toBe("published 1 #1 to 1");
   });
 
-  test("a message counts when somebody has asked for it and taken it, whatever the one does that was sent it first", () => {
+  test("a neighbor that fetched a batch can acknowledge it in place of the original receiver", () => {
     const world = scene({ windowMax: 2 });
     world.slots = [0];
     world.publish(1);
@@ -277,7 +277,7 @@ describe("a publisher", () => {
     },
   );
 
-  test("keeps what was sent to a neighbor that died alone, and gives it to the next one", () => {
+  test("a batch sent to the only neighbor before it died is resent to the next one", () => {
     const world = scene();
     world.slots = [0];
     world.publish(1);
@@ -288,7 +288,7 @@ describe("a publisher", () => {
     expect(world.log.slice(2)).toEqual(["resend #1 to 2", "request 2 2"]);
   });
 
-  test("fails everything open when the peer leaves, and whatever comes later", () => {
+  test("leaving fails all pending and later publishes", () => {
     const world = scene();
     world.publish(1);
     world.hasRoom = false;

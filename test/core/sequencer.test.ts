@@ -39,7 +39,7 @@ function make(config: Partial<HistoryConfig & HistoryLimits> = {}) {
 }
 
 describe("the sequencer", () => {
-  test("lets what comes in order pass, and holds what comes too early", () => {
+  test("batches in order are released, and early ones are buffered", () => {
     const { arrive, seqs, sequencer } = make();
     for (const seq of [1, 2, 5, 4, 7]) arrive(batch(1, 1, seq));
     expect(seqs()).toEqual([1, 2]);
@@ -51,7 +51,7 @@ describe("the sequencer", () => {
     expect(sequencer.size).toBe(1);
   });
 
-  test("keeps lives and origins apart", () => {
+  test("each origin and epoch is ordered independently", () => {
     const { arrive, released } = make();
     for (const [origin, epoch, seq] of [
       [1, 1, 2],
@@ -68,7 +68,7 @@ describe("the sequencer", () => {
     ]);
   });
 
-  test("lets nothing pass a gap before it is told", () => {
+  test("no message is released past a gap before the gap is reported", () => {
     const { arrive, giveUp, told } = make();
     for (const seq of [1, 3, 6, 9]) arrive(batch(1, 1, seq));
     giveUp(idOf(1), 1, 4, 5);
@@ -79,7 +79,7 @@ describe("the sequencer", () => {
     expect(told).toEqual([1, "gap 4–5", 2, 3, 6, "gap 7–8", 9]);
   });
 
-  test("goes on when a hole has been given up", () => {
+  test("delivery resumes when a hole is given up", () => {
     const { history, sequencer, arrive, seqs } = make();
     for (const seq of [4, 5, 9]) arrive(batch(1, 1, seq));
     history.skip(0, idOf(1), 1, [1, 3]);
@@ -89,14 +89,14 @@ describe("the sequencer", () => {
     expect(seqs()).toEqual([4, 5, 6]);
   });
 
-  test("holds what the history keeps no longer", () => {
+  test("a buffered batch survives its eviction from the history", () => {
     const { arrive, seqs } = make({ retainedMax: 2 });
     for (let seq = 2; seq <= 30; seq++) arrive(batch(1, 1, seq));
     arrive(batch(1, 1, 1));
     expect(seqs()).toEqual(Array.from({ length: 30 }, (_, i) => i + 1));
   });
 
-  test("is bounded: the oldest hole is given up when too much waits, and that is told", () => {
+  test("a full reorder buffer gives up and reports the oldest hole", () => {
     for (const limit of [{ reorderMax: 10 }, { reorderMaxBytes: 2_000 }]) {
       const { sequencer, arrive, told, gaps } = make(limit);
       arrive(batch(2, 1, 5, 100));
@@ -115,7 +115,7 @@ describe("the sequencer", () => {
     }
   });
 
-  test("lets go of what waits when the history has forgotten its life", () => {
+  test("buffered batches are released when the history forgets their epoch", () => {
     const { sequencer, arrive, told } = make({ originsMax: 2 });
     arrive(batch(1, 1, 3));
     arrive(batch(2, 1, 1));

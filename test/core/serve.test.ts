@@ -49,14 +49,14 @@ describe("repairs", () => {
   test.each([
     [false, 100],
     [true, 64],
-  ])("of small batches fill the window sooner if they are signed (%s)", (isSigning, window) => {
+  ])("small repairs fill the window sooner if they are signed (%s)", (isSigning, window) => {
     const { sent, wanted, run } = scene(10, { ...noSignatures, isSigning });
     wanted(1, want(1, count));
     run(1, 1_000);
     expect(sent).toHaveLength(window);
   });
 
-  test("that the neighbor has got elsewhere since it asked are not sent", () => {
+  test("repairs that the neighbor has since received elsewhere are not sent", () => {
     const { sent, wanted, told, confirmed, run } = scene();
     wanted(1, want(1, count));
     run(1, 1_000);
@@ -67,7 +67,7 @@ describe("repairs", () => {
     expect(sent.slice(window)).toEqual([count - 1, count]);
   });
 
-  test("are under way for half a megabyte, and go on as it is taken", () => {
+  test("half a megabyte of repairs is in flight, and acks release more", () => {
     const { sent, probes, wanted, confirmed, run } = scene();
     wanted(1, want(1, count));
     run(1, 1_000);
@@ -86,7 +86,7 @@ describe("repairs", () => {
     expect(sent).toEqual(Array.from({ length: count }, (_, index) => index + 1));
   });
 
-  test("are sent for each want, also for those that come before all of the earlier ones has been sent", () => {
+  test("every want is served, even if it arrives before earlier ones are complete", () => {
     const { sent, wanted, confirmed, run } = scene();
     for (let first = 1; first < count; first += 10) wanted(1, want(first, first + 9));
     for (let now = 1; now < 3_000; now += 10) {
@@ -96,7 +96,7 @@ describe("repairs", () => {
     expect(sent).toEqual(Array.from({ length: count }, (_, index) => index + 1));
   });
 
-  test("are not sent twice to who asks again for what is under way", () => {
+  test("a repeated want does not duplicate repairs in flight", () => {
     const { sent, wanted, confirmed, run } = scene();
     wanted(1, want(1, count));
     run(1, 10);

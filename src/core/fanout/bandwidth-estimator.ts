@@ -1,77 +1,94 @@
-/** Tells from the delay of receipts how many copies of a batch the publisher's uplink carries. */
 import type { OutboundBatch } from "../session/broadcast-sender.js";
 
-/** The uplink is full if a receipt takes this long while this many bytes wait. */
+/** The uplink counts as full if an ack takes this long while this many bytes are queued. */
 const lateAckMs = 500;
 const lateAckMinBytes = 524_288;
-/** With few readers and more speed than this, the processors are more likely the limit, and trees would cost more. */
+/**
+ * Below this throughput the uplink is the bottleneck. Above it, CPU is more likely, and trees would use more of that.
+ */
 const lowBytesPerMs = 2_500;
-/** The speed is measured over this time. A publisher that was blocked finds all its receipts at once. */
+/** The shortest period for measuring throughput, because a publisher that was blocked reads all its acks at once. */
 const measureMs = 250;
-/** More than most round trips, so that a batch of this age has waited in a queue. */
+/** Longer than most round trips, so an unacknowledged batch of this age must have waited in a queue. */
 const standingQueueMs = 250;
-/** Trees then carry all for this long. A narrow uplink is spared while the load lasts, up to a limit. */
+/** How long the fallback to trees lasts. It is extended while the load exceeds the bandwidth, up to the maximum. */
 const fallbackMs = 10_000;
 const fallbackMaxMs = 300_000;
 
-/** Until receipts have shown a quicker uplink, a burst takes a tree beyond this many bytes of unconfirmed copies. */
+/** With more unacknowledged bytes than this, batches use a tree, unless acks have shown that the uplink is faster. */
 const trustedMinBytes = 4_194_304;
-/** After a prompt receipt, the uplink is trusted with this many times the bytes that were under way. */
+/** A prompt ack raises that limit to this multiple of the bytes that were in flight. */
 const trustFactor = 4;
 
 /**
- * Slow start: the publisher waits while this many bytes of copies have no receipt, or twice as many as ever got a prompt
- * one. What it has written can't be taken back if the uplink turns out to be narrow.
+ * Written data cannot be taken back if the uplink turns out to be slow, so the publisher uses slow start. It waits
+ * while this many bytes are unacknowledged, or twice the most that were ever acknowledged promptly.
  */
 const windowMinBytes = 1_048_576;
-/** By then receipts have shown that. If none has come, the readers are the cause. */
+/** The longest slow-start wait. Even a slow uplink produces acks by then, so silence means that the readers stalled. */
 const windowWaitMs = 2 * lateAckMs;
 
-/** A batch whose copies have left, or wait to. */
+/** A batch whose copies are queued or in flight. */
 export type Upload = Pick<
   OutboundBatch,
   "bytes" | "readers" | "isAwaited" | "publishedAt" | "sentOffset" | "inFlightBytes"
 >;
 
-/** A time in which no batch goes straight. */
+/** A period in which no batch uses direct fan-out. */
 interface TreeFallback {
   readonly since: number;
   /** The measured speed of the uplink. */
   readonly bytesPerMs: number;
   until: number;
-  /** What the uplink could still carry until the end of the relief, if all went straight. */
+  /**
+   * The uplink's remaining capacity in this period, had all batches been sent directly. Exceeding it extends the
+   * period.
+   */
   spareBytes: number;
-  /** Whether even the copies of a tree are too many, and the bytes that prompt receipts have confirmed since. */
+  /** Whether even a tree needs too many copies, and the bytes acknowledged promptly in this period. */
   readonly isLowBandwidth: boolean;
   promptBytes: number;
 }
 
-/** The uplink of one publisher. */
+/**
+ * Estimates from ack delays whether the publisher's uplink can carry a copy of each batch to every peer.
+ *
+ * States:
+ * - Direct: batches use direct fan-out, limited by slow start.
+ * - Tree fallback: acks were late while a queue had built up.
+ * - Low bandwidth: a fallback with such low throughput that each batch is uploaded only once.
+ *
+ * A fallback always expires, after which direct fan-out is tried again.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#low-bandwidth-publishers
+ */
 export class BandwidthEstimator {
   /** The most copies that a publisher sends on a tree. */
   readonly neighborsMax: number;
-  /** Since when receipts are tardy, and the bytes of all copies that they have confirmed. */
+  /** The current measurement: when acks became late, and the bytes of all copies acknowledged since. */
   #lateAcks: { readonly since: number; bytes: number } | undefined;
   #fallback: TreeFallback | undefined;
-  /** The bytes of all copies since the last prompt receipt was asked for. */
+  /** The bytes sent since an immediate ack was last requested. */
   #untimedBytes = 0;
-  /** The bytes of all retained copies so far, and up to the last one with a receipt. */
+  /** Running totals over all copies of retained batches: sent, and acknowledged. */
   #sentBytes = 0;
   #ackedBytes = 0;
   #sentAt = Number.NEGATIVE_INFINITY;
-  /** The most bytes under way that have got a prompt receipt. */
+  /** The largest number of bytes in flight that was still acknowledged promptly. */
   #provenBytes = 0;
-  /** When the window filled, or a receipt last came. */
+  /** When the window filled up, or the last ack arrived. */
   #progressAt = Number.NEGATIVE_INFINITY;
 
   constructor(neighborsMax: number) {
     this.neighborsMax = neighborsMax;
   }
 
-  /** Whether a copy of this size may go out to each reader. */
+  /**
+   * Whether a batch of this size may be sent directly to all readers. During a fallback, this also records the load.
+   */
   admits(now: number, payloadBytes: number, readers: number): boolean {
     const bytes = payloadBytes * readers;
-    // Receipts never come from readers that have died.
+    // Dead readers never acknowledge, so after a long pause nothing counts as in flight.
     if (now - this.#sentAt > fallbackMs) this.#ackedBytes = this.#sentBytes;
     const trustedBytes = Math.max(trustedMinBytes, trustFactor * this.#provenBytes);
     if (readers > this.neighborsMax && this.#sentBytes - this.#ackedBytes > trustedBytes) return false;
@@ -89,7 +106,7 @@ export class BandwidthEstimator {
     return false;
   }
 
-  /** Until when the next batch should wait for a receipt. In the past if it may go. */
+  /** Until when slow start holds back the next batch. In the past if it may be sent now. */
   get fullUntil(): number {
     return this.#fallback === undefined && this.#isFull ? this.#progressAt + windowWaitMs : Number.NEGATIVE_INFINITY;
   }
@@ -98,12 +115,12 @@ export class BandwidthEstimator {
     return this.#sentBytes - this.#ackedBytes > Math.max(windowMinBytes, 2 * this.#provenBytes);
   }
 
-  /** Whether a batch should leave only once, for a neighbor to spread it. */
+  /** Whether to upload each batch to only one neighbor, which then spreads it. */
   isLowBandwidth(now: number): boolean {
     return this.#fallback?.isLowBandwidth === true && now < this.#fallback.until;
   }
 
-  /** Copies of this size go out. @returns whether they need a prompt receipt, as a lazy one tells nothing */
+  /** Counts outgoing bytes. @returns whether to request an immediate ack, since a delayed one measures nothing */
   needsPromptAck(bytes: number): boolean {
     this.#untimedBytes += bytes;
     if (this.#untimedBytes <= lateAckMinBytes) return false;
@@ -112,7 +129,7 @@ export class BandwidthEstimator {
   }
 
   sent(now: number, outbound: OutboundBatch): void {
-    // With one or two readers, no other way needs fewer copies.
+    // With one or two readers a tree would save no copies, so slow start does not apply.
     if (!this.#isFull) this.#progressAt = outbound.readers > 2 ? now : Number.NEGATIVE_INFINITY;
     this.#sentAt = now;
     this.#sentBytes += outbound.bytes * outbound.readers;
@@ -121,9 +138,9 @@ export class BandwidthEstimator {
   }
 
   /**
-   * A batch has its first receipt, from a reader with `queuedBytes` behind it.
+   * A batch has its first ack, from a reader for which `queuedBytes` are still queued.
    *
-   * @param isBusy - whether a busy process holds that reader's acks up. Its receipt then can't show a full uplink
+   * @param isBusy - whether a busy process explains the delay, which is then no evidence of a full uplink
    */
   onAcked(now: number, upload: Upload, queuedBytes: number, isBusy = false): void {
     const { bytes, readers, isAwaited, publishedAt, sentOffset, inFlightBytes } = upload;
@@ -138,8 +155,8 @@ export class BandwidthEstimator {
       this.#lateAcks = undefined;
       return;
     }
-    // Only a standing queue shows the speed: this batch was long under way when an earlier receipt came without it.
-    // A busy process, at either end, handles all that has arrived whenever it gets a turn.
+    // A busy process also causes late acks, but it then acknowledges everything at once. So throughput is measured only
+    // with a standing queue: this batch was already old when an earlier ack arrived without covering it.
     if (this.#lateAcks === undefined || publishedAt > this.#lateAcks.since - standingQueueMs)
       this.#lateAcks = { since: now, bytes: 0 };
     const forMs = now - this.#lateAcks.since;
@@ -158,7 +175,9 @@ export class BandwidthEstimator {
     };
   }
 
-  /** A stall of the readers looks like a narrow uplink. Prompt receipts at twice the measured speed show the mistake. */
+  /**
+   * Stalled readers can be mistaken for a slow uplink. Prompt acks at twice the measured throughput end the fallback.
+   */
   #recheckLowBandwidth(now: number, fallback: TreeFallback, bytes: number): void {
     fallback.promptBytes += bytes;
     if (fallback.promptBytes >= 2 * fallback.bytesPerMs * (now - fallback.since + lateAckMs))

@@ -1,9 +1,6 @@
 /**
- * Which way a broadcast takes. A publisher gives each batch to the session of every peer that it has a link to. Nobody
- * relays, announces or verifies it, because the link proves the origin. A tree reaches the rest, while
- * the dialer makes more links. In a small network the publisher dials all at once.
- *
- * Gossip is the safety net. If a reader stops acknowledging, the others announce what it lacks, and then trees take over.
+ * Direct fan-out: a publisher sends each batch to every peer over its own connection. The connection authenticates the
+ * origin, so receivers normally do not relay, announce or verify the batch. Gossip repairs whatever this misses.
  */
 
 import type { ComponentContext } from "../component.js";
@@ -28,7 +25,17 @@ import { FanoutSender } from "./sender.js";
 import { StallMonitor } from "./stall-monitor.js";
 import { SubscriptionTimes } from "./subscription-times.js";
 
-/** One peer's part in the straight way. */
+/**
+ * The entry point of direct fan-out. It connects these parts, and handles changes of subscriptions and membership:
+ * - {@link RouteSelector} chooses between direct fan-out and a tree.
+ * - {@link FanoutSender} queues a batch in the sessions and obtains its first ack.
+ * - {@link FanoutReceiver} handles incoming frames.
+ * - {@link StallMonitor} falls back to gossip for receivers that stop acknowledging.
+ *
+ * A *reader* of a batch is a process that the batch is sent to. All per-reader state is in that process's session.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#direct-fan-out
+ */
 export class DirectFanout {
   readonly bandwidth: BandwidthEstimator;
   readonly sender: FanoutSender;
@@ -71,7 +78,7 @@ export class DirectFanout {
     });
   }
 
-  /** Whether a connection to a process should stay while no part uses it. In a tiny network, all do. */
+  /** Whether to keep a connection that has no channels. In a very small network, connections to all peers are kept. */
   needsConnection(now: number, hello: Hello): boolean {
     const { members } = this.#context;
     const isListed = members.isPresent(hello.self.id) && members.get(hello.self.id)?.epoch === hello.epoch;
@@ -97,7 +104,7 @@ export class DirectFanout {
     return receivers.length + forward.to.length;
   }
 
-  /** Sends a batch to the peers that subscribe to it. @returns their number, with those whose interest is unknown */
+  /** Sends a batch to its subscribers. @returns how many they are, counting peers whose subscriptions are unknown */
   publishUnretained(now: number, batch: Batch, isAwaited: boolean): number {
     if (!this.#hasUsedTable) {
       this.#hasUsedTable = true;
@@ -107,7 +114,7 @@ export class DirectFanout {
     }
     this.#published.reviewNewSessions(now);
     const all = this.#table.present(now);
-    // In a small network the filter saves less than it costs.
+    // In a small network, computing the Bloom filter bits costs more than it saves.
     const bits = all.length > smallNetworkMax && this.#context.topics.isCurrent ? bitsOf(batch.topics) : 0;
     const readers = all.filter(
       ({ filter }) => (bits === 0 || filter.mayRead(batch.topics, bits)) && filter.reads(batch.topics),
@@ -127,7 +134,7 @@ export class DirectFanout {
     if (isWaiting) this.#context.connect(now, session);
   }
 
-  /** Writes what is held, and asks for acks, because this peer will leave. @returns the unacknowledged parcels */
+  /** Flushes buffered batches and requests acks before this peer leaves. @returns the number of copies still awaited */
   drain(now: number): number {
     this.sender.askAll(now, true);
     let count = 0;
@@ -146,26 +153,28 @@ export class DirectFanout {
     this.receiver.leave();
   }
 
-  /** A neighbor has told what it has. */
+  /** Drops the queued copies of batches that the neighbor's inventory shows it already has. */
   onInventory(neighbor: Neighbor, { epochs }: InventoryList): void {
     for (const item of epochs) this.#laneOf(neighbor, item)?.dropSeen(item.seen);
   }
 
-  /** The part of a neighbor's request that its session won't bring anyway. */
+  /** Removes from a repair request the batches that are already queued for that neighbor. */
   withoutQueued(neighbor: Neighbor, want: Want): Want {
     return { ...want, seqs: this.#laneOf(neighbor, want)?.withoutWaiting(want.seqs) ?? want.seqs };
   }
 
-  /** The lane that carries an epoch to a neighbor, if that epoch is this process. */
+  /** The lane to a neighbor, provided that the given publisher is this process. */
   #laneOf(neighbor: Neighbor, { origin, epoch }: EpochId): BroadcastSender | undefined {
     const { self } = this.#context;
     if (origin !== self.contact.id || epoch !== self.epoch) return undefined;
     return this.#table.find(neighbor.contact.id, neighbor.epoch)?.broadcastOut;
   }
 
-  // Reading
+  // Subscribing
 
-  /** A subscription has begun. `*` stands for all topics. `isExact`: it reads all that `topic` stands for. */
+  /**
+   * A subscription has begun. `*` matches all topics. `isExact` is false if it uses only some of the matching topics.
+   */
   subscribed(now: number, topic: string, isExact = true): void {
     this.subscriptionTimes.subscribed(now, topic);
     const hasChanged = this.#count(topic, 1, isExact);
@@ -173,7 +182,7 @@ export class DirectFanout {
     if (hasChanged) this.rounds.sendChangesBy(now);
   }
 
-  /** A subscription has ended. Sets no timer: others are told when the next batch comes. */
+  /** A subscription has ended. To keep an idle peer idle, the change is propagated only when the next batch arrives. */
   unsubscribed(topic: string, isExact = true): void {
     this.subscriptionTimes.unsubscribed(topic);
     this.#count(topic, -1, isExact);
@@ -185,14 +194,14 @@ export class DirectFanout {
     return advertised !== undefined;
   }
 
-  /** Calls back when all living peers know this peer's interest, or send it everything. */
+  /** Calls back once every live peer either knows this peer's subscriptions or sends it all topics. */
   propagateInterest(now: number, end: () => void): void {
     this.#context.topics.poll(now, "write", (then) => this.rounds.sendDirectly(then, end));
   }
 
   // Other inputs
 
-  /** A standing link has come up, has ended, or takes bytes again. */
+  /** A pooled connection has opened, closed, or stopped being congested. */
   onConnectionChanged(now: number, connection: PooledConnection): void {
     if (!this.#context.links.isOpen(connection)) this.receiver.onConnectionClosed(connection);
     this.#sources.sessions.onConnectionChanged(now, connection);
@@ -204,12 +213,12 @@ export class DirectFanout {
     if (this.#table.all.size > 0 || this.receiver.isBuffering || this.#hasUsedTable) this.#checkTimer.setBy(now);
   }
 
-  /** The table has new topics of a peer. */
+  /** A peer's entry in the topic table has changed. */
   onTopicsChanged(now: number, id: PeerId): void {
     for (const session of this.#table.ofPeer(id)) this.#interestChanged(now, session);
   }
 
-  /** A peer of an older release has come, or the last one has gone. */
+  /** The first peer without a topic table has joined, or the last one has left. */
   onMixedChanged(now: number): void {
     for (const session of this.#table.all) {
       if (!this.#context.topics.needsDirectQuery(session.process.id)) session.interest.end();
@@ -218,7 +227,7 @@ export class DirectFanout {
     this.#checkTimer.setBy(now);
   }
 
-  /** Sends the acks that could not be piggybacked, and gives up on readers that acknowledge nothing. */
+  /** Runs the deferred work of all parts, which share one timer. */
   #check(now: number): void {
     this.receiver.releaseBuffered(now);
     this.#table.refresh(now);

@@ -7,15 +7,15 @@ import type { FanoutSenderEvent } from "./sender.js";
 
 /** Events of direct fan-out. */
 export type FanoutEvent =
-  /** A batch has come from its origin. `isForAll`: the origin sends it to all peers that this one knows. */
+  /** A retained batch has arrived from its publisher. `isForAll`: the publisher reaches every peer that we know of. */
   | { readonly type: "fanout-received"; readonly batch: Batch; readonly ageMs: number; readonly isForAll: boolean }
   | { readonly type: "unretained"; readonly batch: Batch; readonly arrivedAt: number }
   | FanoutSenderEvent
-  /** Queues have become shorter, or a slow reader is no longer waited for. */
+  /** Backpressure may have ended: a queue has shrunk, or a slow receiver is no longer waited for. */
   | { readonly type: "fanout-capacity" }
   /** Some peer may lack these messages, so they must be announced. */
   | ({ readonly type: "incomplete"; readonly count: number } & MessageId)
-  /** A batch that went straight must go on along a tree, to the neighbors that did not get it so. */
+  /** A directly sent batch must be forwarded on a tree, to the neighbors that its publisher could not reach. */
   | {
       readonly type: "relay";
       readonly id: MessageId;

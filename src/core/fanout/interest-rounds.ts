@@ -1,5 +1,3 @@
-/** Waits until other processes have acknowledged a version of this peer's interest: see `InterestExchange`. */
-
 import type { Content } from "../model/batch.js";
 import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
@@ -13,12 +11,20 @@ interface Round {
   readonly end: (now: number) => void;
 }
 
-/** How long a newcomer's list waits for a publisher that does not answer. */
+/** How long the inventory for a joining neighbor waits for publishers to flush their buffers. */
 const collectMaxMs = 1_000;
-/** A frame of the reliable lane can't be empty. */
+/** A placeholder payload, because a frame of the reliable lane needs at least one message. */
 const warning: readonly Content[] = [{ topic: "interest", payload: new Uint8Array(0) }];
 
-/** The rounds of one peer. */
+/**
+ * Sends this peer's interest (its subscriptions) directly to other processes, and waits for their acks.
+ *
+ * This reaches peers without a topic table. It also flushes publishers, which send their buffered batches before the
+ * ack. A round is open until each of its processes has acknowledged or gone, or until its deadline. It calls back
+ * exactly once.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#interest
+ */
 export class InterestRounds {
   readonly #timer: Timer;
   readonly #open: Round[] = [];
@@ -37,13 +43,13 @@ export class InterestRounds {
     this.#timer.setBy(at);
   }
 
-  /** Calls back when the peers that no poll reaches know this peer's interest, or send it everything. */
+  /** Calls back once the peers that polls cannot reach either know this peer's interest or send it all topics. */
   sendDirectly(now: number, end: () => void): void {
     this.#requested.push(end);
     this.#sessions.context.checkBy(now);
   }
 
-  /** Calls back when the batches have come that publishers hold back for this peer. */
+  /** Calls back once publishers have delivered the batches that they were buffering for this peer. */
   collectHeld(now: number, end: Round["end"]): void {
     const publishers = [...this.#sessions.table.all].filter(
       ({ interest, broadcastIn, link }) => (interest.isWatching || broadcastIn.retainedSeq > 0) && link !== undefined,
@@ -63,14 +69,15 @@ export class InterestRounds {
     });
   }
 
-  /** Ends the rounds that wait for nobody any more. */
+  /** Ends the rounds that are complete or have timed out. */
   settle(now: number): void {
     const { members, io, checkBy } = this.#sessions.context;
-    // A peer without neighbors declares nobody dead, so its suspects may stay forever.
+    // An isolated peer cannot declare anyone dead, so waiting for its suspects could take forever.
     const seemsAlive = ({ reach, process }: Session): boolean =>
       reach === "healthy" || io.neighbors.length > 0 || members.statusOf(process.id) !== "suspect";
     for (const round of this.#open.splice(0)) {
-      // A suspect stays in the round, as it may be cleared. Without a deadline, one that the table serves again does not.
+      // A suspect stays in the round, because it may be cleared. A process that has switched back to the topic table
+      // will never acknowledge, so it is removed from rounds without a deadline.
       round.sessions = round.sessions.filter(
         (one) =>
           one.isPresent && !knowsVersion(one, round.version) && (one.interest.isWatching || round.deadline !== never),
@@ -83,7 +90,7 @@ export class InterestRounds {
     }
   }
 
-  /** Tells an unreachable publisher that the interest has changed. It then sends everything, until a link works. */
+  /** Notifies an unreachable publisher of a change through a relay. It then sends all topics until it can connect. */
   warn(now: number, session: Session): void {
     const { interest, reliableOut, isListed } = session;
     const { ownInterest, checkBy } = this.#sessions.context;
@@ -131,7 +138,9 @@ export class InterestRounds {
   }
 }
 
-/** Whether a process sends all that a version of this peer's interest names. One that never had a link sends everything. */
+/**
+ * Whether a process will send everything in this version of our interest. One that never connected sends all topics.
+ */
 function knowsVersion({ reach, supportsFanout, interest }: Session, version: number): boolean {
   if (reach === "legacy" || (reach === "unreachable" && !supportsFanout)) return true;
   return Math.max(interest.ackedVersion, interest.warnedVersion) >= version;

@@ -17,16 +17,21 @@ const topicsMax = 1_024;
 interface PublishedTopic extends Tally {
   /** The sessions that deliver or count the messages of this topic. */
   readers: readonly Session[];
-  /** The sessions that once did so. */
+  /** The sessions that were readers of this topic earlier. */
   formerReaders?: WeakSet<Session>;
 }
 
-/** Finds the unretained messages that a subscriber was never sent. */
+/**
+ * Finds the unretained messages that a subscriber was never sent. It keeps one tally for each recent topic, and queues
+ * a loss report whenever a session becomes a reader of that topic.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#loss-reports
+ */
 export class PublishedTopics {
   readonly #sessions: Sessions;
   readonly #topics = new Map<string, PublishedTopic>();
   #forgotten: Tally | undefined;
-  /** The last list of present sessions, and all sessions that were looked at. */
+  /** The list of present sessions at the last review, and all sessions reviewed so far. */
   #present: readonly Session[] | undefined;
   readonly #reviewed = new WeakSet<Session>();
 
@@ -41,7 +46,7 @@ export class PublishedTopics {
     else for (const [index, { topic }] of batch.messages.entries()) this.#count(now, topic, seq + index, 1, readers);
   }
 
-  /** Looks at the processes that are new. */
+  /** Reviews the sessions that have appeared since the last call. */
   reviewNewSessions(now: number): void {
     const { table } = this.#sessions;
     const present = table.present(now);
@@ -55,7 +60,7 @@ export class PublishedTopics {
     }
   }
 
-  /** More is known of the subscriptions of a process. While they are unknown, it counts as a reader of all topics. */
+  /** Updates which topics a process reads. While its subscriptions are unknown, it counts as a reader of all topics. */
   review(now: number, session: Session): void {
     if (!this.#reviewed.has(session)) return;
     const { table, context } = this.#sessions;
@@ -101,7 +106,7 @@ export class PublishedTopics {
   }
 }
 
-/** The test by which the session is given a message, or counts it as lost while its process is absent. */
+/** Whether messages on this topic are sent to the session, or counted as lost while its process is absent. */
 function reads({ filter, isPresent }: Session, topic: string): boolean {
   return filter.reads([topic], !isPresent);
 }

@@ -70,7 +70,7 @@ export class FanoutReceiver {
     const { self, members, links, topics, ownInterest } = this.#context;
     const { self: sender, epoch } = connection.hello;
     const origin = sender.id;
-    // Without a secret, anybody can greet in this peer's name.
+    // Without a secret, anyone can send a hello with this peer's own ID.
     if (this.#hasLeft || origin === self.contact.id) return;
     const isEarly = frame.type === "straight" && members.get(origin) === undefined;
     if ((isEarly || this.#early.size > 0) && this.#buffer(connection, frame, isEarly)) return;
@@ -82,7 +82,7 @@ export class FanoutReceiver {
     switch (frame.type) {
       case "straight": {
         const { batch, ageMs, forward } = frame;
-        // The link proves only who has sent the batch.
+        // The signature is not verified here, so a batch from another origin could be a forgery.
         if (batch.origin !== origin || batch.epoch !== epoch) links.cut(connection.link);
         else if (broadcastIn.receive(now, frame)) {
           if (frame.isRetained) {

@@ -98,13 +98,15 @@ export class RouteSelector {
     if (members.present <= smallNetworkMax || all.every(isServed)) return { receivers: all, forward: undefined };
     for (const one of all) if (one.link === undefined) dialer.prepare(now, one, all.length);
     const receivers = all.filter(isServed);
-    // The rest pass it on along the tree, mostly to peers that have it. With fewer links, the tree alone is cheaper.
+    // Peers that get the batch from the tree forward it, mostly to peers that already have it. If they are the
+    // majority, using only the tree is cheaper.
     if (2 * receivers.length < all.length || all.length - receivers.length > listMax) return undefined;
-    // A peer of release 0.3 forwards nothing.
+    // Release 0.3 does not support `forward`.
     if (topics.isMixed) return undefined;
     const rest = all.filter((one) => !isServed(one));
     const tree = this.#sources.chooseTree(now);
-    // If the root lacks the batch, it travels up the tree as well, and each of the rest causes some two spare copies.
+    // If the root is not connected, the batch also travels up the tree, which costs about two redundant copies for each
+    // unconnected peer.
     if (4 * rest.length > all.length && rest.some(({ process }) => process.id === tree)) return undefined;
     const forward: Forward = { tree, to: rest.map(({ fingerprint }) => fingerprint >>> 0) };
     return { receivers, forward };

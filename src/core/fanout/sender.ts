@@ -1,9 +1,3 @@
-/**
- * Hands a batch to the sessions of its readers, and gets its first ack.
- *
- * Interest says when a retained batch is written, never whether: a peer that does not read it gets it a moment later.
- */
-
 import type { ComponentContext } from "../component.js";
 import { transferPauseMs } from "../links/connection.js";
 import type { Batch } from "../model/batch.js";
@@ -18,17 +12,29 @@ import type { Sessions } from "../session/sessions.js";
 import { never, type Timer } from "../timing/timers.js";
 import type { BandwidthEstimator } from "./bandwidth-estimator.js";
 
-/** How long a batch is held for a peer that does not read it. */
+/** How long a retained batch is buffered for a peer that does not subscribe to it. */
 export const holdMs = 250;
-/** First one reader is asked for an ack. After this time others are. */
+/** Only one reader is asked for an immediate ack at first. If it takes this long, others are asked too. */
 const askAllAfterMs = 250;
-/** The publisher waits for a reader with a backlog, while that reader acknowledges at least this often. */
+/** A reader with a backlog causes backpressure only while it acknowledges at least this often. */
 const ackIntervalMaxMs = 500;
 
-/** A reader has a batch of this peer. `readers` is 0 if nobody subscribes to an unretained one. */
+/** A batch has its first ack. `readers` is 0 if an unretained batch turned out to have no subscriber. */
 export type FanoutSenderEvent = { readonly type: "fanout-acked"; readonly batch: Batch; readonly readers: number };
 
-/** The publishing side of the straight way. */
+/**
+ * Queues each batch in the sessions of its readers, obtains its first ack, and applies backpressure.
+ *
+ * An awaited batch first asks one reader for an ack, and others after a timeout. It is settled by the first ack, or
+ * when no reader remains.
+ *
+ * Invariants:
+ * - Frame numbers increase, and a batch has the same number in every session.
+ * - `fanout-acked` is emitted at most once per batch.
+ * - Subscriptions decide when a retained batch is written, never whether.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#acknowledgements-and-backpressure
+ */
 export class FanoutSender {
   readonly #sessions: Sessions;
   readonly #bandwidth: BandwidthEstimator;
@@ -36,12 +42,12 @@ export class FanoutSender {
   readonly #holdTimer: Timer;
   readonly #askTimer: Timer;
   readonly #checkTimer: Timer;
-  /** Parcels for which only one reader was asked, oldest first. */
+  /** Awaited batches for which only one reader has been asked so far, oldest first. */
   readonly #awaited = new Set<OutboundBatch>();
-  /** Readers that may be far behind, and since when. Before that, they were free to be lazy with acks. */
+  /** Readers with a large backlog, and when it began. Earlier silence does not count, because they could delay acks. */
   readonly #behind = new Map<BroadcastSender, number>();
   #lastNumber = 0;
-  /** The reader that sent the last awaited ack: it is alive and quick. */
+  /** The reader that sent the last awaited ack, and so is likely to respond quickly. */
   #lastAcker: BroadcastSender | undefined;
 
   constructor(sessions: Sessions, bandwidth: BandwidthEstimator, io: ComponentContext<FanoutSenderEvent>) {
@@ -53,12 +59,12 @@ export class FanoutSender {
     this.#checkTimer = io.timers.get("check-readers");
   }
 
-  /** Whether a batch may be held for a peer that does not read it. */
+  /** Whether batches may be buffered for non-subscribers. */
   get isHolding(): boolean {
     return this.#holdTimer.isOn;
   }
 
-  /** False while the uplink is full, or a subscriber is far behind. One that stops reading is not waited for again. */
+  /** False while the uplink is full or a subscriber is far behind, unless that subscriber has stopped acknowledging. */
   hasCapacity(now: number): boolean {
     const { fullUntil } = this.#bandwidth;
     if (now < fullUntil) {
@@ -136,7 +142,7 @@ export class FanoutSender {
       for (const { broadcastOut } of table.absent)
         if (broadcastOut.filter.reads(batch.topics, true)) broadcastOut.lose(outbound);
     if (outbound.isAwaited && readers.length > 0) {
-      // An ack leaves the timer set, so that steady traffic does not move it for each batch.
+      // Acks do not clear this timer, because steady traffic would then reschedule it for every batch.
       this.#askTimer.setBy(now + this.#io.load.scale(askAllAfterMs));
       this.#awaited.add(outbound);
     }
@@ -182,7 +188,7 @@ export class FanoutSender {
     return deadline;
   }
 
-  /** The batches that are queued for readers whose links move bulk data. */
+  /** The batches queued on connections that are currently transferring bulk data. */
   inTransfer(now: number): Set<Batch> {
     const batches = new Set<Batch>();
     for (const { link, broadcastOut } of this.#sessions.table.all) {
@@ -201,8 +207,8 @@ export class FanoutSender {
   }
 
   /**
-   * Asks all readers for an ack if `isUrgent`, or some if the chosen one has taken too long. Under overload every ack
-   * is late, and a question to each reader would triple the frames.
+   * Requests acks from a few more readers if the chosen one is late, or from all readers if `isUrgent`. Under overload
+   * every ack is late, and always asking all of them would triple the number of frames.
    */
   askAll(now: number, isUrgent = false): void {
     const [oldest] = this.#awaited;
@@ -233,7 +239,10 @@ export class FanoutSender {
     return isObserver(this.#sessions.context.members.get(process.id) ?? { tags: {} });
   }
 
-  /** A peer that reads the batch is written to anyway. An observer may leave at any moment, so it comes last. */
+  /**
+   * Chooses the reader to ask for an immediate ack. A subscriber is best, because it gets the batch immediately anyway.
+   * An observer is the last choice, because it may leave at any moment.
+   */
   #chooseAcker(readers: readonly Session[], { topics }: Batch, isRetained: boolean): BroadcastSender | undefined {
     const isAble = (lane: BroadcastSender): boolean => {
       const { isPresent, reach, link } = lane.remote;

@@ -17,8 +17,8 @@ const recentMs = 60_000;
 /**
  * Detects receivers that stop acknowledging, and lets gossip deliver what direct fan-out could not.
  *
- * It drives a session's `Reach`. After one timeout the session is stalled, and the other peers are asked to announce its
- * unacknowledged batches. After a second one it is unreachable, and its queue is left to trees and relays.
+ * It drives a session's `Reach`. After one timeout the session is stalled, and the other peers are asked to announce
+ * its unacknowledged batches. After a second one it is unreachable, and its queue is left to trees and relays.
  *
  * Invariants:
  * - Announcements are requested at most once per batch.
@@ -69,7 +69,7 @@ export class StallMonitor {
         broadcastOut.expectAck(now);
         if (session.link === undefined) this.#dialer.connect(now, session);
       }
-      // While the reader reports progress, the batch that it must acknowledge is on its way.
+      // A large batch can take longer than the timeout to transfer, so reported progress extends the deadline.
       const dueAt = () =>
         this.#io.load.deadline(
           Math.max(broadcastOut.waitingSince, session.link?.progressAt ?? -never),
@@ -84,10 +84,11 @@ export class StallMonitor {
   onConnectionLost(now: number, session: Session): void {
     const { queue } = session.broadcastOut;
     const stalledMs = this.#stalledMsOf(session);
-    // Acks for the head of a long backlog hide a stall. The next link must not carry that backlog again.
+    // With a long backlog, acks for old batches keep resetting the timeout. Treat that as a stall, so that the next
+    // connection does not have to carry the whole backlog again.
     const isBehind = queue.writtenCount > 0 && now - queue.first!.publishedAt > stalledMs;
     if (isBehind && session.reach === "healthy") this.#overdue(now, session);
-    // The process may have died in the middle of sending.
+    // The process may have crashed after sending a batch to only some peers.
     this.#announceFrom(now, session, 2 * stalledMs);
     if (queue.toArray().some(({ isAwaited }) => isAwaited)) this.#sender.askAll(now, true);
   }
@@ -96,7 +97,7 @@ export class StallMonitor {
   giveUp(now: number, session: Session): void {
     if (session.isPresent) this.requestAnnouncements(now, session);
     else this.#announceFrom(now, session, recentMs);
-    // After a split, TCP may wait as long again before it retransmits. A new link is quicker.
+    // After a partition, TCP's retransmission backoff can last as long as the partition did. Redialing is faster.
     session.detach(now);
     session.broadcastOut.giveUp(now);
     this.#checkTimer.setBy(now);
@@ -122,16 +123,16 @@ export class StallMonitor {
     this.#io.emit(now, { type: "incomplete", origin, epoch, seq, count });
   }
 
-  /** A reader that acknowledges nothing for this long is stalled. After twice the time it is unreachable. */
+  /** How long a receiver may go without acknowledging before it is stalled. After twice that, it is unreachable. */
   #stalledMsOf({ broadcastOut: { expectedDelayMs: delayMs } }: Session): number {
-    // The reader may count a few more peers than this one, and so be lazier.
+    // The ack delay depends on the network size, and the receiver may know a few more peers than we do.
     const marginMs = gridMs + this.#config.links.probeTimeoutMs + (delayMs > ackDelayMs ? delayMs / 2 : 0);
     return Math.max(delayMs, ackDelayMs) + marginMs;
   }
 
   #overdue(now: number, session: Session): void {
     session.broadcastOut.restartWait(now);
-    // A suspect is soon dead or back. Its queue waits for that, as no other way would reach it either.
+    // No other route would reach a suspect either, so keep its queue until it is cleared or declared dead.
     if (session.reach === "healthy" || session.isSuspect) {
       if (session.reach === "healthy") session.markStalled();
       session.broadcastOut.markLagging();
@@ -141,12 +142,14 @@ export class StallMonitor {
     session.markUnreachable();
     this.giveUp(now, session);
     this.#rounds.warn(now, session);
-    // The answer shows when a link works again.
+    // The reply to this request will show that a connection works again.
     session.interest.request(now);
     this.#context.connect(now, session);
   }
 
-  /** Announces the batches of a process, if its last one is so recent that other readers may lack it. */
+  /**
+   * Announces the batches received from a process, if the last one is so recent that other peers may have missed it.
+   */
   #announceFrom(now: number, { process: { id: origin, epoch }, broadcastIn }: Session, withinMs: number): void {
     if (now - broadcastIn.retainedAt >= withinMs) return;
     this.#io.emit(now, { type: "incomplete", origin, epoch, seq: 1, count: broadcastIn.retainedSeq });

@@ -1,9 +1,9 @@
 /**
  * Decides whether messages that a publisher has skipped (`published-topics.ts`) are a loss for this process.
  *
- * They are if the subscription is older than a message, and the publisher was out of reach when it began or later. If
- * it was not, the message is from the moment before `ready()`, for which nothing is guaranteed. Ages stand in for
- * times, so clocks need not agree. A report that is delayed makes messages seem newer, which never hides a loss.
+ * They are if the subscription predates a message, and the publisher was unreachable at some time since. Otherwise the
+ * message was published just before `ready()` resolved, when delivery is not yet guaranteed. Reports contain ages, so
+ * clocks need not agree. A delayed report makes messages seem newer, which never hides a loss.
  */
 import type { PeerId } from "../model/identity.js";
 import type { Gap } from "../peer-events.js";
@@ -11,7 +11,11 @@ import type { Loss } from "../session/loss-report.js";
 import type { PeerProcess } from "../session/remote-process.js";
 import { never } from "../timing/timers.js";
 
-/** When this process has subscribed to each topic, and when other peers have come within reach. */
+/**
+ * Records when each current subscription began, and when each other peer last joined or returned.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#loss-reports
+ */
 export class SubscriptionTimes {
   readonly #patterns = new Map<string, { count: number; readonly since: number }>();
   readonly #appearedAt = new Map<PeerId, number>();

@@ -1,6 +1,6 @@
 /**
- * Notices an absence that has no witness. This peer lost touch with a neighbor, which may have gone on publishing.
- * It meets peers that began anew after that. They can't tell what it has missed, and so nobody can.
+ * Detects losses that no watermark records. This peer loses contact with a neighbor, which may keep publishing, and
+ * later finds only peers that started afterward. None of them is a *witness* that could say what was missed.
  */
 
 import type { LinkConfig } from "../config.js";
@@ -14,15 +14,15 @@ export interface LostTouch extends EpochId {
   readonly at: number;
 }
 
-/** What a neighbor knew of the past when it came. */
+/** How far back a neighbor's watermarks reached when it connected. */
 interface Knowledge {
   readonly since: number;
-  /** False for a newcomer. A peer that still has witnesses expects no knowledge from it. */
+  /** False for a joining peer. Its short memory is no evidence of a loss while we still have other witnesses. */
   readonly isCaughtUp: boolean;
 }
 
 interface Watched {
-  /** When this peer last spoke in the handshake. The neighbor sent its first list after that. */
+  /** When we sent our last handshake frame. The neighbor's first watermarks were sent after that. */
   readonly greetedAt: number;
   /** When the last probe was sent that the neighbor has answered. */
   confirmedAt: number;
@@ -30,10 +30,16 @@ interface Watched {
   knowledge: Knowledge | undefined;
 }
 
-/** The knowledge of a neighbor that shares this peer's past, or is of release 0.2 and can't tell. */
+/** Assumed for a neighbor whose watermarks reach as far back as ours, and for release 0.2, which has none. */
 const wholePast: Knowledge = { since: Number.NEGATIVE_INFINITY, isCaughtUp: true };
 
-/** Whether one peer may have been away. */
+/**
+ * Tracks the last neighbor that went silent, and whether any other neighbor can account for the time since.
+ *
+ * That loss is either cleared, by news of the process or by a witness, or reported once.
+ *
+ * Specification: docs/internals/protocol/anti-entropy.md#losses-of-unknown-size
+ */
 export class Absence {
   readonly #config: LinkConfig;
   readonly #watched = new Map<Neighbor, Watched>();
@@ -62,7 +68,7 @@ export class Absence {
     if (!isSilent) return;
     this.#lost = { origin: neighbor.contact.id, epoch: neighbor.epoch, at };
     this.#noticedAt = now;
-    // Successors may have come before this peer noticed the loss.
+    // Newly started neighbors may have connected before we noticed the loss. They are not witnesses.
     this.#isCutOff = [...this.#watched.values()].every(({ knowledge }) => !knowledge || knowledge.since > at);
   }
 
@@ -80,7 +86,7 @@ export class Absence {
     const watched = this.#watched.get(neighbor);
     if (watched === undefined || watched.knowledge !== undefined) return;
     const since = watched.greetedAt - knownForMs;
-    // An age lacks the time that it was under way, so peers put the same beginning at slightly different moments.
+    // Ages exclude transit time, so peers compute slightly different times for the same start. Allow for that.
     const isShared = since <= ownSince + this.#config.probeIntervalMs;
     watched.knowledge = isShared ? wholePast : { since, isCaughtUp };
   }

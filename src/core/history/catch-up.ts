@@ -1,8 +1,8 @@
 /**
- * How a new peer gets the past: all messages that the network kept when it joined.
+ * A joining peer fetches all messages that the network retained when it joined.
  *
- * A neighbor that has caught up lists what it keeps. This peer has caught up when each of these messages was released
- * to subscribers, has expired, or was reported as a gap.
+ * A neighbor that has caught up sends its inventory. This peer has caught up once each listed message was released to
+ * subscribers, has expired, or was reported as a gap.
  */
 
 import { checkMs, InitialSync, type Progress, type SyncRules, searchMaxMs } from "../anti-entropy/initial-sync.js";
@@ -22,35 +22,43 @@ import type { Sequencer } from "./sequencer.js";
 const rules: SyncRules = { timer: "check-catch-up", distanceMin: 0, distanceMax: 8, searchMinMs: 0, searchMaxMs };
 /** Without progress, neighbors are asked again after this time. A multiple of `checkMs`. */
 const askMs = 1_000;
-/** Limit for the epochs of the past. No history holds more. */
+/** Limit for the number of targets. No history holds more epochs. */
 const targetsMax = 160_000;
 
-/** This peer has the past. Emitted once. */
+/** This peer has caught up. Emitted once. */
 export type CatchUpEvent = PeerEventOf<"caught-up">;
 
-/** The parts that catching up uses. */
+/** What catch-up needs from the other components. */
 interface CatchUpSources extends HistorySources {
   readonly inventory: Inventory;
   readonly sequencer: Sequencer;
   /** Whether a seed or a dial may still bring another neighbor. */
   isSearching(): boolean;
-  /** Calls back when the batches have come that publishers hold for this peer. */
+  /** Calls back once publishers have delivered the batches that they were buffering for this peer. */
   collectHeld(now: number, end: (now: number) => void): void;
 }
 
-/** The past of one epoch: its numbers up to `last`. */
+/** The messages of one epoch to wait for: all up to `last`. */
 export interface CatchUpTarget extends EpochId {
   readonly last: number;
 }
 
-/** The initial sync of the history. */
+/**
+ * The initial sync of the history. It collects targets from inventories, waits for them, and is then done for good.
+ *
+ * The first complete inventory fixes the targets, so ongoing publishing cannot prolong the wait.
+ *
+ * Specification: docs/internals/protocol/anti-entropy.md#catching-up
+ */
 export class CatchUp extends InitialSync {
   readonly #config: ReconcileConfig;
   readonly #sources: CatchUpSources;
   readonly #io: ComponentContext<CatchUpEvent>;
   readonly #targets = new Map<string, CatchUpTarget>();
   readonly #listed = new WeakSet<Neighbor>();
-  /** Time since a message of the past has come, counted in checks, because this process may be stopped. */
+  /**
+   * The time since an awaited message arrived. It is counted in checks, so that a pause of this process does not count.
+   */
   #stalledMs = 0;
 
   constructor(config: ReconcileConfig, sources: CatchUpSources, io: ComponentContext<CatchUpEvent>) {
@@ -74,7 +82,7 @@ export class CatchUp extends InitialSync {
     else this.heard(now, neighbor, distance);
   }
 
-  /** The inventory has read a neighbor's list. */
+  /** Adds targets from a neighbor's inventory. */
   onInventory(now: number, { isAll, epochs }: InventoryList): void {
     if (this.isDone || this.isVouchedFor) return;
     for (const item of epochs) if (this.addMissing(this.#targets, item)) this.#stalledMs = 0;
@@ -82,7 +90,7 @@ export class CatchUp extends InitialSync {
     this.decide(now);
   }
 
-  /** Notes what a neighbor keeps of an epoch, unless that is here or noted already. @returns whether it was noted */
+  /** Adds a target for what a neighbor retains, unless it is already reached or known. @returns whether it was added */
   addMissing(missing: Map<string, CatchUpTarget>, { origin, epoch, kept }: EpochInventory): boolean {
     const target = { origin, epoch, last: lastOf(kept) };
     const key = epochKey(target);
@@ -92,7 +100,9 @@ export class CatchUp extends InitialSync {
     return true;
   }
 
-  /** A batch is new here. Only that is progress: a gap in one epoch must not prolong the wait for another. */
+  /**
+   * A new batch has arrived. Only this counts as progress, so a gap in one epoch cannot prolong the wait for another.
+   */
   arrived(id: MessageId): void {
     if (id.seq <= (this.#targets.get(epochKey(id))?.last ?? 0)) this.#stalledMs = 0;
   }
@@ -112,7 +122,7 @@ export class CatchUp extends InitialSync {
     super.check(now);
   }
 
-  /** A peer of release 0.2 lists everything for a neighbor that seems to have nothing. */
+  /** Requests a neighbor's inventory. Release 0.2 lacks `catching-up`, but sends it in reply to an empty digest. */
   protected tell(neighbor: Neighbor): void {
     const { link } = neighbor;
     if (capabilitiesOf(neighbor).watermarks) this.#io.send(link, { type: "catching-up", distance: this.distance });
@@ -132,7 +142,7 @@ export class CatchUp extends InitialSync {
     this.#io.emit(now, { type: "caught-up" });
   }
 
-  /** Sends a new neighbor the whole list, once. */
+  /** Sends a joining neighbor the complete inventory, once. */
   #list(now: number, neighbor: Neighbor): void {
     if (this.#listed.has(neighbor)) return;
     this.#listed.add(neighbor);

@@ -1,9 +1,7 @@
 /**
- * Batches that a full history has dropped, but that neighbors may still ask for.
- *
- * A neighbor with a congested link, or without a place on the tree, gets announcements, and asks a moment later. A
- * burst can push a batch out of the history before that. The reserve has its own limit, so a burst takes no room from
- * the messages of other publishers.
+ * A lazy or congested neighbor gets an announcement, and requests the batch a moment later. A burst can evict the batch
+ * from the history before that, so it is kept here briefly. The buffer has its own limit, so it displaces no retained
+ * messages of other publishers.
  */
 
 import { Queue } from "../collections/queue.js";
@@ -11,9 +9,9 @@ import { intersect, noRanges, SequenceRanges } from "../collections/ranges.js";
 import { type Batch, lastOfBatch } from "../model/batch.js";
 import type { Ranges } from "../model/message.js";
 
-/** A batch stays at least this long, if there is room. By default a slower neighbor loses its link. */
+/** How long a batch stays, capacity permitting. By default, a neighbor that is slower than this is disconnected. */
 export const evictionGraceMs = 10_000;
-/** Memory that a batch takes beside its payloads, and that each of its messages takes. */
+/** The memory overhead of a batch, and of each message in it. */
 const overheadBytes = 400;
 const messageBytes = 2;
 
@@ -34,7 +32,11 @@ interface OfEpoch<Retained> {
   droppedAt: number;
 }
 
-/** The reserve of one history. An epoch is named by the object that the history has for it. */
+/**
+ * A FIFO of recently evicted batches, bounded by bytes and age. Epochs are keyed by the history's object for them.
+ *
+ * Specification: docs/internals/protocol/anti-entropy.md#retention
+ */
 export class EvictionBuffer<Retained extends WithBatch> {
   readonly #maxBytes: number;
   readonly #epochs = new Map<object, OfEpoch<Retained>>();
@@ -63,13 +65,13 @@ export class EvictionBuffer<Retained extends WithBatch> {
     while (this.#bytes > this.#maxBytes) this.#dropOldest();
   }
 
-  /** The numbers for a neighbor that started at this time. One that started after the burst gets none. */
+  /** The numbers to offer to a neighbor that started at this time. One that started after the eviction gets none. */
   seqs(epoch: object, startedAt: number): Ranges {
     const its = this.#epochs.get(epoch);
     return its === undefined || its.droppedAt < startedAt ? noRanges : its.seqs.bounds;
   }
 
-  /** The batch that begins with the first reserved number from `seq` on. */
+  /** The first buffered batch that starts at or after `seq`. */
   next(epoch: object, seq: number): Retained | undefined {
     const its = this.#epochs.get(epoch);
     if (its === undefined || seq > its.seqs.last) return undefined;

@@ -4,10 +4,10 @@ import type { InventoryList } from "../model/message.js";
 import type { CatchUp, CatchUpTarget } from "./catch-up.js";
 import type { HistorySources } from "./gaps.js";
 
-/** A frozen neighbor is dead before this time. */
+/** The timeout of the sync. It is long enough for a frozen neighbor to be declared dead. */
 const syncMaxMs = 5_000;
 
-/** The parts that the final sync uses. */
+/** What the final sync needs from the other components. */
 export interface FinalSyncSources extends Pick<HistorySources, "fetch" | "gaps"> {
   readonly catchUp: Pick<CatchUp, "isDone" | "isReached" | "addMissing">;
   /** All peers in the directory. */
@@ -26,7 +26,13 @@ export interface SyncWait {
   readonly limitMs: number;
 }
 
-/** The last sync of one peer's history. */
+/**
+ * Before a graceful shutdown, fetches the messages that neighbors have and this peer has not delivered yet.
+ *
+ * It is done once the drain poll has ended, every neighbor has sent its inventory, and all listed messages are settled.
+ *
+ * Specification: docs/internals/protocol/topics.md#polls
+ */
 export class FinalSync {
   readonly #sources: FinalSyncSources;
   readonly #io: ComponentContext<never>;
@@ -42,7 +48,7 @@ export class FinalSync {
 
   begin(now: number): SyncWait {
     const { catchUp, fetch, gaps, origins, isSubscribed, hasDistantPeers, poll } = this.#sources;
-    // Nothing would read the whole history that such a peer waited for.
+    // A peer that has not caught up would wait for the entire history, which is pointless without a subscription.
     if (!catchUp.isDone && !isSubscribed()) return { isDone: () => true, limitMs: syncMaxMs };
     for (const neighbor of this.#io.neighbors) this.#asked.set(neighbor, new Set(origins()));
     fetch.hurry(now);
@@ -56,7 +62,7 @@ export class FinalSync {
     return { isDone, limitMs: this.#io.load.scale(syncMaxMs) };
   }
 
-  /** The inventory has read a neighbor's list. */
+  /** Adds targets from a neighbor's inventory. */
   onInventory(now: number, neighbor: Neighbor, { epochs }: InventoryList): void {
     if (!this.#isAwaited(neighbor)) return;
     const { catchUp, fetch } = this.#sources;

@@ -6,7 +6,7 @@
  * - **Gone**: all have answered, one has seen the message, and none keeps it. The message is given up at once.
  * - **Lost**: nothing has moved for `holeAfterMs` (30 s). That time begins anew whenever a part of the hole arrives, or
  *   bulk data from a peer that should have it.
- * - **No room**: an epoch has too many holes, or too many messages wait. The lowest hole is given up at once. If the
+ * - **Overflow**: an epoch has too many holes, or too many messages wait. The lowest hole is given up at once. If the
  *   history must forget an epoch, all its holes are given up.
  *
  * Missing numbers above all that has arrived are only reported: see {@link Gaps.report}.
@@ -36,12 +36,12 @@ export type GapsEvent =
    */
   | { readonly type: "skipped"; readonly origin: PeerId; readonly epoch: number; readonly frontier?: number };
 
-/** What inventories, watermarks and catching up all use. */
+/** The components that inventories, watermarks and catch-up all use. */
 export interface HistorySources {
   readonly history: History;
   readonly fetch: RepairFetcher;
   readonly gaps: Gaps;
-  /** Whether this peer has the past. */
+  /** Whether this peer has finished catching up after its join. */
   isCaughtUp(): boolean;
 }
 
@@ -52,7 +52,7 @@ interface Hole {
   /** When `holes` was recorded. */
   since: number;
   holes: Ranges;
-  /** When the current round of questions began. After {@link replyValidMs} they are asked again. */
+  /** When neighbors were last asked about it. They are asked again after {@link replyValidMs}. */
   askedAt: number;
   /** Neighbors that have answered. */
   readonly replied: Set<Neighbor>;
@@ -65,9 +65,16 @@ const replyValidMs = 5_000;
 /** Limit for epochs with settled numbers. Beyond it, a loss may be reported twice. */
 const settledMax = 20_000;
 
-/** Gives up one peer's missing messages. */
+/**
+ * Gives up holes by the rules above, and emits `gap` events.
+ *
+ * A missing number is *open*, *settled* (reported or suppressed, but still delivered if it arrives), or *given up*
+ * (counted as seen). A `gap` event precedes the `skipped` event that releases the messages behind it.
+ *
+ * Specification: docs/internals/protocol/anti-entropy.md#message-repair
+ */
 export class Gaps {
-  /** Whether this peer wants no past messages, and does not know yet where the past ends. Read-only outside. */
+  /** True while a peer with `history: "none"` has yet to learn which messages predate its join. */
   readonly isSkippingBacklog: boolean;
   readonly #writable: Writable<Gaps> = this;
   readonly #config: PeerConfig;
@@ -125,11 +132,12 @@ export class Gaps {
   /** Numbers of an epoch that may still come. */
   expected(id: EpochId): Ranges {
     const offered = this.#fetch.known(id.origin, id.epoch);
-    // Only for a hole does the wait end when its messages have expired.
+    // A running publisher may still fill its holes. Higher numbers are excluded: if they expired, nothing would end the
+    // wait for them.
     return this.#isRunning(id) ? union(offered, holesOf(this.#history.seen(id.origin, id.epoch))) : offered;
   }
 
-  /** Whether missing messages may be behind data that still arrives. After the retention time, nobody has them. */
+  /** Whether missing messages may be queued behind data that is still arriving. False after the retention time. */
   isProgressing(now: number, id: EpochId, waitedMs: number): boolean {
     const { reconcile, history } = this.#config;
     return (
@@ -138,12 +146,12 @@ export class Gaps {
     );
   }
 
-  /** Numbers of an epoch that were reported or excused. */
+  /** The numbers of an epoch whose loss was already reported or suppressed. */
   settled(epoch: EpochId): Ranges {
     return this.#settled.get(epochKey(epoch)) ?? noRanges;
   }
 
-  /** Reports a loss that only neighbors vouch for. The messages are still delivered if they arrive after all. */
+  /** Reports a loss known only from neighbors' claims. The messages are still delivered if they arrive after all. */
   report(now: number, epoch: EpochId, seqs: Ranges): void {
     this.#emitUnsettled(now, epoch, seqs);
     this.suppress(epoch, seqs);
@@ -175,7 +183,9 @@ export class Gaps {
     }
   }
 
-  /** A neighbor has told what it has of an origin. `epochs` is complete: it fits into one message. */
+  /**
+   * Handles a neighbor's inventory of one origin. `epochs` is complete, because an origin is never split across frames.
+   */
   onInventory(now: number, neighbor: Neighbor, origin: PeerId, epochs: readonly EpochInventory[]): void {
     if (this.#holes.size === 0) return;
     for (const log of this.#history.epochsOf(origin)) {
@@ -190,14 +200,14 @@ export class Gaps {
     }
   }
 
-  /** The end of the past is known. A peer that wants no past messages skips its holes without `gap` events. */
+  /** The messages from before the join are now known. A peer that wants no replay skips them without `gap` events. */
   onBacklogKnown(now: number): void {
     if (!this.isSkippingBacklog) return;
     this.#writable.isSkippingBacklog = false;
     for (const log of [...this.#history.holed]) this.skipBacklog(now, log, holesOf(log.seen.bounds));
   }
 
-  /** Skips these numbers, as far as they are the past. A message that follows one that has arrived is only late. */
+  /** Skips these numbers silently, except those after a message that has already arrived, which are merely late. */
   skipBacklog(now: number, { origin, epoch }: EpochId, seqs: Ranges): void {
     const first = this.#history.epoch(origin, epoch)?.kept.bounds[0];
     this.#history.skip(
@@ -249,7 +259,7 @@ export class Gaps {
     for (let i = 0; i < holes.length; i += 2) {
       const first = holes[i]!;
       const last = holes[i + 1]!;
-      // Excused numbers need no event only while nothing before them is delivered, so they wait for the lower holes.
+      // A suppressed loss may stay silent only if no earlier message gets delivered, so wait for the lower holes first.
       const isLowest = first <= this.#history.frontier(origin, epoch) + 1;
       if (!isLowest && intersect([first, last], this.settled({ origin, epoch })).length > 0) continue;
       this.#history.skip(now, origin, epoch, [first, last]);

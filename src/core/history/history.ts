@@ -1,13 +1,9 @@
 /**
- * The messages that a peer remembers: the numbers of all that it has seen, and the latest messages whole, for neighbors
- * that lack them.
+ * A peer remembers the sequence numbers of all messages that it has seen, and retains the latest batches for repairs.
  *
- * Messages are numbered for each epoch of their origin: one run of its process. So a few numbers say what was seen, and
- * can be remembered for long. Whole messages are limited in number, size and age. Age counts from when a message
- * entered the network. So a late repair is kept no longer than elsewhere, and does not travel in circles. All peers
- * drop messages at multiples of the same interval, so their sums stay equal.
- *
- * Messages that will never arrive are given up, and count as seen. {@link Gaps} reports them, unless nobody wants them.
+ * Messages are numbered per epoch, one run of their origin's process, so a few ranges describe what was seen. Retention
+ * is limited by count, size and age. Age counts from when a message entered the network, so a late repair expires with
+ * the other copies and cannot circulate forever. All peers expire messages at the same moments, so their digests agree.
  */
 
 import { type Digest, DigestIndex, hashOf } from "../anti-entropy/digest-index.js";
@@ -32,7 +28,7 @@ import { TopicIndex } from "./topic-index.js";
  */
 export type BatchSource = number | "self" | "origin";
 
-/** A kept batch, and how it arrived. */
+/** A retained batch, and how it arrived. */
 export interface Retained {
   readonly batch: Batch;
   /** Hops from its origin to this peer. */
@@ -42,7 +38,7 @@ export interface Retained {
   readonly arrivedAt: number;
 }
 
-/** What other parts read of an epoch. */
+/** The read-only view of an epoch that other components get. */
 export type EpochView = Readonly<Pick<EpochLog, "origin" | "epoch" | "heardAt" | "holedAt" | "seen" | "kept">>;
 
 /** What is remembered of one epoch of an origin: one run of its process. */
@@ -51,13 +47,13 @@ class EpochLog {
   readonly epoch: number;
   /** Numbers that were seen or given up. The bounds change: copy them to keep them. */
   readonly seen = new SequenceRanges();
-  /** Numbers of the messages that are kept whole. */
+  /** The sequence numbers of the retained messages. */
   readonly kept = new SequenceRanges();
   /** The kept batches, ordered by number. */
   readonly batches: Kept[] = [];
   /** Number of messages in `batches`. */
   count = 0;
-  /** The last batch, if it has stayed when it was the oldest in a full history. */
+  /** The epoch's last batch, if it was exempted from eviction: see `History.#spare`. */
   spared: Kept | undefined = undefined;
   /** When its last message arrived. */
   heardAt = 0;
@@ -65,7 +61,7 @@ class EpochLog {
   holedAt = 0;
   /** When a neighbor last got an announcement in place of a batch. */
   announcedAt = Number.NEGATIVE_INFINITY;
-  /** This epoch's part in the version of its origin. Undefined while none of its messages is kept. */
+  /** This epoch's contribution to its origin's digest. Undefined while none of its messages is retained. */
   version: Digest | undefined = undefined;
 
   constructor(origin: PeerId, epoch: number) {
@@ -83,7 +79,7 @@ interface Kept extends Retained {
 /** Called for each batch that is no longer kept. `isLast`: no later batch of its epoch is kept. */
 export type Dropped = (now: number, retained: Retained, isLast: boolean) => void;
 
-/** A hole counts after this time, because messages can overtake each other. */
+/** A hole is investigated only after this time, because messages can arrive out of order. */
 export const holeCheckMs = 1_000;
 /** Limit for the epochs of one origin. All of them must fit into one message. */
 const epochsMax = 250;
@@ -96,28 +92,38 @@ const keptRangesMax = 250;
 /** Steps of the retention time. They begin at the same moments everywhere, so all peers drop messages together. */
 const ageSteps = 128;
 
-/** Memory that a kept batch takes beside its payloads. */
+/** The memory of a retained batch in addition to its payloads. */
 const overheadBytes = 100;
 
-/** The messages that one peer has seen. */
+/**
+ * Deduplicates and retains batches.
+ *
+ * A message is unseen, retained, or only seen: after it has expired, was evicted, or was given up by `Gaps`.
+ *
+ * Invariants:
+ * - Every retained number is also seen.
+ * - When an epoch is forgotten, its holes are reported as lost.
+ *
+ * Specification: docs/internals/protocol/anti-entropy.md#retention
+ */
 export class History {
-  /** Number of messages that are kept whole, and their payloads with 100 bytes per batch. Read-only outside. */
+  /** The number of retained messages, and their payload bytes plus an overhead per batch. */
   readonly size: number = 0;
   readonly bytes: number = 0;
   readonly #writable: Writable<History> = this;
   readonly #holed = new Set<EpochView>();
-  /** Epochs with holes: missing numbers below seen ones. Read-only outside. */
+  /** The epochs with holes: missing numbers below a seen one. */
   readonly holed: ReadonlySet<EpochView> = this.#holed;
   readonly #config: HistoryConfig & HistoryLimits;
   /** The epochs of each origin, oldest first. The origin that was silent for longest comes first. */
   readonly #origins = new Map<PeerId, EpochLog[]>();
   #latestOrigin: PeerId | undefined;
-  /** Origins that are classic texts. Their epoch is 0. */
+  /** The synthetic origins of classic messages, one per message. Their epoch is 0. */
   readonly #classicOrigins = new Set<PeerId>();
   /** The last number of each epoch that `#limitEpochs` has removed. All numbers up to it count as seen. */
   readonly #ended = new Map<string, number>();
   readonly #versions = new DigestIndex();
-  /** Epochs that have changed since their versions were computed. */
+  /** Epochs whose digests must be recomputed. */
   readonly #changed = new Set<EpochLog>();
   readonly #expiryTimer: Timer;
   readonly #holeTimer: Timer;
@@ -135,7 +141,7 @@ export class History {
   readonly #gaps: Gap[] = [];
   readonly #dropped: Dropped;
   readonly #evicted: EvictionBuffer<Retained>;
-  /** Made for the first reader that wants the past of a topic. Many processes have none. */
+  /** Built when a subscriber first requests a replay, which many processes never do. */
   #byTopic: TopicIndex<Kept> | undefined;
   #added = 0;
 
@@ -170,7 +176,7 @@ export class History {
     return kept?.batch.seq === seq ? kept : undefined;
   }
 
-  /** The first kept or reserved batch of an epoch that begins with this number or a higher one. */
+  /** The first batch that starts at or after this number, including those in the eviction buffer. */
   next(origin: PeerId, epoch: number, seq: number): Retained | undefined {
     const log = this.#find(origin, epoch);
     if (log === undefined) return undefined;
@@ -181,7 +187,8 @@ export class History {
 
   /** The numbers that a neighbor can fetch: the kept ones, and those in the {@link EvictionBuffer}. */
   offered(origin: PeerId, epoch: number, neighbor: Pick<Neighbor, "since" | "epoch">): Ranges {
-    // A burst can break the link, so the start of the process counts, unless its clock is ahead.
+    // A burst can break the link, so use the start of the neighbor's process rather than that of its current link. The
+    // minimum guards against a clock that is ahead.
     const startedAt = Math.min(neighbor.since, neighbor.epoch);
     const log = this.#find(origin, epoch);
     return log === undefined ? [] : union(log.kept.bounds, this.#evicted.seqs(log, startedAt)).slice(-2 * rangesMax);
@@ -293,7 +300,7 @@ export class History {
     return found.map(({ batch }) => batch);
   }
 
-  /** Versions for comparisons. The version of an origin covers what was seen of its epochs that have kept messages. */
+  /** The digests for anti-entropy. An origin's digest covers the seen numbers of its epochs with retained messages. */
   get versions(): DigestIndex {
     for (const log of this.#changed) {
       if (log.version !== undefined) this.#versions.tally(log.origin, log.version, -1);
@@ -362,7 +369,9 @@ export class History {
     lruSet(this.#ended, epochKey(log), log.seen.last, endedMax);
   }
 
-  /** Forgets the origin that was silent for longest. Classic texts go first: anybody can make thousands of them. */
+  /**
+   * Forgets the least recently heard origin. Classic messages go first, because anyone can create thousands of them.
+   */
   #forgetOrigin(now: number): void {
     const [text] = this.#classicOrigins;
     const [oldest] = this.#origins.keys();
@@ -438,7 +447,7 @@ export class History {
     }
   }
 
-  /** Whether other batches must make room for the newest one. */
+  /** Whether older batches must be evicted for the newest one. */
   #isOverfull(newest: Batch): boolean {
     const { retainedMax, retainedMaxBytes } = this.#config;
     if (this.size - this.#sparedSize > Math.max(retainedMax, newest.count)) return true;
@@ -462,7 +471,7 @@ export class History {
     return true;
   }
 
-  /** Drops a batch to make room. A young one that a neighbor may still ask for goes into the reserve. */
+  /** Evicts a batch. A recently announced one moves to the eviction buffer, because a neighbor may still request it. */
   #evict(now: number, kept: Kept): void {
     const { log, arrivedAt } = kept;
     if (now - Math.min(arrivedAt, log.announcedAt) < evictionGraceMs) {

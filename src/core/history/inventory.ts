@@ -18,12 +18,16 @@ import { noTree } from "./repair-fetcher.js";
 const waitMs = 300;
 /** On a link younger than this, missing messages are most likely old ones. They are fetched without a wait. */
 const youngMs = 3_000;
-/** If an epoch was silent for this long, this peer assumes that none of its messages is under way. */
+/** If an epoch was silent for this long, this peer assumes that none of its messages is in flight. */
 const quietMs = 1_000;
 /** Size limit for a message. The wire allows 65,536 bytes. */
 const messageMaxBytes = 32_768;
 
-/** One peer's messages, as its neighbors see them. */
+/**
+ * The history's side of anti-entropy: sends and handles `inventory` frames. It has no state of its own.
+ *
+ * Specification: docs/internals/protocol/anti-entropy.md#message-repair
+ */
 export class Inventory implements ReplicatedSet {
   readonly #sources: HistorySources;
   readonly #io: ComponentContext<GapsEvent>;
@@ -33,12 +37,14 @@ export class Inventory implements ReplicatedSet {
     this.#io = io;
   }
 
-  /** See {@link ReplicatedSet}. A newcomer that wants no past shows nothing, so neighbors tell it everything. */
+  /** A joining peer that wants no replay shows an empty digest, so that neighbors list everything for it to skip. */
   digestsFor(): DigestIndex {
     return this.#sources.gaps.isSkippingBacklog ? noDigests : this.#sources.history.versions;
   }
 
-  /** See {@link ReplicatedSet}. `mayEnd`: the whole list ends the past of a newcomer. */
+  /**
+   * Sends the inventory of these origins. With `mayEnd`, a complete one also fixes a joining peer's catch-up targets.
+   */
   tell(
     _now: number,
     neighbor: Neighbor,
@@ -51,7 +57,7 @@ export class Inventory implements ReplicatedSet {
     let epochs: EpochInventory[] = [];
     let bytes = 0;
     let sentBytes = 0;
-    // Includes origins without kept messages. A peer that wants no past learns from them where the past ends.
+    // Include origins without retained messages, so that a peer that wants no replay knows which numbers to skip.
     const origins = isAll ? new Set(Array.from(history.allEpochs(), ({ origin }) => origin)) : ids;
     for (const id of origins) {
       const its = inventoryOf(id, history, neighbor);
@@ -65,7 +71,7 @@ export class Inventory implements ReplicatedSet {
       bytes += itsBytes;
       sentBytes += itsBytes;
     }
-    // A peer that does not have the past can't tell where it ends.
+    // Until we have caught up ourselves, our inventory may be incomplete, and must not be marked as final.
     const isEnd = isAll && mayEnd && !gaps.isSkippingBacklog && isCaughtUp();
     if (isEnd || epochs.length > 0) this.#io.send(link, { type: "inventory", isAll: isEnd, epochs });
     return sentBytes;
@@ -77,7 +83,7 @@ export class Inventory implements ReplicatedSet {
     this.tell(now, neighbor, publishers, false);
   }
 
-  /** Reads what a neighbor has. @returns false if the message makes no sense */
+  /** Handles a neighbor's inventory. @returns false if it is invalid */
   onInventory(now: number, neighbor: Neighbor, { isAll, epochs }: InventoryList): boolean {
     const byOrigin = new Map<PeerId, EpochInventory[]>();
     for (const item of epochs) {
@@ -109,7 +115,7 @@ export class Inventory implements ReplicatedSet {
   }
 }
 
-/** What to tell of one origin: as much as fits into one message. */
+/** The inventory of one origin, truncated to fit into one frame. */
 function inventoryOf(origin: PeerId, history: History, neighbor: Neighbor): EpochInventory[] {
   const items: EpochInventory[] = [];
   let bytes = 0;

@@ -1,6 +1,6 @@
 /**
- * Fetches batches that neighbors have and this peer lacks. Neighbors announce such batches, or name them in a
- * comparison. Most of them are already on their way, so this peer waits first. Then it asks one neighbor after another.
+ * Fetches batches that neighbors have announced or listed in an inventory. Most of them are already on their way, so
+ * this peer waits first, and then asks one neighbor at a time.
  */
 
 import { includes, intersect, noRanges, rangesMax, subtract, union } from "../collections/ranges.js";
@@ -25,7 +25,7 @@ const retryMs = 400;
 const retryMaxMs = 5_000;
 /** A neighbor that sends other requested batches meanwhile may take this many times as long. */
 const extensionsMax = 10;
-/** Limit for remembered ranges. Later comparisons bring back what was left out. */
+/** Limit for remembered ranges. Anti-entropy rediscovers whatever is left out. */
 const rangesHeldMax = 100_000;
 
 /** Stands for "no tree". Such batches are announced to all neighbors, and sent to those that ask. */
@@ -38,10 +38,10 @@ interface Source {
   /** The tree that should have delivered them. */
   readonly tree: PeerId;
   readonly knownSince: number;
-  /** When to ask the neighbor. After the request: when its time is over. */
+  /** When to send the request or, once it is sent, when it times out. */
   dueAt: number;
   askedAt: number | undefined;
-  /** Whether the neighbor has sent later batches first. With a full uplink, it leaves second copies to other peers. */
+  /** Whether the neighbor has skipped them. It does so if its uplink is full and another peer can supply them. */
   isSkipped?: boolean;
   /** Whether a draining peer waits for them, so that their tree is not waited for. */
   isUrgent?: boolean;
@@ -55,7 +55,7 @@ interface Missing extends EpochId {
 
 /** The requests to one neighbor. */
 interface Asked {
-  /** Sources that have not sent everything. */
+  /** The number of its requests that are still incomplete. */
   open: number;
   /** When the neighbor last sent a requested batch. */
   sentAt: number;
@@ -74,10 +74,17 @@ export interface Expected extends Pick<Source, "tree" | "knownSince"> {
 /** A request to send to a neighbor. */
 export type Request = EpochId & Pick<Source, "neighbor" | "seqs" | "tree" | "knownSince">;
 
-/** Whether a publisher will most likely send its messages from `seq` on by itself. `knownSince`: since when they lack. */
+/** Whether direct fan-out will probably still deliver this message. `knownSince`: when it was found to be missing. */
 export type IsComing = (id: MessageId, knownSince?: number) => boolean;
 
-/** The batches that one peer lacks, and the neighbors that have them. */
+/**
+ * Tracks which neighbors can supply missing batches, and decides when to request them.
+ *
+ * A source is *waiting*, then *asked*, and is removed when its batches have arrived, its request times out, or its
+ * neighbor is lost. A sequence number is requested from only one neighbor at a time.
+ *
+ * Specification: docs/internals/protocol/anti-entropy.md#message-repair
+ */
 export class RepairFetcher {
   readonly #history: History;
   readonly #timing: Timing;
@@ -115,7 +122,9 @@ export class RepairFetcher {
     return Math.max(this.backlogMs, Math.min(usualMs, waitMaxMs));
   }
 
-  /** How long a batch may still be queued on its tree. A repair would be as late. */
+  /**
+   * How long a batch may still be queued on its tree. Requesting it sooner is useless, as the repair would queue too.
+   */
   get backlogMs(): number {
     return this.#isHurried ? 0 : this.#timing.delays.backlogMs;
   }
@@ -128,7 +137,9 @@ export class RepairFetcher {
     return sources.reduce<Ranges>((all, { seqs }) => union(all, seqs), coming);
   }
 
-  /** When bulk data last arrived from the publisher of an epoch, or from a neighbor that offers missing batches of it. */
+  /**
+   * When bulk data last arrived from the publisher of an epoch, or from a neighbor that offers missing batches of it.
+   */
   progressAt(id: EpochId): number {
     const holders = new Set(this.#missing.get(epochKey(id))?.sources.map(({ neighbor }) => neighbor.contact.id));
     return Math.max(...[id.origin, ...holders].map(this.#downloadedAt));
@@ -142,7 +153,7 @@ export class RepairFetcher {
    */
   add(now: number, neighbor: Neighbor, { origin, epoch }: EpochId, seqs: Ranges, tree: PeerId, forMs: number): void {
     const key = epochKey({ origin, epoch });
-    // A longer wait goes on in steps, because the backlog may drain early.
+    // A long wait is rechecked in steps, because the backlog may drain early.
     const dueAt = now + Math.min(forMs, waitMaxMs);
     const missing = this.#missing.get(key) ?? { origin, epoch, sources: [], dueAt };
     const news = missing.sources.reduce(
@@ -177,7 +188,9 @@ export class RepairFetcher {
     return { tree, knownSince, holders: sources.map(({ neighbor }) => neighbor), isAsked };
   }
 
-  /** A neighbor serves in ascending order, so it won't send what it was asked for by then and lies below `seq`. */
+  /**
+   * Repairs are sent in ascending order, so lower numbers from the same or an earlier request must have been skipped.
+   */
   #noteSkipped({ origin, epoch, sources }: Missing, from: Neighbor, seq: number, askedAt: number): void {
     const seen = this.#history.seen(origin, epoch);
     for (const source of sources) {
@@ -192,7 +205,9 @@ export class RepairFetcher {
     for (const missing of this.#missing.values()) this.#askNow(now, missing);
   }
 
-  /** Asks at once for what is offered of an epoch. @returns a function that says whether no more of that will come */
+  /**
+   * Requests an epoch's offered batches now. @returns a function that tells whether all have arrived or been given up
+   */
   expedite(now: number, id: EpochId): () => boolean {
     const missing = this.#missing.get(epochKey(id));
     if (missing === undefined) return () => true;
@@ -211,7 +226,7 @@ export class RepairFetcher {
     this.#asked.delete(neighbor);
   }
 
-  /** A neighbor has told everything that it keeps of an epoch. Others are asked at once for the rest. */
+  /** Drops the sources that the neighbor no longer retains, so that others are asked immediately. */
   onInventory(now: number, neighbor: Neighbor, { origin, epoch }: EpochId, kept: Ranges): void {
     const missing = this.#missing.get(epochKey({ origin, epoch }));
     if (missing === undefined) return;
@@ -256,7 +271,8 @@ export class RepairFetcher {
       const { neighbor, askedAt } = source;
       const { sentAt, otherAt = askedAt } = this.#asked.get(neighbor)!;
       const answerDueAt = Math.max(askedAt, sentAt) + answerMs;
-      // Repairs overtake new batches. So while those keep coming, the arriving bytes are not the answer.
+      // Incoming bytes extend the timeout, as they may be a large repair. But repairs overtake new batches, so if those
+      // keep arriving, no repair is on its way.
       const bytesDueAt = otherAt > answerDueAt ? 0 : this.#downloadedAt(neighbor.contact.id) + transferPauseMs;
       source.dueAt = Math.min(Math.max(answerDueAt, bytesDueAt), askedAt + extensionsMax * answerMs);
       return source.dueAt > now;

@@ -15,11 +15,11 @@ import { noSignatures, type Signatures } from "../model/signatures.js";
 import type { Timer } from "../timing/timers.js";
 import type { History, Retained } from "./history.js";
 
-/** Events of serving. */
+/** Events of the repair sender. */
 export type RepairSenderEvent =
   /** A neighbor was sent a batch that it had asked for. */
   | { readonly type: "served"; readonly neighbor: Neighbor; readonly batch: Batch }
-  /** Many bytes are under way to a neighbor. It must be probed, and {@link RepairSender.confirmed} told of the ack. */
+  /** Many bytes are in flight to a neighbor. It must be probed, and {@link RepairSender.confirmed} told of the ack. */
   | { readonly type: "unconfirmed"; readonly neighbor: Neighbor };
 
 type ServedLinks = Pick<ConnectionPool, "backlogOn" | "isSpareCopy">;
@@ -27,9 +27,9 @@ type ServedLinks = Pick<ConnectionPool, "backlogOn" | "isSpareCopy">;
 interface Requester {
   /** What to send, by epoch. Only kept messages are added, which limits the size. */
   readonly wants: Map<string, Want>;
-  /** Numbers sent since the neighbor last confirmed everything, by epoch. It may ask again for those under way. */
+  /** Numbers sent since the neighbor last confirmed everything, by epoch. It may ask again for those in flight. */
   readonly sent: Map<string, Ranges>;
-  /** Limit for the bytes under way to this neighbor. */
+  /** Limit for the bytes in flight to this neighbor. */
   windowBytes: number;
   /** The fastest ack so far: about the round-trip time of the link. */
   quickestMs: number;
@@ -41,11 +41,11 @@ interface Requester {
 
 /** Limit for the bytes sent to all neighbors within one millisecond. */
 const sentMaxBytes = 262_144;
-/** The check of a signature counts as this many of them. */
+/** Verifying a signature counts as this many bytes toward that limit. */
 const checkBytes = 16_384;
 /** Bytes sent to one neighbor before the next one has its turn. */
 const turnBytes = 32_768;
-/** The window of a new neighbor: bytes that may be under way to it. */
+/** The window of a new neighbor: bytes that may be in flight to it. */
 const windowStartBytes = 524_288;
 /** Limits for the window. The largest one sends 64 MB in four seconds if a round trip takes 250 ms. */
 const windowMinBytes = 131_072;
@@ -56,15 +56,23 @@ const promptMs = 200;
 const lateAckMs = 1_000;
 /** Upper limit for the round-trip time of an idle link. */
 const farthestMs = 500;
-/** Size of a repair beside its payload. */
+/** The size of a repair without its payload. */
 const overheadBytes = 100;
 /**
- * In the window, a signature counts as this many bytes. Its receiver checks all that one read brings, and answers nothing
- * meanwhile: 512 KiB of small batches would block a newcomer on a busy machine for seconds.
+ * The minimum weight of a signed batch in the window. The receiver verifies everything from one read without yielding,
+ * so 512 KiB of small batches would block it for seconds on a busy machine.
  */
 const signatureBytes = 8_192;
 
-/** Serves the neighbors of one peer. */
+/**
+ * Serves repair requests round-robin, with a window per neighbor that probe acks reopen.
+ *
+ * Invariants:
+ * - A repeated request does not resend batches that are still unacknowledged.
+ * - A batch from direct fan-out is verified before it is sent.
+ *
+ * Specification: docs/internals/protocol/anti-entropy.md#message-repair
+ */
 export class RepairSender {
   readonly #history: History;
   readonly #io: ComponentContext<RepairSenderEvent>;
@@ -122,7 +130,7 @@ export class RepairSender {
       requester.windowBytes = Math.min(windowMaxBytes, 2 * windowBytes);
     }
     this.#probeIfHalfFull(now, neighbor, requester);
-    // Not at once: if others confirm in the same moment, the first one would take most of this millisecond's bytes.
+    // Defer to the timer. If several acks arrive together, the first would otherwise use up this millisecond's limit.
     if (requester.wants.size > 0) this.#timer.setBy(now);
   }
 
@@ -137,7 +145,10 @@ export class RepairSender {
     if (!this.#timer.isOn) this.timeout(now);
   }
 
-  /** A neighbor may have got messages elsewhere since it asked. On a narrow link, second copies would delay the rest. */
+  /**
+   * Cancels requested repairs that the neighbor has since received elsewhere. On a slow link, they would delay the
+   * rest.
+   */
   onInventory(neighbor: Neighbor, { epochs }: InventoryList): void {
     const { wants } = this.#requesters.get(neighbor)!;
     for (const item of epochs) {
@@ -174,7 +185,10 @@ export class RepairSender {
       this.#timer.setBy(now);
   }
 
-  /** Behind a backlog, repairs take turns with broadcasts. The probes that open the window would wait for all of it. */
+  /**
+   * Whether more repairs may be sent. With a backlog, the probes that reopen the window would wait behind all of it, so
+   * the window is ignored, and repairs alternate with broadcasts.
+   */
   #hasCapacity({ link, isCongested }: Neighbor, { openBytes, windowBytes }: Requester): boolean {
     const backlog = this.#links?.backlogOn(link) ?? "none";
     return backlog === "none" ? !isCongested && openBytes < windowBytes : backlog === "broadcasts";
@@ -205,7 +219,7 @@ export class RepairSender {
     this.#probeIfHalfFull(now, neighbor, requester);
   }
 
-  /** The neighbor would hang up on this peer for a wrong signature, so a first-hand batch is checked now. */
+  /** Verifies a batch from direct fan-out before passing it on, because a bad signature would get us disconnected. */
   #isGenuine(now: number, retained: Retained): boolean {
     const { batch, from } = retained;
     if (from !== "origin" || !this.#signatures.isSigning || this.#verified.has(batch)) return true;
@@ -235,7 +249,7 @@ export class RepairSender {
   }
 }
 
-/** Makes the message that sends a kept batch again. */
+/** Creates the `repair` frame for a retained batch. */
 export function repairOf(
   now: number,
   { batch, round, arrivedAt }: Pick<Retained, "batch" | "round" | "arrivedAt">,

@@ -1,11 +1,8 @@
 /**
- * Puts the messages of each epoch in the order of their numbers, each once.
+ * A message can be delivered once the history has no hole below it. Until then it waits here, even if it is evicted.
  *
- * A message's turn has come when the history has no hole below it. Holes close when a message arrives or is given up.
- * Messages that arrive too early wait here, even after the history has dropped them.
- *
- * In a burst, more messages than the limit can arrive before one repair. So a young hole gets more room. The messages
- * behind it are then released in slices, which fit into the buffers of subscribers.
+ * In a burst, the reorder limit can be exceeded before a single repair arrives, so a recent hole gets a higher limit.
+ * The messages behind it are then released in slices that fit into the subscribers' buffers.
  */
 
 import type { HistoryConfig } from "../config.js";
@@ -19,7 +16,7 @@ import type { History, Retained } from "./history.js";
 
 /** Callbacks of a {@link Sequencer}. */
 export interface SequencerOwner {
-  /** The batch's turn has come. */
+  /** Delivers the next batch in order. */
   ordered(batch: Batch, arrivedAt: number): void;
   /** Too many messages wait. The owner must give up this hole, and then call {@link Sequencer.skipped}. */
   giveUp(now: number, publisher: EpochId, hole: Ranges): void;
@@ -30,16 +27,22 @@ type Held = Pick<Retained, "batch" | "arrivedAt">;
 interface Waiting extends EpochId {
   readonly held: Map<number, Held>;
   lowest: number;
-  /** When the wait began, or a message last arrived in its turn. */
+  /** When the wait began, or a missing message last arrived. */
   progressAt: number;
 }
 
-/** Memory that a waiting batch takes beside its payloads. */
+/** The memory of a waiting batch in addition to its payloads. */
 const overheadBytes = 100;
 
-/** Keeps one peer's messages in order. */
+/**
+ * The reorder buffer: releases the batches of each epoch once, in sequence order.
+ *
+ * When it is full, it gives up the lowest hole of the epoch that has waited longest. It never drops a waiting batch.
+ *
+ * Specification: docs/internals/protocol/anti-entropy.md#message-repair
+ */
 export class Sequencer {
-  /** Number of messages that wait for their turn. Read-only outside. */
+  /** The number of buffered messages. */
   readonly size: number = 0;
   readonly #writable: Writable<Sequencer> = this;
   readonly #config: HistoryConfig;
@@ -51,12 +54,12 @@ export class Sequencer {
   /** When the last batch arrived, or the last slice began. */
   #now = 0;
   #bytes = 0;
-  /** How much of a slice was released since the last pause. A whole slice is as large as the limits. */
+  /** The fraction of the current slice that has been released. A full slice is as large as the reorder limits. */
   #sliceShare = 0;
-  /** Whether the owner is giving up a hole to make room. More may have to follow. */
+  /** Whether a hole is being given up to free capacity. If so, the limits are checked again afterward. */
   #isEnforcingLimits = false;
 
-  /** @param timers - for {@link timeout}. Without them there are no slices, and young holes get no more room */
+  /** @param timers - without them, messages are released all at once, and recent holes get no higher limit */
   constructor(config: HistoryConfig, history: History, owner: SequencerOwner, timers?: Timers) {
     this.#timer = timers?.add("release-slice", (now) => this.timeout(now));
     this.#config = config;
@@ -89,7 +92,7 @@ export class Sequencer {
     if (this.#isEnforcingLimits) this.#enforceLimits(this.#now);
   }
 
-  /** Whether the batch's turn has come, or a gap took its place. */
+  /** Whether the batch was released or given up. */
   hasReleased(batch: Batch): boolean {
     return lastOfBatch(batch) <= this.#history.frontier(batch.origin, batch.epoch) && !this.holdsUpTo(batch, batch.seq);
   }
@@ -122,7 +125,7 @@ export class Sequencer {
     const [longest] = this.#waiting.values();
     const isYoung = this.#timer !== undefined && now - longest!.progressAt < evictionGraceMs;
     if (isYoung && this.#bytes + this.size <= 2 * reorderMaxBytes) return;
-    // The next slice makes room.
+    // A slice is about to be released, which will free capacity.
     if (this.#timer?.isOn) return;
     const hole = this.#history.epoch(longest!.origin, longest!.epoch)?.seen.lowestHole;
     if (hole === undefined) return;

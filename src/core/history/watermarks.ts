@@ -21,11 +21,13 @@ import { Absence } from "./absence.js";
 import type { HistorySources } from "./gaps.js";
 import type { Retained } from "./history.js";
 
-/** Watermarks remembered. Far more than a neighbor is told, so that a forgotten one does not come back as news. */
+/**
+ * Limit for stored watermarks. It far exceeds what a new neighbor is sent, so an evicted one is not relearned as new.
+ */
 const marksMax = 20_000;
-/** Time between two looks at changed watermarks, and at missing messages. */
+/** The interval for sending changed watermarks and checking for missing messages. */
 const checkMs = 500;
-/** Neighbors have this many looks to offer missing messages. Looks are counted, because this process may be stopped. */
+/** How many checks neighbors get to offer missing messages. Counting checks excludes any pause of this process. */
 const checksMin = 4;
 
 /** The neighbor must be probed. */
@@ -37,7 +39,14 @@ interface Mark extends Omit<Watermark, "ageMs" | "last"> {
   at: number;
 }
 
-/** The watermarks that one peer knows. */
+/**
+ * Stores and gossips watermarks, and reports the losses that they reveal.
+ *
+ * A watermark only rises. If it is above everything seen here, neighbors are asked for the messages before a gap is
+ * reported.
+ *
+ * Specification: docs/internals/protocol/anti-entropy.md#watermarks
+ */
 export class Watermarks {
   readonly absence: Absence;
   readonly #ownKey: string;
@@ -48,9 +57,9 @@ export class Watermarks {
   /** The one that changed last is at the end. */
   readonly #marks = new Map<string, Mark>();
   #newest: Mark | undefined;
-  /** For each neighbor that understands watermarks: the keys of those that it must still be told. */
+  /** The keys still to be sent, for each neighbor that supports watermarks. */
   readonly #unsent = new Map<Neighbor, Set<string>>();
-  /** Watermarks above all that has arrived, and how often each was looked at. */
+  /** The watermarks above everything seen here, and how many times each was checked. */
   readonly #missing = new Map<string, number>();
   #startedAt = 0;
   /** The earliest start of all processes whose watermarks have reached this one. */
@@ -89,14 +98,16 @@ export class Watermarks {
     this.#probeUnwitnessed(now);
   }
 
-  /** The history has dropped a batch. `isLast`: it keeps no later one, which would show others a hole. */
+  /**
+   * The history has dropped a batch. With `isLast`, no later batch remains that would reveal the hole to other peers.
+   */
   dropped(now: number, { batch, arrivedAt }: Retained, isLast: boolean): void {
     const { origin, epoch } = batch;
-    // Each classic text is an origin of its own, and anybody can make thousands.
+    // Skip classic messages: each has its own origin, and anyone can create thousands.
     if (epoch === 0) return;
     const last = lastOfBatch(batch);
     const newest = this.#newest;
-    // A full history drops a batch for each new one, and mostly raises the same watermark again.
+    // Fast path: a full history evicts a batch for each new one, usually raising the same watermark again.
     if (!isLast && newest?.origin === origin && newest.epoch === epoch && newest.last > 0 && newest.last < last) {
       newest.last = last;
       newest.at = arrivedAt;
@@ -175,7 +186,7 @@ export class Watermarks {
     this.#marks.set(key, mark);
     this.#newest = mark;
     if (this.#marks.size <= marksMax) return true;
-    // Many at once: an iterator must first pass all entries that were deleted recently.
+    // Evict in bulk, because each new Map iterator must first skip all recently deleted entries.
     for (const oldest of [...this.#marks.keys()].slice(0, listMax)) {
       for (const keys of [this.#marks, this.#missing, ...this.#unsent.values()]) keys.delete(oldest);
     }

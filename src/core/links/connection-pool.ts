@@ -1,14 +1,7 @@
 /**
- * One standing link for each pair of processes that talk.
- *
- * The parts of a peer dial and close links as if each were a connection of its own. Where two peers are connected
- * already, such a link is a numbered channel of that connection, and needs no handshake. The link that made the
- * connection is channel 0. A connection may stay after its last channel, for batches that go straight to their readers.
- *
- * A connection can be dead without anybody knowing. So a channel that is not accepted soon becomes a real dial. That needs
- * a permit: if many channels are late, the cause is load, and dials would add to it.
- *
- * A link to a peer that can't be dialed is *called*: it waits until that peer opens a connection (`reverse-dials.ts`).
+ * Components dial and close *links* as if each were its own connection. If two peers are already connected, a link is a
+ * numbered channel of that connection instead, and needs no handshake. The link that opened the connection is channel
+ * 0.
  */
 
 import type { DownReason, LinkId } from "../effects.js";
@@ -38,18 +31,32 @@ import type { LinkOwner } from "./link-owner.js";
 import { PendingReverseDials } from "./pending-reverse-dials.js";
 import type { Backlog } from "./send-queue.js";
 
-/** Time between two looks for connections that nobody needs. */
+/** The interval between checks for idle connections. */
 const idleCheckMs = 10_000;
-/** Limit for the connections that only the other side wants, until the next look. */
+/** Limit for the connections that only the other side needs, between two such checks. */
 const unwantedMax = 1_024;
-/** Limit for the connections to one peer, while that peer should close the spare ones. */
+/** Limit for the connections to a peer whose job it is to close the redundant ones. */
 const sparesMax = 3;
-/** After a change of secrets, older connections get no new channels for this long: they may be the next to go. */
+/** After a secret rotation, older connections get no new channels for this long, because they may be closed next. */
 const renewalMs = 10_000;
 
-/** All native links of one peer. */
+/**
+ * Owns all native connections: chooses or dials one for each link, dispatches their frames, and closes idle ones.
+ *
+ * A link is either a channel in {@link ChannelMux} or waiting in {@link PendingReverseDials}. A {@link Connection} may
+ * outlive its last channel, because sessions use it directly.
+ *
+ * A connection can die unnoticed, so a channel that is not accepted soon is replaced by a dial. That needs a permit: if
+ * many channels are late, the cause is load, which dials would increase.
+ *
+ * Invariants:
+ * - A link keeps its ID when it moves to another connection.
+ * - Closes and congestion caused by a component's call are reported later, from a timer, so it is never reentered.
+ *
+ * Specification: docs/internals/protocol/connections.md#persistent-connections
+ */
 export class ConnectionPool {
-  /** Connections dialed since the start. A channel is no connection. */
+  /** The number of connections dialed since the start, not counting channels. */
   readonly dialCount: number = 0;
   /** When any peer last reported that it reads bulk data, or acknowledged a slice. */
   readonly progressAt: number = Number.NEGATIVE_INFINITY;
@@ -64,11 +71,11 @@ export class ConnectionPool {
   readonly #idleTimer: Timer;
   /** By the driver's id. */
   readonly #connections = new Map<LinkId, Connection>();
-  /** Standing links, the newest last. */
+  /** Pooled connections, oldest first. */
   readonly #byPeer = new Map<PeerId, Connection[]>();
   readonly #mux: ChannelMux;
   readonly #reverseDials = new PendingReverseDials();
-  /** Connections that this side has closed, whose users do not know yet. */
+  /** Connections closed by this side, whose users have not been notified yet. */
   #closed: Connection[] = [];
   #unwanted = 0;
   #renewal = { upTo: -1, until: 0 };
@@ -119,7 +126,7 @@ export class ConnectionPool {
     this.#writable.progressAt = now;
   }
 
-  /** Opens a link. With the peer's id, it may be a channel of a standing link, unless `isFresh`. */
+  /** Opens a link. If the peer's ID is given, a pooled connection is reused, unless `isFresh`. */
   dial(address: Address, id?: PeerId, isFresh = false): LinkId {
     const connection = id === undefined || isFresh ? undefined : this.#usable(id);
     const isOutdated = connection !== undefined && this.#isBeforeRenewal(connection);
@@ -128,7 +135,7 @@ export class ConnectionPool {
     return this.#mux.open(this.now, this.#mux.newLinkId(), connection, { address, id });
   }
 
-  /** Opens a link to the peer that waits at a relay. Undefined if the driver has no meetings. */
+  /** Opens a relayed connection to the peer that waits at a relay. Undefined if the driver does not support that. */
   meet(relay: Address, name: string): LinkId | undefined {
     const link = this.#effects.meetings?.dial(relay, name);
     if (link === undefined) return undefined;
@@ -146,7 +153,7 @@ export class ConnectionPool {
       connection.onHelloSent();
       const { contact, capabilities: own = 0 } = this.#self;
       const capabilities = message.capabilities | own | (this.isUndialable ? undialableBit : 0);
-      // The address may have changed since the part made its hello.
+      // Our address may have changed since the component created its hello.
       this.#write(connection, { ...message, self: { ...contact }, capabilities });
     } else if (connection.isRemoteChannel(number)) this.#mux.sendControl(connection, "accept", number);
   }
@@ -166,7 +173,7 @@ export class ConnectionPool {
     }
   }
 
-  /** The best standing link to a process, if there is one. */
+  /** The best pooled connection to a process, if there is one. */
   to(id: PeerId, epoch: number): PooledConnection | undefined {
     const connection = this.#usable(id);
     return connection?.hello?.epoch === epoch ? (connection as PooledConnection) : undefined;
@@ -177,23 +184,23 @@ export class ConnectionPool {
     return this.#usable(id) !== undefined;
   }
 
-  /** Whether a frame has come from a peer since then, on any standing link. */
+  /** Whether anything has arrived from a peer since that time, on any pooled connection. */
   wasHeardSince(id: PeerId, since: number): boolean {
     return this.#byPeer.get(id)?.some(({ heardAt }) => heardAt >= since) ?? false;
   }
 
-  /** See {@link lastProgressAt}: on any standing link to a peer. */
+  /** The latest {@link lastProgressAt} of all pooled connections to a peer. */
   lastProgressWith(id: PeerId): number {
     return Math.max(...(this.#byPeer.get(id) ?? []).map(lastProgressAt));
   }
 
-  /** See {@link lastProgressAt}: on the connection that carries a part's link. */
+  /** The {@link lastProgressAt} of the connection that carries a link. */
   lastProgressOn(link: LinkId): number {
     const connection = this.#mux.places.get(link)?.connection;
     return connection === undefined ? Number.NEGATIVE_INFINITY : lastProgressAt(connection);
   }
 
-  /** When bulk data last arrived from a peer, also from one without standing links. */
+  /** When bulk data last arrived from a peer, on any connection, pooled or not. */
   lastDownloadFrom(id: PeerId): number {
     let at = Number.NEGATIVE_INFINITY;
     for (const { hello, receivingAt } of this.#connections.values())
@@ -205,7 +212,7 @@ export class ConnectionPool {
     return this.#mux.places.get(link)?.connection.queue.backlog ?? "none";
   }
 
-  /** Whether a batch on this link would be a second copy on a full uplink, while the first is still spreading. */
+  /** Whether sending this batch would waste a full uplink, because another neighbor is about to spread it anyway. */
   isSpareCopy(link: LinkId, batch: Batch): boolean {
     const own = this.#mux.places.get(link)?.connection;
     if (!own?.queue.isCompeting(this.now)) return false;
@@ -236,20 +243,20 @@ export class ConnectionPool {
     this.#write(connection, message);
   }
 
-  /** Sends on all standing links to a peer, because any of them may be dead. @returns false if there is none */
+  /** Sends on all pooled connections to a peer, because any of them may be dead. @returns false if there is none */
   sendTo(id: PeerId, message: RelayMessage): boolean {
     const all = this.#byPeer.get(id) ?? [];
     for (const connection of all) this.#write(connection, message);
     return all.length > 0;
   }
 
-  /** The standing link that carries a part's link, if there is one. */
+  /** The pooled connection that carries a link, if there is one. */
   pooledConnectionOf(link: LinkId): PooledConnection | undefined {
     const connection = this.#mux.places.get(link)?.connection;
     return connection?.isPooled ? (connection as PooledConnection) : undefined;
   }
 
-  /** A dialable peer with this address, to which a link stands. */
+  /** The dialable peer at this address, if there is a pooled connection to it. */
   peerAt(address: Address): PeerId | undefined {
     for (const [id, all] of this.#byPeer) {
       if (all.at(-1)!.hello!.self.address === address && !this.#owner.needsReverseDial(id)) return id;
@@ -262,19 +269,19 @@ export class ConnectionPool {
     return this.#reverseDials.to(id).length > 0;
   }
 
-  /** The links that wait for this peer dial its address after all. */
+  /** Stops waiting for a reverse dial from this peer, and dials its address instead. */
   dialAwaiting(id: PeerId): void {
     for (const [link, { address }] of this.#reverseDials.take(id)) this.#connect({ address, id: undefined }, link);
   }
 
-  /** The links that wait for this peer fail. No part may be running. */
+  /** Fails the links that wait for a reverse dial from this peer. Their components are called synchronously. */
   failAwaiting(now: number, id: PeerId, reason: DownReason): void {
     for (const [link] of this.#reverseDials.to(id)) {
       if (this.#reverseDials.delete(link)) this.#owner.linkDown(now, link, reason);
     }
   }
 
-  /** A peer turns out to be undialable. Dials to it that are under way become calls. */
+  /** A peer has turned out to be undialable. Replaces the dials in progress with reverse dials. */
   switchToReverseDial(id: PeerId): void {
     for (const connection of [...this.#connections.values()]) {
       if (connection.dialedFor !== id) continue;
@@ -284,7 +291,7 @@ export class ConnectionPool {
     }
   }
 
-  /** A process has left this address. Its connections from there are dead, and so are the meetings there. */
+  /** A process has moved away from this address. Closes its old connections, and those that it relayed. */
   cutFrom(id: PeerId, epoch: number, address: Address): void {
     for (const connection of this.#connections.values()) {
       const { hello, isPooled } = connection;
@@ -294,7 +301,7 @@ export class ConnectionPool {
     }
   }
 
-  /** The peer at this address is suspect or dead, and so are the meetings there. */
+  /** The peer at this address is suspect or dead, which affects the connections that it relays. */
   relayFailed(address: Address, isDead: boolean): void {
     for (const connection of this.#connections.values()) {
       if (!connection.goesThrough(address)) continue;
@@ -303,13 +310,13 @@ export class ConnectionPool {
     }
   }
 
-  /** A standing link has left something unanswered. It gets no new users until anything arrives on it. */
+  /** Something went unanswered on this connection. It gets no new users until data arrives on it. */
   doubt({ link }: Pick<PooledConnection, "link">): void {
     const connection = this.#connections.get(link);
     if (connection !== undefined) connection.markDoubted();
   }
 
-  /** The driver's id of the connection that carries a part's link. */
+  /** The driver's ID of the connection that carries a link. */
   connectionOf(link: LinkId): LinkId | undefined {
     return this.#mux.places.get(link)?.connection.link;
   }
@@ -336,7 +343,7 @@ export class ConnectionPool {
     for (const connection of this.#connections.values()) if (connection.channels.size === 0) this.#close(connection);
   }
 
-  // For the driver
+  // Called by the driver
 
   linkUp(now: number, link: LinkId, remote: Address): void {
     const connection =
@@ -364,7 +371,7 @@ export class ConnectionPool {
     const connection = this.#connections.get(link);
     if (connection === undefined) return false;
     connection.onHeard(now, this.#timing, this.#owner);
-    // Many small frames delay a reply as one large frame does.
+    // Many small batches delay a reply as much as one large frame, so they also count as a transfer in progress.
     if (connection.isPooled && "batch" in message) this.#timing.delays.receiving(now, connection.hello!.self.id);
     if (connection.isPooled && this.#owner.receiveOnConnection(now, connection as PooledConnection, message))
       return true;
@@ -378,7 +385,7 @@ export class ConnectionPool {
     return true;
   }
 
-  /** Bulk data arrives. That is a sign of life, and its sender can't see it: the kernel hides how far TCP has got. */
+  /** Part of a transfer has arrived. The kernel hides TCP's progress from the sender, so we report it back. */
   receiving(now: number, link: LinkId): void {
     const connection = this.#connections.get(link);
     if (connection === undefined) return;
@@ -425,7 +432,7 @@ export class ConnectionPool {
     if (connection.isPooled && !isCongested) this.#owner.pooledChanged(now, connection as PooledConnection);
   }
 
-  /** A connection must be replaced. Idle ones go with it, as they cost only a dial. @returns the links that it carries */
+  /** Marks a connection for replacement, and closes the idle ones, which are cheap to redial. @returns its links */
   retire(link: LinkId): LinkId[] {
     const connection = this.#connections.get(link);
     if (connection === undefined) return [];
@@ -457,7 +464,8 @@ export class ConnectionPool {
   #onHello(now: number, connection: Connection, hello: Hello): void {
     connection.onHelloReceived(hello);
     if (capabilitiesOf(hello).sessions && !this.#hasLeft) connection.queue.pace(this.#timing.admission.uplink);
-    // The side that dialed has greeted before. The other side does so while it reads this hello.
+    // Pooling needs both hellos. The dialing side has already sent its own, while the accepting side sends it during
+    // `receive`, so check both before and after.
     this.#poolIfReady(connection, hello);
     this.#owner.receive(now, connection.channels.get(0)!, hello);
     this.#poolIfReady(connection, hello);
@@ -508,7 +516,10 @@ export class ConnectionPool {
     return link <= this.#renewal.upTo && this.now < this.#renewal.until;
   }
 
-  /** Both sides may have dialed. Only the lower id chooses, or each could close the one that the other keeps. */
+  /**
+   * Closes redundant connections after simultaneous dials. The peer with the lower ID chooses which, because otherwise
+   * each side could close the one that the other keeps.
+   */
   #closeSpares({ hello }: Connection): void {
     const { id } = hello!.self;
     const all = this.#byPeer.get(id) ?? [];
@@ -528,7 +539,8 @@ export class ConnectionPool {
       const isUseless =
         !this.#isNeeded(connection) ||
         (connection.liveness !== "responsive" && !this.#owner.mayPauseBehindNat(connection.hello!));
-      // At a busy peer, an answer or a new request may wait unread. A new handshake could outlast that request.
+      // While we are busy, a connection may only look idle because its data is still unread. Reconnecting could take
+      // longer than that request's timeout, so keep it.
       const isSpared =
         isUseless &&
         !this.#timing.admission.permits("optional") &&
@@ -582,7 +594,7 @@ export class ConnectionPool {
     const connection = this.#connections.get(link);
     if (connection === undefined) return;
     connection.queue.send(this.now, message, channel);
-    // A part is running, so the users are told later.
+    // We are inside a component's call, so notify the users from the timer.
     if (connection.isCongested !== connection.wasCongested) this.#tendTimer.setBy(this.now);
   }
 }

@@ -16,7 +16,7 @@ export interface PooledConnection
   /** The other side's hello. With encryption, the driver has checked who sent it. */
   readonly hello: Hello;
   readonly queue: Pick<SendQueue, "backlog" | "dropCopies" | "isWaitingForProcess">;
-  /** The links of parts that it carries, by channel. */
+  /** The components' links by channel number. */
   readonly channels: ReadonlyMap<number, LinkId>;
 }
 
@@ -39,8 +39,9 @@ export function lastProgressAt({ progressAt, receivingAt }: PooledConnection | C
 /**
  * The state of one native connection.
  *
- * It becomes *pooled* once both sides have sent a hello and the other side supports channels. Until then it carries only
- * channel 0. It is *retired* when it must be replaced. Neither change is reversible, unlike those of {@link liveness}.
+ * It becomes *pooled* once both sides have sent a hello and the other side supports channels. Until then it carries
+ * only channel 0. It is *retired* when it must be replaced. Neither change is reversible, unlike those of
+ * {@link liveness}.
  *
  * Invariants:
  * - A pooled connection has the other side's hello.
@@ -57,7 +58,7 @@ export class Connection {
   readonly dialedFor: PeerId | undefined;
   /** The components' links by channel number. Owned by `ChannelMux`. */
   readonly channels = new Map<number, LinkId>();
-  /** The other end of the connection. In a meeting, that is the relay. */
+  /** The remote address. For a relayed connection, this is the relay's. */
   readonly remote: Address;
   readonly hello: Hello | undefined = undefined;
   readonly capabilities: Capabilities = capabilitiesOf({});
@@ -73,7 +74,7 @@ export class Connection {
   readonly queue: SendQueue;
   readonly #writable: Writable<Connection> = this;
   #isDriverCongested = false;
-  /** The congestion that its users know of. */
+  /** The congestion state last reported to its users. */
   readonly wasCongested: boolean = false;
   /** When its last frame came. */
   readonly heardAt: number = Number.NEGATIVE_INFINITY;
@@ -81,7 +82,7 @@ export class Connection {
   readonly progressAt: number = Number.NEGATIVE_INFINITY;
   /** When bulk data last arrived. */
   readonly receivingAt: number = Number.NEGATIVE_INFINITY;
-  /** When the driver last reported arriving bytes. Small frames add up to a report too, but slowly. */
+  /** When the driver last reported incoming bytes. Small frames also trigger such reports, but only rarely. */
   #bytesReportedAt = Number.NEGATIVE_INFINITY;
   /** When this side last sent a `progress`. */
   #reportedAt = Number.NEGATIVE_INFINITY;
@@ -195,7 +196,7 @@ export class Connection {
     this.#writable.incomingChannel = number;
   }
 
-  /** Whether this is a meeting at that relay. */
+  /** Whether this connection is relayed by the peer at that address. */
   goesThrough(relay: Address): boolean {
     return this.isPooled && this.remote === relay && this.hello!.self.address !== relay;
   }

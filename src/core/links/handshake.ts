@@ -1,10 +1,3 @@
-/**
- * A conversation is a short exchange of messages on a link: a dial, two hellos, a request, an answer.
- *
- * Both sides say hello first: the dialing side when the link is up, the other side after it has received that hello.
- * Each step has a deadline from the timing model.
- */
-
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
 import type { Address } from "../model/address.js";
@@ -14,9 +7,9 @@ import { TokenBucket } from "../timing/rate-limits.js";
 import { type HelloSelf, helloOf } from "./hello.js";
 import { type Exchange, PendingExchanges } from "./pending-exchanges.js";
 
-/** By then TCP has repaired two lost packets. */
+/** Long enough for TCP to recover from two lost packets. */
 const timeoutMs = 3_000;
-/** A contact that takes longer than this has a queue of newcomers. */
+/** A contact that takes longer than this is probably busy with other joining peers. */
 const slowSearchMs = 500;
 /** Incoming links of peers that are not neighbors. More are closed: this limits the memory that strangers can take. */
 const acceptedMax = 128;
@@ -58,10 +51,16 @@ export interface Handshake extends Exchange {
 /** Why a hello is of no use: it came from another network or version, from this peer itself, or from a seed. */
 export type HelloFailure = "mismatched" | "self" | "seed";
 
-/** All links between peers that are not neighbors yet, or no longer. */
+/**
+ * The overlay's links to peers that are not neighbors yet, or no longer.
+ *
+ * It adds hello validation to the states of {@link PendingExchanges}, and limits the incoming and outgoing handshakes.
+ *
+ * Specification: docs/internals/protocol/connections.md#handshake
+ */
 export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure> {
   protected readonly failed: (now: number, handshake: Handshake, reason: DownReason | HelloFailure) => void;
-  /** Limits dials to contacts named by others, who may have invented them. Even many new peers at once need fewer. */
+  /** Rate-limits dials to addresses learned from other peers, which could be fake. Even a mass join stays below it. */
   readonly #searches = new TokenBucket(10, 100);
 
   constructor(self: HelloSelf, io: ComponentContext<never>, onFailed: Handshakes["failed"] = () => {}) {
@@ -77,7 +76,9 @@ export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure>
     });
   }
 
-  /** Whether a search waits for a slow peer. Further dials would mostly go to the same few peers, and slow them more. */
+  /**
+   * Whether a search waits for a slow peer. Further dials would mostly go to the same few peers, and slow them more.
+   */
   isSearchSlow(now: number): boolean {
     return this.searches().some(({ purpose, since }) => purpose === "search" && now - since > slowSearchMs);
   }
@@ -87,7 +88,7 @@ export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure>
     const dialed = this.all.filter((one) => one.purpose !== "accepted" && one.state !== "parting");
     if (dialed.length >= dialedMax || (purpose === "search" && !this.#searches.take(now, 1))) return false;
     const [address, contact] = typeof to === "string" ? [to, undefined] : [to.address, to];
-    // A connection that is left from before a split may stay stuck for long.
+    // A pooled connection from before a partition may be stuck in TCP backoff, so a recall dials a new one.
     const link = this.io.dial(address, contact?.id, purpose === "recall");
     this.#begin(now, { link, purpose, address, contact, state: "dialing" });
     return true;
@@ -121,7 +122,7 @@ export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure>
   /** Ends a handshake with a duplicate of this peer. It gets a hello, so that both sides can report it. */
   refuseDuplicate(now: number, handshake: Handshake): void {
     if (handshake.purpose === "accepted") this.io.send(handshake.link, helloOf(this.self));
-    // Not `self`, which forgets the address: the process there may come back with an identity of its own.
+    // The reason `self` would discard the address, but the process there may restart with its own identity.
     this.fail(now, handshake, "closed");
   }
 

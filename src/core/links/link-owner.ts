@@ -11,16 +11,18 @@ export interface LinkOwner extends Required<Pick<Core<Message>, "linkDown" | "re
   heard(now: number, link: LinkId): void;
   /** Bulk data moves on the connection that carries this link, in either direction. */
   progressed(now: number, link: LinkId, direction: "in" | "out"): void;
-  /** A standing link has come up, has ended, or is no longer congested. */
+  /** A pooled connection has opened, closed, or stopped being congested. */
   pooledChanged(now: number, connection: PooledConnection): void;
   /** Takes a frame that needs no channel. @returns false for any other frame */
   receiveOnConnection(now: number, connection: PooledConnection, message: Message): boolean;
-  /** Whether a peer must be called, because it can't be dialed. */
+  /** Whether a peer cannot be dialed, and must be asked to connect to us. */
   needsReverseDial(id: PeerId): boolean;
-  /** A link waits for a connection from this peer. The only event that comes during a call of a part. */
+  /** A link needs a reverse dial from this peer. This may be called from within a component's `dial`. */
   requestReverseDial(now: number, id: PeerId): void;
   /** Whether a connection to this process should stay without any channel. */
   isWanted(hello: Hello): boolean;
-  /** Whether a process may be in a declared pause, and can't be dialed. Its relays must not lose their links to it. */
+  /**
+   * Whether an undialable process may be in a declared pause. Its relays could not reconnect, so they keep the link.
+   */
   mayPauseBehindNat(hello: Hello): boolean;
 }

@@ -7,14 +7,14 @@ import { type HelloSelf, helloOf } from "./hello.js";
 
 /** The progress of one exchange. */
 export interface Exchange {
-  /** One link. During a dial there may be several, of which the first one that is up stays. */
+  /** Normally one link. Parallel dials add more, and the first to connect is kept. */
   links: readonly LinkId[];
   /** `parting`: the other side must close the link. If this side did, a reset could destroy the last message. */
   state: "dialing" | "greeting" | "greeted" | "asked" | "parting";
   /** When the current step began, and its configured timeout. */
   progressAt: number;
   timeoutMs: number;
-  /** When to look whether the step has timed out. */
+  /** When to check whether the step has timed out. */
   deadline: number;
 }
 
@@ -35,7 +35,7 @@ export abstract class PendingExchanges<One extends Exchange, Event = never, Reas
   protected readonly self: HelloSelf;
   protected readonly io: ComponentContext<Event>;
   protected readonly timer: Timer;
-  /** When the regular work of a subclass is due, beside the deadlines. Only {@link setDue} changes it. */
+  /** When a subclass's periodic work is due. Set it with {@link setDue}. */
   protected dueAt = never;
   readonly #timeoutMs: number;
 
@@ -70,19 +70,19 @@ export abstract class PendingExchanges<One extends Exchange, Event = never, Reas
     this.fail(now, one, reason);
   }
 
-  /** Ends overdue conversations. */
+  /** Fails the exchanges that have timed out. */
   timeout(now: number): void {
     for (const one of [...this.all]) {
-      // The failure of one conversation may have ended others.
+      // The failure of one exchange may have ended others.
       if (one.deadline > now || !this.all.includes(one)) continue;
-      // In steps, because the deadline also moves closer when a delay ends.
+      // An extended deadline shrinks again when the load ends, so recheck after at most one normal timeout.
       one.deadline = Math.min(this.deadlineOf(one), now + one.timeoutMs);
       if (one.deadline <= now) this.fail(now, one, "timeout");
     }
     this.setTimer();
   }
 
-  /** Begins the next step of a conversation. The caller sets the timer. */
+  /** Starts the timeout for the next step. The caller must set the timer. */
   protected wait(now: number, one: One, timeoutMs: number = this.#timeoutMs): void {
     one.progressAt = now;
     one.timeoutMs = timeoutMs;
@@ -106,20 +106,20 @@ export abstract class PendingExchanges<One extends Exchange, Event = never, Reas
     for (const one of [...this.all]) this.close(one);
   }
 
-  /** Closes a conversation, and treats it as {@link failed}. */
+  /** Closes an exchange, and reports it to {@link failed}. */
   fail(now: number, one: One, reason: Reason | DownReason): void {
     this.close(one);
     this.failed(now, one, reason);
   }
 
-  /** Removes a conversation whose link is gone, or is used for something else now. */
+  /** Removes an exchange without closing its link, which is already gone or has a new user. */
   remove(one: One): void {
     const index = this.all.indexOf(one);
     if (index >= 0) this.#all.splice(index, 1);
     this.setTimer();
   }
 
-  /** By default the link is being dialed, and has the usual time. */
+  /** Adds an exchange, by default in the state `dialing` and with the standard timeout. */
   protected begin(now: number, link: LinkId, fields: Omit<One, keyof Exchange> & Partial<Exchange>): One {
     const one = { links: [link], state: "dialing", ...fields } as Exchange as One;
     this.wait(now, one, fields.timeoutMs);
@@ -153,6 +153,6 @@ export abstract class PendingExchanges<One extends Exchange, Event = never, Reas
     return this.all.reduce((next, { deadline }) => Math.min(next, deadline), this.dueAt);
   }
 
-  /** A conversation ended without an answer. Its link is closed. */
+  /** An exchange has ended without a reply. Its link is already closed. */
   protected abstract failed(now: number, one: One, reason: Reason | DownReason): void;
 }

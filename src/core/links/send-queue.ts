@@ -1,6 +1,7 @@
 /**
- * The frames that one connection sends. Broadcasts, repairs and pages of shared maps wait here for the uplink window, and
- * not in the kernel, so control frames, announcements and calls overtake them. The reliable lane takes its own permits.
+ * The frames that one connection sends. Broadcasts, repairs and pages of shared maps wait here for the uplink window,
+ * and not in the kernel, so control frames, announcements and calls overtake them. The reliable lane takes its own
+ * permits.
  *
  * The receiver acknowledges each fragment. Frames that travel whole are followed by an empty one now and then.
  */
@@ -22,13 +23,13 @@ const congestedBytes = 1_048_576;
 const queueMaxBytes = 16 * congestedBytes;
 /** The approximate size of a frame without its payload. */
 const overheadBytes = 100;
-/** Whole frames count as delivered after this time, unless they add up to an ack. So light traffic causes no acks. */
+/** Unfragmented frames count as delivered after this time, so that light traffic never adds up to an ack request. */
 const trickleMs = 2_000;
 
 /** A neighbor has passed a batch on within this time after it got it. */
 const spreadMs = 3_000;
 
-/** `broadcasts`: frames wait, but a repair would overtake them all. */
+/** What is queued: nothing, only frames that a repair would overtake (`broadcasts`), or also other `repairs`. */
 export type Backlog = "none" | "broadcasts" | "repairs";
 
 interface Entry {
@@ -41,9 +42,18 @@ interface Entry {
   readonly queuedAt: number;
 }
 
-/** One connection's outgoing frames. */
+/**
+ * Paces one connection's outgoing frames.
+ *
+ * Frames pass straight through until {@link pace} is called, and again after {@link flush} or {@link close}.
+ *
+ * Invariants:
+ * - Only the first entry can be partly written, and it is neither dropped nor overtaken by another entry.
+ * - A frame that refers to earlier batches, such as a probe, never overtakes them.
+ *
+ * Specification: docs/internals/protocol/connections.md#slow-links
+ */
 export class SendQueue {
-  /** Read-only outside. */
   readonly isCongested: boolean = false;
   readonly #writable: Writable<SendQueue> = this;
   readonly #link: LinkId;
@@ -53,7 +63,9 @@ export class SendQueue {
   readonly #ackDelay = new AckDelay();
   readonly #waiting = new Queue<Entry>();
   #waitingBytes = 0;
-  /** The number of entries at the front that a repair must not overtake: earlier repairs, and a frame that has begun. */
+  /**
+   * The number of entries at the front that a repair must not overtake: earlier repairs, and a frame that has begun.
+   */
   #urgentCount = 0;
   #pageCount = 0;
   /** How much of the first entry is written. */
@@ -61,7 +73,7 @@ export class SendQueue {
   readonly #unacked = new Queue<{ readonly bytes: number; readonly sentAt: number; readonly ends?: Entry }>();
   /** The entries of batches that wait, or whose last fragment has no ack. */
   #pending: Map<Batch, Entry> | undefined;
-  /** When batches that have queued were written to the end. */
+  /** When each batch that had to queue was completely written. */
   #writtenAt: WeakMap<Batch, number> | undefined;
   /** Whole frames since the last request for an ack. */
   #untrackedBytes = 0;
@@ -86,7 +98,7 @@ export class SendQueue {
     const batch = type === "straight" || type === "gossip" || type === "repair" ? message.batch : undefined;
     const isEmpty = this.#waiting.size === 0;
     const bytes = (isPage(message) ? pageBytes(message) : (batch?.payloadBytes ?? 0)) + overheadBytes;
-    // A small change does not wait for batches. But pages keep their order, because the last ends a copy.
+    // A small map update may overtake batches, but not other map pages, because the last page completes a full sync.
     const mayPass = isPage(message)
       ? bytes <= packetBytes && this.#pageCount === 0
       : batch === undefined && (isEmpty || !this.#followsBatches(message));
@@ -94,7 +106,7 @@ export class SendQueue {
       this.#write(message, channel);
       return;
     }
-    // An announcement has overtaken this batch, and the receiver has asked for it.
+    // This batch is already queued. The receiver requested it only because an announcement overtook it.
     if (type === "repair" && this.#pending?.has(message.batch)) return;
     if (isEmpty && flow.admitWhole(now, bytes)) {
       this.#write(message, channel);
@@ -105,7 +117,7 @@ export class SendQueue {
     this.#pending ??= new Map();
     if (batch !== undefined) this.#pending.set(batch, entry);
     batch?.hold?.();
-    // The receiver can't deliver new batches before the old ones that it lacks.
+    // Repairs go first, because the receiver cannot deliver new batches until it has the older ones.
     if (type === "repair" && message.ageMs > 0) {
       const place = Math.max(this.#urgentCount, Math.sign(this.#offset));
       for (const one of this.#waiting.takeAll().toSpliced(place, 0, entry)) this.#waiting.push(one);
@@ -116,7 +128,9 @@ export class SendQueue {
     this.#drain(now, flow, this.#waitingBytes - bytes > queueMaxBytes);
   }
 
-  /** The receiver has acknowledged the oldest fragment: see {@link AckDelay.measure}. @returns false if there is none */
+  /**
+   * The receiver has acknowledged the oldest fragment: see {@link AckDelay.measure}. @returns false if there is none
+   */
   acked(now: number, timing: AckTiming | undefined, stalledMs: number): boolean {
     const [flow, fragment] = [this.#flow, this.#unacked.shift()];
     if (flow === undefined || fragment === undefined) return false;
@@ -162,7 +176,7 @@ export class SendQueue {
     this.#drop((entry) => entry !== last && entry.message.type === "straight" && isSpare(entry.message));
   }
 
-  /** A frame that is partly written must end. */
+  /** Drops the matching entries, except a partly written one, which must be completed. */
   #drop(matches: (entry: Entry) => boolean): void {
     const urgentCount = this.#urgentCount;
     for (const [index, entry] of this.#waiting.takeAll().entries()) {

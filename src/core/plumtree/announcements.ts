@@ -1,11 +1,8 @@
 /**
- * Announcements are the lazy half of the broadcast: they tell neighbors which messages this peer has.
+ * Announcements are Plumtree's lazy push: they tell neighbors which messages this peer has.
  *
- * All announcements for a neighbor wait, and go out in one message. Whatever the neighbor has announced itself is
- * removed. An announcement is also a question: "this is all I have, what do I lack?" A neighbor that still holds an
- * older announcement for the sender answers with it at once.
- * While no message is missing, announcements are useless, so they are rare and large. After a missing message or a lost
- * neighbor they are frequent.
+ * They are batched per neighbor, leaving out whatever that neighbor has announced itself. An `ihave` also implies that
+ * its sender has nothing more, so the receiver replies at once with any older announcements that it still holds.
  */
 
 import type { BroadcastConfig } from "../config.js";
@@ -22,9 +19,9 @@ const fastIntervalMs = 250;
 const fastModeMs = 10_000;
 /** Full batches of announcements wait at least this long. */
 const pauseMs = 100;
-/** Neighbors wait out a backlog before they ask, so announcements may wait for it too, up to this long. */
+/** During a backlog, neighbors delay their requests anyway, so announcements are delayed too, up to this long. */
 const backlogMaxMs = 2_000;
-/** Entries kept for all neighbors together. The oldest are dropped: reconciliation finds those messages. */
+/** Limit for the pending entries of all neighbors. The oldest are dropped, and left to anti-entropy. */
 export const announcementsMax = 1_024;
 
 type Entry = { -readonly [Name in keyof Announcement]: Announcement[Name] };
@@ -39,7 +36,7 @@ interface Run extends Entry {
 
 /** The most entries in one `ihave`. The oldest are left out. */
 export const entriesMax = 1_024;
-/** Runs searched for the one that a message continues. This many peers may publish in turns. */
+/** How many recent runs a new message may extend. This many publishers can interleave without creating new runs. */
 const lookBack = 8;
 /** The most steps for removing what a neighbor has announced. More would cost more than it saves. */
 const removalStepsMax = 16_384;
@@ -47,7 +44,7 @@ const removalStepsMax = 16_384;
 /** The announcements for one neighbor. */
 interface Waiting {
   readonly neighbor: Neighbor;
-  /** Messages that wait: an upper bound. */
+  /** An upper bound for the number of pending messages. */
   count: number;
   /** When the first of them began to wait. */
   since: number;
@@ -56,7 +53,14 @@ interface Waiting {
   isNew: boolean;
 }
 
-/** All announcements that wait. */
+/**
+ * Batches the pending announcements, and decides when each neighbor gets them.
+ *
+ * It is normally in *slow* mode, with rare and large frames, because announcements are useless while nothing is lost. A
+ * missing message or a lost neighbor switches it to *fast* mode for a while. The queue is bounded in both.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#broadcast-trees
+ */
 export class Announcements {
   readonly #timing: Timing;
   readonly #timer: Timer;
@@ -134,7 +138,7 @@ export class Announcements {
     for (const waiting of this.#waiting) if (waiting.count > 0) this.#flushBy(waiting, now + this.#fastIntervalMs(now));
   }
 
-  /** Near neighbors are told within a few round trips at first. Were it to stay so, each message would cost a write. */
+  /** The interval in fast mode. It starts at a few round trips and then grows, or every message would cost a write. */
   #fastIntervalMs(now: number): number {
     const sinceMs = now < this.#fastUntil ? now - (this.#fastUntil - fastModeMs) : 0;
     return Math.max(this.#timing.delays.gossipMs(fastIntervalMs), Math.floor(sinceMs / 4));
@@ -205,7 +209,12 @@ export class Announcements {
     return this.#waiting.find((waiting) => waiting.neighbor === neighbor)!;
   }
 
-  /** @param origins - of all runs, and kept so. `indexOf` searches them faster than a loop that is not compiled yet */
+  /**
+   * Removes an entry from the neighbor's pending announcements.
+   *
+   * @param origins - the origin of each run, updated as runs split. `indexOf` on it beats a loop that is not yet
+   * optimized
+   */
   #removeKnown(neighbor: Neighbor, { origin, epoch, seq, count, tree }: Announcement, origins: PeerId[]): void {
     const end = seq + count;
     for (

@@ -28,7 +28,14 @@ export type PlumtreeEvent =
 /** After the loss of a neighbor, the others are asked again this many times. */
 const inquiriesMax = 3;
 
-/** One peer's part in the broadcast. */
+/**
+ * Forwards batches and announcements, and dispatches the Plumtree frames. {@link Trees} holds the eager and lazy sets.
+ *
+ * A received batch is delivered and forwarded only if the history did not have it, and is never sent back to a neighbor
+ * that is known to have it.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#broadcast-trees
+ */
 export class Plumtree {
   readonly trees: Trees;
   readonly #history: History;
@@ -64,16 +71,16 @@ export class Plumtree {
   }
 
   /**
-   * A neighbor is gone. Messages may be missing now, even after a goodbye: until a new parent sends, or because the new
-   * parent got its messages from this peer.
+   * A neighbor is gone. Even if it left gracefully, messages can be missed until a new parent starts sending, or if the
+   * new parent was our own descendant.
    */
   neighborDown(now: number, neighbor: Neighbor): void {
     this.#announcements.neighborDown(neighbor);
     this.#fetch.neighborDown(now, neighbor);
     this.trees.neighborDown(now, neighbor);
     this.#announcements.speedUp(now);
-    // Ask for messages that were under way. Neighbors answer an `ihave`, even an empty one, with what it lacks.
-    // Without any tree, nothing depended on that neighbor, so once is enough.
+    // Recover messages that were in flight: neighbors reply to an `ihave`, even an empty one, with what we seem to
+    // lack. If there is no tree, nothing depended on the lost neighbor, so one round is enough.
     this.#inquiriesLeft = [...this.trees.all()].length === 0 ? 1 : inquiriesMax + 1;
     this.#inquire(now);
   }
@@ -92,26 +99,29 @@ export class Plumtree {
     return this.#spread(now, this.trees.choose(now, batch.epoch), batch, 0);
   }
 
-  /** Keeps a batch of this peer, whichever way it takes. */
+  /** Retains and locally delivers one of this peer's batches, regardless of its route. */
   keep(now: number, batch: Batch): void {
     this.#history.add(now, batch, 0, "self");
     this.#io.emit(now, { type: "delivered", batch, round: 0, arrivedAt: now });
   }
 
-  /** Passes a batch that went straight on to the neighbors that did not get it so. One from a tree has gone on already. */
+  /**
+   * Forwards a directly sent batch to the neighbors that its publisher could not reach. If the batch arrived from a
+   * neighbor first, it has already been forwarded.
+   */
   relay(now: number, id: MessageId, root: PeerId, isFor: (id: PeerId, epoch: number) => boolean): void {
     const lacking = this.#io.neighbors.filter(({ contact, epoch }) => isFor(contact.id, epoch));
     const kept = lacking.length === 0 ? undefined : this.#history.get(id);
     if (kept === undefined || typeof kept.from === "number") return;
     const tree = this.trees.use(now, root);
-    // If the root has the batch, it reaches every peer from above.
+    // If the root got the batch directly, our parent will get it from there, and needs only an announcement.
     const spared = tree.epoch === 0 || isFor(root, tree.epoch) ? undefined : tree.parent;
     const holders = this.#io.neighbors.filter((neighbor) => !lacking.includes(neighbor));
     this.#spread(now, tree, kept.batch, kept.round, spared, { holders });
     if (spared !== undefined && lacking.includes(spared)) this.#announce(now, [spared], kept.batch, root);
   }
 
-  /** Announces messages that went straight, as far as they are kept: some peer may not have got them. */
+  /** Announces the retained part of a range of directly sent messages, because some peer may have missed them. */
   announce(now: number, messages: Omit<Announcement, "tree">): void {
     const { origin, epoch, seq, count } = messages;
     const log = count === 0 ? undefined : this.#history.epoch(origin, epoch);
@@ -166,7 +176,7 @@ export class Plumtree {
     } else {
       const lacking = this.#io.neighbors.filter((other) => other !== neighbor && !expected?.holders.includes(other));
       this.#announce(now, lacking, batch, noTree);
-      // Peers behind this one most likely lack the same messages.
+      // Our descendants probably lack the same messages.
       this.#announcements.speedUp(now);
     }
   }
@@ -245,8 +255,8 @@ export class Plumtree {
   }
 
   /**
-   * Behind a backlog the wait for a batch is long. But what a neighbor on the tree has only announced will not come by
-   * itself: it has passed there before the link joined the tree.
+   * Whether a batch has bypassed us on its tree. If an eager neighbor only announces a batch, it handled that batch
+   * before the link became eager and will not send it. The long wait for a backlog would then be pointless.
    */
   #hasBypassed(tree: PeerId, announcer: Neighbor): boolean {
     return this.#fetch.backlogMs > 0 && this.trees.isEager(tree, announcer);
@@ -270,7 +280,7 @@ export class Plumtree {
   #graft(now: number, neighbor: Neighbor, id: PeerId | undefined): void {
     if (id === undefined) this.trees.onGraftAll(now, neighbor);
     else this.trees.onGraft(now, [this.trees.use(now, id)], neighbor);
-    // Its former parent may be seconds behind this peer, and will not send what lies between.
+    // The neighbor's former parent may lag seconds behind us, so announce the batches in between now.
     this.#flush(neighbor);
   }
 }

@@ -16,7 +16,7 @@ import { TokenBucket } from "../timing/rate-limits.js";
 import type { Timer } from "../timing/timers.js";
 import { longAgo } from "../timing/timers.js";
 
-/** A peer grows its own tree if all roots are farther away than this, in links of average length. */
+/** A peer starts its own tree if all roots are farther away than this many times its average link latency. */
 const borrowLinksMax = 3;
 /** The same limit for a peer whose own messages are at least `busyShare` of all that it sees lately. */
 const borrowLinksBusyMax = 1;
@@ -29,13 +29,13 @@ const detoursBurst = 6;
 const detoursPerSecond = 0.2;
 /** A new tree grows after this time, or up to twice as long: another root may appear nearby in the meantime. */
 const growDelayMs = 1_000;
-/** A tree is planted after this time. While a fleet starts, a peer soon hears of one with a lower id. */
+/** The delay before a network's first tree is started. During a mass start, a peer with a lower ID may still appear. */
 const plantDelayMs = 250;
 /** Other peers publish on a new tree only after this time: by then all peers know it. */
 const warmUpMs = 2_000;
 /** Two paths to a root count as equally long if they differ by less than this share. */
 const differenceShare = 0.1;
-/** A tree is not borrowed if its root has been silent for this long: its shape is out of date. */
+/** Other peers stop publishing on a tree whose root has been silent for this long, because its shape is stale. */
 const lifeMs = 1_800_000;
 /**
  * The most trees remembered. The one unused for longest is forgotten, and grows again when a message arrives on it.
@@ -90,14 +90,25 @@ export interface Tree {
   usedAt: number;
 }
 
-/** All trees that one peer knows. */
+/**
+ * Maintains the eager and lazy links, the parent and the distance for every known tree.
+ *
+ * A link becomes eager through a graft or a new batch, and lazy through a prune. After a parent change, the former
+ * parent keeps sending until the new one has had time to start.
+ *
+ * Invariants:
+ * - Each tree has exactly one edge per neighbor, ordered by slot.
+ * - A duplicate never prunes the link to a parent or child.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#roots-and-parents
+ */
 export class Trees {
   readonly #self: PeerId;
   readonly #io: ComponentContext<never>;
   readonly #growTimer: Timer;
   readonly #pruneTimer: Timer;
   readonly #trees = new Map<PeerId, Tree>();
-  /** Former parents. They send until the new parents certainly do. */
+  /** Former parents, which are pruned only once the new parent must have started sending. */
   #formerParents: { readonly tree: Tree; readonly edge: Edge; readonly at: number }[] = [];
   readonly #detours = new TokenBucket(detoursPerSecond, detoursBurst);
   /** Set while a tree is about to be planted. */
@@ -137,10 +148,10 @@ export class Trees {
     this.#share += (1 - this.#share) / 64;
     let tree = this.#trees.get(this.#self);
     if (tree === undefined || tree.readyAt > now) {
-      // Peers that do not know a young tree yet flood the batch, which is still less than a flood by all.
+      // Even a tree that is not ready beats a new one: only the peers that do not know it yet will flood the batch.
       tree = this.#nearest(now, true) ?? tree ?? this.#nearest(now, false) ?? this.#root(now, true, now);
       const isGrowing = this.#growTimer.isOn;
-      // The budget runs out only for a peer that keeps publishing.
+      // Only a peer that keeps publishing on a distant tree exhausts this rate limit.
       const isWorthIt = mayGrow && tree.distance > this.#borrowMsMax && !this.#detours.take(now, 1);
       if (!isGrowing && (tree.id === this.#self || isWorthIt) && this.#io.admission.permits("optional")) {
         this.#growTimer.set(now + growDelayMs + this.#io.random.below(growDelayMs));
@@ -166,7 +177,9 @@ export class Trees {
     this.#broadcastBeacons([own]);
   }
 
-  /** Grows a tree soon if this peer knows none, and `isChosen` then. Others can publish on it from their first batch on. */
+  /**
+   * Schedules the network's first tree, so that the first batch need not be flooded. `isChosen` is checked again then.
+   */
   plant(now: number, epoch: number, isChosen: () => boolean): void {
     if (this.#trees.size > 0 || this.#growTimer.isOn || !isChosen()) return;
     this.#epoch = epoch;
@@ -194,9 +207,9 @@ export class Trees {
   }
 
   /**
-   * A second neighbor has sent the same message, so the tree has a link too many. Links to a parent or a child stay:
-   * these seldom form a loop. It would be wrong to cut the link of the later copy: two peers could each cut another
-   * link of the same loop.
+   * A duplicate shows that the tree has a redundant link. Always pruning the later copy's link could split the tree,
+   * because two peers might cut different links of one loop. So links to a parent or child, which rarely form a loop,
+   * are kept.
    *
    * @param from - the neighbor that sent the first copy; undefined for this peer's own message
    */
@@ -279,7 +292,7 @@ export class Trees {
     if (tree === undefined) return;
     const edge = edgeTo(tree, neighbor);
     if (now - edge.graftedAt < settlingMs) return;
-    // No peer prunes a child, so the parent had not seen the graft. Under load, that can take any time.
+    // A parent never prunes a known child, so it sent this before it saw our graft, which load can delay. Graft again.
     if (tree.parent === neighbor) this.#sendGraft(now, tree, edge);
     else edge.isEager = edge.isChild = false;
   }
@@ -358,7 +371,7 @@ export class Trees {
     return averageMs * (this.#share >= busyShare ? borrowLinksBusyMax : borrowLinksMax);
   }
 
-  /** Whether the neighbor was pruned so recently that copies may still be under way. */
+  /** Whether the neighbor was pruned so recently that copies may still be in flight. */
   #isPruned(now: number, { prunedAt }: Edge): boolean {
     return now - prunedAt < this.#io.load.scale(settlingMs);
   }
@@ -368,7 +381,7 @@ export class Trees {
     const old = tree.parent;
     this.graft(now, tree, neighbor);
     if (old === undefined) return;
-    // A longer time would cost more copies: on a slow link many messages are under way.
+    // A longer time would cost more copies: on a slow link many messages are in flight.
     const at = now + Math.ceil(2 * neighbor.rttMs);
     const edge = edgeTo(tree, old);
     edge.isEager = false;

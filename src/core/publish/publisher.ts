@@ -24,12 +24,12 @@ import type { OwnEpoch } from "./own-epoch.js";
 
 /** First one neighbor is asked for an acknowledgement. After this time all are asked that were sent the batch. */
 const askAllAfterMs = 250;
-/** Limit for the payload bytes of all waiting requests. */
+/** Limit for the payload bytes of all queued requests. */
 const waitingMaxBytes = 16_777_216;
 
 /** A request to publish messages. */
 export interface PublishRequest {
-  /** Chosen by the caller. The answer has the same token. */
+  /** Chosen by the caller, and repeated in the resulting event. */
   readonly token: number;
   /** At least one message. All of them form one batch. Must not change afterwards. */
   readonly contents: readonly Content[];
@@ -49,7 +49,7 @@ export interface PublishRequest {
 /** The result of a request, with its token. */
 export type PublisherEvent = PeerEventOf<"published" | "publish-failed">;
 
-/** The parts that the publisher uses. */
+/** What the publisher needs from the other components. */
 export interface PublisherSources {
   readonly own: Pick<OwnEpoch, "next" | "has">;
   readonly plumtree: Pick<Plumtree, "publish" | "keep" | "resend">;
@@ -60,7 +60,7 @@ export interface PublisherSources {
   isAlone(): boolean;
   /** Whether the directory lists another peer as alive or suspect, with or without a link to it. */
   listsOthers(): boolean;
-  /** Whether a suspect may only be paused. */
+  /** Whether some suspect is merely silent, and so may be paused rather than dead. */
   hasSilentSuspect(): boolean;
 }
 
@@ -72,36 +72,49 @@ interface Waiting {
 
 /** A batch that no neighbor has acknowledged yet. */
 interface Sent {
-  /** Undefined if the request is already answered. */
+  /** Undefined if the outcome has already been reported. */
   readonly token: number | undefined;
   readonly allowAlone: boolean;
   readonly batch: Batch;
   readonly sentAt: number;
   readonly deadline: number;
-  /** Neighbors that were sent the batch, and are still connected. None if it went straight. */
+  /** The connected neighbors that were sent the batch. Empty if it used direct fan-out. */
   holders: readonly Neighbor[];
   /** Holders that were asked for an acknowledgement. */
   asked: readonly Neighbor[];
   /** When the other holders are asked as well. */
   readonly askAllAt: number;
-  /** Until then it is on the straight way, which a change of neighbors does not disturb. */
+  /**
+   * The earliest time for a resend. Until then, direct fan-out may still deliver it, regardless of neighbor changes.
+   */
   readonly resendAt: number;
   /** How many neighbors were sent the batch, including lost ones. */
   neighbors: number;
-  /** Acks of this mark, or of a higher one, cover the batch. */
+  /** Its position in the sequence of link barriers. An ack of this mark or a higher one covers the batch. */
   mark: number;
 }
 
 /** An unretained batch that no reader has acknowledged yet. */
 interface Unretained extends Pick<Sent, "token" | "allowAlone" | "batch" | "deadline"> {
-  /** The later deadline of a slow reader. Finding it takes a pass over all sessions. */
+  /** The deadline as extended for a slow subscriber. It is cached, because computing it scans all sessions. */
   extendedTo?: number;
 }
 
-/** The receipt for a batch that went straight takes up to this long, if nobody asks for it. */
+/** How long the ack of a directly sent batch may take if no immediate ack was requested. */
 const delayedAckMs = 2_500;
 
-/** The publishing side of one peer. */
+/**
+ * Applies backpressure to publish requests, sends them by direct fan-out or on a tree, and reports their outcomes.
+ *
+ * A request is *waiting* until there is capacity, and then *sent* until its first ack or its timeout.
+ *
+ * Invariants:
+ * - Each request ends in exactly one `published` or `publish-failed` event.
+ * - Requests are sent in order, and get their sequence numbers only then.
+ * - The failure code `alone` means that nothing was sent.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#acknowledgements-and-backpressure
+ */
 export class Publisher {
   readonly #config: PublishConfig;
   readonly #sources: PublisherSources;
@@ -115,7 +128,7 @@ export class Publisher {
   /** By sequence number, ordered by mark. */
   readonly #sent = new Map<number, Sent>();
   #sentBytes = 0;
-  /** By sequence number. They take no room in the window: their only reader may be frozen. */
+  /** By sequence number. They are outside the window, or one frozen subscriber could block all publishing. */
   readonly #unretained = new Map<number, Unretained>();
   /** The neighbor that sent the last acknowledgement: it is alive and fast. */
   #lastAcker: Neighbor | undefined;
@@ -130,7 +143,7 @@ export class Publisher {
     this.#deadlineTimer = io.timers.add("expire-publishes", (now) => this.timeout(now));
   }
 
-  /** Publishes, now or when there is room. */
+  /** Publishes now, or queues the request until there is capacity. */
   publish(now: number, request: PublishRequest): void {
     const { waitingMax, publishTimeoutMs } = this.#config;
     const { token, contents } = request;
@@ -163,7 +176,7 @@ export class Publisher {
     this.onCapacity(now);
   }
 
-  /** A peer has a batch that went straight to `readers` peers. */
+  /** A batch that was sent directly to `readers` peers has its first ack. */
   onFanoutAcked(now: number, batch: Batch, readers: number): void {
     const sent = this.#sent.get(batch.seq) ?? this.#unretained.get(batch.seq);
     if (sent === undefined) return;
@@ -185,11 +198,11 @@ export class Publisher {
   }
 
   /**
-   * A neighbor was sent a batch that it had asked for. If the batch is this peer's own, this neighbor may acknowledge
-   * it, too: the first one may have gone to sleep.
+   * A neighbor was sent a batch as a repair. If the batch is ours and still unacknowledged, this neighbor is asked for
+   * the ack too, because the original receiver may have stalled.
    */
   onRepairSent(now: number, neighbor: Neighbor, batch: Batch): void {
-    // A new peer is sent thousands of batches that were acknowledged long ago.
+    // Return early, because a joining peer fetches thousands of batches that were acknowledged long ago.
     if (this.#sent.size === 0 || !this.#sources.own.has(batch)) return;
     const sent = this.#sent.get(batch.seq);
     if (sent === undefined || sent.holders.includes(neighbor)) return;
@@ -215,20 +228,22 @@ export class Publisher {
     this.#resendOrphans(now);
   }
 
-  /** There may be room for waiting messages. */
+  /** Sends as many waiting requests as the capacity allows. */
   onCapacity(now: number): void {
     while (this.#waiting.first !== undefined && this.#maySend(now, this.#waiting.first))
       this.#send(now, this.#takeFirst());
   }
 
-  /** There is no other peer. Waiting requests fail, unless they allow that. Those that do need no ack any more. */
+  /** There is no other peer. Requests with `allowAlone` succeed without an ack, and other waiting requests fail. */
   alone(now: number): void {
     for (const sent of this.#unconfirmed()) if (sent.allowAlone) this.#giveUp(now, sent);
     while (this.#waiting.size > 0) this.#endWait(now, "alone");
     this.#clearIdleTimer();
   }
 
-  /** The last other member has ended, so no ack will come. Unretained batches end with the sessions of their readers. */
+  /**
+   * The last other member has ended, so no ack will come. Unretained batches end with the sessions of their readers.
+   */
   lastPeerEnded(now: number): void {
     for (const sent of this.#sent.values()) this.#giveUp(now, sent);
     this.#clearIdleTimer();
@@ -283,11 +298,11 @@ export class Publisher {
     }
   }
 
-  /** When a request fails. An early error would make the application publish again, and add to the delay. */
+  /** When a request times out. Load extends this, because an early error would cause retries and even more load. */
   #dueAt({ deadline }: Pick<Waiting, "deadline">): number {
     const { publishTimeoutMs } = this.#config;
     const { load } = this.#io;
-    // On a narrow uplink a large batch takes longer than any fixed limit. So the limit runs only while nothing moves.
+    // On a slow uplink, a large batch can exceed any fixed timeout, so upload progress restarts it.
     const since = Math.max(deadline - publishTimeoutMs, this.#sources.links.progressAt);
     return load.afterTurns(since, load.scale(publishTimeoutMs, since));
   }
@@ -309,9 +324,11 @@ export class Publisher {
   }
 
   /**
-   * The link to a paused peer is given up long before that peer is declared dead. Until then it counts like a neighbor
-   * that is slow to acknowledge: batches enter the window, and the next neighbor gets them. Without such a peer,
-   * requests wait for a neighbor or for the end of the last peer, so that `alone` can still say that nothing was sent.
+   * Whether a request can be sent now.
+   *
+   * Without neighbors, requests normally wait, so that `alone` can still mean that nothing was sent. The exception is a
+   * peer that may be paused, whose link closes long before it is declared dead. It is treated like a slow neighbor:
+   * batches enter the window, and the next neighbor gets them.
    */
   #maySend(now: number, { request, bytes }: Waiting): boolean {
     const { windowMax, windowMaxBytes } = this.#config;
@@ -387,7 +404,7 @@ export class Publisher {
     else if (readers === undefined && this.#io.neighbors.length > 0) this.#resend(now, sent);
   }
 
-  /** Sends a batch on a tree. Over a narrow uplink only one neighbor gets it, and announces it. @returns its holders */
+  /** Sends a batch on a tree or, with low bandwidth, to one neighbor that announces it. @returns who was sent it */
   #gossip(now: number, batch: Batch): readonly Neighbor[] {
     const { plumtree, fanout } = this.#sources;
     const neighbor = this.#lastAcker ?? this.#io.neighbors[0];
@@ -420,9 +437,9 @@ export class Publisher {
     if (this.#io.neighbors.length === 0) return;
     const orphans = [...this.#sent.values()].filter(({ holders, resendAt }) => holders.length === 0 && now >= resendAt);
     if (orphans.length === 0) return;
-    // These wait for a full uplink, and second copies would keep it full.
+    // Skip batches that are still queued behind a full uplink, because duplicates would keep it full.
     const inTransfer = this.#sources.fanout.sender.inTransfer(now);
-    // Readers deliver in order, and hold only so much behind a missing batch.
+    // Oldest first, because receivers deliver in order and have a limited reorder buffer.
     orphans.sort((a, b) => a.batch.seq - b.batch.seq);
     for (const sent of orphans) if (!inTransfer.has(sent.batch)) this.#resend(now, sent);
   }
@@ -435,10 +452,10 @@ export class Publisher {
     this.#addHolder(now, sent, neighbor);
   }
 
-  /** A neighbor was sent the batch only now, so acks that are under way do not cover it. */
+  /** Records a late receiver. Barriers already in flight do not cover this copy, so the batch gets a new mark. */
   #addHolder(now: number, sent: Sent, neighbor: Neighbor): void {
     sent.holders = [...sent.holders, neighbor];
-    // The new mark also voids what the other holders were asked, so they are asked again if this one fails.
+    // The new mark invalidates the ack requests to the other holders, so they are asked again if this one is late.
     sent.asked = [neighbor];
     if (sent.holders.length > 1) this.#askTimer.setBy(now + this.#io.load.scale(askAllAfterMs));
     sent.mark = ++this.#lastMark;

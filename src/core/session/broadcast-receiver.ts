@@ -104,7 +104,7 @@ export class BroadcastReceiver {
     const first = this.#reportedSeq + 1;
     const count = number > this.#receivedNumber ? Math.min(all - this.#accountedCount, last - first + 1) : 0;
     this.#receivedNumber = Math.max(this.#receivedNumber, number);
-    // If later relayed batches have overtaken this frame, they hide losses until the next one.
+    // Later relayed batches may have overtaken this frame and inflated our count. The next one then reports the loss.
     if (last >= this.#accountedSeq) this.#accountedSeq = this.#reportedSeq = last;
     this.sendAck("nothing");
     if (count <= 0) return undefined;
@@ -134,7 +134,7 @@ export class BroadcastReceiver {
     return this.#receivedNumber;
   }
 
-  /** @returns false if this batch, or a later one, has come before */
+  /** @returns false if this batch, or a later one, has already been accepted */
   #acceptUnretained({ seq, count }: Batch): boolean {
     if (seq <= this.#accountedSeq) return false;
     this.#accountedCount += count;

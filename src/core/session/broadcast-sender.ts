@@ -1,10 +1,3 @@
-/**
- * The drop-oldest lane of a session, in both directions: broadcasts from their origin to one reader.
- *
- * A parcel has the same number in all sessions, so all readers that are owed no ack get the same frame. Acks are lazy.
- * Gossip repairs a retained batch that is dropped here. For unretained ones, the reader is told how many it has lost.
- */
-
 import { includes, subtract } from "../collections/ranges.js";
 import { broken } from "../invariant.js";
 import { type Batch, lastOfBatch } from "../model/batch.js";
@@ -20,37 +13,37 @@ import type { LaneContext, RemoteProcess } from "./remote-process.js";
 import { encodeSubject } from "./subject.js";
 import type { SubscriptionFilter } from "./subscription-filter.js";
 
-/** A batch on its way to its readers. All their lanes share it. */
+/** A batch being sent by direct fan-out. The lanes of all its readers share this object. */
 export interface OutboundBatch {
-  /** Its frame while it is new, without an ack and without a request for one. */
+  /** The frame without an age, ack or ack request. Lanes send this object when they can, so it is encoded only once. */
   readonly frame: Straight;
   readonly publishedAt: number;
   readonly bytes: number;
-  /** Whether the table of topics had the last word on all processes that it lists. */
+  /** Whether the topic table was authoritative for all processes in it when the batch was published. */
   readonly trustsTable: boolean;
   /** Whether the publisher waits for its first ack. */
   isAwaited: boolean;
-  /** The reader that is asked for that ack. Undefined: each one is. */
+  /** The reader that is asked for that ack, or undefined if all are. */
   asked: BroadcastSender | undefined;
   /** Number of peers that it goes to, or may go to. */
   readers: number;
-  /** Number of lanes that have it. The batch is held while any does. */
+  /** A reference count, maintained by the lanes. The batch's memory is held while it is positive. */
   lanes: number;
   isAcked: boolean;
-  /** Whether its readers announce it: they were asked to, or its audience lacks a peer. */
+  /** Whether readers announce it to their neighbors, because they were asked to or its audience is incomplete. */
   isAnnounced: boolean;
-  /** The bytes of all copies up to its own, and those of them that had no ack then: see `fanout/bandwidth-estimator.ts`. */
+  /** Set by `BandwidthEstimator`: the total bytes sent up to this batch, and how many of them were in flight. */
   sentOffset: number;
   inFlightBytes: number;
 }
 
-/** Is told what becomes of parcels. */
+/** The callbacks through which a lane reports on its batches. */
 export interface BatchObserver {
-  /** A parcel has its first ack. `by` is undefined if it was relayed. */
+  /** A batch has its first ack. `by` is undefined if it was relayed. */
   acked(now: number, outbound: OutboundBatch, by: BroadcastSender | undefined): void;
-  /** One of its possible readers does not subscribe to a parcel, or is gone. */
+  /** A presumed reader turned out not to subscribe to the batch, or could not be reached. */
   unwanted(now: number, outbound: OutboundBatch): void;
-  /** More is known of which parcels a process wants. */
+  /** The known subscriptions of a process have changed. */
   interestChanged(now: number, remote: RemoteProcess): void;
 }
 
@@ -65,10 +58,21 @@ interface SessionParts extends RemoteProcess {
 
 type Context = LaneContext & { readonly observer: BatchObserver };
 
-/** Batches that a process does not read are held back up to this size. */
+/** Limit for the buffered batches that the process does not subscribe to. */
 const heldMaxBytes = 65_536;
 
-/** The drop-oldest lane of one session. */
+/**
+ * The sending half of a session's drop-oldest lane, which carries this process's broadcasts to one reader.
+ *
+ * A batch is *buffered* if the reader only retains it, then *due*, then *written*. It leaves the queue when it is
+ * acknowledged, dropped, or moved to the reliable lane for relaying.
+ *
+ * Invariants:
+ * - Batches are written in the order of their numbers, and none while an earlier one is being relayed.
+ * - The queue is bounded. Gossip repairs a dropped retained batch, and a dropped unretained one is reported as lost.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#direct-fan-out
+ */
 export class BroadcastSender {
   readonly queue = new Lane<OutboundBatch>();
   /** Since when an ack is expected, and how long the process may delay it. */
@@ -76,7 +80,7 @@ export class BroadcastSender {
   readonly expectedDelayMs: number = 0;
   /** Whether the reader has fallen too far behind to be waited for. */
   readonly isLagging: boolean = false;
-  /** Parcels that have moved to the reliable lane. Later ones must not overtake them. */
+  /** The number of batches in flight in the reliable lane. Later ones must not overtake them. */
   readonly relayed: number = 0;
   readonly remote: RemoteProcess;
   readonly filter: SubscriptionFilter;
@@ -86,26 +90,28 @@ export class BroadcastSender {
   readonly #losses: LossReporter;
   readonly #reliable: ReliableSender;
   readonly #context: Context;
-  /** The queued parcels that the process gets only for retention, in whole or in part, and how much of each. */
+  /** For each queued batch, the bytes that the process only retains and does not subscribe to. */
   readonly #unsubscribed = new Map<OutboundBatch, number>();
   #unsubscribedBytes = 0;
-  /** Whether only retained parcels are awaited. */
+  /** Whether only retained batches are awaited, whose acks may be delayed for longer. */
   #isWaitLazy = false;
-  /** Whether it has been sent a retained parcel. Only then it knows that this peer may hold one back. */
+  /**
+   * Whether a retained batch was ever queued. The first is never buffered, or the reader could not know to flush us.
+   */
   #knowsPublisher = false;
-  /** Numbers of parcels: the last one, the last unretained one, and the last one that is not held back. */
+  /** Frame numbers: the last one, the last unretained one, and the last one that is due. */
   #lastNumber = 0;
   #lastUnretained = 0;
   #dueUpTo = 0;
-  /** The last parcel that was added while the subscriptions were unknown, and the last for which an ack was asked. */
+  /** The last frame added while the subscriptions were unknown, and the last one for which an ack was requested. */
   #unsureUpTo = 0;
   #askedUpTo = 0;
   /** Unretained messages that were acknowledged or dropped. */
   #settledCount = 0;
-  /** A loss that the reader may not know of, and whether the current link has carried it. */
+  /** The unacknowledged `dropped` frame, and whether it was written on the current connection. */
   #dropped: Dropped | undefined;
   #isDropWritten = false;
-  /** Whether that loss includes a parcel that no relay has delivered, and no report has named. */
+  /** Whether that frame covers a real loss that is still unreported, rather than only relayed batches. */
   #isDropUrgent = false;
 
   constructor(session: SessionParts, context: Context) {
@@ -130,19 +136,23 @@ export class BroadcastSender {
     );
   }
 
-  /** Whether the link has a backlog that nobody needs to wait for: it is unsubscribed, and another peer has confirmed it. */
+  /**
+   * Whether a drain may ignore the backlog: the reader subscribes to none of it, and another peer has acknowledged it.
+   */
   get isBehindOnRetention(): boolean {
     const { queue, remote } = this;
     const hasBacklog = remote.link !== undefined && remote.link.queue.backlog !== "none";
     return hasBacklog && this.subscribedBytes === 0 && queue.at(queue.size - 1)?.isAcked === true;
   }
 
-  /** The queued bytes that the process subscribes to. It can get the rest later, so nobody must wait for that. */
+  /**
+   * The queued bytes that the process subscribes to. Only these cause backpressure, since it can fetch the rest later.
+   */
   get subscribedBytes(): number {
     return this.queue.bytes - this.#unsubscribedBytes;
   }
 
-  /** When a loss report is worth a dial. Every publisher has one for a newcomer, and they must not slow its start. */
+  /** When a loss report justifies a dial. Every publisher may have one for a new peer, which would slow its startup. */
   get #reportAt(): number {
     return this.#context.io.delays.startupEndsAt(this.remote.process.id);
   }
@@ -151,13 +161,13 @@ export class BroadcastSender {
     return this.#losses.pending.size > 0 && this.filter.isInterestKnown;
   }
 
-  /** Whether a dial would be of use. It is not while the table has yet to say whether the process reads a parcel. */
+  /** Whether to dial. An unretained batch causes no dial until the process's subscriptions are known. */
   get needsLink(): boolean {
     if (!this.isAwaited) return false;
     return this.#interest.isAwaited || this.queue.first?.frame.isRetained !== false || this.filter.isInterestKnown;
   }
 
-  /** More is known of the subscriptions. Parcels that have waited for that are written or dropped. */
+  /** The known subscriptions have changed. Batches that were waiting for them are written or discarded. */
   interestChanged(now: number): void {
     this.filter.invalidate();
     this.#context.observer.interestChanged(now, this.remote);
@@ -170,11 +180,11 @@ export class BroadcastSender {
     this.release(now);
   }
 
-  /** The session has another link, or none. */
+  /** The session's connection was replaced or detached. */
   linkChanged(now: number): void {
     const { link, reach } = this.remote;
     this.queue.rewind();
-    // Gossip repairs these. If a full uplink has caused the stall, second copies would keep it full.
+    // A full uplink may have caused the stall, and retransmitting would keep it full. Leave retained batches to gossip.
     if (reach === "stalled") this.#discard(({ isRetained }) => isRetained);
     this.#isDropWritten = false;
     this.#askedUpTo = 0;
@@ -184,7 +194,9 @@ export class BroadcastSender {
     this.write(now);
   }
 
-  /** Adds a parcel. It may be held back if the process need not read, confirm or forward it. @returns whether it is */
+  /**
+   * Queues a batch. @returns whether it was buffered, because the reader need not deliver, acknowledge or forward it
+   */
   add(now: number, outbound: OutboundBatch): boolean {
     const { queue } = this;
     const { number, isRetained, batch, forward } = outbound.frame;
@@ -199,7 +211,7 @@ export class BroadcastSender {
     const mayHold = !isDue && this.#knowsPublisher;
     if (isRetained) this.#knowsPublisher = true;
     else this.#lastUnretained = number;
-    // Acks are lazy, so under steady traffic the queue is never empty.
+    // Acks are delayed, so under steady traffic the queue never empties. A short queue counts as caught up.
     if (this.remote.reach === "healthy" && queue.bytes < 2 * ackEveryBytes) this.#writable.isLagging = false;
     if (outbound.lanes++ === 0) batch.hold?.();
     queue.push(outbound);
@@ -208,7 +220,7 @@ export class BroadcastSender {
     else if (batch.topics.length > 1 && queue.bytes > 2 * ackEveryBytes)
       this.#countUnsubscribed(outbound, this.#unsubscribedBytesOf(batch));
     this.#lastNumber = number;
-    // A dropped parcel frees the window, so from here on only a congested link limits the writing.
+    // Dropping a written batch also frees window space, so in this state only congestion limits the writing.
     while (queue.bytes > limits.queueBytes && queue.size > 1) {
       this.#writable.isLagging = true;
       const oldest = this.#shift();
@@ -221,7 +233,7 @@ export class BroadcastSender {
     return false;
   }
 
-  /** Writes the parcels that were held back. */
+  /** Flushes the buffered batches. */
   release(now: number): void {
     this.#dueUpTo = this.#lastNumber;
     if (this.queue.next === undefined) return;
@@ -229,7 +241,7 @@ export class BroadcastSender {
     this.expectAck(now);
   }
 
-  /** Writes the parcels that are due, as far as the link and the window take them. */
+  /** Writes the due batches until the window is full or the connection is congested. */
   write(now: number): void {
     const { queue } = this;
     const { link } = this.remote;
@@ -253,7 +265,7 @@ export class BroadcastSender {
     }
   }
 
-  /** The reader has these retained messages of this process. Behind a backlog, other peers may have been quicker. */
+  /** Drops queued batches that the reader already has. With a backlog here, it may have fetched them elsewhere. */
   dropSeen(seen: Ranges): void {
     const { link } = this.remote;
     if (link === undefined || link.queue.backlog === "none") return;
@@ -264,7 +276,9 @@ export class BroadcastSender {
     link.queue.dropCopies(isSpare);
   }
 
-  /** Removes the numbers that wait here for a backlog. Offers overtake that, so the reader asks for them. */
+  /**
+   * Removes the numbers of unwritten batches. Announcements overtake a backlog, so the reader requests them needlessly.
+   */
   withoutWaiting(seqs: Ranges): Ranges {
     if (this.remote.link === undefined || this.remote.link.queue.backlog === "none") return seqs;
     const waiting = this.queue.toArray().slice(this.queue.writtenCount);
@@ -276,13 +290,13 @@ export class BroadcastSender {
     const { link, reach } = this.remote;
     if (this.#hasSkipped && (link !== undefined || reach === "unreachable")) this.#losses.flush(now);
     if (this.#hasSkipped && now < this.#reportAt) this.#context.checkBy(this.#reportAt);
-    // Parcels that are under way would count at the reader, but not yet here.
+    // Wait for relayed batches to settle. The reader may already count them while we do not, which would hide a loss.
     if (reach !== "unreachable" || this.#dropped === undefined || !this.#isDropUrgent || this.relayed > 0) return;
     this.#isDropUrgent = false;
     this.#losses.relay(now, this.#dropped);
   }
 
-  /** Asks for the ack of all written parcels, once. @returns whether it has asked */
+  /** Requests an ack for all written batches, unless that was already done. @returns whether a request was sent */
   askForAck(): boolean {
     const upTo = (this.queue.next?.frame.number ?? this.#lastNumber + 1) - 1;
     if (this.queue.writtenCount === 0 || upTo <= this.#askedUpTo) return false;
@@ -300,15 +314,15 @@ export class BroadcastSender {
   }
 
   /**
-   * Moves an unretained parcel to the reliable lane, which a neighbor can relay, and which release 0.2 reads. Its
-   * `about` is the batch's first number, so that a batch that has come both ways is delivered once.
+   * Moves an unretained batch to the reliable lane, which a neighbor can relay and release 0.2 understands. The frame
+   * carries the original sequence number, so a batch that arrives by both routes is delivered once.
    */
   relay(now: number, outbound: OutboundBatch): void {
     const { supportsFanout, isListed, isPresent } = this.remote;
     const { seq, messages: contents, publishedAt } = outbound.frame.batch;
     const ended = (then: number, isAcked: boolean): void => {
       this.#writable.relayed--;
-      // The reader counts only what has come with its number.
+      // The reader's count includes relayed batches only if they carried their sequence number. Ours must match it.
       if (supportsFanout || !isAcked) this.lose(outbound, isAcked);
       if (isAcked) this.#context.observer.acked(then, outbound, undefined);
       else this.#context.observer.unwanted(then, outbound);
@@ -321,17 +335,20 @@ export class BroadcastSender {
     else this.#reliable.send(now, { kind: "message", orderingKey: "message", about, contents, publishedAt }, ended);
   }
 
-  /** An unretained parcel will not be sent again. The reader works out whether it has come. */
+  /**
+   * Records that an unretained batch will not be retransmitted. The reader works out from the totals whether it
+   * arrived.
+   */
   lose({ frame: { number, batch } }: OutboundBatch, wasRelayed = false): void {
     this.#isDropUrgent ||= !wasRelayed;
     this.#settledCount += batch.count;
-    // A refused parcel ends before those that are under way.
+    // A batch that the reliable lane rejects fails before earlier ones settle, so keep the highest number.
     const last = this.#dropped && this.#dropped.number > number ? this.#dropped : { number, seq: lastOfBatch(batch) };
     this.#dropped = { ...last, type: "dropped", count: this.#settledCount };
     this.#isDropWritten = false;
   }
 
-  /** The process has all parcels up to this number. */
+  /** Handles a cumulative ack. */
   acked(now: number, number: number): void {
     const { queue } = this;
     const before = queue.size;
@@ -345,7 +362,7 @@ export class BroadcastSender {
     if (queue.size < before || knowsDrop) this.progressed(now);
   }
 
-  /** The link works in both directions. */
+  /** A reply has shown that the connection works in both directions. */
   progressed(now: number): void {
     this.remote.markHealthy();
     this.#writable.waitingSince = never;
@@ -353,13 +370,13 @@ export class BroadcastSender {
     if (this.queue.next !== undefined || this.#dropped !== undefined) this.write(now);
   }
 
-  /** Starts the wait for an ack, unless one is under way. */
+  /** Starts the ack timeout, or shortens it if an ack is now expected sooner. */
   expectAck(now: number): void {
     const isLazy = this.#lastUnretained < (this.queue.first?.frame.number ?? 0) && !this.#interest.isAwaited;
     if (this.waitingSince !== never && (isLazy || !this.#isWaitLazy)) return;
     const delayMs = isLazy ? retainedAckDelayMs(this.#context, this.remote.process.id) : ackDelayMs;
     this.#isWaitLazy = isLazy;
-    // Where lazy acks are no later than others, the wait that is under way goes on.
+    // In a small network both delays are equal, and the running timeout must not be restarted.
     if (this.waitingSince === never || delayMs < this.expectedDelayMs) this.#writable.waitingSince = now;
     this.#writable.expectedDelayMs = delayMs;
     this.#context.checkBy(now + delayMs);
@@ -405,7 +422,7 @@ export class BroadcastSender {
     return messages.reduce((sum, { topic, payload }) => sum + (others.has(topic) ? payload.length : 0), 0);
   }
 
-  /** Removes the unwritten parcels that match. */
+  /** Removes and returns the unwritten batches that match. */
   #discard(matches: (frame: Straight) => boolean): OutboundBatch[] {
     const batches = this.queue.takeUnwritten(({ frame }) => matches(frame));
     for (const outbound of batches) this.#forget(outbound);

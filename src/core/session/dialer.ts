@@ -1,8 +1,3 @@
-/**
- * Gives sessions their links: one that stands, or else a dial. If a link stands but seems stuck, the dial is a channel
- * of it, and `links/connection-pool.ts` makes a new connection only if that channel is not accepted.
- */
-
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
 import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
@@ -20,7 +15,7 @@ interface Dial extends Exchange {
   readonly session: Session;
 }
 
-/** By then TCP has repaired two lost packets. */
+/** Long enough for TCP to recover from two lost packets. */
 const dialTimeoutMs = 3_000;
 /** The backoff between the dials to one process, by what waits for them. */
 const backoffs = {
@@ -29,15 +24,26 @@ const backoffs = {
   maintenance: { firstMs: 5_000, maxMs: 30_000 },
 } as const;
 type Priority = keyof typeof backoffs;
-/** A link that nothing waits for is dialed only within this time after it would last have been of use. */
+/** A maintenance dial is dropped if it has not started within this time after it was last requested. */
 const usefulMs = 20_000;
 /**
- * All publishers hear of a reader at once. They spread their dials, so that it gets about one in this time: a dial that
- * somebody waits for would queue behind them. The first turn is left to the batch that has just been published.
+ * All publishers learn of a new peer at once, and their dials would delay more urgent ones. So they spread them to
+ * about one per this interval. The first interval is left free for the batch that was just published.
  */
 const acceptPauseMs = 150;
 
-/** The dials of all sessions. */
+/**
+ * Provides sessions with connections, from the pool if possible and otherwise by dialing.
+ *
+ * A session first waits for its backoff and a dial permit, then dials, and is attached when the hello arrives. If a
+ * pooled connection seems stuck, the dial opens a channel on it, and the pool reconnects only if that is not accepted.
+ *
+ * Invariants:
+ * - A session's `isDialing` is true exactly while it has an exchange here.
+ * - A hello from another ID, epoch or network fails the dial.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#establishing-links
+ */
 export class Dialer extends PendingExchanges<Dial, DialerEvent> {
   readonly #context: SessionContext;
   /** Until when a maintenance dial to a session is worthwhile. */
@@ -51,7 +57,7 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
     this.#context = context;
   }
 
-  /** Whether a link to a process stands. The session uses it from now on. */
+  /** Whether the session has a connection. If it has none but the pool does, that one is attached. */
   isLinked(now: number, session: Session): boolean {
     if (session.link !== undefined) return true;
     const connection = this.#context.links.to(session.process.id, session.process.epoch);
@@ -101,7 +107,7 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
     if (this.all.length < 2 && !this.isLinked(now, session)) this.#begin(now, session);
   }
 
-  /** What waits for a dial to a session; undefined if it needs none. */
+  /** The priority of a session's dial, or undefined if it needs none. */
   #priorityOf(now: number, session: Session): Priority | undefined {
     if (this.#hasLeft) return undefined;
     const isServed = session.reach === "legacy" || this.isLinked(now, session);
@@ -118,7 +124,7 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
     if (dial !== undefined) this.close(dial);
   }
 
-  /** The hello on a dialed link. The connection stays as a standing link, if the other side can do that. */
+  /** Handles the hello on a dialed link. The connection stays in the pool if the other side supports that. */
   receive(now: number, link: LinkId, message: Message): void {
     const dial = this.on(link)!;
     const { session } = dial;
@@ -128,13 +134,13 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
       return;
     }
     const connection = links.pooledConnectionOf(link);
-    // A relayed frame that was too large to wait will come again.
+    // Recent use counts too: a relayed frame that was too large to queue will be retransmitted.
     const isUsed = session.hasReliableWork || session.reliableUsedAt >= session.dialedAt;
     const keepsLink = isUsed && (!connection || !capabilitiesOf(message).sessions);
     const isIdle = !session.hasReliableWork && !session.broadcastOut.isAwaited;
     if (keepsLink) directLinks.adopt(now, link, session.process);
     session.dialSucceeded(now, connection);
-    // The first frame tells both sides that the connection has a use. It would end with its channel otherwise.
+    // An unused connection would close with its channel, so send an empty ack to mark it as used on both sides.
     if (this.isLinked(now, session) && isIdle) {
       session.broadcastIn.sendAck("nothing");
       session.markBroadcastUse(now);
@@ -172,13 +178,13 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
     this.connect(now, session);
   }
 
-  /** Uses a permit. @returns false if the session needs none of this priority any more */
+  /** Dials with a granted permit. @returns false if the session no longer needs a dial of this priority */
   #dial(now: number, session: Session, priority: Priority): boolean {
     if (priority !== this.#priorityOf(now, session)) {
       this.connect(now, session);
       return false;
     }
-    // The wait for the permit was not the reader's fault.
+    // Time spent waiting for our own permit must not count toward the receiver's ack timeout.
     if (priority === "broadcast" && session.dials === 0 && session.reach === "healthy")
       session.broadcastOut.restartWait(now);
     this.#begin(now, session);
@@ -189,7 +195,7 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
     const { id, address } = this.#contactOf(session);
     this.#usefulUntil.delete(session);
     session.dialStarted(now);
-    // A link to another process of that peer is of no use.
+    // The pool may hold a connection to another epoch of this peer, which must not be reused.
     const isFresh = this.#context.links.to(id, session.process.epoch) === undefined;
     this.begin(now, this.io.dial(address, id, isFresh), { session });
   }
@@ -201,12 +207,14 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
 
   #backoffEndsAt({ dials, dialedAt, isListed, reliableOut }: Session, priority: Priority): number {
     const { firstMs, maxMs } = backoffs[priority];
-    // An asker that the directory lacks is most likely gone.
+    // A requester that is missing from the directory is probably gone, so back off further.
     const limitMs = reliableOut.isActive && !isListed ? 8 * maxMs : maxMs;
     return dials === 0 ? -never : dialedAt + backoffMs(dials - 1, firstMs, limitMs);
   }
 
-  /** Where a process listens now. It may have moved, and the directory may not know it yet. */
+  /**
+   * The directory's address for a process, which may have changed. An unlisted process keeps the one that it gave us.
+   */
   #contactOf({ process }: Session): Contact {
     const record = this.#context.members.get(process.id);
     return record?.epoch === process.epoch ? record : process;

@@ -1,8 +1,9 @@
 /**
- * Release 0.3 has no table of topics. It asks each process for its interest, and is told of each change.
+ * Release 0.3 has no topic table. Instead, a publisher requests each peer's *interest*, its set of subscriptions, and
+ * is then sent every change.
  *
- * Current peers use the exchange with each other only as a round trip: its answer shows that a link works again, and
- * comes behind the batches that were held back.
+ * Current peers also use the exchange as a round trip: the reply shows that a connection works again, and arrives after
+ * any buffered batches.
  */
 import type { InterestPage, StraightMessage, StraightReceipt } from "../model/message.js";
 import { TopicSet } from "../topics/topic-set.js";
@@ -20,15 +21,24 @@ interface SessionParts {
   };
 }
 
-/** The interests of this process and one other. */
+/**
+ * Exchanges interest with one process, independently in each direction.
+ *
+ * Their interest is unknown, requested or known. Ours is either not watched, or watched and acknowledged up to some
+ * version. Versions never decrease, and a snapshot takes effect only with its last page.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#interest
+ */
 export class InterestExchange {
-  /** What the other process has told, and its version. Undefined if it was not asked. */
+  /** The other process's interest, or undefined if it has sent none, and its version. */
   readonly theirs: TopicSet | undefined = undefined;
   readonly version: number = 0;
   readonly isAsking: boolean = false;
-  /** Whether it is told the changes of this peer's interest. */
+  /** Whether the process is sent each change of this peer's interest. */
   readonly isWatching: boolean = false;
-  /** The versions of this peer's interest that it has acknowledged, and of which a relay has warned it. */
+  /**
+   * The last version of our interest that it has acknowledged, and the last that it was notified of through a relay.
+   */
   readonly ackedVersion: number = 0;
   readonly warnedVersion: number = 0;
   readonly isBeingWarned: boolean = false;
@@ -36,7 +46,7 @@ export class InterestExchange {
   readonly #own: OwnInterest;
   readonly #session: SessionParts;
   #outdatedBelow = 0;
-  /** A new interest counts only when it is whole. */
+  /** A snapshot whose last page has not arrived yet. */
   #incomplete: TopicSet | undefined;
 
   constructor(own: OwnInterest, session: SessionParts) {
@@ -65,14 +75,14 @@ export class InterestExchange {
     this.#session.broadcastOut.expectAck(now);
   }
 
-  /** Tells this peer's interest, now and at each change. */
+  /** Sends this peer's interest, and marks the process as watching for changes. */
   sendOwn(now: number, pages: readonly InterestPage[] = this.#own.whole()): void {
     this.#writable.isWatching = true;
     for (const page of pages) this.#session.sendControl(page);
     if (this.isUnacked) this.#session.broadcastOut.expectAck(now);
   }
 
-  /** Asks for the batches that are held back. An interest without changes does that: its ack comes behind them. */
+  /** Makes the publisher flush its buffered batches, by sending an empty change. Its ack follows those batches. */
   askForHeld(version: number): void {
     this.#session.sendControl({ type: "interest", version, isNew: false, isLast: true, added: [], removed: [] });
   }
@@ -112,14 +122,14 @@ export class InterestExchange {
     this.#session.broadcastIn.sendAck("nothing");
   }
 
-  /** The other interest has a version that no link has brought. Until one does, the process reads everything. */
+  /** Their interest has a newer version that we lack. Until it arrives, they count as subscribed to everything. */
   markOutdated(now: number, version: number): void {
     if (version <= this.version) return;
     this.#outdatedBelow = Math.max(this.#outdatedBelow, version);
     this.request(now);
   }
 
-  /** The table serves again. */
+  /** Stops the exchange, because the topic table covers this process again. */
   end(): void {
     this.#writable.theirs = undefined;
     this.#writable.isWatching = this.#writable.isAsking = false;

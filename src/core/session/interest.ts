@@ -1,22 +1,22 @@
-/**
- * A peer's interest: its subscriptions in the table of topics, as pages of release 0.3.
- *
- * That release tells it on the link to each publisher. While such a peer is in the network, all do: see `core/topics/`.
- */
+/** Converts between subscriptions and the `interest` frames that are used while release 0.3 is in the network. */
 
 import { type InterestPage, interestPageMax, type TopicEntry } from "../model/message.js";
 import { advertisedMax, type OwnTopics } from "../topics/own-topics.js";
 import { exact, type TopicSet } from "../topics/topic-set.js";
 import type { Writable } from "../writable.js";
 
-/** Applies a page of another peer. One that tells far more topics than any release does counts as reading all. */
+/** Applies another peer's page. To bound memory, a peer with implausibly many topics counts as subscribed to all. */
 export function applyPage(interest: TopicSet, { added, removed }: InterestPage): void {
   const entryOf = (topic: string, value: number): TopicEntry => ({ role: "subscribes", topic, value });
   const taken = interest.sizeOf("subscribes") < 2 * advertisedMax ? added : ["*"];
   interest.change([...removed.map((topic) => entryOf(topic, 0)), ...taken.map((topic) => entryOf(topic, exact))]);
 }
 
-/** The interest of this peer. */
+/**
+ * This peer's subscriptions as a versioned set, with the changes since the current version.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#interest
+ */
 export class OwnInterest {
   /** Grows with each {@link takeChanges}. */
   readonly version: number = 1;

@@ -4,13 +4,14 @@
  * | lane | carries | when it is full |
  * |---|---|---|
  * | control | acks, cancellations, credits | never refused: each belongs to a call or a frame that was admitted |
- * | reliable | messages and questions to one peer | the call fails with `busy` |
+ * | reliable | messages and requests to one peer | the call fails with `busy` |
  * | | replies | an answer is replaced by a short failure |
  * | drop-oldest | broadcasts | the oldest is dropped. Gossip repairs it, or the reader is told of its loss |
  *
  * A session also holds one incomplete payload that it receives: see `slicer.ts`.
  * Behind the lanes, a link's write buffer counts as congested from 1 MiB on, and the drop-oldest lane then waits.
- * `api/outbound/send-buffer.ts` lists what waits in front of them. Retained batches share their memory with the history.
+ * `api/outbound/send-buffer.ts` lists what waits in front of them. Retained batches share their memory with the
+ * history.
  */
 
 import { Queue } from "../collections/queue.js";
@@ -22,20 +23,20 @@ export const reliableLimits = {
   /** Unacknowledged payload. More would congest a link that others share: the driver allows 1 MiB. */
   windowBytes: 786_432,
   /**
-   * Frames that are no slices have a window of what was acknowledged in about the last second, but at least this. A
-   * whole window of them would fill a narrow uplink for so long that the probes behind them count as unanswered.
+   * The window for unsliced frames is the amount acknowledged in about the last second, but at least this. The full
+   * window could occupy a slow uplink for so long that probes would time out.
    */
   windowMinBytes: 65_536,
   /** Unacknowledged frames, because empty payloads take memory too. */
   windowFrames: 1_024,
-  /** Queued messages and questions. A single one may be larger. */
+  /** Queued messages and requests. A single one may be larger. */
   requestBytes: 16_777_216,
   requests: 10_000,
-  /** Queued answers of all sessions together. Beyond it, each session still has room for one window. */
+  /** Queued replies of all sessions together. Beyond this, each session may still queue one window. */
   allReplyBytes: 268_435_456,
-  /** A process for which this many replies wait gets no question accepted. It retransmits them. */
+  /** With this many replies queued, further requests from that process are not accepted. It retransmits them. */
   replies: 100_000,
-  /** Failures that are kept for absent askers, in all sessions together. The longest absent lose theirs first. */
+  /** Failure replies kept for absent requesters, in all sessions together. The oldest session's are dropped first. */
   allParkedReplies: 100_000,
   /** Everything queued fails after this time without an ack, even if the process counts as alive. */
   timeoutMs: 30_000,
@@ -54,7 +55,7 @@ export const broadcastLimits = {
 /** Limits for the frames of other peers that wait for a session's dial. With all dials, that is 16 MiB. */
 export const transitLimits = { frames: 64, frameBytes: 4_096 } as const;
 
-/** Items stay until a cumulative ack covers them. The written ones come first. Fields are read-only outside. */
+/** A go-back-N send queue. Items stay until a cumulative ack covers them, and written items precede unwritten ones. */
 export class Lane<Item extends { readonly bytes: number }> extends Queue<Item> {
   readonly bytes: number = 0;
   readonly writtenCount: number = 0;

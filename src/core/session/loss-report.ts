@@ -1,8 +1,8 @@
 /**
- * Loss reports tell a reader of unretained messages that it did not get.
+ * Loss reports tell a subscriber about unretained messages that it has missed.
  *
- * They travel in the reliable lane, so a neighbor can relay them. There they are failures of a question that nobody has
- * asked: the lane keeps these for an absent receiver, and older releases acknowledge and ignore them.
+ * They use the reliable lane, so a neighbor can relay them. They are encoded as failure replies to a request that does
+ * not exist, because the lane keeps failures for an absent receiver, and older releases acknowledge and ignore them.
  */
 
 import type { Content } from "../model/batch.js";
@@ -19,7 +19,7 @@ export interface Loss {
    */
   readonly kind: (typeof kinds)[number];
   readonly topic: string;
-  /** For the last two kinds it grows with each entry of a session, because the lane may deliver a failure twice. */
+  /** Detects duplicates of `skipped` and `forgotten` entries, because the lane may deliver a failure twice. */
   readonly number: number;
   readonly count: number;
   /** The sequence numbers of the first and the last message, and their ages. */
@@ -34,7 +34,7 @@ const kinds = ["dropped", "skipped", "forgotten"] as const;
 const fields = ["number", "count", "first", "last", "firstAgeMs", "lastAgeMs"] as const;
 const payloadBytes = 1 + 8 * fields.length;
 
-/** An entry with the values for fields that its kind does not use. */
+/** Defaults for the fields that an entry's kind does not use. */
 export const blankLoss = { topic: "loss", first: 0, firstAgeMs: 0, lastAgeMs: 0 } as const;
 
 /** One frame with these entries. */

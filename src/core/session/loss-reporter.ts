@@ -16,7 +16,11 @@ export interface Tally {
 /** Keeps a frame small enough to wait at a relay: see `transitLimits`. */
 const entriesPerFrame = 64;
 
-/** Sends each loss once, and takes each once. */
+/**
+ * Queues, sends and deduplicates the loss reports of one session. Report numbers only increase.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#loss-reports
+ */
 export class LossReporter {
   /** Skipped messages that wait to be reported, by topic. The key `undefined` stands for forgotten topics. */
   readonly #pending = new Map<string | undefined, Tally>();

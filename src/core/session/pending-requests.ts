@@ -1,36 +1,42 @@
-/** The questions that wait for an answer, indexed so that a question costs the same among few and among many. */
-
 import { BusyMap } from "../collections/busy-map.js";
 import { Heap } from "../collections/heap.js";
 import type { PeerId } from "../model/identity.js";
 
-/** An open question. */
+/** A request that awaits its reply. */
 export interface PendingRequest {
   readonly token: number;
   readonly to: PeerId;
   readonly deadline: number;
   readonly staysOpen: boolean;
   readonly isMovable: boolean;
-  /** What its answer will name: the asked process and the question's number. The first is undefined until it is sent. */
+  /**
+   * How a reply identifies it: by the responder's process and the sequence number. Undefined and 0 until it is sent.
+   */
   processKey: string | undefined;
   seq: number;
   /** Its index in the heap. */
   place: number;
 }
 
-/** One peer's open questions. */
+/**
+ * The requests that await a reply, indexed by token, deadline and sequence number.
+ *
+ * A request is *unsent* until it is numbered, and can be withdrawn only in that state.
+ *
+ * Specification: docs/internals/protocol/sessions.md#direct-messages
+ */
 export class PendingRequests {
   readonly #byToken = new BusyMap<number, PendingRequest>();
   /** By process, then by number. */
   readonly #byName = new Map<string, BusyMap<number, PendingRequest>>();
   readonly #heap = new Heap<PendingRequest>((one, other) => one.deadline < other.deadline);
 
-  /** The question with the earliest deadline. */
+  /** The request with the earliest deadline. */
   get first(): PendingRequest | undefined {
     return this.#heap.items[0];
   }
 
-  /** In the order of asking. Questions may be deleted meanwhile. */
+  /** Oldest first. Requests may be deleted during the iteration. */
   all(): Iterable<PendingRequest> {
     return this.#byToken.current.values();
   }
@@ -39,7 +45,7 @@ export class PendingRequests {
     return this.#byToken.current.get(token);
   }
 
-  /** The question that a process, named by its `epochKey`, knows by this number. */
+  /** Finds a request by the `epochKey` of its responder and its sequence number. */
   find(processKey: string, seq: number): PendingRequest | undefined {
     return this.#byName.get(processKey)?.current.get(seq);
   }
@@ -50,7 +56,7 @@ export class PendingRequests {
     this.#heap.add(request);
   }
 
-  /** A question has got its number. It may have ended while it waited for that. */
+  /** Records a request's sequence number, unless the request has already ended. */
   numbered(token: number, processKey: string, seq: number): void {
     const request = this.#byToken.current.get(token);
     if (request === undefined) return;
@@ -61,7 +67,7 @@ export class PendingRequests {
     others.set(seq, request);
   }
 
-  /** Takes back a question that has not been written. @returns false if it may have left this process */
+  /** Withdraws an unsent request. @returns false if it may already have been sent */
   withdraw(token: number): boolean {
     const isUnwritten = this.get(token)?.seq === 0;
     if (isUnwritten) this.delete(token);

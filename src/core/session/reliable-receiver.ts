@@ -14,7 +14,9 @@ import { subjectOf } from "./subject.js";
 export const requestAckDelayMs = 50;
 /** How long the ack of a reply waits for the next request. It is short, because a closing responder waits for it. */
 const replyAckDelayMs = 5;
-/** Smaller bursts get no timed ack. They cannot fill a window, and timing them would add load to a saturated machine. */
+/**
+ * Smaller bursts get no timed ack. They cannot fill a window, and timing them would add load to a saturated machine.
+ */
 const burstMinBytes = 4_096;
 
 /**
@@ -76,7 +78,7 @@ export class ReliableReceiver {
     if (isRefused) this.#refused.push(batch.seq);
     if (message?.kind === "no-handler") this.#sender.dropRefused(now, message.about);
     this.#unackedBytes += batch.payloadBytes;
-    // The sender's windows grow with these acks, and that of slices measures their delay.
+    // Bulk data is acknowledged at once, because the sender sizes its windows by the timing of these acks.
     const isPrompt = kind === "message" || taken !== frame || this.#unackedBytes > smallMaxBytes;
     const delayMs = isPrompt ? 0 : kind === "question" ? requestAckDelayMs : replyAckDelayMs;
     this.#writable.ackAt = Math.min(this.ackAt, now + delayMs);
@@ -122,12 +124,14 @@ export class ReliableReceiver {
     return this.#refused.first === undefined ? this.receivedSeq : this.#refused.first - 1;
   }
 
-  /** Sends the ack with its delay, if the sender could mistake that delay for a slow link. @returns whether it was sent */
+  /**
+   * Sends the ack with its delay, if the sender could mistake that delay for a slow link. @returns whether it was sent
+   */
   #sendTimedAck(now: number): boolean {
     const [link, delayMs] = [this.#ackRoute, now - this.#arrivedAt];
     const isLateBurst = this.#burstBytes >= burstMinBytes && delayMs > requestAckDelayMs + stallResolutionMs;
     if (!this.#coversSlice && !isLateBurst) return false;
-    // A relay would take the ack for its own.
+    // A timed ack names no destination, so a relay would apply it to its own session.
     if (!hasAckDelay(link) || link.hello.self.id !== this.#remote.process.id) return false;
     this.#context.links.sendOnConnection(link, { type: "timed-receipt", seq: this.#ackSeq, sentAt: now, delayMs });
     return true;

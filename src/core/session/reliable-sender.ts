@@ -1,16 +1,3 @@
-/**
- * The reliable lane of a session, in both directions: messages, questions and replies, each once. Control messages
- * share its numbers, because a cancellation must not overtake its call, but not its limits. A large payload goes in
- * slices, and frames with another ordering key overtake it.
- *
- * A reply goes to the process that has asked, whatever the directory says: the asker may be too new to be listed, or
- * be taken for dead and still wait. An answer that can't be delivered becomes a short failure, which is parked until
- * the asker is back.
- *
- * A peer that shuts down refuses a message with a `no-handler` reply. Acks are cumulative, so they stay below that
- * message until its sender has dropped it. Releases up to 0.4 ignore the reply, and fail the message at the goodbye.
- */
-
 import { questionFloorOf } from "../../compat/core/session/direct-links.js";
 import { Queue } from "../collections/queue.js";
 import { broken } from "../invariant.js";
@@ -42,7 +29,7 @@ export type OrderingKey = number | "job" | DirectKind | "none";
 /** Messages that go out as one frame. */
 export interface ReliableMessages {
   readonly kind: DirectKind;
-  /** The number of the question that this answers. Otherwise 0, but see `BroadcastSender.relay`. */
+  /** The sequence number of the request that this replies to, 0 for none, or another subject: see `subject.ts`. */
   readonly about: number;
   /** At least one message. The caller must not change them afterwards. */
   readonly contents: readonly Content[];
@@ -51,11 +38,11 @@ export interface ReliableMessages {
   /** Control messages are never refused. Default: false. */
   readonly isControl?: boolean;
   readonly orderingKey: OrderingKey;
-  /** It waits for the window of slices even if it is small, because many more follow. Default: false. */
+  /** Paces the message like a slice even if it is small, because many more will follow. Default: false. */
   readonly isBulk?: boolean | undefined;
 }
 
-/** Who is told the outcome: the application by its token, or a part of the core. */
+/** How the outcome is reported: as an event with this token, or through a callback within the core. */
 type Outcome = number | ((now: number, isAcked: boolean) => void);
 
 /** The parts of its session that the sender uses. */
@@ -65,16 +52,16 @@ interface SessionParts extends RemoteProcess {
 
 interface Entry {
   readonly messages: ReliableMessages;
-  /** Its part of the payload. Each slice that is cut off becomes an entry of its own. */
+  /** The range of the payload that this entry covers. Each slice becomes an entry of its own. */
   offset: number;
   bytes: number;
-  /** The total that it counts in. */
+  /** The quota that the entry counts toward. */
   readonly load: { count: number; bytes: number };
-  /** Undefined once it is told. */
+  /** Undefined once the outcome has been reported. */
   outcome: Outcome | undefined;
-  /** Undefined until it is first written, which gives it its numbers. */
+  /** Undefined until the first write, which assigns the sequence numbers. */
   batch: Batch | undefined;
-  /** When it took its room in the window of slices; `never` if it has none. */
+  /** When it entered the slice window, or `never` if it is not paced. */
   slicedAt: number;
   /** When it was last written. */
   writtenAt: number;
@@ -85,14 +72,16 @@ const retryMs = 1_000;
 const retryMaxMs = 8_000;
 /** A link without acks is replaced after this many timeouts: three seconds at first. */
 const stuckRetries = 2;
-/** Without a permit for second copies, nothing is retransmitted until the receiver has been silent for this long. */
+/** Under overload, nothing is retransmitted until the receiver has been silent for this long. */
 const silenceMaxMs = 12_000;
-/** A large frame gets the time that it needs at this speed. Older releases report no progress. */
+/** Older releases report no progress, so the timeout of a large frame includes its transfer time at this speed. */
 const slowBytesPerMs = 250;
-/** A payload up to one TLS record waits for no larger one with another ordering key. */
+/** A payload up to one TLS record is not sliced, and overtakes larger ones that have another ordering key. */
 export const smallMaxBytes = 16_384;
 
-/** See `windowMinBytes`. It is longer than a round trip over a satellite, or the window could not grow there. */
+/**
+ * The period over which acknowledged bytes size the window. It exceeds a satellite round trip, so the window can grow.
+ */
 const rateMs = 1_000;
 
 /** The key of the frames that must wait while this one does. */
@@ -100,12 +89,12 @@ function blockedKeyOf({ kind, orderingKey }: ReliableMessages): OrderingKey {
   return orderingKey === "none" ? kind : orderingKey;
 }
 
-/** Whether the other end of a route sends and reads timed receipts. */
+/** Whether the other end of a route supports timed acks. */
 export function hasAckDelay(route: Route | undefined): route is PooledConnection {
   return typeof route === "object" && route.capabilities.timedAcks;
 }
 
-/** Cuts the first bytes off an entry. The rest keeps the outcome. */
+/** Splits a slice off the front of an entry. The outcome is reported for the remainder. */
 function cut(rest: Entry, bytes: number): Entry {
   const slice = { ...rest, bytes, outcome: undefined };
   rest.load.count++;
@@ -114,26 +103,41 @@ function cut(rest: Entry, bytes: number): Entry {
   return slice;
 }
 
-/** The reliable lane of one session. */
+/**
+ * The sending half of a session's reliable lane: numbers, slices and retransmits messages, requests and replies.
+ *
+ * States:
+ * - Idle: nothing is queued.
+ * - Active: frames are queued, and the retransmission timeout is running.
+ * - Parked: only failure replies for an absent requester remain. They cause no dials, and are sent if it returns.
+ *
+ * Invariants:
+ * - Each outcome is reported once.
+ * - Sequence numbers are assigned at the first write, in queue order.
+ * - A frame never overtakes an earlier one with the same {@link OrderingKey}.
+ * - Control messages share the numbering, so a cancellation cannot overtake its request, but they have no quota.
+ * - A reply goes to the requester even if the directory lacks it, because it may be new or wrongly declared dead.
+ *
+ * Specification: docs/internals/protocol/sessions.md#direct-messages
+ */
 export class ReliableSender {
-  /** What is queued, by the limit that applies. Replies have their own, because their sender can't slow down. */
+  /** The queued totals per quota. Replies have their own, because a responder cannot be slowed down by backpressure. */
   readonly requests = { count: 0, bytes: 0 };
   readonly replies = { count: 0, bytes: 0 };
   readonly control = { count: 0, bytes: 0 };
-  /** The last number in each direction. */
+  /** The last sequence number assigned. */
   readonly sentSeq: number;
   /** When {@link timeout} must run, provided that the lane is active. */
   readonly retryAt: number = never;
-  /** Whether it holds only failures for an absent asker. These cause no dials. */
   readonly isParked: boolean = false;
   readonly minRtt = new MinRttEstimator();
   readonly #writable: Writable<ReliableSender> = this;
-  /** When the oldest unacknowledged frame was written, if it measures the distance. */
+  /** When the frame that is being used as a round-trip sample was written, or `never`. */
   #timedAt = never;
   readonly #remote: SessionParts;
   readonly #context: LaneContext;
   readonly #queue = new Lane<Entry>();
-  /** Large entries that wait for room in the window of slices, and what must not pass them. */
+  /** Large entries that wait for the slice window, and the entries that must not overtake them. */
   readonly #bulk = new Queue<Entry>();
   readonly #lastOfKey = new Map<OrderingKey, Entry>();
   readonly #slices: Flow;
@@ -168,7 +172,7 @@ export class ReliableSender {
     } else if (entry.load === replies) {
       if (replies.bytes >= limits.windowBytes && this.#context.replyBytes() >= limits.allReplyBytes)
         entry = this.#entryOf(this.#failureFor(messages, "its answer was dropped: too many answers wait"), outcome);
-      // A peer that closes must not wait for an asker that is most likely dead.
+      // The requester is probably dead. Report the failure now so that a shutdown need not wait, but still try to send.
       if (this.#isDead && this.#remote.ownRoute === undefined) this.#settle(now, entry, "gone");
     }
     this.#count(entry, 1);
@@ -181,18 +185,18 @@ export class ReliableSender {
     else this.#restart(now);
   }
 
-  /** @returns a function that says whether the messages and questions that are queued now have had their outcome */
+  /** @returns a function that tells whether all currently queued messages and requests have been settled */
   barrier(): () => boolean {
     const open = this.#all.filter(({ load }) => load !== this.replies);
     return () => open.every((entry) => entry.outcome === undefined || this.#isAbandoned(entry));
   }
 
-  /** The process has shown that it runs, so it gets the parked replies. */
+  /** The process has shown a sign of life, so the parked replies are sent. */
   resume(now: number): void {
     if (this.isParked) this.#restart(now);
   }
 
-  /** Writes what has room in the window, from the first unacknowledged frame if the route is new. */
+  /** Writes as much as the window allows. On a new route, it starts again from the first unacknowledged frame. */
   write(now: number): void {
     if (!this.isActive) return;
     const queue = this.#queue;
@@ -228,7 +232,7 @@ export class ReliableSender {
     }
   }
 
-  /** The process has everything up to this number. @returns whether that is news */
+  /** Handles a cumulative ack. @returns whether it covered any queued frame */
   acked(now: number, seq: number, timing?: AckTiming): boolean {
     const queue = this.#queue;
     const before = queue.size;
@@ -236,7 +240,7 @@ export class ReliableSender {
     while (queue.first?.batch !== undefined && lastOfBatch(queue.first.batch) <= seq) {
       const { bytes, slicedAt, writtenAt } = queue.first;
       const ackDelayMs = this.#ackDelay.measure(now, writtenAt, ackTiming, this.#context.links.stalledMs);
-      // A busy process acknowledges once per turn, so the window must last for that turn too.
+      // A busy process acknowledges only once per event loop turn, so the window must also cover that delay.
       this.#recentBytes = bytes + this.#recentBytes * Math.max(0, 1 - (now - this.#ackedAt) / (rateMs + ackDelayMs));
       this.#ackedAt = now;
       if (slicedAt !== never) this.#slices.measured(now, bytes, slicedAt, ackDelayMs);
@@ -252,7 +256,7 @@ export class ReliableSender {
     return true;
   }
 
-  /** The own route is gone, so a relay should take over unless a dial is quick. */
+  /** The direct route is gone. Shortens the timeout, so that a relay takes over unless a dial succeeds quickly. */
   retrySoon(now: number): void {
     if (!this.isActive || !this.#remote.isListed) return;
     this.#writable.retryAt = Math.min(this.retryAt, now + retryMs / 10);
@@ -271,7 +275,10 @@ export class ReliableSender {
     }
   }
 
-  /** Fails everything. Replies stay while their asker may run. They get new numbers; the asker ignores a second one. */
+  /**
+   * Fails everything that is queued. Replies are queued again with new numbers if the requester may still be running.
+   * That is safe, because it ignores a second reply.
+   */
   giveUp(now: number, failure: DirectFailure): void {
     const keepsReplies = failure !== "left" && !this.#remote.isOver;
     while (this.#bulk.size > 0) this.#queue.push(this.#shiftBulk());
@@ -279,7 +286,7 @@ export class ReliableSender {
       const entry = this.#release(this.#queue.shift());
       const { messages, offset, bytes } = entry;
       this.#settle(now, entry, failure);
-      // The last slice of a reply stands for all of it.
+      // Requeue a sliced reply only once, for its last slice.
       if (entry.load !== this.replies || !keepsReplies || offset + bytes < messages.contents[0]!.payload.length)
         continue;
       const reply = failure === "timeout" ? this.#failureFor(messages, "its answer could not be delivered") : messages;
@@ -288,7 +295,9 @@ export class ReliableSender {
     this.#writable.isParked &&= this.#queue.size > 0;
   }
 
-  /** Fails the message with this number, if there is one. Refusals come in order, so all before it was accepted. */
+  /**
+   * Fails the message that the receiver has refused. Refusals arrive in order, so all earlier messages were accepted.
+   */
   dropRefused(now: number, seq: number): void {
     for (let index = 0; ; index++) {
       const entry = this.#queue.at(index);
@@ -334,7 +343,10 @@ export class ReliableSender {
     return this.#count(entry, -1);
   }
 
-  /** Older releases join no slices. Before there is a link, the table of topics tells: they are not in it. */
+  /**
+   * Older releases cannot reassemble slices. Without a connection, we recognize them by their absence from the topic
+   * table.
+   */
   #isSliced({ offset, bytes, messages }: Entry): boolean {
     if (offset > 0) return true;
     if ((bytes <= smallMaxBytes && !messages.isBulk) || messages.contents.length > 1) return false;
@@ -343,13 +355,15 @@ export class ReliableSender {
     return link.capabilities.sessions;
   }
 
-  /** A call that nobody waits for is not sent any more. So its cancellation may pass it. */
+  /**
+   * Whether this is an unsent request whose caller has given up. It is discarded, so its cancellation need not wait.
+   */
   #isAbandoned({ messages, batch, outcome }: Entry): boolean {
     if (messages.kind !== "question" || messages.isControl || batch !== undefined) return false;
     return typeof outcome === "number" && this.#context.questions.get(outcome) === undefined;
   }
 
-  /** Moves slices into the queue while their window has room. */
+  /** Moves slices into the send queue while their window has capacity. */
   #slice(now: number): void {
     for (let rest = this.#bulk.first; rest !== undefined; rest = this.#bulk.first) {
       const sliceBytes = this.#slices.nextSliceBytes(now);
@@ -365,12 +379,12 @@ export class ReliableSender {
     }
   }
 
-  /** @returns undefined if the entry must wait for the acks of all before it */
+  /** Assigns sequence numbers. @returns undefined if all earlier entries must be acknowledged first */
   #number(entry: Entry): Batch | undefined {
     const { contact, epoch } = this.#context.self;
     const { kind, contents, publishedAt } = entry.messages;
     if (kind === "question" && this.sentSeq < questionFloorOf(epoch)) {
-      // The receiver skips numbers only below the first unacknowledged one.
+      // The numbering must jump ahead, but the receiver accepts a jump only at the first unacknowledged frame.
       if (entry !== this.#queue.first) return undefined;
       this.#writable.sentSeq = questionFloorOf(epoch);
     }
@@ -398,7 +412,7 @@ export class ReliableSender {
     return { ...reply, kind: "failure", contents: [{ topic: reply.contents[0]!.topic, payload }] };
   }
 
-  /** Something has moved, so all deadlines begin again. */
+  /** Restarts all timeouts after progress, and resumes writing. */
   #restart(now: number): void {
     this.#writable.isParked = false;
     this.#setDeadlines(now);
@@ -421,16 +435,17 @@ export class ReliableSender {
     const remote = this.#remote;
     const { io, links } = this.#context;
     if (this.#isDead) for (const entry of this.#all) this.#settle(now, entry, "gone");
-    // Under overload a link or a dial is slow, not stuck. Second copies would be as slow, and delay the first ones.
+    // Under overload, a late ack means slowness rather than loss, and retransmitting would add to the delay.
     const since = Math.max(this.#expiresAt - limits.timeoutMs, now - silenceMaxMs);
     const isSlow =
       !io.admission.permits("redundant") &&
       (since > now - silenceMaxMs || links.wasHeardSince(remote.process.id, since));
-    // A process that runs late has delayed its own dial. Once relayed, a question could not move to another responder.
+    // If we are busy, we have delayed the dial ourselves. Keep waiting for it, because once a request has been relayed,
+    // it can no longer be moved to another responder.
     const awaitsDial =
       !io.admission.permits("optional") && remote.isDialing && remote.dials === 1 && this.#writtenOn === undefined;
     if ((isSlow && remote.isConnected) || awaitsDial) {
-      // On a grid, so that all sessions share one wake-up.
+      // Rounded, so that all sessions share one wake-up.
       this.#writable.retryAt = (Math.floor(now / retryMs) + 2) * retryMs;
       return;
     }
@@ -443,7 +458,8 @@ export class ReliableSender {
     const { isListed } = this.#remote;
     const all = this.#all;
     const isAwaited = ({ outcome }: Entry) => typeof outcome === "number" && this.#context.questions.get(outcome);
-    // A question has its own time limit. It keeps its number, or it could run twice, so all before it must stay too.
+    // A request has its own timeout, which may be longer. Renumbering it could make it run twice, so it stays queued,
+    // along with everything before it.
     if (!isListed || !all.some(isAwaited)) this.giveUp(now, "timeout");
     else for (const entry of all) if (entry.messages.kind !== "question") this.#settle(now, entry, "timeout");
     if (this.#queue.size === 0) return;

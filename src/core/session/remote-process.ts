@@ -1,11 +1,3 @@
-/**
- * Another process (an id and an epoch), and the route that frames take to it:
- * 1. Its standing link, which `dialer.ts` finds or dials.
- * 2. Without one that works, a neighbor relays the reliable lane. Unretained broadcasts then move to that lane.
- *
- * Before that, `fanout/direct-fanout.ts` decides whether a retained broadcast takes sessions at all, or a tree.
- */
-
 import type { DirectLinks } from "../../compat/core/session/direct-links.js";
 import { hashOf } from "../anti-entropy/digest-index.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
@@ -29,18 +21,21 @@ export interface PeerProcess extends Contact {
   readonly epoch: number;
 }
 
-/** Where frames of the reliable lane go: a standing link, or the link of a part, such as a neighbor's. */
+/** Where reliable frames are sent: on a pooled connection, or on a component's link, such as a neighbor's. */
 export type Route = PooledConnection | LinkId;
 
 /**
- * - `fine`: it acknowledges broadcasts in time.
+ * How well direct fan-out reaches a process:
+ * - `healthy`: it acknowledges broadcasts in time.
  * - `stalled`: an ack is overdue, so its neighbors announce new batches to it.
- * - `unreachable`: that has lasted, though nobody suspects it. Trees and relays carry its batches.
- * - `legacy`: it runs release 0.2, which has no standing links.
+ * - `unreachable`: a second timeout has passed, although it is not suspect. Trees and relays carry its batches.
+ * - `legacy`: it runs release 0.2, which has no direct fan-out.
+ *
+ * Timeouts lead from `healthy` through `stalled` to `unreachable`, and an ack leads back to `healthy`.
  */
 export type Reach = "healthy" | "stalled" | "unreachable" | "legacy";
 
-/** What sessions need of the other parts. */
+/** What sessions need from the other components. */
 export interface SessionSources {
   readonly links: ConnectionPool;
   readonly members: Directory["table"];
@@ -56,18 +51,18 @@ export interface LaneContext extends SessionSources {
   readonly ownInterest: OwnInterest;
   readonly directLinks: DirectLinks;
   send(route: Route, frame: Direct | Receipt): void;
-  /** A drop-oldest lane has something due by this time. */
+  /** Schedules a check of the drop-oldest lanes for about this time. */
   checkBy(at: number): void;
   /** Reports the outcome of a request. Without a failure, it is acknowledged. */
   settle(now: number, token: number, failure?: DirectFailure): void;
-  /** The payload of the replies in all sessions. */
+  /** The payload bytes of the replies queued in all sessions. */
   replyBytes(): number;
 }
 
-/** A link stays this long after its last frame of the reliable lane. An ack proves it for as long. */
+/** How long a connection is kept after its last reliable frame, and how long an ack counts as proof that it works. */
 export const reliableIdleMs = 60_000;
 
-/** A link without that proof is suspect after a retransmission timeout in which nothing has come. */
+/** A connection without a recent ack counts as stuck if nothing has arrived from the peer for this long. */
 const silenceMs = 1_000;
 
 /** A 32-bit hash of a process. */
@@ -75,19 +70,33 @@ export function fingerprintOf(id: PeerId, epoch: number): number {
   return hashOf(id, epoch, []).lower | 0;
 }
 
-/** What both lanes of a session share. */
+/**
+ * The state that both lanes of a session share: how to reach one process, identified by ID and epoch.
+ *
+ * Frames use a pooled connection, which `dialer.ts` provides. Without a working one, a neighbor relays the reliable
+ * lane.
+ *
+ * Four aspects change independently, and only through methods: {@link Reach}, presence, the attached connection, and
+ * whether a dial is in progress.
+ *
+ * Invariants:
+ * - There is at most one dial at a time.
+ * - A session stalls before it becomes unreachable.
+ *
+ * Specification: docs/internals/protocol/sessions.md
+ */
 export abstract class RemoteProcess {
   readonly process: PeerProcess;
   readonly key: string;
-  /** Its hash in the checksum of a broadcast's recipients. */
+  /** The process's term in the `audience` digest of a broadcast. */
   readonly fingerprint: number;
   readonly link: PooledConnection | undefined = undefined;
   readonly reach: Reach = "healthy";
-  /** Whether it has shown that it has standing links. */
+  /** Whether the process is known to support direct fan-out. */
   readonly supportsFanout: boolean = false;
   /** Whether it gets broadcasts: it is alive or suspect, or a neighbor. */
   readonly isPresent: boolean;
-  /** Dials since its last ack, and whether one is under way. */
+  /** The number of dials since the last ack, and whether one is in progress. */
   readonly dials: number = 0;
   readonly isDialing: boolean = false;
   /** When the last dial began. */
@@ -96,7 +105,7 @@ export abstract class RemoteProcess {
   readonly #context: LaneContext;
   /** When the link last proved to work in both directions. */
   protected provenAt = -never;
-  /** Links up to this id may be stuck. The reliable lane avoids them until a dial has got through. */
+  /** Connections with IDs up to this one may be stuck. The reliable lane avoids them until a dial succeeds. */
   protected stuckUpTo = -never;
   #relay: Neighbor | undefined;
 
@@ -114,7 +123,7 @@ export abstract class RemoteProcess {
   /** The reliable lane has a new deadline. */
   abstract schedule(): void;
 
-  /** Whether the directory has this very process as alive or suspect. */
+  /** Whether the directory lists this ID and epoch as alive or suspect. */
   get isListed(): boolean {
     const { members } = this.#context;
     return members.isPresent(this.process.id) && members.get(this.process.id)?.epoch === this.process.epoch;
@@ -124,11 +133,11 @@ export abstract class RemoteProcess {
     return this.#context.members.statusOf(this.process.id) === "suspect";
   }
 
-  /** Whether the process has left, or has a successor. Unlike a death, that is certain. */
+  /** Whether the process has left or was restarted. Unlike being declared dead, this is final. */
   get isOver(): boolean {
     const record = this.#context.members.get(this.process.id);
     if (record === undefined || record.epoch < this.process.epoch) return false;
-    // After a clock was set back, the process with the lower epoch is the one that runs.
+    // If the clock was set back before a restart, the running process has the lower epoch. A connection shows that.
     return record.epoch === this.process.epoch ? record.hasLeft : !this.isConnected;
   }
 
@@ -143,14 +152,14 @@ export abstract class RemoteProcess {
     return this.isDialing || this.ownRoute !== undefined;
   }
 
-  /** When bulk data last moved on the own route. A frame or its ack is behind that, and a copy would wait there too. */
+  /** When bulk data last moved on the direct route. Retransmitting meanwhile would only queue behind that data. */
   get progressAt(): number {
     const route = this.ownRoute;
     if (route === undefined) return -never;
     return typeof route === "number" ? this.#context.links.lastProgressOn(route) : lastProgressAt(route);
   }
 
-  /** The route for the next frames of the reliable lane. Without an own route, this starts a dial. */
+  /** The route for the next reliable frames: direct, or else the current relay. Starts a dial if one is needed. */
   route(now: number): Route | undefined {
     let own = this.ownRoute;
     if (own === undefined) {
@@ -220,17 +229,17 @@ export abstract class RemoteProcess {
     this.#writable.isPresent = isPresent;
   }
 
-  /** The process has acknowledged frames that took the own route. */
+  /** An ack has shown that the direct route works. */
   prove(now: number): void {
     this.provenAt = now;
     this.#writable.dials = 0;
   }
 
   /**
-   * An ack is overdue, so another neighbor becomes the relay. A link that has worked lately is given up only
-   * `isRepeated`: after a network split, TCP may wait as long again before it retransmits.
+   * Handles an overdue ack by choosing a new relay and marking the connection as stuck: after a partition, TCP's own
+   * retransmission can take very long. A connection that worked recently is kept unless the timeout `isRepeated`.
    *
-   * @returns whether the frames must be written again
+   * @returns whether the frames must be retransmitted
    */
   reroute(now: number, isRepeated: boolean): boolean {
     const { io, links, directLinks } = this.#context;

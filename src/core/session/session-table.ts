@@ -1,5 +1,3 @@
-/** Finds the session of a process, knows which processes are present, and forgets those that have ended. */
-
 import { lastProgressAt, type PooledConnection, transferPauseMs } from "../links/connection.js";
 import { capabilitiesOf } from "../model/capabilities.js";
 import type { PeerId } from "../model/identity.js";
@@ -9,33 +7,46 @@ import type { Writable } from "../writable.js";
 import { fingerprintOf, type PeerProcess } from "./remote-process.js";
 import { type SequenceNumbers, Session, type SessionContext } from "./session.js";
 
-/** Limit for the sessions with absent processes. One that returns is told its loss, so the longest absent go first. */
+/** Limit for sessions with absent processes, which are kept to report losses. The longest absent are evicted first. */
 const absentMax = 256;
-/** Of so many forgotten sessions the last numbers stay, because a process that returns would repeat or drop frames. */
+/**
+ * How many evicted sessions keep their sequence numbers. Without them, a returning process would lose or repeat frames.
+ */
 const forgottenMax = 100_000;
 /** A process that publishes counts as present for this long, even if the directory does not say so yet. */
 const unlistedGraceMs = 10_000;
-/** A process that has ended is remembered this long: second copies of its last batches may be under way. */
+/** How long the session with an ended process is kept, to recognize duplicates of its last batches. */
 const endedMs = 60_000;
 
-/** All sessions of one peer. */
+/**
+ * Creates, finds and evicts sessions, and decides which processes receive broadcasts.
+ *
+ * A session is *present* while its process is listed in the directory, is a neighbor, or has just begun to publish.
+ * Otherwise it is *absent*, and may be *forgotten* once idle. Presence is recomputed lazily after {@link invalidate}.
+ *
+ * Invariants:
+ * - There is at most one session per ID and epoch.
+ * - A reopened session never reuses an outgoing sequence number.
+ *
+ * Specification: docs/internals/protocol/sessions.md
+ */
 export class SessionTable {
   readonly #writable: Writable<SessionTable> = this;
   readonly #all = new Set<Session>();
   readonly all: ReadonlySet<Session> = this.#all;
   readonly ownFingerprint: number;
-  /** Readers that count as dead, and the checksum of all present processes, as of the last {@link present}. */
+  /** The absent sessions that track losses, and the digest of all present processes, as of the last refresh. */
   readonly absent: readonly Session[] = [];
   readonly audience: number = 0;
   readonly #context: SessionContext;
   readonly #byId = new Map<PeerId, Session[]>();
   readonly #byLink = new WeakMap<PooledConnection, Session>();
   readonly #forgotten = new Map<string, SequenceNumbers>();
-  /** The highest number that `#forgotten` had no more room for. */
+  /** The highest outgoing sequence number evicted from `#forgotten`. New sessions start above it. */
   #forgottenSeq = 0;
   #present: readonly Session[] = [];
   #validUntil = -never;
-  /** Only a peer that takes part in broadcasts needs a session for each process. */
+  /** Whether to keep a session for every known process. That is needed only once this peer takes part in broadcasts. */
   #hasAll = false;
 
   constructor(context: SessionContext) {
@@ -98,7 +109,7 @@ export class SessionTable {
     this.#validUntil = -never;
   }
 
-  /** Finds out which processes are present, unless that is known. */
+  /** Recomputes which processes are present, if the last result is stale. */
   refresh(now: number): void {
     if (now < this.#validUntil) return;
     const { members, observer } = this.#context;
@@ -121,7 +132,7 @@ export class SessionTable {
       else if (link === undefined && now - session.presentAt > endedMs && session.isOver) this.#forget(session);
       else absent.push(session);
     }
-    // Those with half a payload go last: their sender no longer has the slices that were acknowledged.
+    // Evict sessions with a partly received payload last, because acknowledged slices cannot be retransmitted.
     const rankOf = ({ reliableIn }: Session): number => Math.sign(reliableIn.joiner.bytes);
     if (absent.length > absentMax) absent.sort((a, b) => rankOf(a) - rankOf(b) || a.presentAt - b.presentAt);
     for (const session of absent.splice(0, absent.length - absentMax)) this.#forget(session);
@@ -156,7 +167,8 @@ export class SessionTable {
   }
 
   #returned(now: number, session: Session): void {
-    // It may have subscribed to more while it took this peer for dead. The table finds that out by itself.
+    // It may have added subscriptions while it considered us dead. Unlike the topic table, direct interest is not
+    // repaired by anti-entropy, so request it again.
     if (session.interest.theirs !== undefined) session.interest.request(now);
     session.broadcastOut.progressed(now);
     this.#context.connect(now, session);

@@ -1,11 +1,9 @@
 /**
- * A session is all that this process and one other process send each other. It outlives its links: each lane keeps what
- * is unacknowledged, and writes it again when the route changes. `lane.ts` has the limits, `remote-process.ts` the route.
+ * A session carries all traffic between this process and one other, in a reliable lane and a drop-oldest lane.
  *
- * The lanes share the link, its dials and their kind of queue, but number apart. A broadcast has one number for all
- * readers, so it is encoded once, and numbers may be missing: dropped, or not meant for this reader. The reliable lane
- * counts for each session and without holes, which is how its receiver sees that a relayed frame is missing. One
- * numbering would also make a call wait for the broadcasts before it, and releases 0.2 and 0.3 expect these two.
+ * The lanes share a connection, but are numbered separately. A broadcast has the same number for all receivers, so that
+ * it is encoded once, and a receiver may see holes. The reliable lane is numbered consecutively per session, so that
+ * its receiver notices a missing frame. Shared numbering would also make requests wait for earlier broadcasts.
  */
 
 import { broken } from "../invariant.js";
@@ -24,7 +22,7 @@ import { ReliableSender } from "./reliable-sender.js";
 import { type LaneContext, type PeerProcess, RemoteProcess, type Route } from "./remote-process.js";
 import { SubscriptionFilter } from "./subscription-filter.js";
 
-/** Is told what becomes of broadcasts. */
+/** The callbacks through which sessions report to direct fan-out. */
 export interface BroadcastObserver extends BatchObserver {
   /** The session's link has ended, and is about to be detached. */
   linkLost(now: number, session: Session): void;
@@ -42,7 +40,15 @@ export interface SessionContext extends LaneContext {
 /** The last sequence numbers of a reliable lane. */
 export type SequenceNumbers = readonly [sentSeq: number, receivedSeq: number];
 
-/** The session with one process. */
+/**
+ * Holds both halves of both lanes, and moves them between connections. {@link RemoteProcess} describes the states.
+ *
+ * Invariants:
+ * - An attached connection leads to exactly this process: the same ID and epoch.
+ * - A session outlives its connections. The senders keep unacknowledged frames, and retransmit them on a new route.
+ *
+ * Specification: docs/internals/protocol/sessions.md
+ */
 export class Session extends RemoteProcess {
   readonly reliableOut: ReliableSender;
   readonly reliableIn: ReliableReceiver;
@@ -51,17 +57,17 @@ export class Session extends RemoteProcess {
   readonly interest: InterestExchange;
   readonly filter: SubscriptionFilter;
   readonly losses: LossReporter;
-  /** When it was last present, and whether it is told of the unretained broadcasts that it misses while absent. */
+  /** When the process was last present, and whether the unretained messages that it misses are counted. */
   readonly presentAt: number;
   readonly tracksLosses: boolean = false;
-  /** When a frame of each lane last came, or the reliable lane had work. */
+  /** When each lane was last used. This decides when the connection is idle. */
   readonly broadcastUsedAt: number = -never;
   readonly reliableUsedAt: number = -never;
-  /** When it got its first link. */
+  /** When the first connection was attached, or `never`. */
   readonly linkedAt: number = never;
   readonly #writable: Writable<Session> = this;
   readonly #context: SessionContext;
-  /** Frames of other peers that wait for the dial. Their batches are held. */
+  /** Frames that we relay for other peers, queued until the dial completes. Their batches are held. */
   readonly #transit: (Direct | Receipt)[] = [];
 
   constructor(process: PeerProcess, context: SessionContext, [sentSeq, receivedSeq]: SequenceNumbers) {
@@ -82,7 +88,7 @@ export class Session extends RemoteProcess {
     return Math.min(this.reliableIn.ackAt, this.reliableOut.isActive ? this.reliableOut.retryAt : never);
   }
 
-  /** Whether frames wait that no gossip would bring. */
+  /** Whether reliable frames are queued, our own or relayed. Unlike broadcasts, gossip cannot deliver them. */
   get hasReliableWork(): boolean {
     return this.reliableOut.isActive || this.#transit.length > 0;
   }
@@ -112,7 +118,7 @@ export class Session extends RemoteProcess {
     this.#writable.broadcastUsedAt = now;
   }
 
-  /** Uses this link from now on, and writes on it all that is unacknowledged. */
+  /** Switches to this connection, and retransmits all unacknowledged frames on it. */
   attach(now: number, link: PooledConnection): void {
     const { self, epoch } = link.hello;
     if (self.id !== this.process.id || epoch !== this.process.epoch) broken("a link leads to its session's process");
@@ -123,7 +129,7 @@ export class Session extends RemoteProcess {
     this.routeChanged(now);
   }
 
-  /** Gives up the link. If it is still open, it gets no new users until something arrives on it. */
+  /** Stops using the connection. If it is still open, the pool avoids it until something arrives on it. */
   detach(now: number): void {
     if (this.link !== undefined) this.#context.links.doubt(this.link);
     this.setLink(undefined);
@@ -131,15 +137,17 @@ export class Session extends RemoteProcess {
     this.routeChanged(now);
   }
 
-  /** A frame of the reliable lane has come on a link. If processors are short, that link was slow and is not stuck. */
+  /**
+   * A reliable frame has arrived. Under CPU load, that is enough to conclude that a stuck-looking link was just slow.
+   */
   heardOn(now: number, link: PooledConnection): void {
     this.#writable.reliableUsedAt = now;
     if (link.link <= this.stuckUpTo && !this.#context.io.admission.permits("optional")) this.#useAgain(now, link);
   }
 
   /**
-   * The process has acknowledged frames of the reliable lane. An ack returns on the route of its frames, so a link that
-   * seemed stuck works after all. Its other end was busy, and would take several long turns to accept a new link.
+   * Handles an ack of the reliable lane. It returns on the route of its frames, so a connection that seemed stuck is
+   * used again: the other process was only busy, and would be just as slow to accept a new connection.
    */
   acked(now: number, route: Route, seq: number, timing?: AckTiming): void {
     if (this.reliableOut.acked(now, seq, timing) && typeof route === "object") this.#useAgain(now, route);
@@ -151,7 +159,7 @@ export class Session extends RemoteProcess {
     this.routeChanged(now);
   }
 
-  /** A dial has got through, on this link if that stands. */
+  /** A dial has succeeded. `link` is its connection, if that is pooled. */
   dialSucceeded(now: number, link: PooledConnection | undefined): void {
     const isStuck = this.link !== undefined && this.link.link <= this.stuckUpTo;
     this.stuckUpTo = -never;
@@ -159,7 +167,9 @@ export class Session extends RemoteProcess {
     if (isStuck && link !== undefined && link !== this.link) this.attach(now, link);
   }
 
-  /** Writes what has waited for an own route. Without one or a dial, frames in transit are left to their senders. */
+  /**
+   * Sends what was waiting for a direct route. With no route and no dial, relayed frames are dropped: senders retry.
+   */
   routeChanged(now: number): void {
     const route = this.ownRoute;
     if (route !== undefined || !this.isDialing) for (const frame of this.#transit.splice(0)) this.#pass(route, frame);
@@ -167,7 +177,10 @@ export class Session extends RemoteProcess {
     else if (!this.isDialing) this.reliableOut.retrySoon(now);
   }
 
-  /** Passes on another peer's frame. Its sender takes another relay at each retry, so a small one waits for a dial. */
+  /**
+   * Relays another peer's frame. Its sender picks a new relay for each retry, so dropping the frame while we dial could
+   * repeat forever. Small frames are therefore queued.
+   */
   forward(now: number, frame: Direct | Receipt): void {
     const { frames, frameBytes } = transitLimits;
     const isSmall = frame.type === "receipt" || frame.batch.payloadBytes <= frameBytes;

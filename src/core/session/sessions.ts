@@ -1,5 +1,3 @@
-/** The sessions of a peer as one part: takes requests and frames to their session, and reports the outcomes. */
-
 import { DirectLinks } from "../../compat/core/session/direct-links.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { LinkId } from "../effects.js";
@@ -27,12 +25,15 @@ export interface DirectRequest extends ReliableMessages {
   /** Chosen by the caller. Events about this request repeat it. */
   readonly token: number;
   readonly to: PeerId;
-  /** For a reply: the process that has asked. Other messages go to the process that the directory names. */
+  /** For a reply: the process that sent the request. Other messages go to the process listed in the directory. */
   readonly asker?: PeerProcess;
   readonly answerWithinMs?: number;
-  /** The question takes replies until it is forgotten, and may get one twice. Default: false. */
+  /** Accepts any number of replies, possibly duplicates, until the request is deleted. Default: false. */
   readonly staysOpen?: boolean | undefined;
-  /** Another peer may get the question in its place, so it is recalled if its peer goes. Default: false. */
+  /**
+   * Whether another peer could handle the request. If so, it is recalled when its peer drains or leaves. Default:
+   * false.
+   */
   readonly isMovable?: boolean | undefined;
 }
 
@@ -43,14 +44,25 @@ export type SessionEvent =
   /** The reliable lane has delivered a frame that belongs to direct fan-out. */
   | { readonly type: "fanout-relayed"; readonly subject: FanoutSubject; readonly message: Direct };
 
-/** The budget for {@link Sessions.prepareLink}. With it, 64 peers spend a tenth of a core on handshakes. */
+/** The rate limit for {@link Sessions.prepareLink}. At this rate, 64 peers spend a tenth of a core on handshakes. */
 const preparationsPerSecond = 0.2;
-/** A link stays this long after its last broadcast. It costs nothing meanwhile, and a new one costs a handshake. */
+/** How long a connection is kept after its last broadcast. Keeping it is free, while a new one costs a handshake. */
 const broadcastIdleMs = 300_000;
 /** The deadlines of drop-oldest lanes are rounded up to this, so that they share their wake-ups. */
 export const gridMs = 250;
 
-/** One peer's sessions. */
+/**
+ * The entry point for all sessions: routes outgoing messages and incoming frames to their session, matches replies to
+ * requests, and emits the outcomes.
+ *
+ * After {@link leave}, sends fail and incoming frames are ignored.
+ *
+ * Invariants:
+ * - A frame is relayed over at most one hop.
+ * - A relayed `direct` frame is accepted only if it passes signature verification.
+ *
+ * Specification: docs/internals/protocol/sessions.md
+ */
 export class Sessions {
   readonly context: SessionContext;
   readonly table: SessionTable;
@@ -109,7 +121,7 @@ export class Sessions {
     (this.context as Writable<SessionContext>).observer = observer;
   }
 
-  /** Sends messages, or one question, as one frame. The outcome is an event. */
+  /** Sends messages, or one request, as one frame. An event reports the outcome. */
   send(now: number, request: DirectRequest): void {
     const { token, to, asker, answerWithinMs, staysOpen, isMovable } = request;
     const { members, self } = this.context;
@@ -125,13 +137,13 @@ export class Sessions {
     this.#setTimer();
   }
 
-  /** Refuses the messages whose topic fails this test, or an earlier one. */
+  /** From now on, refuses incoming messages whose topic fails this test. Earlier tests stay in force. */
   admitMessages(admits: (topic: string) => boolean): void {
     const earlier = this.#admits;
     this.#admits = (topic) => earlier(topic) && admits(topic);
   }
 
-  /** Opens a link to a further responder. `isUrgent`: calls are stuck at the others. */
+  /** Connects to an additional responder ahead of time. `isUrgent`: requests to the connected ones are stalled. */
   prepareLink(now: number, id: PeerId, isUrgent: boolean): void {
     const { members } = this.context;
     if (!members.isPresent(id)) return;
@@ -139,7 +151,7 @@ export class Sessions {
     else if (this.#preparations.take(now, 1)) this.dialer.prepare(now, this.table.open(members.get(id)!));
   }
 
-  /** A peer drains. @returns a function that says whether the messages and questions that it has coming are settled */
+  /** A peer is draining. @returns a function that tells whether everything now queued for it has been settled */
   flushTo(now: number, id: PeerId): () => boolean {
     this.#recall(now, id);
     const watermarks = this.table.ofPeer(id).map(({ reliableOut }) => reliableOut.barrier());
@@ -154,7 +166,7 @@ export class Sessions {
     return session.isPresent && (session.broadcastOut.isAwaited || now - session.broadcastUsedAt < broadcastIdleMs);
   }
 
-  /** A standing link has come up, has ended, or takes bytes again. */
+  /** A pooled connection has opened, closed, or stopped being congested. */
   onConnectionChanged(now: number, connection: PooledConnection): void {
     const session = this.table.find(connection.hello.self.id, connection.hello.epoch);
     if (session === undefined || this.#hasLeft) return;
@@ -181,7 +193,7 @@ export class Sessions {
     this.#setTimer();
   }
 
-  /** A process has shown that it runs. It gets the replies that were parked for it. */
+  /** A process has shown a sign of life, so the replies parked for it are sent. */
   resume(now: number, { id, epoch }: PeerProcess): void {
     if (!this.#hasLeft) this.table.find(id, epoch)?.reliableOut.resume(now);
   }
@@ -202,7 +214,7 @@ export class Sessions {
   /** A frame of a reliable lane, from the peer on this route or relayed by it. */
   receive(now: number, route: Route, from: PeerId, frame: Direct | Receipt): void {
     const { contact, epoch } = this.context.self;
-    // Without a secret, anybody can greet in this peer's name.
+    // Without a secret, anyone can send a hello with this peer's own ID.
     if (this.#hasLeft || from === contact.id) return;
     if (typeof route === "object") this.table.onLink(now, route).heardOn(now, route);
     if (frame.to !== contact.id) this.#forward(now, from, frame);
@@ -239,14 +251,17 @@ export class Sessions {
     const { members, links } = this.context;
     const record = members.isPresent(frame.to) ? members.get(frame.to) : undefined;
     if (record === undefined || from !== (frame.type === "receipt" ? frame.by : frame.batch.origin)) return;
-    // Under overload the sender's own dial is slow, and one from here would make it slower.
+    // Under overload, the sender is probably just waiting for a slow dial. Dialing from here would add to the load.
     if (!this.#io.admission.permits("redundant") && !links.isPooledTo(frame.to)) return;
     const neighbor = this.#io.neighbors.find(({ contact }) => contact.id === frame.to);
     if (neighbor !== undefined) this.#io.send(neighbor.link, frame);
     else this.table.open(record).forward(now, frame);
   }
 
-  /** A question gets its number with its last slice. So a long upload does not have to end, only to be refused. */
+  /**
+   * Recalls the movable requests to a departing peer that are not fully sent. A request is numbered with its last
+   * slice, so this also aborts long uploads that the peer would only refuse.
+   */
   #recall(now: number, id: PeerId): void {
     for (const { token, to, seq, isMovable } of this.#requests.all()) {
       if (to === id && isMovable && seq === 0) this.#unanswered(now, token, "recalled");
@@ -320,7 +335,7 @@ export class Sessions {
     this.#parked.add(session);
   }
 
-  /** Sets the timer exactly, because most deadlines are met, and a wake-up in vain costs more than this loop. */
+  /** Recomputes the earliest deadline. Most deadlines are met, and a needless wake-up costs more than this loop. */
   #setTimer(): void {
     let next = this.#requests.first?.deadline ?? never;
     for (const session of this.#scheduled) {

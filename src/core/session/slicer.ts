@@ -1,4 +1,6 @@
-/** Large payloads cross a link in slices, so that other frames pass them. `timing/uplink-window.ts` admits each slice. */
+/**
+ * Large payloads cross a link in slices, so that other frames pass them. `timing/uplink-window.ts` admits each slice.
+ */
 import { type Content, NewBatch } from "../model/batch.js";
 import type { Direct } from "../model/message.js";
 
@@ -11,7 +13,12 @@ export function sliceOf({ topic, payload, note = "" }: Content, offset: number, 
   return { topic, payload: payload.subarray(offset, offset + bytes), note: `slice ${offset} ${payload.length} ${own}` };
 }
 
-/** Joins the slices of one session. Their sender cuts one message at a time, and may give it up at any point. */
+/**
+ * Reassembles sliced payloads. It holds at most one, because the sender slices one at a time. The sender may abandon a
+ * payload at any point, so a slice at offset 0 always starts a new one.
+ *
+ * Specification: docs/internals/protocol/sessions.md#slices
+ */
 export class SliceJoiner {
   #bytes = 0;
   #payload: Uint8Array | undefined;

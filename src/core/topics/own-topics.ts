@@ -1,10 +1,11 @@
-/** What this process does with topics, as entries for the other peers. */
-
 import { type TopicEntry, type TopicRole, topicRoles } from "../model/message.js";
 import type { Writable } from "../writable.js";
 import { approximate, exact } from "./topic-set.js";
 
-/** More subscriptions or responders than this are told by their beginnings. Each peer pays some 200 bytes for one. */
+/**
+ * Above this many subscriptions or responders, topics are collapsed into prefixes. Each costs every peer about 200
+ * bytes.
+ */
 export const advertisedMax = 16_384;
 /** Limit for the workers of one process. A dispatcher needs the concurrency of each, so they can't be shortened. */
 export const workersMax = 131_072;
@@ -18,7 +19,7 @@ interface Uses {
 /** The subscriptions or the responders of this process. */
 class Patterns {
   readonly #uses = new Map<string, Uses>();
-  /** Topics are told up to this length. While that shortens none, `#advertised` is `#uses`. */
+  /** Longer topics are advertised as prefixes. While this is infinite, `#advertised` is the same map as `#uses`. */
   #length = Number.POSITIVE_INFINITY;
   #advertised = this.#uses;
 
@@ -44,17 +45,20 @@ class Patterns {
     return this.valueOf(advertised) === before ? undefined : advertised;
   }
 
-  /** Shortens the topics if there are too many, or tells them whole again. @returns whether it has done either */
+  /** Collapses the topics if there are too many, or restores them. @returns whether it did either */
   fit(): boolean {
     const isShortened = this.#advertised !== this.#uses;
-    // Half of the limit lies between the two steps, so that a single topic never switches back and forth.
+    // Hysteresis: restore only at half the limit, so that a single topic cannot cause flapping.
     if (isShortened && this.#uses.size <= advertisedMax / 2) this.#shorten(Number.POSITIVE_INFINITY);
     else if (this.#advertised.size > advertisedMax) this.#shorten(this.#longestFit());
     else return false;
     return true;
   }
 
-  /** Bisection. The length 0 always fits, and no topic has more than 255 characters. */
+  /**
+   * Finds the longest prefix length that fits, by bisection. Length 0 always fits, and topics have at most 255
+   * characters.
+   */
   #longestFit(): number {
     let fits = 0;
     for (let tooLong = Math.min(this.#length, 255); tooLong - fits > 1; ) {
@@ -92,9 +96,16 @@ function shortened(topic: string, length: number): string {
   return topic.length <= length ? topic : `${topic.slice(0, length).replace(/\p{Surrogate}$/u, "")}*`;
 }
 
-/** The topics of this process, and the changes that were not told yet. */
+/**
+ * Counts this process's subscriptions, responders and workers, and tracks the changes not yet written to its log.
+ *
+ * The advertised entries may match more topics than are in use, but never fewer, except that {@link withdraw}
+ * permanently hides responders and workers.
+ *
+ * Specification: docs/internals/protocol/topics.md#entries-and-pages
+ */
 export class OwnTopics {
-  /** How often topics were shortened, or told whole again. Changes do not describe that. Read-only outside. */
+  /** How many times the topics were collapsed or restored. Each time requires a new snapshot. */
   readonly refits: number = 0;
   readonly #writable: Writable<OwnTopics> = this;
   readonly #patterns = { subscribes: new Patterns(), answers: new Patterns() };
@@ -131,9 +142,9 @@ export class OwnTopics {
   }
 
   /**
-   * From now on, others are told of no responder or worker.
+   * Stops advertising responders and workers.
    *
-   * @returns whether others may know of one. They may not have heard yet of one that has ended
+   * @returns whether other peers may still list one, including one that has already ended
    */
   withdraw(): boolean {
     const wasServing = this.#hasServed && !this.#isWithdrawn;
@@ -150,7 +161,7 @@ export class OwnTopics {
       .flatMap((role) => this.entriesOf(role, role === "works" ? this.#workers.keys() : this.#patterns[role].topics()));
   }
 
-  /** The changes since the last call. Undefined if only all {@link entries} describe them. */
+  /** The changes since the last call, or undefined if a snapshot of all {@link entries} is needed. */
   takeChanges(): TopicEntry[] | undefined {
     this.#fit();
     const changed = this.#changed;

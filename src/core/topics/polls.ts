@@ -1,8 +1,8 @@
 /**
  * Polls tell a peer that gossip has arrived, without a link to anybody but its neighbors.
  *
- * A poll floods the overlay. Each peer sends its ack to the neighbor that brought the poll first, and acks go back along
- * these links (a convergecast). A frozen peer passes no poll on, so it holds up nobody's ack but its own.
+ * A poll floods the overlay. Each peer sends its ack to the neighbor that brought the poll first, and acks go back
+ * along these links (a convergecast). A frozen peer passes no poll on, so it holds up nobody's ack but its own.
  *
  * The ack of a `drain` stays behind the retained messages of its sender, which may be seconds late on their tree.
  */
@@ -21,15 +21,15 @@ import { never, type Timer } from "../timing/timers.js";
 import type { TopicFeed } from "./topic-feed.js";
 import type { TopicTable } from "./topic-table.js";
 
-/** Polls whose way back is remembered. Acks come within seconds, and all peers of a large network may poll at once. */
+/** Limit for remembered return paths. Acks arrive within seconds, but all peers of a large network may poll at once. */
 const routesMax = 16_384;
 /**
- * The budget of the whole network for `read` polls, in acks. Every peer sees every poll, so all count alike. A poll costs
- * some eight frames for each peer, so this is a few percent of one core, whatever the size.
+ * The network-wide rate limit for `read` polls, in acks. Every peer sees every poll, so all keep the same count. A poll
+ * costs about eight frames per peer, so this is a few percent of one core at any network size.
  */
 const acksPerSecond = 200;
 const acksBurst = 1_000;
-/** The pause between two looks at the budget, or at an ack that must wait. */
+/** The interval for rechecking the rate limit and deferred acks. */
 const recheckMs = 10;
 /** An ack waits for messages until its poll is this old. A draining peer waits no longer for them. */
 const heldMaxMs = 5_000;
@@ -38,7 +38,7 @@ const deferredMaxMs = 10_000;
 /** The longest pause before a poll is repeated for missing acks. */
 const repeatMaxMs = 8_000;
 
-/** What polls need of the other parts. */
+/** What polls need from the other components. */
 export interface PollSources {
   readonly members: DirectoryTable;
   readonly table: TopicTable;
@@ -76,14 +76,14 @@ interface Round {
   /** The number of its first poll. The acks of later polls count too. */
   readonly number: number;
   readonly waiters: Waiter[];
-  /** The peers that it waits for: undefined until their ack, and then the part of their log that must be here. */
+  /** The awaited peers. The value is undefined until the ack, and then the log head that must have been replicated. */
   readonly awaited: Map<PeerId, TopicHead | undefined>;
 }
 
 /** An ack that must wait. */
 interface DeferredAck {
   readonly until: number;
-  /** For a `drain`, from the moment in which the poller's log is here. */
+  /** For a `drain`: whether our direct messages have reached the poller. Set once the poller's log has arrived. */
   isFlushed?: () => boolean;
 }
 
@@ -93,14 +93,14 @@ interface HeldAck {
   readonly isFetched: () => boolean;
 }
 
-/** The way back for the acks of another peer's poll. */
+/** The return path for the acks of another peer's poll. */
 interface Route {
   readonly from: Neighbor;
   readonly poll: Poll;
   readonly since: number;
 }
 
-/** The own polls of one kind. */
+/** This peer's polls of one kind. */
 interface Series {
   readonly kind: PollKind;
   /** The callers that wait for the next poll. */
@@ -111,13 +111,23 @@ interface Series {
   repeats: number;
 }
 
-/** The polls of one peer, and its part in those of others. */
+/**
+ * Runs this peer's polls, and forwards and acknowledges those of others.
+ *
+ * A caller waits for the next poll of its kind, and then belongs to that poll's round until no peer is awaited.
+ *
+ * Invariants:
+ * - Only acks of a poll sent after the call count toward it.
+ * - A poll is forwarded once per remembered nonce.
+ *
+ * Specification: docs/internals/protocol/topics.md#polls
+ */
 export class Polls {
   readonly #sources: PollSources;
   readonly #io: ComponentContext<never>;
   readonly #timer: Timer;
   readonly #readLimit = new TokenBucket(acksPerSecond, acksBurst);
-  /** By nonce: the neighbor that brought the poll, or the place of an own poll. */
+  /** By nonce: the return path of another peer's poll, or the series and number of our own. */
   readonly #routes = new Map<number, Route | { readonly series: Series; readonly number: number }>();
   readonly #series = new Map<PollKind, Series>();
   readonly #deferred = new Map<Poll, DeferredAck>();
@@ -134,7 +144,7 @@ export class Polls {
   begin(now: number, kind: PollKind, end: (now: number) => void): void {
     const series = this.#series.get(kind) ?? { kind, waiters: [], rounds: new Set(), polledAt: -never, repeats: 0 };
     this.#series.set(kind, series);
-    // If the budget allows no poll, this is the time after which earlier changes have come without one.
+    // The rate limit may prevent a poll. By this deadline, gossip has delivered earlier changes anyway.
     const deadline = kind === "read" ? now + this.#sources.pauseMs() + this.#sources.spreadMs() : never;
     series.waiters.push({ deadline, end });
     this.#timer.setBy(now);
@@ -190,7 +200,7 @@ export class Polls {
     }
   }
 
-  /** Any round may have fewer peers to wait for. */
+  /** Schedules a check of all rounds, because they may have fewer peers to wait for. */
   review(now: number): void {
     if (this.#series.size > 0) this.#timer.setBy(now);
   }
@@ -200,7 +210,8 @@ export class Polls {
     const { table, flushTo, ownHead } = this.#sources;
     const { nonce, kind } = poll;
     if (kind !== "read" && !table.has(poll)) return false;
-    // Requests take another way than the ack. A peer that drains must get them first, so that it can refuse them.
+    // Requests take a different route than the ack. A draining peer must receive them first, so that it can refuse
+    // them.
     if (kind === "drain") deferred.isFlushed ??= flushTo(now, poll.id);
     if (deferred.isFlushed?.() === false) return false;
     const back = this.#routes.get(nonce);
@@ -225,7 +236,7 @@ export class Polls {
       offers.get(route.from)?.add(ack.id);
       this.#sources.feed.sendAck(now, route.from, ack);
     }
-    // The feed sends later, so these go first.
+    // The feed only queues the acks, so these inventories are sent ahead of them.
     for (const [neighbor, origins] of offers) this.#sources.offerMessages(now, neighbor, [...origins]);
     if (this.#held.size > 0) this.#timer.setBy(now + recheckMs);
   }
@@ -255,8 +266,11 @@ export class Polls {
   }
 
   /**
-   * A suspect may be cleared, and must then know what was written. But a peer that is cut off takes minutes to decide
-   * that. A drain waits for a suspect whose data still arrives: a full uplink may be why others suspect it.
+   * Whether a poll must still wait for any of these peers.
+   *
+   * A `write` waits for suspects, because they may be cleared, unless we are isolated and the verdict would take
+   * minutes. A `drain` waits for a suspect whose data is still arriving, because a full uplink may have caused the
+   * suspicion.
    */
   #awaitsAny(kind: PollKind, ids: Iterable<PeerId>): boolean {
     const { members, isTarget, isVerdictDelayed, links } = this.#sources;

@@ -17,13 +17,13 @@ import { pagesFrom, type TopicTable } from "./topic-table.js";
 const framePagesMaxBytes = 49_152;
 /** Limit for each other list of a frame. Its items take at most 41 bytes. */
 const frameItemsMax = 96;
-/** Some hundred topics. Up to this size, a copy from each neighbor costs less than a round trip at each hop. */
+/** Changes up to this size, a few hundred topics, are pushed: duplicates then cost less than a round trip per hop. */
 const pushedMaxBytes = 8_192;
 /** Pages for one neighbor in one turn. The driver reports congestion only after the turn. */
 const turnMaxBytes = 262_144;
-/** Frames that go out at once after a quiet time. The acks of one poll come in about as many waves. */
+/** How many frames are sent without delay after a quiet period. One poll's acks arrive in about that many waves. */
 const burst = 10;
-/** Pages alone are collected sooner: when a fleet starts, all of its processes write one at the same time. */
+/** A lower limit for pages, because in a mass start all processes write one at the same time. */
 const pagesBurst = 3;
 
 /** What waits for one neighbor. */
@@ -54,16 +54,21 @@ function pageBytes({ entries }: TopicPage): number {
   return entries.reduce((bytes, { topic }) => bytes + entryBytes(topic), 48 + proofBytes);
 }
 
-/** The sending side of one peer's table of topics. */
+/**
+ * Queues and sends `topics` frames. It stores log positions rather than pages, so a congested neighbor costs at most a
+ * few entries per log.
+ *
+ * Specification: docs/internals/protocol/topics.md#propagation
+ */
 export class TopicFeed {
   readonly #table: TopicTable;
   readonly #io: ComponentContext<never>;
   readonly #timer: Timer;
   readonly #throttle = new Throttle(burst);
-  /** Only neighbors that know the table. */
+  /** Only neighbors that support the topic table. */
   readonly #due = new Map<Neighbor, Due>();
 
-  /** The owner handles the timer `send-topics` */
+  /** The owner must call {@link flush} when the timer `send-topics` fires. */
   constructor(table: TopicTable, io: ComponentContext<never>) {
     this.#table = table;
     this.#io = io;
@@ -82,7 +87,8 @@ export class TopicFeed {
   /** Passes a new page on to all neighbors but `from`. */
   spreadPage(now: number, { id, version }: TopicPage, from?: Neighbor): void {
     const dueAt = this.#throttle.nextAt(now, pagesBurst);
-    // Calls wait for a first page that is missing. They can't know that a later one is.
+    // Only a first page may be delayed under load. Callers notice that it is missing and wait, but they cannot notice a
+    // missing later page.
     const at = version === 1 ? this.#io.load.coalesce(dueAt) : dueAt;
     for (const [neighbor, due] of this.#due) {
       if (neighbor === from) continue;
@@ -93,7 +99,7 @@ export class TopicFeed {
     }
   }
 
-  /** A neighbor has a log up to this page. It need not be told what it knows. */
+  /** A neighbor has a log up to this head. If that is all we have, the pending push is canceled. */
   onHead(neighbor: Neighbor, head: TopicHead): void {
     const isAll = this.#table.get(head.id)?.epoch === head.epoch && this.#table.lastVersionOf(head) <= head.version;
     if (isAll) this.#due.get(neighbor)?.pushed.delete(head.id);

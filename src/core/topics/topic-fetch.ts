@@ -1,6 +1,6 @@
 /**
- * Fetches the pages that neighbors have and this peer lacks: large changes, which are only announced, and pages that came
- * behind a gap or before the record of their process. One neighbor is asked at a time, so a large log comes once.
+ * Fetches the pages that neighbors have and this peer lacks: large changes, which are only announced, and pages that
+ * came behind a gap or before the record of their process. One neighbor is asked at a time, so a large log comes once.
  */
 
 import { lruSet } from "../collections/lru.js";
@@ -11,7 +11,7 @@ import type { Timer } from "../timing/timers.js";
 import type { TopicFeed } from "./topic-feed.js";
 import type { TopicTable } from "./topic-table.js";
 
-/** Limit for the logs that are being fetched. A neighbor can name any id, and comparisons find what is dropped here. */
+/** Limit for concurrent fetches, because a neighbor can name any ID. Anti-entropy recovers those that are dropped. */
 const fetchesMax = 16_384;
 /** Without a page for this long, the next neighbor is asked. A frozen one is given up only after several seconds. */
 const stalledMs = 1_000;
@@ -20,7 +20,7 @@ const givenUpMs = 10_000;
 
 /** The missing part of one log. */
 interface PendingFetch {
-  /** What the neighbors have that were not asked for it yet. */
+  /** The heads offered by neighbors that have not been asked yet. */
   readonly heads: Map<Neighbor, TopicHead>;
   asked: { readonly neighbor: Neighbor; readonly head: TopicHead } | undefined;
   /** When it was asked for, or the last page came. */
@@ -29,7 +29,12 @@ interface PendingFetch {
   first: TopicHead | undefined;
 }
 
-/** The receiving side of one peer's table of topics. */
+/**
+ * Tracks the logs that are behind. A fetch waits for the author's directory record, then has one request in flight, and
+ * ends when the log is current or no neighbor is left to ask.
+ *
+ * Specification: docs/internals/protocol/topics.md#propagation
+ */
 export class TopicFetch {
   readonly #table: TopicTable;
   readonly #feed: TopicFeed;

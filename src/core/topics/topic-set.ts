@@ -1,4 +1,4 @@
-/** What one process does with topics, built from its pages. `config/*` stands for all topics that begin so. */
+/** The topics that one process uses, built from its pages. `config/*` matches all topics that start with `config/`. */
 import type { TopicEntry, TopicRole } from "../model/message.js";
 
 /** The value of an entry that may stand for more topics than its process uses: a glob, or a shortened topic. */
@@ -9,7 +9,7 @@ export const exact = 2;
 /** Up to this many entries are scanned. Most processes have fewer, and every peer would hold an index for each. */
 export const scannedMax = 16;
 
-/** V8 keeps so many bits in a small integer. */
+/** The largest filter that V8 stores as an unboxed small integer. */
 const filterBits = 30;
 const allBits = 2 ** filterBits - 1;
 
@@ -31,7 +31,12 @@ class RoleIndex {
   readonly prefixLengths: number[] = [];
 }
 
-/** The entries of one process. */
+/**
+ * The entries of one process, indexed on first use. Bits are only ever added to its Bloom filter, so the filter has no
+ * false negatives.
+ *
+ * Specification: docs/internals/protocol/topics.md#entries-and-pages
+ */
 export class TopicSet {
   /** A Bloom filter: a topic that the process subscribes to has its bit here. See {@link bitsOf}. */
   subscribedBits = 0;
@@ -50,7 +55,9 @@ export class TopicSet {
     this.#addBits(entries);
   }
 
-  /** The table has dropped or replaced this set, so its filter rules nothing out. */
+  /**
+   * The table has dropped or replaced this set. Sessions may still cache it, so its filter must now match everything.
+   */
   outdate(): void {
     this.subscribedBits = allBits;
   }

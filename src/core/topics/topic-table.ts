@@ -12,7 +12,7 @@ import type { Members } from "../model/members.js";
 import type { TopicHead, TopicPage } from "../model/message.js";
 import { TopicSet } from "./topic-set.js";
 
-/** The memory of an entry with its index, and of a page with its signature, beside the texts. */
+/** The memory of an indexed entry and of a signed page, excluding the topic strings. */
 const entryOverheadBytes = 100;
 const pageOverheadBytes = 400;
 /** The memory of the largest page: 4,096 entries, in a frame of 64 KiB. */
@@ -21,7 +21,10 @@ const pageMaxBytes = 524_288;
 const logMaxBytes = 134_217_728;
 /** Limit for all logs. Further pages are ignored. */
 const tableMaxBytes = 536_870_912;
-/** A log up to this size always fits, so that a few members can't keep all others out. The directory limits their number. */
+/**
+ * A log up to this size always fits, so that a few members can't keep all others out. The directory limits their
+ * number.
+ */
 const smallLogBytes = 16_384;
 
 /** The log of one process. */
@@ -35,13 +38,22 @@ interface Log {
   topics: TopicSet | undefined;
   /** The version that `topics` has; 0 before that. */
   version: number;
-  /** Whether it counts in comparisons: its process is present. */
+  /** Whether it is included in the anti-entropy digest, which it is while its process is present. */
   isInDigest: boolean;
 }
 
-/** The logs that one peer holds, its own included. */
+/**
+ * Stores the logs of all processes, including this one.
+ *
+ * Invariants:
+ * - A log starts with a snapshot, and its versions are consecutive.
+ * - A change that spans several pages takes effect only with the last one.
+ * - The digest covers only present processes.
+ *
+ * Specification: docs/internals/protocol/topics.md#entries-and-pages
+ */
 export class TopicTable {
-  /** Versions of the logs of present processes. */
+  /** The anti-entropy digests of the logs of present processes. */
   readonly versions = new DigestIndex();
   readonly #members: Members;
   readonly #logs = new Map<PeerId, Log>();

@@ -1,9 +1,8 @@
 /**
- * Who serves what. Each process writes what it subscribes to, answers and works on into a log, and gossip brings all
- * logs to all peers. Requests, jobs, `retain: false` and `findPeers` read them, so none of these dials a bystander.
+ * Each process logs the topics that it subscribes to, answers and works on, and gossip replicates all logs to all
+ * peers. Requests, jobs, `retain: false` and `findPeers` use them, and so never dial an uninvolved peer.
  *
- * New pages flood the overlay like the news of the directory, and comparisons find what gets lost. `polls.ts` serves
- * those that must know that gossip has arrived.
+ * New pages flood the overlay, and anti-entropy repairs losses. `polls.ts` confirms that a change has propagated.
  */
 
 import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
@@ -26,13 +25,13 @@ import { TopicFetch } from "./topic-fetch.js";
 import { scannedMax, type TopicSet } from "./topic-set.js";
 import { memoryOf, TopicTable } from "./topic-table.js";
 
-/** Events of the table of topics. */
+/** Events of the topic table. */
 export type TopicsEvent =
   | { readonly type: "topics-changed"; readonly id: PeerId }
   /** See {@link Topics.isMixed}. */
   | { readonly type: "mixed-changed" };
 
-/** What the table needs of the other parts. */
+/** What the topic table needs from the other components. */
 export interface TopicsSources
   extends Pick<PollSources, "flushTo" | "links" | "fetchMessages" | "offerMessages" | "isVerdictDelayed"> {
   readonly directory: Pick<Directory, "table" | "gossip">;
@@ -40,7 +39,7 @@ export interface TopicsSources
 }
 
 const pageMaxBytes = 32_768;
-/** Changes that are written at once after a quiet time. An application makes its subscriptions in a few steps. */
+/** How many changes are written without delay after a quiet period. Applications often subscribe in a few steps. */
 const changesBurst = 10;
 /** Every peer checks the signature of every page. So the pause between later pages grows by this for each peer. */
 const pausePerPeerMs = 4;
@@ -48,14 +47,25 @@ const pausePerPeerMs = 4;
 const firstPageMs = 20;
 /** Gossip among near peers arrives within this time, also if some of them hold it back or collect garbage. */
 const spreadMinMs = 250;
-/** A peer says for this much longer that it has a neighbor of an older release: that one may be changing neighbors. */
+/** How long `hasLegacyNeighbor` stays set after that neighbor has gone, because it may just be switching neighbors. */
 const legacyLingerMs = 10_000;
 
-/** One peer's table of topics. */
+/**
+ * The entry point of the topic table: writes this process's log, verifies incoming pages, and answers lookups.
+ *
+ * The table becomes *fresh* once, at its first use. While the network is *mixed*, it is not authoritative, and peers
+ * query each other directly.
+ *
+ * Invariants:
+ * - Only this process appends to its own log.
+ * - Pending directory records are sent before new pages, and polls wait until the directory is known.
+ *
+ * Specification: docs/internals/protocol/topics.md
+ */
 export class Topics implements ReplicatedSet {
   /** Whether {@link refreshOnce} has ended. */
   readonly isFresh: boolean = false;
-  /** The topics of this process. A change of them is no input: see {@link announce}. */
+  /** This process's topics. After changing them, call {@link announce}. */
   readonly own = new OwnTopics();
   readonly #writable: Writable<Topics> = this;
   #onChange: (isOfPeers: boolean) => void = () => {};
@@ -97,7 +107,7 @@ export class Topics implements ReplicatedSet {
       if (!this.#isHeld) this.#write(now);
     });
     io.timers.add("send-topics", (now) => {
-      // A page counts only behind the record of its process.
+      // A receiver rejects a page until it has the author's record, so send pending records first.
       sources.directory.gossip.flush(now);
       this.#feed.flush(now, sources.directory.gossip.holdMs);
     });
@@ -132,7 +142,7 @@ export class Topics implements ReplicatedSet {
     return this.#fetch.isCopying(id) ? undefined : this.#table.topicsOf({ id, epoch });
   }
 
-  /** Whether every set in the table says all that is known of its process. */
+  /** Whether the table is authoritative, with no log known to be behind. */
   get isCurrent(): boolean {
     return this.isFresh && !this.isMixed && this.#fetch.isIdle;
   }
@@ -150,7 +160,10 @@ export class Topics implements ReplicatedSet {
     return this.#table.isMixed || this.#config.directory !== "full";
   }
 
-  /** Whether a peer must be asked and told directly. A tool of an older release does not make a network mixed. */
+  /**
+   * Whether the table does not cover a peer. An older observer is such a peer, although it does not make a network
+   * mixed.
+   */
   needsDirectQuery(id: PeerId): boolean {
     if (this.isMixed) return true;
     return this.#table.get(id) === undefined && isObserver(this.#members.get(id) ?? { tags: {} });
@@ -168,8 +181,8 @@ export class Topics implements ReplicatedSet {
   }
 
   /**
-   * Before the table is first used: calls back when it has what others set up a moment ago. Programs that start a
-   * responder and its caller in one go rely on that. A fleet that starts together is spared the polls.
+   * Calls back once the table includes other peers' latest changes, polling only on first use. Programs that start a
+   * responder and its caller together rely on this. Large or busy networks skip the poll.
    */
   refreshOnce(now: number, end: (now: number) => void): void {
     if (this.#firstUsers === undefined && !this.isFresh) {
@@ -188,7 +201,7 @@ export class Topics implements ReplicatedSet {
 
   // Writing
 
-  /** Tells the network soon what has changed here. */
+  /** Schedules a page with this process's pending changes. */
   announce(now: number): void {
     if (this.#config.directory !== "full") this.own.takeChanges();
     else if (this.own.hasChanged && this.#ownLast !== undefined) this.#writeTimer.setBy(this.#throttle.nextAt(now));
@@ -202,7 +215,7 @@ export class Topics implements ReplicatedSet {
     this.#isHeld = true;
   }
 
-  /** The application has had its turn. */
+  /** Ends {@link hold}, now that the application has had a chance to subscribe. */
   release(now: number): void {
     this.#isHeld = false;
     if (this.#isWriteDue) this.#writeTimer.setBy(now);
@@ -215,7 +228,7 @@ export class Topics implements ReplicatedSet {
     this.#peersChanged(now);
   }
 
-  /** `isJoining`: this peer asks for all logs. They come behind the records, and before the ack of its first probe. */
+  /** If `isJoining`, requests all logs. They arrive after the directory records and before the first probe's ack. */
   neighborUp(neighbor: Neighbor, isJoining: boolean): void {
     this.#feed.neighborUp(neighbor);
     if (!isJoining || this.digestsFor(neighbor) === undefined) return;
@@ -251,7 +264,8 @@ export class Topics implements ReplicatedSet {
   /** The directory has changed for one peer. */
   memberChanged(now: number, id: PeerId): void {
     this.#table.memberChanged(id);
-    // The directory forgets the dead in silence. One look for as many deaths as there are peers keeps the cost constant.
+    // The directory evicts dead peers without an event, so scan for their logs. One scan per n deaths among n peers
+    // keeps the amortized cost constant.
     if (!this.#members.isPresent(id) && ++this.#endsSincePrune >= this.#members.present) this.#prune();
     this.#fetch.onProgress(now, id);
     this.#polls.changed(now, id);
@@ -281,7 +295,7 @@ export class Topics implements ReplicatedSet {
     return true;
   }
 
-  // Comparisons
+  // Anti-entropy
 
   /** See {@link ReplicatedSet}. */
   digestsFor(neighbor: Neighbor): DigestSource | undefined {
@@ -334,7 +348,7 @@ export class Topics implements ReplicatedSet {
     const changes = this.own.takeChanges();
     const { size } = this.own;
     const bytes = (this.#table.get(contact.id)?.bytes ?? 0) + memoryOf(changes ?? []);
-    // Each snapshot is paid for by as many changes, so the cost of a change stays constant.
+    // Write a snapshot only after a comparable volume of changes, so that the amortized cost of a change is constant.
     const isOutweighed = bytes > this.#ownMaxBytes || 2 * size < this.#snapshotSize;
     const isSnapshot = changes === undefined || size <= scannedMax || isOutweighed;
     const advertised = isSnapshot ? this.own.entries() : changes;

@@ -43,17 +43,17 @@ test("under overload, a message that needs a first handshake gets the time of th
   expect([failureAt(true, 2_000), failureAt(true, 18_000), failureAt(true, Infinity)]).toEqual([31, 31, 31]);
 });
 
-test("without overload, it begins with the call", () => {
+test("without overload, the publish timeout starts at the call", () => {
   expect(failureAt(false, 2_000)).toBe(5);
 });
 
-test("a newcomer to a large network that is slow to accept gets four times as long from a calm publisher", () => {
+test("an unloaded publisher waits four times as long for a slow new peer in a large network", () => {
   expect(failureAt(false, 8_000, { others: 20 })).toBe(20);
   expect(failureAt(false, Infinity, { others: 20, isConnecting: true })).toBe(5);
   expect(failureAt(false, 8_000, { others: 5 })).toBe(5);
 });
 
-test("a newcomer that stalls after its first link gets that time too", async () => {
+test("a new peer that stalls after its first connection also gets the extended timeout", async () => {
   const { world, peers } = await peersOf(16);
   await world.run(60_000);
   const newcomer = world.add();

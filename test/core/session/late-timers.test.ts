@@ -47,7 +47,7 @@ function linkedScene() {
 test.each([
   [1, false],
   [1_200, true],
-])("with a timer every %d ms, a question that waits for its first dial can be withdrawn: %s", (stepMs, canMove) => {
+])("with a timer every %d ms, a request that waits for its first dial can be withdrawn: %s", (stepMs, canMove) => {
   const { sessions, runEvery } = sceneOf();
   sessions.send(0, { ...question, token: 1 });
   runEvery(stepMs, 0, 1_200);

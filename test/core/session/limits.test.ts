@@ -35,7 +35,7 @@ test("a full lane refuses a message, but no control message", () => {
   expect(events).toEqual([{ type: "send-failed", token: -2, code: "busy" }]);
 });
 
-test("sessions with strangers are forgotten, and a frame that comes again is still delivered once", () => {
+test("sessions with unknown peers are evicted, and a retransmitted frame is still delivered once", () => {
   const { sessions, events, run } = sessionsWith([], { of: () => undefined });
   const receiveAll = () => {
     for (let number = 2; number < 1_002; number++) {
@@ -51,7 +51,7 @@ test("sessions with strangers are forgotten, and a frame that comes again is sti
   expect(events.filter(({ type }) => type === "direct")).toHaveLength(1_000);
 });
 
-test("a payload arrives whole though its sender is the longest absent of too many", () => {
+test("a partly received payload protects its session from eviction", () => {
   const { sessions, events, run } = sessionsWith([], { of: () => undefined });
   const receive = (number, seq, content) => {
     const { id, address, epoch } = processOf(number);

@@ -59,7 +59,7 @@ test("a tree brings a batch to just those readers that have no link to its publi
   expect(world.count(["gossip"])).toBeLessThanOrEqual(4 * 5);
 });
 
-test("a late receipt is asked of five more readers, not of all", async () => {
+test("when an ack is late, five more receivers are asked instead of all", async () => {
   const { world, publisher } = await settled(16);
   const others = world.peers.filter((peer) => peer !== publisher);
   for (const peer of others) world.of(peer).process.freeze();
@@ -145,7 +145,7 @@ test("publishers do not wait for a peer that has started at about the same time"
   expect(new Set(world.of(last).process.linked()).size).toBe(20);
 });
 
-test("a starved caller sends its requests on the links that stand, and opens one more at a time", async () => {
+test("a starved caller sends requests on its pooled connections, and opens one more at a time", async () => {
   const { world, other: caller } = await settled(30);
   for (const peer of world.peers) if (peer !== caller) peer.answer("price", () => "");
   await world.run(20_000);

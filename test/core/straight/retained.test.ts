@@ -5,7 +5,7 @@ import { stateOf } from "../../support/api-world.js";
 import { settled, trees, upTo } from "./streams.js";
 
 describe("in a small network", () => {
-  test("each pair has one link, which messages, questions, checks and shuffles share", async () => {
+  test("in a small network, messages, requests, checks and shuffles share one connection per pair", async () => {
     const { world, publisher } = await settled(9);
     for (const peer of world.peers) void world.publish(peer, "news");
     await world.run(12_000);
@@ -27,7 +27,7 @@ describe("in a small network", () => {
     expect(ends).toHaveBeenCalledTimes(8);
   });
 
-  test("nobody relays, announces, fetches or verifies, though neighbors compare what is only held", async () => {
+  test("direct batches are not relayed, announced, fetched or verified, even if anti-entropy runs while they are buffered", async () => {
     const { world, publisher } = await settled(8, { reconcile: { reconcileIntervalMs: 500 } });
     const readers = world.peers.slice(4).map((peer) => world.read(peer));
     await world.stream(publisher, 60, 130);
@@ -41,7 +41,7 @@ describe("in a small network", () => {
     expect(world.frames.flatMap(({ message }) => (message.type === "ihave" ? message.entries : []))).toEqual([]);
   });
 
-  test("more links mean no more probes", async () => {
+  test("additional connections cause no additional probes", async () => {
     const probes: number[] = [];
     for (const tuning of [{}, trees]) {
       const { world } = await settled(12, tuning);
@@ -52,7 +52,7 @@ describe("in a small network", () => {
     expect(probes[0]).toBeLessThan(1.1 * probes[1]!);
   });
 
-  test("one reader acknowledges within a round trip, and the others once for all", async () => {
+  test("one receiver acknowledges within a round trip, and the others send one cumulative ack", async () => {
     const { world, publisher, other } = await settled(5);
     world.read(other);
     await world.run(20);
@@ -82,7 +82,7 @@ describe("a batch for a peer that does not read it", () => {
     return { ...scene, alarms };
   }
 
-  test("is held for 250 ms, and then kept for late subscribers", async () => {
+  test("a batch for a non-subscriber is buffered for 250 ms, and then retained for late subscribers", async () => {
     const { world, other } = await holding();
     await world.run(225);
     expect(world.count(["straight"])).toBe(1);
@@ -92,13 +92,13 @@ describe("a batch for a peer that does not read it", () => {
     expect(got).toEqual([1]);
   });
 
-  test("is held up to 64 KiB", async () => {
+  test("at most 64 KiB are buffered for a non-subscriber", async () => {
     const { world, publisher, other } = await holding();
     await world.stream(publisher, 2, 1, { bytes: 33_000 });
     expect(world.count(["straight"], other)).toBe(3);
   });
 
-  test("goes before one that it reads", async () => {
+  test("a buffered batch is sent before a later one that the peer subscribes to", async () => {
     const { world, publisher, alarms } = await holding();
     await world.publish(publisher, "alarm", { ack: false });
     await world.run(5);
@@ -115,21 +115,21 @@ describe("a batch for a peer that does not read it", () => {
     expect(got).toEqual(expected);
   });
 
-  test("is part of a newcomer's past", async () => {
+  test("a joining peer's catch-up includes buffered batches", async () => {
     const { world } = await holding();
     const { core } = world.of(world.add()).process;
     expect(world.network.runUntil(() => core.isCaughtUp, 5_000)).toBe(true);
     expect(core.retained("origin", "news")).toHaveLength(1);
   });
 
-  test("is written when the publisher closes, with one request for a receipt", async () => {
+  test("closing the publisher flushes buffered batches, with one ack request", async () => {
     const { world, publisher, other } = await holding();
     world.frames = [];
     await publisher.close();
     expect([world.count(["straight"], other), world.count(["straight-receipt"], other)]).toEqual([1, 1]);
   });
 
-  test("comes from the others if the publisher dies", async () => {
+  test("other peers supply a buffered batch if its publisher dies", async () => {
     const { world, publisher, other } = await holding();
     world.of(publisher).crash();
     const { got } = world.read(other);
@@ -138,7 +138,7 @@ describe("a batch for a peer that does not read it", () => {
   });
 });
 
-describe("the safety net", () => {
+describe("the fallback to gossip", () => {
   test("a frozen reader delays nobody, and gets all later", async () => {
     const { world, publisher, reader, other } = await settled(5);
     const [frozen, awake] = [world.read(reader), world.read(other)];
@@ -171,7 +171,7 @@ describe("the safety net", () => {
     expect([got.at(-1), world.count(["gossip"])]).toEqual([41, 0]);
   });
 
-  test("a bad signature that came first-hand is not passed on, so no honest peer is cut", async () => {
+  test("a direct batch with a bad signature is not forwarded, so no honest peer is disconnected", async () => {
     const { world, publisher } = await settled(4);
     for (const topic of [forgeryMark, "news"]) await world.publish(publisher, topic, { ack: false });
     await world.run(300);
@@ -185,7 +185,7 @@ describe("the safety net", () => {
     expect([forged.got, genuine.got]).toEqual([[], [2]]);
   });
 
-  test("a batch in the name of another peer is not taken first-hand", async () => {
+  test("a direct batch in another peer's name is rejected", async () => {
     const { world, publisher, reader, other } = await settled(3);
     world.alter = (message) => {
       if (message.type !== "straight") return message;
@@ -200,7 +200,7 @@ describe("the safety net", () => {
     ).not.toContain(other.id);
   });
 
-  test("a network grows past small and shrinks again without loss", async () => {
+  test("no message is lost when a network outgrows direct fan-out and shrinks again", async () => {
     const { world, publisher } = await settled(4, { broadcast: { straightPeersMax: 5 } });
     const readers = world.peers.slice(2).map((peer) => world.read(peer));
     const waysSoon = async () => {
@@ -228,7 +228,7 @@ describe("the safety net", () => {
     for (const { got } of readers) expect(got).toEqual(upTo(100));
   });
 
-  test("a first large burst starts slowly, and goes straight as receipts prove the uplink quick", async () => {
+  test("a first large burst uses slow start, and stays on direct fan-out as acks show a fast uplink", async () => {
     const { world, publisher } = await settled(16);
     await world.run(5_000);
     const { got } = world.read(world.peers[5]!);
@@ -241,7 +241,7 @@ describe("the safety net", () => {
     expect([got, world.count(["straight"]), world.count(["gossip"])]).toEqual([upTo(15), 15 * 15, 0]);
   });
 
-  test("a first large burst that gets no receipts takes a tree after 4 MiB of copies", async () => {
+  test("a first large burst without acks falls back to a tree after 4 MiB of copies", async () => {
     const { world, publisher } = await settled(16);
     await world.run(5_000);
     const { got } = world.read(world.peers[5]!);

@@ -12,23 +12,26 @@ describe("a message with retain: false", () => {
   test.each([
     ["small", {}],
     ["large", trees],
-  ])("goes only to its readers in a %s network, and is kept nowhere", async (_size, tuning) => {
-    const { world, publisher } = await settled(9, tuning);
-    const stranger = world.strangerTo(publisher);
-    const { got, subscription } = world.read(stranger, "news/*");
-    await world.run(20);
-    const published = world.publish(publisher, "news/a", { retain });
-    await world.run(10_000);
-    expect([got, (await published).neighbors]).toEqual([[1], 1]);
-    expect(world.frames.filter(({ message }) => "batch" in message).map(({ to }) => to)).toEqual([stranger.address]);
-    for (const peer of world.peers) expect(world.of(peer).process.core.retained("any", "news/a")).toEqual([]);
-    await subscription.return();
-    void world.publish(publisher, "news/a", { retain });
-    await world.run(300);
-    expect(await world.publish(publisher, "news/a", { retain })).toMatchObject({ neighbors: 0 });
-  });
+  ])(
+    "an unretained message reaches only its subscribers in a %s network, and is stored nowhere",
+    async (_size, tuning) => {
+      const { world, publisher } = await settled(9, tuning);
+      const stranger = world.strangerTo(publisher);
+      const { got, subscription } = world.read(stranger, "news/*");
+      await world.run(20);
+      const published = world.publish(publisher, "news/a", { retain });
+      await world.run(10_000);
+      expect([got, (await published).neighbors]).toEqual([[1], 1]);
+      expect(world.frames.filter(({ message }) => "batch" in message).map(({ to }) => to)).toEqual([stranger.address]);
+      for (const peer of world.peers) expect(world.of(peer).process.core.retained("any", "news/a")).toEqual([]);
+      await subscription.return();
+      void world.publish(publisher, "news/a", { retain });
+      await world.run(300);
+      expect(await world.publish(publisher, "news/a", { retain })).toMatchObject({ neighbors: 0 });
+    },
+  );
 
-  test("keeps its place among retained ones, and comes once though links break", async () => {
+  test("an unretained message keeps its order among retained ones, and arrives once although links break", async () => {
     const { world, publisher, reader } = await settled(3);
     const { got } = world.read(reader);
     await world.run(20);
@@ -39,7 +42,7 @@ describe("a message with retain: false", () => {
     expect(got).toEqual(upTo(33));
   });
 
-  test("reaches a peer without the straight way", async () => {
+  test("an unretained message reaches a peer that lacks direct fan-out", async () => {
     const world = new StraightWorld({});
     world.alter = (one) =>
       one.type === "hello" ? { ...one, capabilities: one.capabilities & ~straightCapability } : one;
@@ -50,7 +53,7 @@ describe("a message with retain: false", () => {
     expect([got, world.count(["straight", "channel", "interest"])]).toEqual([upTo(4), 0]);
   });
 
-  test("is published though its only reader dies", async () => {
+  test("an unretained publish succeeds although its only subscriber dies", async () => {
     const { world, publisher, reader } = await settled(4);
     world.read(reader);
     await world.run(20);
@@ -60,7 +63,7 @@ describe("a message with retain: false", () => {
     expect(await stateOf(published)).toMatchObject({ neighbors: 0 });
   });
 
-  test("goes around a broken path, once and in order", async () => {
+  test("unretained messages are relayed around a broken path, once and in order", async () => {
     const { world, publisher } = await settled(9);
     const stranger = world.strangerTo(publisher);
     const { got, gaps } = world.read(stranger);
@@ -75,8 +78,8 @@ describe("a message with retain: false", () => {
   });
 });
 
-describe("a loss is told with its count", () => {
-  test("by a publisher whose first message comes while the reader counts as dead", async () => {
+describe("loss reports with exact counts", () => {
+  test("a loss is reported if the publisher starts while the subscriber is considered dead", async () => {
     const { world, reader, other } = await settled(6);
     const { subscription, lost } = world.read(reader);
     await world.until(subscription.ready());
@@ -88,7 +91,7 @@ describe("a loss is told with its count", () => {
     expect(lost()).toBe(3);
   });
 
-  test.each(["partition", "freeze"])("after a %s, and only to readers", async (fault) => {
+  test.each(["partition", "freeze"])("a loss during a %s is reported only to subscribers", async (fault) => {
     const { world, publisher, reader, other } = await settled(6);
     const [{ got, lost }, bystander] = [world.read(reader), world.read(other, "weather")];
     await world.run(20);
@@ -105,7 +108,7 @@ describe("a loss is told with its count", () => {
     expect(got).toEqual([...new Set(got)].sort((a, b) => a - b));
   });
 
-  test("when the queue of a stopped reader is full. Once it keeps up, it is waited for again", async () => {
+  test("overflow of a stopped subscriber's queue is reported, and backpressure resumes once it keeps up", async () => {
     const { world, publisher, reader } = await settled(3);
     const { got, lost } = world.read(reader);
     await world.run(20);
@@ -126,7 +129,7 @@ describe("a loss is told with its count", () => {
 });
 
 describe("subscription.ready()", () => {
-  test("waits for every living peer, and not for a dead one", async () => {
+  test("ready() waits for every live peer, but not for a dead one", async () => {
     const { world, publisher, reader } = await settled(4);
     world.of(publisher).process.freeze();
     const ready = world.read(reader).subscription.ready();
@@ -136,7 +139,7 @@ describe("subscription.ready()", () => {
     expect(await stateOf(ready)).toBeUndefined();
   });
 
-  test("does not hang at the last peer", async () => {
+  test("ready() does not hang on the last remaining peer", async () => {
     const { world, reader } = await settled(4);
     world.network.partition([[reader.address]]);
     const ready = world.read(reader).subscription.ready();
@@ -144,7 +147,7 @@ describe("subscription.ready()", () => {
     expect(await stateOf(ready)).toBeUndefined();
   });
 
-  test("of a peer that is still joining waits for the network", async () => {
+  test("ready() on a joining peer waits for the network", async () => {
     const { world, publisher } = await settled(9, trees);
     const { got, subscription } = world.read(world.add());
     for (let i = 0; i < 200 && (await stateOf(subscription.ready())) === "pending"; i++) await world.run(5);
@@ -153,7 +156,7 @@ describe("subscription.ready()", () => {
     expect(got).toEqual([1]);
   });
 
-  test("holds for a publisher that can't be reached", async () => {
+  test("the guarantee of ready() holds for an unreachable publisher", async () => {
     const { world, publisher } = await settled(9);
     const stranger = world.strangerTo(publisher);
     world.separate(publisher, stranger);
@@ -166,14 +169,14 @@ describe("subscription.ready()", () => {
   });
 });
 
-test("very many topics are told coarsely, and exactly again when few are left", () => {
+test("very many topics are advertised as prefixes, and exactly again when few remain", () => {
   const topics = new OwnTopics();
   const own = new OwnInterest(topics);
   let told = new TopicSet([]);
   const readsAfter = (step: 1 | -1, numbers: number[]) => {
     for (const number of numbers) {
       const changed = topics.count("subscribes", `t${number}`, step);
-      if (changed !== undefined) own.changed.add(changed);
+      if (changed !== undefined) own.markChanged(changed);
     }
     for (const page of own.takeChanges()) {
       if (page.isNew) told = new TopicSet([]);
@@ -186,7 +189,7 @@ test("very many topics are told coarsely, and exactly again when few are left", 
   expect(readsAfter(-1, upTo(17_000).slice(300))).toEqual([true, false, false]);
 });
 
-test("a peer that tells an endless interest counts as reading everything, and takes no more memory", () => {
+test("a peer that sends endless interest counts as subscribed to everything, and uses no more memory", () => {
   const told = new TopicSet([]);
   for (let page = 0; page < 400; page++) applyPage(told, { added: upTo(100).map((n) => `${page}/${n}`), removed: [] });
   expect(told.sizeOf("subscribes")).toBeLessThan(33_000);

@@ -37,12 +37,12 @@ test.each([
   ["publisher", 700, 0],
   ["all", 300, 100],
   ["all", 700, 37],
-])("%s with a turn every %i ms, %i ms apart: all batches go straight", async (who, turnMs, apartMs) => {
+])("%s with a turn every %i ms, %i ms apart: all batches use direct fan-out", async (who, turnMs, apartMs) => {
   const world = await streamed(200, busy[who], { turnMs, apartMs });
   expect([world.count(["straight"]), world.count(["gossip"])]).toEqual([7 * 200, 0]);
 });
 
-test("a narrow uplink sends each batch once, and all go straight again when receipts show that it has widened", async () => {
+test("a slow uplink sends each batch once, and direct fan-out resumes when acks show more bandwidth", async () => {
   const { world, publisher } = await settled(8);
   const copiesOf = async (count, everyMs) => {
     world.frames = [];

@@ -37,7 +37,7 @@ test.each([
   expect(got).toEqual([topic]);
 });
 
-test("it is also found after a snapshot has replaced its log", async () => {
+test("a skipped peer's new subscription is found after a snapshot has replaced its log", async () => {
   const { world, reader, publish } = await fleet();
   const outdate = vi.spyOn(TopicSet.prototype, "outdate");
   onTestFinished(() => outdate.mockRestore());
