@@ -6,7 +6,7 @@ import { queuedBytesOf } from "../session/broadcast-receiver.js";
 import type { Session, SessionContext } from "../session/session.js";
 import type { SessionTable } from "../session/session-table.js";
 import type { FanoutSubject } from "../session/subject.js";
-import { never, type Timer } from "../timing/timers.js";
+import { longAgo, type Timer } from "../timing/timers.js";
 import { type FanoutEvent, relayEventOf } from "./events.js";
 import type { InterestRounds } from "./interest-rounds.js";
 import type { FanoutSources } from "./route-selector.js";
@@ -58,7 +58,7 @@ export class FanoutReceiver {
   }
 
   /** Whether a message is still expected directly from its publisher, so that fetching it would create a duplicate. */
-  isComing(now: number, { origin, epoch, seq }: MessageId, knownSince = -never): boolean {
+  isComing(now: number, { origin, epoch, seq }: MessageId, knownSince = longAgo): boolean {
     const session = this.#table.find(origin, epoch);
     if (session?.link === undefined || !session.isPresent) return false;
     const { retainedSeq, retainedAt } = session.broadcastIn;

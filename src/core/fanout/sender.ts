@@ -9,7 +9,7 @@ import { broadcastLimits } from "../session/lane.js";
 import type { RemoteProcess } from "../session/remote-process.js";
 import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
-import { never, type Timer } from "../timing/timers.js";
+import { longAgo, never, type Timer } from "../timing/timers.js";
 import type { BandwidthEstimator } from "./bandwidth-estimator.js";
 
 /** How long a retained batch is buffered for a peer that does not subscribe to it. */
@@ -177,7 +177,7 @@ export class FanoutSender {
   /** When an unretained batch published at `since` times out. Only its readers can ack it, so their delays count. */
   readersDeadline({ topics }: Batch, since: number, timeoutMs: number): number {
     const { delays } = this.#io;
-    let deadline = -never;
+    let deadline = longAgo;
     for (const { process, isPresent, linkedAt, isDialing, dials, broadcastOut } of this.#sessions.table.all) {
       if (!broadcastOut.filter.reads(topics)) continue;
       const isNew = linkedAt === never ? isDialing && dials === 1 : linkedAt > since;

@@ -6,7 +6,7 @@ import type { Dialer } from "../session/dialer.js";
 import type { Session, SessionContext } from "../session/session.js";
 import type { SessionTable } from "../session/session-table.js";
 import { gridMs, type Sessions } from "../session/sessions.js";
-import { never, type Timer } from "../timing/timers.js";
+import { longAgo, never, type Timer } from "../timing/timers.js";
 import type { FanoutEvent } from "./events.js";
 import type { InterestRounds } from "./interest-rounds.js";
 import type { FanoutSender } from "./sender.js";
@@ -72,7 +72,7 @@ export class StallMonitor {
       // A large batch can take longer than the timeout to transfer, so reported progress extends the deadline.
       const dueAt = () =>
         this.#io.load.deadline(
-          Math.max(broadcastOut.waitingSince, session.link?.progressAt ?? -never),
+          Math.max(broadcastOut.waitingSince, session.link?.progressAt ?? longAgo),
           this.#stalledMsOf(session),
         );
       if (now >= dueAt()) this.#overdue(now, session);

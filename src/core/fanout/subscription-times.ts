@@ -9,7 +9,7 @@ import type { PeerId } from "../model/identity.js";
 import type { Gap } from "../peer-events.js";
 import type { Loss } from "../session/loss-report.js";
 import type { PeerProcess } from "../session/remote-process.js";
-import { never } from "../timing/timers.js";
+import { longAgo, never } from "../timing/timers.js";
 
 /**
  * Records when each current subscription began, and when each other peer last joined or returned.
@@ -55,7 +55,7 @@ export class SubscriptionTimes {
     const { kind, topic, first, last, count, firstAgeMs, lastAgeMs } = loss;
     const [oldest] = this.#patterns.values();
     const since = kind === "forgotten" ? (oldest?.since ?? never) : this.#sinceOf(topic);
-    const appearedAt = isOutOfReach ? now : (this.#appearedAt.get(id) ?? -never);
+    const appearedAt = isOutOfReach ? now : (this.#appearedAt.get(id) ?? longAgo);
     if (since > now - lastAgeMs || since >= appearedAt) return undefined;
     return { origin: id, epoch, first, last, count: since <= now - firstAgeMs ? count : 0 };
   }

@@ -19,7 +19,7 @@ import type { Neighbor } from "../model/identity.js";
 import type { InventoryList } from "../model/message.js";
 import type { PeerEventOf, PublishFailure } from "../peer-events.js";
 import type { Plumtree } from "../plumtree/plumtree.js";
-import { never, type Timer } from "../timing/timers.js";
+import { longAgo, never, type Timer } from "../timing/timers.js";
 import type { OwnEpoch } from "./own-epoch.js";
 
 /** First one neighbor is asked for an acknowledgement. After this time all are asked that were sent the batch. */
@@ -265,7 +265,7 @@ export class Publisher {
     if (this.#waiting.first !== undefined) this.#deadlineTimer.setBy(this.#dueAt(this.#waiting.first));
     for (const sent of this.#unconfirmed()) {
       const unretained = this.#unretained.get(sent.batch.seq);
-      let dueAt = Math.max(this.#dueAt(sent), unretained?.extendedTo ?? -never);
+      let dueAt = Math.max(this.#dueAt(sent), unretained?.extendedTo ?? longAgo);
       if (dueAt <= now && unretained !== undefined) {
         const { publishTimeoutMs } = this.#config;
         const since = sent.deadline - publishTimeoutMs;

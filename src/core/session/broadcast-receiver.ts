@@ -3,7 +3,7 @@ import type { PeerId } from "../model/identity.js";
 import { smallNetworkMax } from "../model/members.js";
 import type { Dropped, Straight, StraightReceipt } from "../model/message.js";
 import type { Gap } from "../peer-events.js";
-import { never } from "../timing/timers.js";
+import { longAgo, never } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import type { InterestExchange } from "./interest-exchange.js";
 import { broadcastLimits } from "./lane.js";
@@ -49,7 +49,7 @@ export class BroadcastReceiver {
   /** When the pending ack is due, or `never`. */
   readonly ackAt: number = never;
   /** When the last retained batch arrived, and the sequence number of its last message. */
-  readonly retainedAt: number = -never;
+  readonly retainedAt: number = longAgo;
   readonly retainedSeq: number = 0;
   readonly #writable: Writable<BroadcastReceiver> = this;
   readonly #remote: RemoteProcess;

@@ -5,7 +5,7 @@ import { capabilitiesOf } from "../model/capabilities.js";
 import type { Contact } from "../model/identity.js";
 import type { Hello, Message } from "../model/message.js";
 import { backoffMs } from "../timing/backoff.js";
-import { never } from "../timing/timers.js";
+import { longAgo } from "../timing/timers.js";
 import type { Session, SessionContext } from "./session.js";
 
 /** A peer that should be present could not be dialed. */
@@ -115,7 +115,7 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
     if (session.hasReliableWork && session.ownRoute === undefined) return "call";
     if (isServed) return undefined;
     if (session.isPresent && session.broadcastOut.needsLink) return "broadcast";
-    return now < (this.#usefulUntil.get(session) ?? -never) && session.isListed ? "maintenance" : undefined;
+    return now < (this.#usefulUntil.get(session) ?? longAgo) && session.isListed ? "maintenance" : undefined;
   }
 
   /** Ends the dial of a session, if it has one. */
@@ -209,7 +209,7 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
     const { firstMs, maxMs } = backoffs[priority];
     // A requester that is missing from the directory is probably gone, so back off further.
     const limitMs = reliableOut.isActive && !isListed ? 8 * maxMs : maxMs;
-    return dials === 0 ? -never : dialedAt + backoffMs(dials - 1, firstMs, limitMs);
+    return dials === 0 ? longAgo : dialedAt + backoffMs(dials - 1, firstMs, limitMs);
   }
 
   /**

@@ -2,7 +2,7 @@ import { Queue } from "../collections/queue.js";
 import { type Batch, lastOfBatch } from "../model/batch.js";
 import type { Direct } from "../model/message.js";
 import { stallResolutionMs } from "../timing/ack-delay.js";
-import { never } from "../timing/timers.js";
+import { longAgo, never } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import { reliableLimits } from "./lane.js";
 import { hasAckDelay, type ReliableSender, smallMaxBytes } from "./reliable-sender.js";
@@ -53,7 +53,7 @@ export class ReliableReceiver {
   #coversSlice = false;
   /** The payload bytes received since the last pause in traffic, and when the last frame arrived. */
   #burstBytes = 0;
-  #receivedAt = -never;
+  #receivedAt = longAgo;
 
   constructor(remote: RemoteProcess, sender: ReliableSender, context: LaneContext, receivedSeq: number) {
     this.#remote = remote;

@@ -8,7 +8,7 @@ import type { DirectFailure } from "../peer-events.js";
 import { AckDelay, type AckTiming } from "../timing/ack-delay.js";
 import { backoffMs } from "../timing/backoff.js";
 import { MinRttEstimator } from "../timing/min-rtt.js";
-import { never } from "../timing/timers.js";
+import { longAgo, never } from "../timing/timers.js";
 import type { Flow } from "../timing/uplink-window.js";
 import type { Writable } from "../writable.js";
 import { Lane, reliableLimits as limits } from "./lane.js";
@@ -144,7 +144,7 @@ export class ReliableSender {
   #writtenOn: Route | undefined;
   /** The payload that was acknowledged within {@link rateMs} before the last ack, and the time of that ack. */
   #recentBytes = 0;
-  #ackedAt = -never;
+  #ackedAt = longAgo;
   readonly #ackDelay = new AckDelay();
   #retries = 0;
   #expiresAt = never;
@@ -322,7 +322,7 @@ export class ReliableSender {
     let bytes = 0;
     for (const { payload } of messages.contents) bytes += payload.length;
     const load = isReply(messages) ? this.replies : messages.isControl ? this.control : this.requests;
-    return { messages, offset: 0, bytes, load, outcome, batch: undefined, slicedAt: never, writtenAt: -never };
+    return { messages, offset: 0, bytes, load, outcome, batch: undefined, slicedAt: never, writtenAt: longAgo };
   }
 
   #count(entry: Entry, sign: 1 | -1): Entry {

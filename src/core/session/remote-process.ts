@@ -10,7 +10,7 @@ import type { Contact, Neighbor, PeerId } from "../model/identity.js";
 import { type Direct, epochKey, type Receipt, type StraightMessage } from "../model/message.js";
 import type { DirectFailure } from "../peer-events.js";
 import { sample } from "../random.js";
-import { never } from "../timing/timers.js";
+import { longAgo } from "../timing/timers.js";
 import type { Topics } from "../topics/topics.js";
 import type { Writable } from "../writable.js";
 import type { OwnInterest } from "./interest.js";
@@ -100,13 +100,13 @@ export abstract class RemoteProcess {
   readonly dials: number = 0;
   readonly isDialing: boolean = false;
   /** When the last dial began. */
-  readonly dialedAt: number = -never;
+  readonly dialedAt: number = longAgo;
   readonly #writable: Writable<RemoteProcess> = this;
   readonly #context: LaneContext;
   /** When the link last proved to work in both directions. */
-  protected provenAt = -never;
+  protected provenAt = longAgo;
   /** Connections with IDs up to this one may be stuck. The reliable lane avoids them until a dial succeeds. */
-  protected stuckUpTo = -never;
+  protected stuckUpTo = longAgo;
   #relay: Neighbor | undefined;
 
   constructor({ id, address, epoch }: PeerProcess, context: LaneContext) {
@@ -155,7 +155,7 @@ export abstract class RemoteProcess {
   /** When bulk data last moved on the direct route. Retransmitting meanwhile would only queue behind that data. */
   get progressAt(): number {
     const route = this.ownRoute;
-    if (route === undefined) return -never;
+    if (route === undefined) return longAgo;
     return typeof route === "number" ? this.#context.links.lastProgressOn(route) : lastProgressAt(route);
   }
 

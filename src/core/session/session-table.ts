@@ -2,7 +2,7 @@ import { lastProgressAt, type PooledConnection, transferPauseMs } from "../links
 import { capabilitiesOf } from "../model/capabilities.js";
 import type { PeerId } from "../model/identity.js";
 import { epochKey } from "../model/message.js";
-import { never } from "../timing/timers.js";
+import { longAgo, never } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import { fingerprintOf, type PeerProcess } from "./remote-process.js";
 import { type SequenceNumbers, Session, type SessionContext } from "./session.js";
@@ -45,7 +45,7 @@ export class SessionTable {
   /** The highest outgoing sequence number evicted from `#forgotten`. New sessions start above it. */
   #forgottenSeq = 0;
   #present: readonly Session[] = [];
-  #validUntil = -never;
+  #validUntil = longAgo;
   /** Whether to keep a session for every known process. That is needed only once this peer takes part in broadcasts. */
   #hasAll = false;
 
@@ -106,7 +106,7 @@ export class SessionTable {
 
   /** The directory or the neighbors have changed. */
   invalidate(): void {
-    this.#validUntil = -never;
+    this.#validUntil = longAgo;
   }
 
   /** Recomputes which processes are present, if the last result is stale. */

@@ -10,7 +10,7 @@ import { broken } from "../invariant.js";
 import type { PooledConnection } from "../links/connection.js";
 import type { Direct, Receipt } from "../model/message.js";
 import type { AckTiming } from "../timing/ack-delay.js";
-import { never } from "../timing/timers.js";
+import { longAgo, never } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import { BroadcastReceiver } from "./broadcast-receiver.js";
 import { type BatchObserver, BroadcastSender } from "./broadcast-sender.js";
@@ -61,8 +61,8 @@ export class Session extends RemoteProcess {
   readonly presentAt: number;
   readonly tracksLosses: boolean = false;
   /** When each lane was last used. This decides when the connection is idle. */
-  readonly broadcastUsedAt: number = -never;
-  readonly reliableUsedAt: number = -never;
+  readonly broadcastUsedAt: number = longAgo;
+  readonly reliableUsedAt: number = longAgo;
   /** When the first connection was attached, or `never`. */
   readonly linkedAt: number = never;
   readonly #writable: Writable<Session> = this;
@@ -155,14 +155,14 @@ export class Session extends RemoteProcess {
 
   #useAgain(now: number, link: PooledConnection): void {
     if (link !== this.link || link.link > this.stuckUpTo) return;
-    this.stuckUpTo = -never;
+    this.stuckUpTo = longAgo;
     this.routeChanged(now);
   }
 
   /** A dial has succeeded. `link` is its connection, if that is pooled. */
   dialSucceeded(now: number, link: PooledConnection | undefined): void {
     const isStuck = this.link !== undefined && this.link.link <= this.stuckUpTo;
-    this.stuckUpTo = -never;
+    this.stuckUpTo = longAgo;
     this.provenAt = now;
     if (isStuck && link !== undefined && link !== this.link) this.attach(now, link);
   }

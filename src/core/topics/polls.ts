@@ -17,7 +17,7 @@ import type { Neighbor, PeerId } from "../model/identity.js";
 import type { Poll, PollAck, PollKind, TopicHead } from "../model/message.js";
 import { backoffMs } from "../timing/backoff.js";
 import { TokenBucket } from "../timing/rate-limits.js";
-import { never, type Timer } from "../timing/timers.js";
+import { longAgo, never, type Timer } from "../timing/timers.js";
 import type { TopicFeed } from "./topic-feed.js";
 import type { TopicTable } from "./topic-table.js";
 
@@ -142,7 +142,7 @@ export class Polls {
 
   /** Calls back when all living peers have acknowledged a poll that begins after this call. See {@link PollKind}. */
   begin(now: number, kind: PollKind, end: (now: number) => void): void {
-    const series = this.#series.get(kind) ?? { kind, waiters: [], rounds: new Set(), polledAt: -never, repeats: 0 };
+    const series = this.#series.get(kind) ?? { kind, waiters: [], rounds: new Set(), polledAt: longAgo, repeats: 0 };
     this.#series.set(kind, series);
     // The rate limit may prevent a poll. By this deadline, gossip has delivered earlier changes anyway.
     const deadline = kind === "read" ? now + this.#sources.pauseMs() + this.#sources.spreadMs() : never;

@@ -16,7 +16,7 @@ import { smallNetworkMax } from "../model/members.js";
 import type { PollKind, TopicEntry, TopicHead, TopicNews, TopicPage } from "../model/message.js";
 import { isObserver } from "../model/reserved-tags.js";
 import { Throttle } from "../timing/rate-limits.js";
-import { never, type Timer } from "../timing/timers.js";
+import { longAgo, never, type Timer } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import { OwnTopics } from "./own-topics.js";
 import { type PollSources, Polls } from "./polls.js";
@@ -83,7 +83,7 @@ export class Topics implements ReplicatedSet {
   readonly #writeTimer: Timer;
   /** Polls that wait for the directory. */
   readonly #early: [PollKind, (now: number) => void][] = [];
-  #legacyUntil = -never;
+  #legacyUntil = longAgo;
   /** The memory that the own log may take before a snapshot replaces it. */
   #ownMaxBytes = 0;
   #snapshotSize = 0;
