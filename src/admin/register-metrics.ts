@@ -1,7 +1,7 @@
 /** The metrics of a peer in the registry of its application. */
 import { HearsayError } from "../api/errors.js";
-import type { Peer } from "../api/peer.js";
 import { warnOfUnknown } from "../api/options/unknown-options.js";
+import type { Peer } from "../api/peer.js";
 import { Metrics } from "../http/metrics.js";
 import type { MetricsRegistry } from "../http/metrics-registry.js";
 import { peerSubject } from "../http/peer-subject.js";

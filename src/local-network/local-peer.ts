@@ -1,7 +1,7 @@
 /** One peer of a local network, of either dialect, behind one interface. */
 import { HearsayError } from "../api/errors.js";
-import type { Peer } from "../api/peer.js";
 import { printMessageId, type ReceivedMessage } from "../api/messages/received-message.js";
+import type { Peer } from "../api/peer.js";
 import type { ClassicPeerEvent } from "../classic/classic-peer-core.js";
 import { nativeIdOf } from "../classic/texts.js";
 import { classicPeerDefaults, classicTopic, type Gossip } from "../core/classic.js";
@@ -9,8 +9,8 @@ import type { PeerTuning } from "../core/config.js";
 import { peerDefaults } from "../core/config.js";
 import { type Address, joinAddress, splitAddress } from "../core/model/address.js";
 import type { PeerState } from "../core/model/record.js";
-import { now } from "../net/platform/clock.js";
 import type { Wires } from "../net/faults/wires.js";
+import { now } from "../net/platform/clock.js";
 import type { ToldEvent } from "../observe/events.js";
 import { journalOf } from "../observe/peer-journal.js";
 import { textOf } from "../observe/words.js";

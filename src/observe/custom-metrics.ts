@@ -1,7 +1,7 @@
 /** Gauges and counters that other code adds to the metrics and the dashboard of a peer. */
 import { HearsayError } from "../api/errors.js";
-import type { Peer } from "../api/peer.js";
 import { type OptionNames, warnOfUnknown } from "../api/options/unknown-options.js";
+import type { Peer } from "../api/peer.js";
 
 /** A metric to show next to the peer's own. */
 export interface CustomMetric {

@@ -1,8 +1,8 @@
 /** Inspects the queues of a network from any peer, for the admin endpoint and the command line. */
 import { HearsayError } from "../api/errors.js";
+import type { QueueTroubleCause } from "../api/events/queue-trouble-event.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
-import type { QueueTroubleCause } from "../api/events/queue-trouble-event.js";
 import { shortageOf, type Trouble, troublesOf } from "../queue/health/troubles.js";
 import { listQueues, openQueue, type Queue, type QueueListing, type QueueStatus } from "../queue/index.js";
 

@@ -1,6 +1,7 @@
 /** What `openQueue` returns. */
-import { limit } from "../api/options/call-options.js";
+
 import { HearsayError } from "../api/errors.js";
+import { limit } from "../api/options/call-options.js";
 import { checkNames, choice } from "../api/options/option-names.js";
 import type { PayloadOf } from "../api/topics/topic-types.js";
 import type { Endpoint } from "./endpoint.js";

@@ -1,12 +1,13 @@
 /** Checks the arguments of a queue's calls, and fills in their defaults. All functions throw `HearsayError`. */
-import { checkedCount } from "../api/options/call-options.js";
+
 import { HearsayError } from "../api/errors.js";
 import { noteOf } from "../api/messages/message-note.js";
-import { checkNames, choice } from "../api/options/option-names.js";
 import { checkPayload } from "../api/messages/payload.js";
+import { checkedCount } from "../api/options/call-options.js";
+import { checkNames, choice } from "../api/options/option-names.js";
 import { checkedBackoff } from "../api/options/retry-backoff.js";
-import { checkTopic, isBroad } from "../api/topics/topic.js";
 import type { OptionNames } from "../api/options/unknown-options.js";
+import { checkTopic, isBroad } from "../api/topics/topic.js";
 import { asBuffer } from "./codec.js";
 import { contentBytes, defaultBackoff, durationMaxMs, type JobRecord, type JobSettings } from "./records.js";
 import type { AddOptions, QueueCallOptions, QueueOptions, QueueStorage } from "./types.js";

@@ -9,12 +9,12 @@ import { type ClassicMessage, classicPeerDefaults, type Gossip } from "../core/c
 import type { Effects } from "../core/effects.js";
 import type { Address } from "../core/model/address.js";
 import { retiredOfClassicPeer } from "../core/retired-tunables.js";
+import { lookupAll } from "../net/addresses/shared-lookup.js";
+import { isLocalIp } from "../net/addresses/socket-address.js";
 import { Driver } from "../net/driver/driver.js";
 import type { DriverOptions } from "../net/driver/driver-options.js";
 import { ListenError } from "../net/errors.js";
 import { systemRandom } from "../net/platform/random.js";
-import { lookupAll } from "../net/addresses/shared-lookup.js";
-import { isLocalIp } from "../net/addresses/socket-address.js";
 import { Journal } from "../observe/journal.js";
 import type { JournalOptions } from "../observe/journal-options.js";
 import { PeerLines, peerWarning } from "../observe/log-lines.js";

@@ -1,7 +1,7 @@
 /** The options of a native peer, and their checks. */
 import { HearsayError } from "../api/errors.js";
-import { checkNames, choice } from "../api/options/option-names.js";
 import { ownTags } from "../api/membership/peer-filter.js";
+import { checkNames, choice } from "../api/options/option-names.js";
 import { userConfig } from "../api/options/tunable-warnings.js";
 import { type PeerConfig, type PeerTuning, type PresetName, presetNames, withPreset } from "../core/config.js";
 import { type Address, parseAddress } from "../core/model/address.js";

@@ -3,10 +3,10 @@
 import { createPrivateKey } from "node:crypto";
 import { link, stat } from "node:fs/promises";
 import { IdentityError } from "../net/errors.js";
+import { readTextFile, type TextFileError } from "../net/platform/text-file.js";
 import { hasKey } from "../net/security/key-text.js";
 import { createIdentity, type Identity, identityOf } from "../net/security/keys.js";
 import { encryptedKeyFault, privateKeyBlock } from "../net/security/pem.js";
-import { readTextFile, type TextFileError } from "../net/platform/text-file.js";
 import { writeWhole } from "./whole-file.js";
 
 /**

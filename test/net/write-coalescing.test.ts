@@ -3,9 +3,9 @@ import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { NativeConnection } from "../../src/net/connections/native-connection.js";
-import { nextTurn } from "../../src/net/platform/next-turn.js";
 import { PublishLoop } from "../../src/net/pacing/publish-loop.js";
 import { WriteCoalescing } from "../../src/net/pacing/write-coalescing.js";
+import { nextTurn } from "../../src/net/platform/next-turn.js";
 import { addressOf, batch } from "../support/numbered.js";
 
 /** Sends so many batches in each millisecond, to a reader whose ack nobody awaits. @returns how long each has waited */

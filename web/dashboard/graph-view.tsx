@@ -1,7 +1,7 @@
 import { computed, effect } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { OverlayGraph } from "../graph/overlay-graph.js";
-import { isEnded, type PointStatus, componentCountOf } from "../graph/picture.js";
+import { componentCountOf, isEnded, type PointStatus } from "../graph/picture.js";
 import { StatusIcon, statusWords } from "../graph/status-icon.js";
 import { theme } from "../graph/theme.js";
 import { onHop } from "./hops.js";

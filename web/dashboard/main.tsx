@@ -4,7 +4,7 @@ import { Deeds } from "./deeds.js";
 import { Endpoint } from "./endpoint.js";
 import { Following } from "./follow.js";
 import { connection } from "./state.js";
-import { storeToken, storedToken } from "./token.js";
+import { storedToken, storeToken } from "./token.js";
 
 const endpoint = new Endpoint(new URL(".", document.baseURI).href, storedToken());
 let following = new Following(endpoint);

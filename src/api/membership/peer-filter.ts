@@ -3,7 +3,13 @@
 import type { Dialect } from "../../core/effects.js";
 import type { PeerId } from "../../core/model/identity.js";
 import { type PeerState, type PeerStatus, type Tags, tagsFault } from "../../core/model/record.js";
-import { maxPauseLimitMs, maxPauseTag, observerTag, relaysTag, withObserverTag } from "../../core/model/reserved-tags.js";
+import {
+  maxPauseLimitMs,
+  maxPauseTag,
+  observerTag,
+  relaysTag,
+  withObserverTag,
+} from "../../core/model/reserved-tags.js";
 import { HearsayError } from "../errors.js";
 import { choice } from "../options/option-names.js";
 

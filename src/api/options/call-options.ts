@@ -2,13 +2,13 @@
 import { peerDefaults } from "../../core/config.js";
 import type { Abilities } from "../calls/control.js";
 import { HearsayError } from "../errors.js";
-import type { MessageListenOptions } from "../subscribe/listeners.js";
-import type { NoteOptions } from "../messages/message-note.js";
-import { checkNames, choice } from "./option-names.js";
 import type { PeersWhere } from "../membership/peer-filter.js";
-import type { BackoffOptions } from "./retry-backoff.js";
+import type { NoteOptions } from "../messages/message-note.js";
+import type { MessageListenOptions } from "../subscribe/listeners.js";
 import type { SubscribeOptions, SubscriptionRequest } from "../subscribe/subscription.js";
 import { TopicFilter, topicMatches } from "../subscribe/topic-filter.js";
+import { checkNames, choice } from "./option-names.js";
+import type { BackoffOptions } from "./retry-backoff.js";
 
 /** Options of `Peer.send`. */
 export interface SendOptions extends NoteOptions {

@@ -1,8 +1,8 @@
 /** `hearsay request` and `hearsay dispatch`: join the network for a moment, call one peer, print its answer, and leave. */
 import { Command, Option } from "commander";
 import { HearsayError } from "../../api/errors.js";
-import type { Peer } from "../../api/peer.js";
 import type { Answer } from "../../api/outbound/unicast.js";
+import type { Peer } from "../../api/peer.js";
 import { action } from "../action.js";
 import { exitAlone, exitFine } from "../exit-codes.js";
 import { Failure } from "../failure.js";

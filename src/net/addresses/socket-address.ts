@@ -2,8 +2,8 @@
 import { isIP, type Server } from "node:net";
 import type { DownReason } from "../../core/effects.js";
 import { type Address, canonicalIp, isWildcard, joinAddress } from "../../core/model/address.js";
-import { knownInterfaces } from "./interfaces.js";
 import { isDenial } from "../platform/permissions.js";
+import { knownInterfaces } from "./interfaces.js";
 
 /** Address of the other side; undefined if the socket is closed already. */
 export function remoteAddress(socket: {

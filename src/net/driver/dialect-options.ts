@@ -1,7 +1,7 @@
 /** Options of a driver about the protocols that it speaks. */
 import type { Dialect } from "../../core/effects.js";
-import type { DriverOptions } from "./driver-options.js";
 import type { Security } from "../security/security.js";
+import type { DriverOptions } from "./driver-options.js";
 
 /** Options of a driver that speaks more than the classic dialect. */
 export interface DialectOptions extends DriverOptions {

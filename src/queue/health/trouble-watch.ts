@@ -2,11 +2,12 @@
  * Emits `queue-trouble` in each process that has a queue open. Only the leader knows the jobs, and its log may be the
  * one that nobody reads. So it publishes its findings in the queue's presence list.
  */
-import { json } from "../../api/messages/payload.js";
-import type { Peer } from "../../api/peer.js";
-import { queuePrefix } from "../../api/outbound/queue-name-hints.js";
+
 import type { QueueTroubleCause } from "../../api/events/queue-trouble-event.js";
 import type { Presence } from "../../api/maps/shared-maps.js";
+import { json } from "../../api/messages/payload.js";
+import { queuePrefix } from "../../api/outbound/queue-name-hints.js";
+import type { Peer } from "../../api/peer.js";
 import type { Group } from "../replication/group.js";
 import type { QueueStatus } from "../types.js";
 import { LastingTroubles } from "./lasting-troubles.js";

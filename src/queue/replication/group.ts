@@ -1,9 +1,9 @@
 /** One process's view of a queue's members, and its calls to them. */
 import type { ExtensionHooks } from "../../api/extension.js";
+import type { Presence } from "../../api/maps/shared-maps.js";
 import { json } from "../../api/messages/payload.js";
 import type { Peer } from "../../api/peer.js";
 import type { Schedule } from "../../api/scheduling/schedule.js";
-import type { Presence } from "../../api/maps/shared-maps.js";
 import { Condition, repeatDelayMs } from "../condition.js";
 import { decodeMessage, encodeMessage, type Reply, type Request, refusal } from "../messages.js";
 import { pageMaxBytes } from "../pages.js";
