@@ -16,7 +16,7 @@ export interface SwarmBug extends Edit {
 /** The bugs. Each name completes the sentence "the swarm finds that". */
 export const swarmBugs: readonly SwarmBug[] = [
   {
-    name: "what comes twice on a tree is delivered twice",
+    name: "a duplicate on a broadcast tree is delivered",
     file: "src/core/plumtree/plumtree.ts",
     from: "if (!this.#history.add(now, batch, round, neighbor.slot)) {",
     to: "if (!this.#history.add(now, batch, round, neighbor.slot) && now < 0) {",
@@ -25,7 +25,7 @@ export const swarmBugs: readonly SwarmBug[] = [
     isShort: true,
   },
   {
-    name: "what is repaired is delivered, known or not",
+    name: "a duplicate repair is delivered",
     file: "src/core/plumtree/plumtree.ts",
     from: "if (!this.#history.add(now, batch, round, neighbor.slot, ageMs))",
     to: "if (!this.#history.add(now, batch, round, neighbor.slot, ageMs) && now < 0)",
@@ -33,7 +33,7 @@ export const swarmBugs: readonly SwarmBug[] = [
     foundBy: 2_442,
   },
   {
-    name: "nothing waits for its turn",
+    name: "out-of-order messages are not buffered",
     file: "src/core/history/sequencer.ts",
     from: "if (seq > frontier)",
     to: "if (seq < 0)",
@@ -42,7 +42,7 @@ export const swarmBugs: readonly SwarmBug[] = [
     isShort: true,
   },
   {
-    name: "what has waited goes out from its end",
+    name: "buffered messages are delivered in reverse",
     file: "src/core/history/sequencer.ts",
     from: "const seqs = [...held.keys()].sort((a, b) => a - b);",
     to: "const seqs = [...held.keys()].sort((a, b) => b - a);",
@@ -50,7 +50,7 @@ export const swarmBugs: readonly SwarmBug[] = [
     foundBy: 2_442,
   },
   {
-    name: "a gap is told with one message too few",
+    name: "a gap is reported with one message too few",
     file: "src/core/history/gaps.ts",
     from: "this.emitSkipped(now, gapOf(origin, epoch, first, last));",
     to: "this.emitSkipped(now, gapOf(origin, epoch, first + 1, last));",
@@ -74,7 +74,7 @@ export const swarmBugs: readonly SwarmBug[] = [
     foundBy: 2_442,
   },
   {
-    name: "nobody answers who asks for what is missing",
+    name: "repair requests are ignored",
     file: "src/core/history/repair-sender.ts",
     from: "wants.set(key, { ...want, seqs: union(",
     to: "if (now < 0) wants.set(key, { ...want, seqs: union(",
@@ -99,7 +99,7 @@ export const swarmBugs: readonly SwarmBug[] = [
     foundBy: 2_858,
   },
   {
-    name: "nobody is ever buried",
+    name: "no peer is ever declared dead",
     file: "src/core/wiring/failure-routes.ts",
     from: "directory.table.markDead(now, record, accusations);",
     to: "directory.table.clear(now, record);",
@@ -148,7 +148,7 @@ export const swarmBugs: readonly SwarmBug[] = [
     foundBy: 2,
   },
   {
-    name: "a comparison repairs no log of topics",
+    name: "anti-entropy repairs no log of topics",
     file: "src/core/topics/topics.ts",
     from: "return this.#feed.sendLogs(now, neighbor, ids);",
     to: "return 0;",
@@ -156,7 +156,7 @@ export const swarmBugs: readonly SwarmBug[] = [
     foundBy: 2,
   },
   {
-    name: "a full view makes no room for a newcomer",
+    name: "a full active view evicts nobody for a new neighbor",
     file: "src/core/membership/overlay.ts",
     from: "#makeRoom(now: number, newcomer: Handshake): void {",
     to: "#makeRoom(now: number, newcomer: Handshake): void { return;",
@@ -173,7 +173,7 @@ export const swarmBugs: readonly SwarmBug[] = [
     foundBy: 2,
   },
   {
-    name: "a comparison repairs no record",
+    name: "anti-entropy repairs no record",
     file: "src/core/directory/directory.ts",
     from: "return this.gossip.sendEntries(now, neighbor, ids);",
     to: "return 0;",
@@ -205,7 +205,7 @@ export const swarmBugs: readonly SwarmBug[] = [
     foundBy: 649,
   },
   {
-    name: "what waited for a link is given up when the link is up",
+    name: "queued messages are dropped when their connection opens",
     file: "src/core/session/session.ts",
     from: "this.reliableOut.write(now);",
     to: "this.reliableOut.giveUp(now, 'gone');",
@@ -214,7 +214,7 @@ export const swarmBugs: readonly SwarmBug[] = [
     isShort: true,
   },
   {
-    name: "an answer is taken for that of the next question",
+    name: "a reply is matched to the next request",
     file: "src/core/session/pending-requests.ts",
     from: "return this.#byName.get(processKey)?.current.get(seq);",
     to: "return this.#byName.get(processKey)?.current.get(seq + 1) ?? this.#byName.get(processKey)?.current.get(seq);",
@@ -262,7 +262,7 @@ export const swarmBugs: readonly SwarmBug[] = [
     foundBy: 1_649,
   },
   {
-    name: "a batch that comes straight may be in any name",
+    name: "direct fan-out accepts a batch with a forged origin",
     file: "src/core/fanout/receiver.ts",
     from: "if (batch.origin !== origin || batch.epoch !== epoch)",
     to: "if (now < 0)",

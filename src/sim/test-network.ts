@@ -23,10 +23,10 @@
 
 // biome-ignore lint/style/noRestrictedImports: this file is part of `import "hearsay"`, which loads no package.
 import { createHash } from "node:crypto";
-import type { Peer } from "../api/peer.js";
 import { ownTags } from "../api/membership/peer-filter.js";
 import { userConfig } from "../api/options/tunable-warnings.js";
 import { type OptionNames, warnOfUnknown } from "../api/options/unknown-options.js";
+import type { Peer } from "../api/peer.js";
 import { bridgeWith } from "../classic/bridge.js";
 import type { PeerConfig, PeerTuning } from "../core/config.js";
 import { type Address, joinAddress } from "../core/model/address.js";

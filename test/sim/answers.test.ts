@@ -1,7 +1,7 @@
 import { getEventListeners } from "node:events";
 import { describe, expect, test } from "vitest";
-import type { Peer } from "../../src/api/peer.js";
 import type { Answers } from "../../src/api/outbound/unicast.js";
+import type { Peer } from "../../src/api/peer.js";
 import { createTestNetwork, type TestNetworkOptions } from "../../src/sim/test-network.js";
 import { ApiWorld } from "../support/api-world.js";
 

@@ -1,8 +1,8 @@
 /** Handlers that fail, and the streams that they return. */
 import { PassThrough } from "node:stream";
 import { describe, expect, test } from "vitest";
-import type { HandlerErrorEvent } from "../../../src/api/events/call-events.js";
 import { AnswerError } from "../../../src/api/errors.js";
+import type { HandlerErrorEvent } from "../../../src/api/events/call-events.js";
 import { codeOf, peersOf } from "./scene.js";
 
 async function twoPeers(options: Parameters<typeof peersOf>[1] = {}) {

@@ -1,7 +1,7 @@
 /** What a caller has given up ends at its responder or worker, however many cancellations are lost. */
 import { afterEach, expect, test, vi } from "vitest";
-import { Providers } from "../../../src/api/calls/providers.js";
 import type { Question } from "../../../src/api/calls/inbound-call.js";
+import { Providers } from "../../../src/api/calls/providers.js";
 import { Server } from "../../../src/api/calls/server.js";
 import { codeOf, pause, peersOf } from "./scene.js";
 
