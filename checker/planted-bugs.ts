@@ -22,6 +22,10 @@ function callsOf({ steps }: Plan): Call[] {
   return steps.flatMap((step) => (step.do === "calls" ? step.stages.flat() : []));
 }
 
+function hasSchedule(plan: Plan): boolean {
+  return callsOf(plan).some(({ kind }) => kind === "schedule");
+}
+
 /** The bugs, by their names for `--plant`. */
 export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   freeze: {
@@ -219,5 +223,49 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "short-delay": queueBug("no early start", "jobs/admission", "now + record.dueAt", "now + (record.dueAt >> 1)"),
   "extra-attempt": queueBug("attempts count", "jobs/transitions", "made >= attempts", "made > attempts"),
   "forgotten-pause": queueBug("commands take effect", "replication/store", "yield pause;", ""),
+  "skipped-run": {
+    ...queueBug(
+      "no run skipped",
+      "schedules/schedules",
+      "nextDueAt(old.timing, old.nextAt, now)",
+      "nextDueAt(old.timing, old.run.seq === 2 ? nextDueAt(old.timing, old.nextAt, now) : old.nextAt, now)",
+    ),
+    needs: hasSchedule,
+  },
+  "doubled-run": {
+    ...queueBug(
+      "no run doubled",
+      "schedules/schedules",
+      "nextDueAt(old.timing, old.nextAt, now)",
+      "old.run.seq === 2 ? old.nextAt : nextDueAt(old.timing, old.nextAt, now)",
+    ),
+    needs: (plan) => hasSchedule(plan) && plan.steps.every((step) => step.do === "calls"),
+  },
+  "exceeded-rate": {
+    ...queueBug("limits hold", "jobs/limits", "window.starts >= limit!.max", "window.starts > limit!.max"),
+    needs: ({ features }) => features?.settings.rateLimit !== undefined,
+  },
+  "exceeded-concurrency": {
+    violates: "limits hold",
+    workload: "queues",
+    needs: ({ features }) => features?.settings.concurrency !== undefined,
+    edits: [
+      { file: "src/queue/jobs/limits.ts", from: "index.running.size >=", to: "index.running.size >" },
+      { file: "src/queue/jobs/scheduler.ts", from: "< concurrency", to: "<= concurrency" },
+    ],
+  },
+  "ignored-key": {
+    ...queueBug(
+      "a key names one job",
+      "jobs/admission",
+      "record.key ? store.find(record.key) : undefined",
+      "undefined",
+    ),
+    needs: (plan) => callsOf(plan).some(({ kind }) => kind === "get"),
+  },
+  "excess-retention": {
+    ...queueBug("retention holds", "jobs/retention", "list.size <= count", "list.size <= count + 1"),
+    needs: ({ features }) => features?.settings.keepCompleted?.count !== undefined,
+  },
   "orphaned-job": queueBug("queue finishes", "jobs/scheduler", "this.outcomes.fail(job, crash);", ";"),
 };

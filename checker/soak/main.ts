@@ -1,4 +1,5 @@
 /** `npm run soak`: runs the checker's plans in real processes, from the packed package. See `docs/checker.md`. */
+
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,6 +9,7 @@ import { Command, Option } from "commander";
 import { buildRelease, releases } from "../../build/release.js";
 import { countValue, durationValue } from "../../src/cli/options/values.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
+import { drawBasicQueuePlan } from "../../src/sim/checker/queues/draw-plan.js";
 import { pack } from "../../test/support/pack.js";
 import { bundle } from "../bundle.js";
 import {
@@ -81,11 +83,10 @@ let nextSeed = options.randomSeed;
 let allJobs: Outcome["jobs"];
 
 async function work(): Promise<void> {
+  const hasOlderReplicas = options.workload === "queues" && options.release?.some(hasQueues);
+  const draw = hasOlderReplicas ? drawBasicQueuePlan : workloads[options.workload];
   while (performance.now() < endAt) {
-    const plan: Plan =
-      options.plan === undefined
-        ? workloads[options.workload](nextSeed++)
-        : JSON.parse(readFileSync(options.plan, "utf8"));
+    const plan: Plan = options.plan === undefined ? draw(nextSeed++) : JSON.parse(readFileSync(options.plan, "utf8"));
     if (options.plan === undefined && plan.slots.length > slotsMax) continue;
     const hasBystander = plan.slots.some(({ isBystander }) => isBystander);
     const lacksOlderPeer = plan.queue && !hasBystander && options.release?.some(hasQueues) === false;

@@ -19,7 +19,7 @@ export type ProcessSettings = { readonly library: string } & (
       readonly number: number;
       readonly release: string | undefined;
       readonly slot: number;
-      readonly plan: Pick<Plan, "slots" | "queue">;
+      readonly plan: Pick<Plan, "slots" | "queue" | "features">;
       readonly queueFile: string;
       readonly clockAheadMs: number;
       readonly hasFirewall: boolean;
@@ -90,6 +90,8 @@ if ("seed" in settings) {
   const peer = await createPeer({ ...settings.peer, ...(await firewall?.start(settings.peer.listen.port ?? 0)) });
   // Only the queue's disk fills up, not that of the identity file.
   isOpen = true;
-  app = queues ? new QueueApp(peer, host, slot, { ...plan.queue, file }, queues) : new App(peer, host, slot);
+  app = queues
+    ? new QueueApp(peer, host, slot, { ...plan.queue, features: plan.features, file }, queues)
+    : new App(peer, host, slot);
   for (const command of early) app.execute(command);
 }

@@ -135,7 +135,11 @@ class RealCluster implements Cluster {
         number,
         release: release?.version,
         slot,
-        plan: { slots: plan.slots, ...(plan.queue && { queue: plan.queue }) },
+        plan: {
+          slots: plan.slots,
+          ...(plan.queue && { queue: plan.queue }),
+          ...(plan.features && { features: plan.features }),
+        },
         queueFile: this.diskOf(volume).path,
         clockAheadMs: clockAheadMsOf(this.history, slot, this.#outages),
         hasFirewall: this.#hasFirewalls,

@@ -1,6 +1,7 @@
 /** The application that each process of the checker runs, on both back ends. It uses only the public API. */
-import type { Peer } from "../../api/peer.js";
+
 import type { ReceivedMessage } from "../../api/messages/received-message.js";
+import type { Peer } from "../../api/peer.js";
 import type { Subscription } from "../../api/subscribe/subscription.js";
 import { BoundedLoop } from "./bounded-loop.js";
 import { Client } from "./client.js";

@@ -42,9 +42,14 @@ export interface Result {
   readonly pieces?: number;
   /** The id from `add`. */
   readonly job?: string;
-  /** The result of `retry` or `remove`. */
+  /** The result of `retry`, `remove` or `unschedule`. */
   readonly isFound?: boolean;
   readonly failed?: readonly FailedEntry[];
+  /** The retained jobs, with the handler runs that their results name. */
+  readonly completed?: readonly { readonly job: string; readonly run: unknown }[];
+  /** The id of the job that `get` has found. */
+  readonly holder?: string | undefined;
+  readonly schedules?: readonly string[];
 }
 
 /** What a line says. `call` and `run` are ids that are unique in a history. */
@@ -71,6 +76,8 @@ export type Entry =
       readonly reader: Reader;
       readonly job?: string;
       readonly attempt?: number;
+      /** For the run of a schedule: the time in its key, and how long ago that is by the worker's clock. */
+      readonly due?: { readonly at: number; readonly agoMs: number };
     }
   /** The subscriber's buffer has received this many messages so far, and some still wait in it. */
   | { readonly event: "buffered"; readonly total: number }

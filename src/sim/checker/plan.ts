@@ -1,5 +1,7 @@
 /** A plan describes one run of the checker: a deployment, its workload and its faults. It is plain JSON. */
+
 import type { Overflow } from "../../api/subscribe/message-buffer.js";
+import type { QueueSettings } from "../../queue/types.js";
 
 /** The ways to send a message. `live` is `publish` with `retain: false`, and `enqueue-to` has a receiver. */
 export const messageKinds = ["publish", "live", "enqueue", "send", "enqueue-to"] as const;
@@ -7,8 +9,23 @@ export const messageKinds = ["publish", "live", "enqueue", "send", "enqueue-to"]
 export const questionKinds = ["request", "stream", "ask", "job"] as const;
 /** The writes to shared maps. Each is followed by `flush`. */
 export const writeKinds = ["set", "delete", "track", "untrack"] as const;
-/** The methods of a durable queue. `retry` takes each failed job, and `remove` the latest job of its process. */
-export type QueueKind = "add" | "retry" | "remove" | "pause" | "resume" | "failed";
+/**
+ * The methods of a durable queue. `retry` takes each failed job, and `remove` without a key the latest job of its
+ * process. `configure` stores the plan's settings, `completed` lists those jobs, and `key` also names a schedule.
+ */
+export type QueueKind =
+  | "add"
+  | "retry"
+  | "remove"
+  | "pause"
+  | "resume"
+  | "failed"
+  | "completed"
+  | "get"
+  | "configure"
+  | "schedule"
+  | "unschedule"
+  | "schedules";
 
 /**
  * `poll` awaits a method in a loop for `waitMs`: the one that `key` names, or any. `reload` replaces the worker and a
@@ -61,6 +78,10 @@ export interface Call extends Script {
   readonly delayMs?: number;
   readonly priority?: number;
   readonly dedupeKey?: string;
+  readonly replace?: boolean;
+  readonly everyMs?: number;
+  /** Whether `everyMs` is given as a cron expression. It must then divide a minute into whole seconds. */
+  readonly isCron?: boolean;
   /** The first backoff of a queue's job. It doubles twice at most. */
   readonly backoffMs?: number;
 }
@@ -163,6 +184,8 @@ export interface Plan {
   readonly contacts: number;
   /** The options of a durable queue. With them, all calls are that queue's. */
   readonly queue?: { readonly copies: number; readonly maxJobs?: number };
+  /** Set if the queue uses what release 0.5 lacks. With `claims`, all its workers claim their jobs. */
+  readonly features?: { readonly settings: QueueSettings; readonly claims: boolean };
   readonly slots: readonly Slot[];
   readonly steps: readonly Step[];
 }

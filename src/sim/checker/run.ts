@@ -137,7 +137,7 @@ async function waitFor(
   limitMs: number,
 ): Promise<Violation[]> {
   const { history } = cluster;
-  let [progressAt, runs] = [cluster.now, history.runs.size];
+  let [progressAt, runs] = [cluster.now, progressOf(history)];
   while (history.failures.length === 0) {
     const askedAt = cluster.now;
     for (const { number } of history.survivors) cluster.tell(number, { do: "report" });
@@ -145,12 +145,17 @@ async function waitFor(
     const haveReported = history.survivors.every(({ state }) => state !== undefined && state.at >= askedAt);
     if (haveReported && supervisor.isSteady && checks.every((check) => check(history)[Symbol.iterator]().next().done))
       break;
-    if (history.runs.size > runs) [progressAt, runs] = [cluster.now, history.runs.size];
+    if (progressOf(history) > runs) [progressAt, runs] = [cluster.now, progressOf(history)];
     if (cluster.now - progressAt <= limitMs) continue;
     if (haveReported) return run(checks, history);
     cluster.record(0, { event: "failure", text: "a process no longer runs its application's code" });
   }
   return [];
+}
+
+/** A schedule would keep a stalled run going forever, so its runs are not progress. */
+function progressOf({ runs }: History): number {
+  return [...runs.values()].filter(({ began }) => began.due === undefined).length;
 }
 
 function probe(cluster: Cluster): void {

@@ -6,6 +6,7 @@ const requiredFields: readonly string[] = [
   "kind",
   "to",
   "key",
+  "everyMs",
   "reads",
   "pieces",
   "concurrency",

@@ -112,7 +112,13 @@ class VirtualCluster implements Cluster {
         if (plan.queue === undefined) return new App(peer, own, plan.slots[slot]!);
         this.#isActive = true;
         const file = this.diskOf(volume).storageFor(own);
-        return new QueueApp(peer, own, plan.slots[slot]!, { ...plan.queue, file }, { openQueue, localQueues });
+        return new QueueApp(
+          peer,
+          own,
+          plan.slots[slot]!,
+          { ...plan.queue, features: plan.features, file },
+          { openQueue, localQueues },
+        );
       },
       self: {
         contact,

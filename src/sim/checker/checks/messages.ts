@@ -1,6 +1,7 @@
 /** Checks of messages: order, acknowledgements and losses. */
-import { groupMax } from "../../../api/scheduling/handler-queue.js";
+
 import { partBytesOf } from "../../../api/outbound/multipart.js";
+import { groupMax } from "../../../api/scheduling/handler-queue.js";
 import {
   type CallRecord,
   type HandlerRun,

@@ -1,9 +1,11 @@
-/** The application of plans with a durable queue, on both back ends. It uses only the public API. */
+/** The application of plans with a durable queue, on both back ends. Apart from claims, it uses the public API. */
+import { type ExtensionHooks, extensionKey } from "../../../api/extension.js";
 import type { Peer } from "../../../api/peer.js";
-import type { Job, LocalQueue, Queue, QueueOptions } from "../../../queue/types.js";
+import type { LocalQueue, Queue, QueueOptions } from "../../../queue/types.js";
 import { type Application, type Command, type Host, labelOf, nameOf, rejectionOf } from "../host.js";
 import type { Snapshot } from "../lines.js";
-import type { Slot } from "../plan.js";
+import type { Plan, Slot } from "../plan.js";
+import { type Attempt, ClaimingWorker } from "./claiming-worker.js";
 import { QueueClient } from "./client.js";
 import { watchHoldings } from "./watch-holdings.js";
 
@@ -33,7 +35,7 @@ export class QueueApp<File> implements Application {
     peer: Peer,
     host: Host,
     slot: Slot,
-    { file, ...limits }: Omit<QueueOptions, "file"> & { file: File },
+    { file, features, ...limits }: Omit<QueueOptions, "file"> & { file: File; features: Plan["features"] },
     library: QueueLibrary<File>,
   ) {
     this.#peer = peer;
@@ -60,10 +62,13 @@ export class QueueApp<File> implements Application {
       let stop: (() => void) | undefined;
       const replaceWorker = (): void => {
         stop?.();
-        if (slot.concurrency > 0) stop = queue.work((job) => this.#handle(job), { concurrency: slot.concurrency });
+        if (slot.concurrency > 0 && !features?.claims)
+          stop = queue.work((job) => this.#handle(job), { concurrency: slot.concurrency });
       };
       replaceWorker();
-      return new QueueClient(queue, host, replaceWorker);
+      if (features?.claims)
+        new ClaimingWorker(peer, host, features.settings, (job) => this.#handle(job)).start(slot.concurrency);
+      return new QueueClient(queue, host, replaceWorker, features?.settings ?? {});
     };
     this.#client = open();
     void this.#client.then(() => host.record({ event: "ready" }));
@@ -111,13 +116,14 @@ export class QueueApp<File> implements Application {
     this.#host.exit();
   }
 
-  async #handle(job: Job): Promise<void> {
+  /** @returns the id of the handler run */
+  async #handle(job: Attempt): Promise<string> {
     const host = this.#host;
     const { attempt, signal } = job;
     const { id: call, computeMs = 0, waitMs, crashes, throws = 0, refuses } = labelOf(host, job);
     const run = `${host.number}/${++this.#runs}`;
-    if (this.#isKilled) return;
-    host.record({ event: "began", call, run, reader: "worker", job: job.id, attempt });
+    if (this.#isKilled) return run;
+    host.record({ event: "began", call, run, reader: "worker", job: job.id, attempt, ...this.#dueOf(job) });
     host.compute(computeMs);
     if (waitMs && !signal.aborted)
       await Promise.race([host.sleep(waitMs), new Promise((resolve) => signal.addEventListener("abort", resolve))]);
@@ -132,6 +138,14 @@ export class QueueApp<File> implements Application {
     signal.throwIfAborted();
     if (attempt <= throws) throw new Error(`error of run ${run}`);
     if (refuses) throw new host.AnswerError(`error of run ${run}`);
+    return run;
+  }
+
+  #dueOf({ key }: Attempt): { due?: { at: number; agoMs: number } } {
+    if (!key?.startsWith("repeat:")) return {};
+    const at = Number(key.split(":")[2]);
+    const { schedule }: ExtensionHooks = Reflect.get(this.#peer, extensionKey);
+    return { due: { at, agoMs: schedule.clockMs() - at } };
   }
 
   /** It sends nothing, because traffic could wake a queue that has stalled. */

@@ -1,11 +1,14 @@
 /** Checks of when a job runs, and how often. */
+
 import { detectionMs, endedAbruptly, hadEnding } from "../checks/conditions.js";
 import { type Violation, violation } from "../checks/violation.js";
 import { type HandlerRun, type History, isBefore, type ProcessRecord } from "../history.js";
-import { retriesOf } from "./client.js";
+import { stalledError, stallsMax } from "./claiming-worker.js";
+import { isLastAttempt, retriesOf } from "./client.js";
 import { earlinessMs } from "./clocks.js";
 import { mayHaveDiverged, mayHaveForgotten, steadyReplicas, transitMs, wasDisturbed } from "./conditions.js";
 import { auditOf, isSuccess, type JobRecord, jobsOf, mayActBetween } from "./jobs.js";
+import { mayBeContested } from "./keys.js";
 
 /** The least that jitter leaves of a backoff. */
 const jitterMin = 0.75;
@@ -48,7 +51,8 @@ export function* noJobRepeated(history: History): Iterable<Violation> {
       yield violation("no job repeated", `${name} ran twice`, run.began, next.began);
   }
   for (const { name, runs, settled, plan } of history.calls.values()) {
-    const id = (plan.dedupeKey === undefined ? settled?.job : undefined) ?? runs[0]?.began.job;
+    if (plan.kind === "schedule") continue;
+    const id = ((plan.dedupeKey ?? plan.key) === undefined ? settled?.job : undefined) ?? runs[0]?.began.job;
     const other = runs.find(({ began }) => began.job !== id);
     if (other) yield violation("no job repeated", `${name} has two ids`, settled ?? runs[0]!.began, other.began);
   }
@@ -93,8 +97,10 @@ export function* attemptsCount(history: History): Iterable<Violation> {
     const [{ call, began }, last] = [runs[0]!, runs.at(-1)!.began];
     if (began.attempt !== 1 && !wasDisturbed(history, call.called.at, began.at))
       yield violation("attempts count", `${name} begins with attempt ${began.attempt}`, call.called, began);
+    // A lost claim uses no attempt, and has a limit of its own.
+    const stalls = history.plan.features?.claims ? Math.min(stallsMax, runs.filter(({ ended }) => !ended).length) : 0;
     if (
-      runs.length <= retriesOf(call.plan).attempts * (1 + retries.length) ||
+      runs.length <= (retriesOf(call.plan).attempts + stalls) * (1 + retries.length) ||
       mayHaveDiverged(history, began.at, last.at)
     )
       continue;
@@ -104,10 +110,6 @@ export function* attemptsCount(history: History): Iterable<Violation> {
     if (!hadEnding(history, began.at, last.at, (one) => endedAbruptly(one) && !isVictim(one)))
       yield violation("attempts count", `${name} ran ${runs.length} times`, call.called, last);
   }
-}
-
-function isLastAttempt({ call: { plan }, began }: HandlerRun): boolean {
-  return began.attempt === retriesOf(plan).attempts || (plan.refuses === true && began.attempt! > (plan.throws ?? 0));
 }
 
 /** The failed list has only jobs that have used their attempts, once each, with the last error. */
@@ -120,11 +122,15 @@ export function* failedListIsTrue(history: History): Iterable<Violation> {
       violation("attempts count", `${name} is listed as failed ${text}`, called, last?.began ?? called);
     if (audit.failed!.filter(({ job }) => job === id).length > 1) yield wrong("twice");
     if (failed.isDoubtful) {
-      if (!history.outages.some(({ outage }) => outage.do === "skip"))
+      if (
+        !history.outages.some(({ outage }) => outage.do === "skip") &&
+        !mayBeContested(history, plan.key, audit.at - 1)
+      )
         yield wrong("and doubtful, although no record has expired");
       continue;
     }
-    const hasUsedCrashes = failed.error.includes("crashed") && failed.attempts >= maxCrashes;
+    const hasUsedCrashes =
+      failed.error === stalledError || (failed.error.includes("crashed") && failed.attempts >= maxCrashes);
     if (!plan.refuses && !hasUsedCrashes && failed.attempts !== retriesOf(plan).attempts)
       yield wrong(`after ${failed.attempts} attempts`);
     if (wasDisturbed(history, called.at, audit.at - 1)) continue;

@@ -1,6 +1,8 @@
 /** The calling side of the queue's application. It records each call and its outcome. */
+
 import { doubtfulError } from "../../../queue/records.js";
-import type { Queue } from "../../../queue/types.js";
+import type { Queue, QueueSettings } from "../../../queue/types.js";
+import type { HandlerRun } from "../history.js";
 import { type Host, labelOf, rejectionOf } from "../host.js";
 import type { FailedEntry, Result } from "../lines.js";
 import { encode } from "../payloads.js";
@@ -14,16 +16,23 @@ export function retriesOf({ attempts = 5, backoffMs = 200 }: Call): {
   return { attempts, backoff: { initialMs: backoffMs, maxMs: 4 * backoffMs } };
 }
 
+/** Whether the job is listed as failed if this run throws. */
+export function isLastAttempt({ call: { plan }, began }: HandlerRun): boolean {
+  return began.attempt === retriesOf(plan).attempts || (plan.refuses === true && began.attempt! > (plan.throws ?? 0));
+}
+
 /** Makes the calls of one process. */
 export class QueueClient {
   readonly #queue: Queue;
   readonly #host: Host;
   readonly #replaceWorker: () => void;
+  readonly #settings: QueueSettings;
   readonly #added: string[] = [];
   #count = 0;
   #isStopped = false;
 
-  constructor(queue: Queue, host: Host, replaceWorker: () => void) {
+  constructor(queue: Queue, host: Host, replaceWorker: () => void, settings: QueueSettings) {
+    this.#settings = settings;
     this.#queue = queue;
     this.#host = host;
     this.#replaceWorker = replaceWorker;
@@ -40,7 +49,8 @@ export class QueueClient {
   }
 
   async #address(plan: Call): Promise<unknown> {
-    if (plan.kind === "remove") return this.#added.length > 0 && this.#call(plan, this.#added.pop());
+    if (plan.kind === "remove" && plan.key === undefined)
+      return this.#added.length > 0 && this.#call(plan, this.#added.pop());
     if (plan.kind !== "retry") return this.#call(plan);
     const { failed = [] } = await this.#call({ kind: "failed" });
     return Promise.all(failed.filter(({ isDoubtful }) => !isDoubtful).map(({ job }) => this.#call(plan, job)));
@@ -74,19 +84,51 @@ export class QueueClient {
     return failed;
   }
 
+  async #listCompleted(): Promise<Result> {
+    const completed: { job: string; run: unknown }[] = [];
+    for await (const { id, result } of this.#queue.list("completed")) completed.push({ job: id, run: result });
+    return { completed };
+  }
+
   async #invoke(id: string, plan: Call, target: string | undefined): Promise<Result> {
     const queue = this.#queue;
-    const { kind, bytes, delayMs, priority, dedupeKey, timeoutMs, ...script } = plan;
+    const { kind, bytes, delayMs, priority, dedupeKey, timeoutMs, key, replace, everyMs, isCron, ...script } = plan;
     switch (kind) {
       case "add": {
         const { payload, headers } = encode({ ...script, id }, bytes);
-        const job = await queue.add(payload, { ...retriesOf(plan), headers, delayMs, priority, dedupeKey, timeoutMs });
+        // Release 0.5 refuses options that it does not know.
+        const keyed = key === undefined ? {} : { key, replace };
+        const job = await queue.add(payload, {
+          ...retriesOf(plan),
+          ...keyed,
+          headers,
+          delayMs,
+          priority,
+          dedupeKey,
+          timeoutMs,
+        });
         this.#added.push(job);
         return { job };
       }
       case "retry":
       case "remove":
-        return { isFound: await queue[kind](target!) };
+      case "unschedule":
+        return { isFound: await queue[kind](key ?? target!) };
+      case "get":
+        return { holder: (await queue.get(key!))?.id };
+      case "configure":
+        await queue.configure(this.#settings);
+        return {};
+      case "schedule": {
+        const { payload, headers } = encode({ ...script, id }, bytes);
+        const timing = isCron ? { cron: `*/${everyMs! / 1_000} * * * * *` } : { everyMs };
+        await queue.schedule(key!, payload, { ...retriesOf(plan), ...timing, headers });
+        return {};
+      }
+      case "schedules":
+        return { schedules: (await queue.schedules()).map(({ name }) => name) };
+      case "completed":
+        return this.#listCompleted();
       case "pause":
       case "resume":
         await queue[kind]();

@@ -1,8 +1,10 @@
 /** The clocks of a plan's machines, and how early they can make a job. */
 import { areCurrent } from "../checks/conditions.js";
-import type { History } from "../history.js";
+import type { History, LineOf } from "../history.js";
 import type { Outage } from "../plan.js";
 import { steadyReplicas, transitMs } from "./conditions.js";
+
+const roundingMs = 2;
 
 /** How far the clock of a slot's machine is ahead of the run's while these outages are in effect. */
 export function clockAheadMsOf({ plan, outages }: History, slot: number, current: readonly Outage[]): number {
@@ -15,7 +17,7 @@ export function clockAheadMsOf({ plan, outages }: History, slot: number, current
 /** The largest difference between the correct clocks of two possible leaders, plus rounding. */
 export function skewMs({ plan }: History): number {
   const clocks = plan.slots.flatMap(({ store, clockAheadMs = 0 }) => (store ? clockAheadMs : []));
-  return Math.max(...clocks) - Math.min(...clocks) + 2;
+  return Math.max(...clocks) - Math.min(...clocks) + roundingMs;
 }
 
 /**
@@ -37,4 +39,24 @@ export function earlinessMs(history: History, fromMs: number, toMs: number): num
     if (!isNoticed || !areCurrent(...history.processes)) totalMs += Math.abs(outage.byMs);
   }
   return totalMs;
+}
+
+/** When the run of a schedule was due, in the history's time. That depends on whose clock the queue has followed. */
+export function dueTimesOf(
+  history: History,
+  { at, peer, due }: LineOf<"began">,
+): { earliestMs: number; latestMs: number } {
+  const { plan, processes, outages } = history;
+  const clocks = plan.slots.flatMap(({ store, clockAheadMs = 0 }) => (store ? clockAheadMs : []));
+  const dueMs = at - due!.agoMs + (processes[peer - 1]!.slot.clockAheadMs ?? 0);
+  let [errorMs, skippedMs] = [roundingMs, 0];
+  for (const { outage } of outages.filter((line) => line.at <= at)) {
+    if (outage.do === "clock") errorMs += Math.abs(outage.byMs);
+    else if (outage.do === "skip") skippedMs += outage.byMs;
+  }
+  // A follower learns the time from a request, so the queue's clock can fall behind with a failover.
+  return {
+    earliestMs: dueMs - Math.max(...clocks) - errorMs,
+    latestMs: dueMs - Math.min(...clocks) + errorMs + skippedMs + transitMs(history),
+  };
 }

@@ -1,16 +1,26 @@
 /** Checks of `retry`, `remove`, `pause` and deduplication, and of the errors of all calls. */
+
 import { computedMs, detectionMs } from "../checks/conditions.js";
 import { type Violation, violation } from "../checks/violation.js";
 import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../history.js";
-import { copiesOf, mayHaveForgotten, replicasOf, steadyReplicas, transitMs, wasDisturbed } from "./conditions.js";
+import {
+  copiesOf,
+  maxJobsOf,
+  mayHaveForgotten,
+  replicasOf,
+  steadyReplicas,
+  transitMs,
+  wasDisturbed,
+} from "./conditions.js";
 import { auditOf, callsOf, isSuccess, jobsOf, mayActBetween } from "./jobs.js";
 import { hadOutage } from "./outages.js";
+import { mayBeTrimmed } from "./retention.js";
 
 const wrong = (text: string, one: LineOf, other: LineOf): Violation =>
   violation("commands take effect", text, one, other);
 
 /** Whether a run was started by a leader that knew of this resolved call, and was not already on its way. */
-function defies(history: History, { began }: HandlerRun, { called, settled }: CallRecord): boolean {
+export function defies(history: History, { began }: HandlerRun, { called, settled }: CallRecord): boolean {
   const lateMs = began.at - settled!.at - transitMs(history);
   return (
     lateMs > 0 &&
@@ -23,7 +33,8 @@ function defies(history: History, { began }: HandlerRun, { called, settled }: Ca
 export function* retryAndRemove(history: History): Iterable<Violation> {
   const audit = auditOf(history);
   if (audit === undefined) return;
-  for (const { name, runs, removes, retries, failed } of jobsOf(history)) {
+  for (const job of jobsOf(history)) {
+    const { name, runs, removes, displacers, retries, failed } = job;
     for (const remove of removes.filter(({ settled }) => settled?.code === "resolved")) {
       const { called, settled } = remove;
       if (!settled!.isFound && wasDisturbed(history, 0, settled!.at)) continue;
@@ -32,8 +43,9 @@ export function* retryAndRemove(history: History): Iterable<Violation> {
       if (failed && !failed.isDoubtful && !mayHaveForgotten(history, called, audit.at - 1))
         yield wrong(`${name} is listed after its removal`, called, settled!);
     }
-    for (const { called, settled } of removes.length === 0 ? retries : []) {
-      if (settled?.code !== "resolved" || (!settled.isFound && retries.length > 1)) continue;
+    for (const { called, settled } of removes.length + displacers.length === 0 ? retries : []) {
+      if (settled?.code !== "resolved" || (!settled.isFound && (retries.length > 1 || mayBeTrimmed(history, job))))
+        continue;
       if (!runs.some(({ began }) => isBefore(called, began)) && !wasDisturbed(history, called.at, audit.at - 1))
         yield wrong(`${name} did not run after its retry`, called, settled);
     }
@@ -71,9 +83,11 @@ export function* deduplication(history: History): Iterable<Violation> {
   for (const { name, id, adds, runs, removes } of jobs.filter((job) => job.adds.length > 0)) {
     const first = runs[0]?.call ?? adds[0]!;
     const key = first.plan.dedupeKey;
-    const success = runs.find(isSuccess)?.ended;
+    // A retained job keeps its `key`, but not its `dedupeKey`.
+    const keepsKey = first.plan.key !== undefined && history.plan.features?.settings.keepCompleted !== undefined;
+    const success = keepsKey ? undefined : runs.find(isSuccess)?.ended;
     for (const { plan, called, settled } of adds.filter((add) => add !== first)) {
-      if (key === undefined || plan.dedupeKey !== key)
+      if ((key ?? first.plan.key) === undefined || plan.dedupeKey !== key || plan.key !== first.plan.key)
         yield wrong(`unrelated calls have added ${name}`, first.called, settled!);
       else if (success && success.at + detectionMs < called.at && !wasDisturbed(history, success.at, settled!.at))
         yield wrong(`the finished ${name} still holds its key`, success, settled!);
@@ -102,10 +116,7 @@ export function* errorsHaveCauses(history: History): Iterable<Violation> {
 }
 
 function hasCause(history: History, { caller, called }: CallRecord, settled: LineOf<"settled">): boolean {
-  const limits = replicasOf(history).map(({ slot }) => ({ ...history.plan.queue, ...slot.queue }));
-  const maxJobs = Math.min(...limits.map((one) => one.maxJobs ?? Number.POSITIVE_INFINITY));
-  if (settled.code === "busy")
-    return callsOf(history, "add").filter((add) => isBefore(add.called, settled)).length > maxJobs;
+  if (settled.code === "busy") return unfinishedMax(history, called, settled) > maxJobsOf(history);
   if (settled.code === "closed") return isBefore(caller.ending, settled);
   if (settled.code !== "timeout") return false;
   const sinceMs = settled.at - detectionMs;
@@ -114,4 +125,17 @@ function hasCause(history: History, { caller, called }: CallRecord, settled: Lin
     steadyReplicas(history, sinceMs, settled.at).length < copiesOf(history).max ||
     replicasOf(history).some(({ killed }) => isBefore(killed, settled) && killed!.at >= sinceMs)
   );
+}
+
+/** How many jobs may have needed space during a call. Completed ones must make way, even if they are retained. */
+function unfinishedMax(history: History, called: LineOf, settled: LineOf): number {
+  const calls = [...callsOf(history, "add"), ...callsOf(history, "schedule")].filter((call) =>
+    isBefore(call.called, settled),
+  );
+  const jobs = jobsOf(history).filter(({ runs }) => isBefore(runs[0]?.began, settled));
+  const completed = jobs.filter(({ runs }) => {
+    const ended = runs.find(isSuccess)?.ended;
+    return ended && ended.at + detectionMs < called.at && !wasDisturbed(history, ended.at, settled.at);
+  });
+  return calls.length + jobs.filter(({ runs }) => runs[0]!.began.due).length - completed.length;
 }

@@ -15,6 +15,13 @@ export function copiesOf({ plan }: History): { readonly min: number; readonly ma
   return { min: Math.min(...all), max: Math.max(...all) };
 }
 
+/** The lowest `maxJobs` of the replicas. */
+export function maxJobsOf(history: History): number {
+  return Math.min(
+    ...replicasOf(history).map(({ slot }) => slot.queue?.maxJobs ?? history.plan.queue!.maxJobs ?? never),
+  );
+}
+
 /** The timeout of a process's drain. */
 export function drainMsOf({ slot }: ProcessRecord): number {
   return slot.drainMs ?? 25_000;
@@ -89,7 +96,7 @@ function losesCopy(history: History, process: ProcessRecord): boolean {
 }
 
 /** A replica that is down may have the only copy in its file, so a repair also needs all files. */
-function hadRepair(history: History, fromMs: number, toMs: number): boolean {
+export function hadRepair(history: History, fromMs: number, toMs: number): boolean {
   const copies = copiesOf(history).max;
   for (let atMs = fromMs; atMs + repairMs < toMs; atMs += 250) {
     const steady = steadyReplicas(history, atMs, atMs + repairMs).map(volumeOf);

@@ -4,19 +4,13 @@ import type { Call, Slot, Stages, Step } from "../plan.js";
 
 /** Jobs with random features, and commands. Most of them are close to one of the faults. */
 export function drawCalls(dice: Dice, slots: readonly Slot[], faults: readonly Step[], mayPoison: boolean): Step[] {
-  const callers = [...slots.keys()].filter((slot) => !slots[slot]!.isBystander);
-  const endMs = Math.max(8_000, ...faults.map(({ atMs }) => atMs + 3_000));
-  // Most calls are under way when a fault strikes.
-  const drawTime = (): number =>
-    faults.length === 0 || dice.oneIn(3)
-      ? dice.between(500, endMs)
-      : dice.pick(faults).atMs - dice.between(0, dice.pick([10, 100, 1_500]));
-  const isRetired = (slot: number, atMs: number): boolean =>
-    faults.some((one) => one.do === "retire" && one.slot === slot && one.atMs <= atMs);
-  const step = (stages: Stages, atMs = drawTime()): Step => {
-    const running = callers.filter((slot) => (slots[slot]!.startMs ?? 0) <= atMs && !isRetired(slot, atMs));
-    return { atMs, slot: dice.pick(running.length > 0 ? running : callers), do: "calls", stages };
-  };
+  const { endMs, drawTime } = callTimesOf(dice, faults);
+  const step = (stages: Stages, atMs = drawTime()): Step => ({
+    atMs,
+    slot: dice.pick(callersAt(slots, faults, atMs)),
+    do: "calls",
+    stages,
+  });
   const features = jobFeatures.filter(() => dice.oneIn(2));
   const drawAdd = (): Call =>
     Object.assign(
@@ -48,6 +42,25 @@ export function drawCalls(dice: Dice, slots: readonly Slot[], faults: readonly S
   for (const atMs of dice.oneIn(4) ? dice.repeat(1, 2, drawTime) : [])
     steps.push(step([[{ kind: "pause" }]], atMs), step([[{ kind: "resume" }]], atMs + dice.between(10, 15_000)));
   return steps;
+}
+
+/** When the calls end, and a source of times for them. Most calls are under way when a fault strikes. */
+export function callTimesOf(dice: Dice, faults: readonly Step[]): { endMs: number; drawTime: () => number } {
+  const endMs = Math.max(8_000, ...faults.map(({ atMs }) => atMs + 3_000));
+  const drawTime = (): number =>
+    faults.length === 0 || dice.oneIn(3)
+      ? dice.between(500, endMs)
+      : dice.pick(faults).atMs - dice.between(0, dice.pick([10, 100, 1_500]));
+  return { endMs, drawTime };
+}
+
+/** The slots that use the queue at this time, or else all that ever do. */
+export function callersAt(slots: readonly Slot[], faults: readonly Step[], atMs: number): number[] {
+  const callers = [...slots.keys()].filter((slot) => !slots[slot]!.isBystander);
+  const isRetired = (slot: number): boolean =>
+    faults.some((one) => one.do === "retire" && one.slot === slot && one.atMs <= atMs);
+  const running = callers.filter((slot) => (slots[slot]!.startMs ?? 0) <= atMs && !isRetired(slot));
+  return running.length > 0 ? running : callers;
 }
 
 const jobFeatures: readonly ((dice: Dice) => Partial<Call>)[] = [

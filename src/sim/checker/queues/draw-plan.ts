@@ -1,12 +1,20 @@
 /** Generates a plan with a durable queue from a random seed. */
+
 import { Dice } from "../dice.js";
 import type { Plan, Slot } from "../plan.js";
 import { drawCalls } from "./draw-calls.js";
 import { drawQueueFaults } from "./draw-faults.js";
+import { withFeatures } from "./draw-features.js";
 import { drawOperation } from "./draw-operations.js";
 
-/** Like `drawPlan`, it leaves features out at random. */
+/** Three seeds in seven add what release 0.5 lacks. Seven is coprime to the cycle of operations, so each gets both kinds. */
 export function drawQueuePlan(randomSeed: number): Plan {
+  const plan = drawBasicQueuePlan(randomSeed);
+  return [2, 4, 6].includes(randomSeed % 7) ? withFeatures(plan) : plan;
+}
+
+/** A plan that release 0.5 can take part in. Like `drawPlan`, it leaves features out at random. */
+export function drawBasicQueuePlan(randomSeed: number): Plan {
   const dice = new Dice(randomSeed * 541 + 29);
   // The last two of every five seeds take the next operations in turn, so a short range of seeds covers them all.
   const place = (randomSeed % 5) - 3;

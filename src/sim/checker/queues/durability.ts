@@ -1,4 +1,5 @@
 /** Checks that accepted jobs are not lost. */
+
 import { detectionMs, hadEnding } from "../checks/conditions.js";
 import { type Violation, violation } from "../checks/violation.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
@@ -6,6 +7,7 @@ import { drainMsOf, heirsOf, mayHaveLostAllCopies, replicasOf, transitMs } from 
 import { unexplainedCopy } from "./copies.js";
 import { auditOf, callsOf, isSuccess, type JobRecord, jobsOf } from "./jobs.js";
 import { hadOutage } from "./outages.js";
+import { mayBeTrimmed } from "./retention.js";
 
 /** What became of the accepted jobs of some runs. */
 export interface JobTally {
@@ -26,8 +28,14 @@ function acceptedJobs(history: History): JobRecord[] {
   return audit === undefined ? [] : jobsOf(history).filter(({ adds }) => isBefore(adds[0]?.called, audit));
 }
 
-function isLost({ runs, removes, failed }: JobRecord): boolean {
-  return !runs.some(isSuccess) && removes.length === 0 && failed === undefined;
+function isLost(history: History, job: JobRecord): boolean {
+  const { runs, removes, displacers, failed } = job;
+  return (
+    !runs.some(isSuccess) &&
+    removes.length + displacers.length === 0 &&
+    failed === undefined &&
+    !mayBeTrimmed(history, job)
+  );
 }
 
 function isReported({ processes }: History, { id }: JobRecord, before?: LineOf): boolean {
@@ -46,7 +54,7 @@ function isAtRisk(history: History, { adds, runs }: JobRecord, audit: LineOf): b
  */
 export function* noJobLost(history: History): Iterable<Violation> {
   const audit = auditOf(history)!;
-  for (const job of acceptedJobs(history).filter(isLost)) {
+  for (const job of acceptedJobs(history).filter((one) => isLost(history, one))) {
     const { called, settled } = job.adds[0]!;
     const copy = unexplainedCopy(history, job.id, audit);
     if (copy !== undefined)
@@ -68,8 +76,8 @@ export function tallyJobs(history: History): JobTally {
   return {
     accepted: jobs.length,
     atRisk: atRisk.length,
-    excused: atRisk.filter((job) => isLost(job) && !isReported(history, job, audit)).length,
-    reported: jobs.filter((job) => isLost(job) && isReported(history, job, audit)).length,
+    excused: atRisk.filter((job) => isLost(history, job) && !isReported(history, job, audit)).length,
+    reported: jobs.filter((job) => isLost(history, job) && isReported(history, job, audit)).length,
     repeated: jobs.filter(({ runs }) => runs.filter(isSuccess).length > 1).length,
   };
 }

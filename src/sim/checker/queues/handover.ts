@@ -18,6 +18,7 @@ export function* eachJobIsSentOnce(history: History): Iterable<Violation> {
   if (!areCurrent(...history.processes)) return;
   const replicas = replicasOf(history);
   const adds = callsOf(history, "add");
+  const scheduledRuns = callsOf(history, "schedule").flatMap(({ runs }) => runs).length;
   for (const replica of replicas) {
     const { number, spawned, holdings, runs } = replica;
     const last = holdings.findLast((line) => isBefore(line, history.phases.shutdown));
@@ -29,6 +30,7 @@ export function* eachJobIsSentOnce(history: History): Iterable<Violation> {
     const allowedBytes =
       adds.reduce((sum, add) => sum + timesOf(add) * bytesOf(add), 0) +
       runs.reduce((sum, { call }) => sum + bytesOf(call), 0) +
+      scheduledRuns * resendsMax * overheadBytes +
       replicas.length * sessionBytes;
     // Reading the failed list fetches payloads too.
     if (last.receivedBytes > 1.5 * allowedBytes && !replica.calls.some(({ plan }) => plan.kind === "retry"))

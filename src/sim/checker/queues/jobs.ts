@@ -1,7 +1,9 @@
 /** A history, indexed by the ids of its queue's jobs. */
+
 import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../history.js";
 import type { FailedEntry } from "../lines.js";
 import type { QueueKind } from "../plan.js";
+import { mayHaveForgotten } from "./conditions.js";
 
 /** All that applications have seen of one job. */
 export interface JobRecord {
@@ -12,6 +14,8 @@ export interface JobRecord {
   readonly runs: HandlerRun[];
   readonly retries: CallRecord[];
   readonly removes: CallRecord[];
+  /** The calls that may have removed or replaced it by its key. */
+  readonly displacers: CallRecord[];
   /** Its entry in the failed list at the end of the run. */
   failed?: FailedEntry;
 }
@@ -31,7 +35,8 @@ export function auditOf(history: History): LineOf<"settled"> | undefined {
 export function jobsOf(history: History): JobRecord[] {
   const jobs = new Map<string, JobRecord>();
   const jobOf = (id: string): JobRecord => {
-    if (!jobs.has(id)) jobs.set(id, { name: `job ${id}`, id, adds: [], runs: [], retries: [], removes: [] });
+    if (!jobs.has(id))
+      jobs.set(id, { name: `job ${id}`, id, adds: [], runs: [], retries: [], removes: [], displacers: [] });
     return jobs.get(id)!;
   };
   for (const call of history.calls.values()) {
@@ -41,7 +46,21 @@ export function jobsOf(history: History): JobRecord[] {
   }
   for (const run of history.runs.values()) jobOf(run.began.job!).runs.push(run);
   for (const entry of auditOf(history)?.failed ?? []) jobOf(entry.job).failed = entry;
+  for (const job of jobs.values()) job.displacers.push(...displacersOf(history, job));
   return [...jobs.values()];
+}
+
+function displacersOf(history: History, { id, adds, runs }: JobRecord): CallRecord[] {
+  const add = runs[0]?.call ?? adds[0];
+  if (add?.plan.kind !== "add" || add.plan.key === undefined) return [];
+  return [...history.calls.values()].filter((call) => {
+    const { plan, called, settled } = call;
+    if (plan.key !== add.plan.key || !(plan.replace || plan.kind === "remove") || settled?.job === id) return false;
+    return (
+      mayActBetween(call, add.called, history.last) ||
+      mayHaveForgotten(history, called, (add.settled ?? history.last).at)
+    );
+  });
 }
 
 /** Whether its handler has returned without an error. */

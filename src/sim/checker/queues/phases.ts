@@ -1,4 +1,5 @@
 /** What the checker does with a queue after the last fault. */
+
 import type { QueueStatus } from "../../../queue/types.js";
 import { callsSettle } from "../checks/calls.js";
 import { areCurrent } from "../checks/conditions.js";
@@ -14,6 +15,11 @@ import { drainFinishes, drainReportsLosses, noJobLost } from "./durability.js";
 import { fileHasOneOwner, finishedStaysFinished } from "./files.js";
 import { gracefulStopRepeatsNothing, interruptionIsFree } from "./graceful-stops.js";
 import { eachJobIsSentOnce, reportNamesOnlyLosses } from "./handover.js";
+import { callsOf } from "./jobs.js";
+import { conflictsHaveOneWinner, keysFindTheirJobs } from "./keys.js";
+import { globalConcurrency, rateLimitHolds } from "./limits.js";
+import { completedJobsAreKept, retentionIsBounded } from "./retention.js";
+import { oneRunEachTime, runsAreDue, schedulesGoOn, schedulesSurvive } from "./schedules.js";
 import { dueJobsStart } from "./stalls.js";
 
 /** These must hold for every history with a queue. */
@@ -37,6 +43,15 @@ export const queueSafety: readonly Check[] = [
   finishedStaysFinished,
   fileHasOneOwner,
   dueJobsStart,
+  keysFindTheirJobs,
+  conflictsHaveOneWinner,
+  retentionIsBounded,
+  completedJobsAreKept,
+  oneRunEachTime,
+  runsAreDue,
+  schedulesSurvive,
+  globalConcurrency,
+  rateLimitHolds,
 ];
 
 /** Far more than the attempts and retries of any plan. A job that runs forever would otherwise count as progress. */
@@ -56,7 +71,22 @@ export function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[]
     return [...endlessJobs(history), ...stalled];
   };
   const isPaused = (): boolean => statusOf(history)?.isPaused === true;
+  // The work is never done while a schedule exists.
+  const endSchedules: Phase[] = [
+    () => settle(),
+    () => {
+      tell(usersOf(history)[0]!, { kind: "schedules" });
+      return settle(() => (isPaused() ? [] : schedulesGoOn(history)));
+    },
+    async () => {
+      const names = callsOf(history, "schedules").at(-1)?.settled?.schedules ?? [];
+      tell(usersOf(history)[0]!, ...names.map((key): Call => ({ kind: "unschedule", key })));
+      return [];
+    },
+  ];
+  const { features } = history.plan;
   return [
+    ...(features ? endSchedules : []),
     () => settle(() => (isPaused() ? [] : workIsDone(history))),
     async () => [...resumeHolds(history)],
     async () => {
@@ -73,6 +103,7 @@ export function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[]
       // The delayed job is left for the last drains to save or report.
       // Today's leader does not show its doubtful jobs to an earlier release.
       const users = usersOf(history);
+      if (features) tell(users[0]!, { kind: "completed" });
       tell(users.find((one) => areCurrent(one)) ?? users[0]!, { kind: "failed" }, { kind: "add", delayMs: dayMs });
       return settle();
     },
@@ -89,7 +120,11 @@ function statusOf({ survivors }: History): QueueStatus | undefined {
 
 function endlessJobs({ calls }: History): Violation[] {
   return [...calls.values()]
-    .filter(({ runs }) => runs.length > runsMax)
+    .filter(
+      ({ runs }) =>
+        runs.length > runsMax &&
+        runs.filter(({ began }) => !began.due || began.job === runs.at(-1)!.began.job).length > runsMax,
+    )
     .map(({ name, called, runs }) =>
       violation("attempts count", `${name} runs without end`, called, runs.at(-1)!.began),
     );
@@ -115,18 +150,18 @@ function* replicasConverge(history: History): Iterable<Violation> {
   }
 }
 
-/** Only failed jobs remain, and each follower has as many as the leader. */
+/** Only finished jobs remain, and each follower has as many as the leader. */
 function* workIsDone(history: History): Iterable<Violation> {
   const users = usersOf(history);
   const status = statusOf(history);
-  const failed = status && status.counts.failed + (status.doubtfulJobs ?? 0);
+  const finished = status && status.counts.failed + (status.doubtfulJobs ?? 0) + (status.completedJobs ?? 0);
   for (const { number, spawned, state } of users) {
     const { role, storedJobs, runningJobs } = state?.queue ?? {};
-    const expected = role === "leader" || role === "follower" ? failed : 0;
+    const expected = role === "leader" || role === "follower" ? finished : 0;
     if (storedJobs === expected && runningJobs === 0) continue;
     yield violation(
       "queue finishes",
-      `peer ${number} stores ${storedJobs} jobs and runs ${runningJobs}, with ${failed} failed`,
+      `peer ${number} stores ${storedJobs} jobs and runs ${runningJobs}, with ${finished} finished`,
       spawned,
       state ?? history.last,
     );

@@ -1,12 +1,14 @@
 /** Checks that one member in trouble does not keep jobs from the other workers. */
+
 import { areCurrent, computedMs, detectionMs } from "../checks/conditions.js";
 import { isDeclaredPause } from "../checks/outages.js";
 import { type Violation, violation } from "../checks/violation.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
-import { skewMs } from "./clocks.js";
+import { dueTimesOf, skewMs } from "./clocks.js";
 import { copiesOf, replicasOf, transitMs, wasDisturbed } from "./conditions.js";
 import { copiesOfJob } from "./copies.js";
 import { callsOf, type JobRecord, jobsOf } from "./jobs.js";
+import { mayBeLimited } from "./limits.js";
 import { withoutOutages } from "./outages.js";
 
 /** Half of the time for which a new leader waits for a member. */
@@ -30,14 +32,11 @@ export function* dueJobsStart(history: History): Iterable<Violation> {
 }
 
 function stallOf(history: History, job: JobRecord, pauses: readonly LineOf<"outage">[]): Violation | undefined {
-  const { name, id, adds, runs, removes } = job;
-  if (adds.length === 0 || adds[0]!.plan.dedupeKey !== undefined || removes.length > 0) return undefined;
-  const { settled, plan } = adds[0]!;
+  const { name, id, adds, runs, removes, displacers } = job;
+  const dueMs = dueByMs(history, job);
+  if (dueMs === undefined || removes.length + displacers.length > 0) return undefined;
   const end = runs[0]?.began ?? history.phases.shutdown ?? history.last;
-  // A clock that is behind at a restart hides how long the queue was down.
-  if (plan.delayMs && history.plan.steps.some((step) => step.do === "clock")) return undefined;
   if (callsOf(history, "pause").some(({ called }) => isBefore(called, end))) return undefined;
-  const dueMs = settled!.at + (plan.delayMs ? plan.delayMs + skewMs(history) : 0);
   const boundMs = stallMaxMs + transitMs(history);
   for (let fromMs = dueMs; fromMs + boundMs < end.at; fromMs += 1_000) {
     const toMs = fromMs + boundMs + computedMs(history.processes, fromMs, fromMs + boundMs);
@@ -53,18 +52,30 @@ function stallOf(history: History, job: JobRecord, pauses: readonly LineOf<"outa
     const isHeld = copiesOfJob(history, id).some(
       ({ holder, from, until }) => replicas.includes(holder) && from.at <= fromMs && (until?.at ?? never) > toMs,
     );
-    if (isHeld && !wasDisturbed(history, fromMs, toMs))
+    const heldSlots = history.processes.filter(isPaused).reduce((sum, { slot }) => sum + slot.concurrency, 0);
+    if (isHeld && !wasDisturbed(history, fromMs, toMs) && !mayBeLimited(history, fromMs, toMs, heldSlots))
       return violation(
         "no idle worker",
         `${name} waits from ${fromMs} ms while peer ${worker.number} is idle`,
-        settled!,
+        adds[0]?.settled ?? end,
         end,
       );
   }
   return undefined;
 }
 
-/** A replica in memory may be reserved. One that drains keeps working only if it is the last. */
+/** When a job was due at the latest. Undefined if the history does not tell. */
+function dueByMs(history: History, { adds, runs }: JobRecord): number | undefined {
+  // A clock that is behind at a restart hides how long the queue was down.
+  const hasWrongClock = history.plan.steps.some((step) => step.do === "clock");
+  if (runs[0]?.began.due) return hasWrongClock ? undefined : Math.max(0, dueTimesOf(history, runs[0].began).latestMs);
+  if (adds.length === 0) return undefined;
+  const { settled, plan } = adds[0]!;
+  if ((plan.dedupeKey ?? plan.key) !== undefined || (plan.delayMs && hasWrongClock)) return undefined;
+  return settled!.at + (plan.delayMs ? plan.delayMs + skewMs(history) : 0);
+}
+
+/** A replica in memory may be reserved. One that drains keeps working only if it is the last, and is assigned its jobs. */
 function takesJobs(history: History, process: ProcessRecord, untilMs: number): boolean {
   const { slot, ending } = process;
   if (slot.concurrency === 0 || (slot.store === "memory" && copiesOf(history).max > 1)) return false;
@@ -72,7 +83,7 @@ function takesJobs(history: History, process: ProcessRecord, untilMs: number): b
   const isLast = replicasOf(history).every(
     (one) => one === process || isBefore(one.exited, ending) || one.spawned.at > untilMs,
   );
-  return slot.store === "memory" && isLast;
+  return slot.store === "memory" && isLast && !history.plan.features?.claims;
 }
 
 function isIdle({ runs }: ProcessRecord, fromMs: number, toMs: number): boolean {

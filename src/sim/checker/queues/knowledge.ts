@@ -1,0 +1,66 @@
+/** When a leader must know a setting or a schedule. These last for a whole run, so an old fault must not excuse them forever. */
+import { computedMs } from "../checks/conditions.js";
+import { type CallRecord, type History, isBefore, type LineOf } from "../history.js";
+import {
+  copiesOf,
+  hadRepair,
+  heirsOf,
+  mayHaveForgotten,
+  mayHaveLostAllCopies,
+  repairMs,
+  replicasOf,
+  transitMs,
+} from "./conditions.js";
+import { callsOf } from "./jobs.js";
+import { hadOutage } from "./outages.js";
+import { isDamaged, isDeletedWith } from "./volumes.js";
+
+/** Whether all copies may have ended between two lines, by faults or because the last replica had no successor. */
+export function mayBeErased(history: History, from: LineOf, to: LineOf): boolean {
+  const leavers = replicasOf(history).filter(
+    ({ ending, exited }) => ending?.how === "drain" && isBefore(ending, to) && isBefore(from, exited),
+  );
+  return (
+    mayHaveLostAllCopies(history, from, to) ||
+    leavers.some(
+      (one) =>
+        (one.slot.store === "memory" || isDamaged(one) || isDeletedWith(history, one)) &&
+        heirsOf(history, one).length === 0,
+    )
+  );
+}
+
+/** Whether all replicas have just had the time to merge what they know. */
+export function isMergedAt(history: History, atMs: number): boolean {
+  return hadRepair(history, atMs - repairMs - 1, atMs) && !hadOutage(history, atMs, atMs);
+}
+
+/** How long before a line a leader may have made the decision that caused it. */
+export function lagBeforeMs(history: History, { at }: LineOf): number {
+  return transitMs(history) + computedMs(history.processes, at - repairMs, at);
+}
+
+/** Whether the leader that caused a line must have known of a call. */
+export function mustKnow(history: History, call: CallRecord, line: LineOf): boolean {
+  const { called, settled } = call;
+  if (settled?.code !== "resolved" || settled.at + lagBeforeMs(history, line) >= line.at) return false;
+  if (mayBeErased(history, called, line)) return false;
+  return (
+    !mayHaveForgotten(history, called, line.at) || isMergedAt(history, line.at) || isEverywhere(history, call, line)
+  );
+}
+
+/** Whether the plan's settings were in force at a line. */
+export function isConfigured(history: History, line: LineOf): boolean {
+  return callsOf(history, "configure").some((call) => mustKnow(history, call, line));
+}
+
+/** Without standbys and restarts, each side of a later partition knows of the call. */
+function isEverywhere(history: History, { called, settled }: CallRecord, line: LineOf): boolean {
+  const replicas = replicasOf(history).filter(({ started }) => isBefore(started, line));
+  return (
+    replicas.length <= copiesOf(history).min + 1 &&
+    replicas.every(({ ready }) => isBefore(ready, called)) &&
+    !mayHaveForgotten(history, called, settled!.at + transitMs(history))
+  );
+}
