@@ -1,16 +1,24 @@
 /**
  * Both sides of a partition may accept a job with the same key. The one that a single leader would have kept wins: the
  * first, unless a later one was added with `replace`. The others were acknowledged too, so they are set aside as
- * doubtful instead of being dropped. One that has already started is left to finish.
+ * doubtful instead of being dropped. One that has already started is left to finish, and so is one that an
+ * operator has retried.
  */
 import { scheduleOf, settingsOf } from "../records.js";
 import { compareFailures, type StoredJob } from "./job-index.js";
 import type { JobWriter } from "./job-writer.js";
 import { stateOf } from "./life-cycle.js";
-import { doubted } from "./transitions.js";
+import { doubted, isRetriedSince } from "./transitions.js";
 
 function compareAdds({ record: one }: StoredJob, { record: other }: StoredJob): number {
   return compareFailures({ ...one, at: one.addedAt }, { ...other, at: other.addedAt });
+}
+
+function maySetAside(job: StoredJob): boolean {
+  // A lost claim counts as a crash, but not as an attempt.
+  const hasStarted = job.state !== undefined && job.state.attempts + job.state.crashes > 0;
+  // A schedule would stop at a doubtful run, and removes its surplus runs itself.
+  return !hasStarted && !isRetriedSince(job, 0) && scheduleOf(job.record) === undefined;
 }
 
 /** Restores the rules for keys after a merge. */
@@ -25,8 +33,7 @@ export function resolveKeyConflicts(writer: JobWriter): void {
       if (job === winner) continue;
       const state = stateOf(job);
       if (state === "completed") writer.discard(job);
-      // A schedule would stop at a doubtful run, and removes its surplus runs itself.
-      else if (state === "waiting" && scheduleOf(job.record) === undefined && term.write(doubted(job, now))) setAside++;
+      else if (state === "waiting" && maySetAside(job) && term.write(doubted(job, now))) setAside++;
     }
   }
   for (const { record } of [...store.index.parked]) writer.unpark(record.dedupeKey);
