@@ -62,7 +62,9 @@ export class Schedules {
     const now = this.#nowOf(timing);
     const nextAt = keepsTime ? old.nextAt : nextDueAt(timing, now, now);
     if (nextAt === undefined) return { refusal: "bad-option", reason: "the cron expression matches no future time" };
-    return this.#define(name, { timing, template, nextAt, run: this.#runOf(this.#firstRun(), nextAt - now) });
+    // The machine's clock may have been set since the run was made, so a kept time is read from the queue's clock.
+    const delayMs = keepsTime ? old.run.dueAt - this.#writer.term.copy.now : nextAt - now;
+    return this.#define(name, { timing, template, nextAt, run: this.#runOf(this.#firstRun(), delayMs) });
   }
 
   /** Sets or advances a schedule whose caller computes the times, unless it has changed since the caller read it. */
