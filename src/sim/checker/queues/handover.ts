@@ -27,7 +27,9 @@ export function* eachJobIsSentOnce(history: History): Iterable<Violation> {
     // A standby that has dropped its copy needs it again when it becomes a follower.
     const timesOf = ({ settled }: CallRecord): number =>
       settled?.job !== undefined && isBefore(settled, spawned) ? timesStored(replica, settled.job) : resendsMax;
+    const listed = new Set(replica.calls.flatMap(({ settled }) => settled?.completed?.map(({ job }) => job) ?? []));
     const allowedBytes =
+      adds.reduce((sum, add) => sum + (listed.has(add.settled?.job ?? "") ? bytesOf(add) : 0), 0) +
       adds.reduce((sum, add) => sum + timesOf(add) * bytesOf(add), 0) +
       runs.reduce((sum, { call }) => sum + bytesOf(call), 0) +
       scheduledRuns * resendsMax * overheadBytes +
