@@ -1,7 +1,7 @@
 /** The checker's plans with a durable queue, and which losses it excuses. */
 import { afterEach, expect, test, vi } from "vitest";
 import { QueueHandle } from "../../../src/queue/handle.js";
-import { JobIndex } from "../../../src/queue/jobs/job-index.js";
+import { Admission } from "../../../src/queue/jobs/admission.js";
 import type { Plan } from "../../../src/sim/checker/plan.js";
 import { drawQueuePlan } from "../../../src/sim/checker/queues/draw-plan.js";
 import { simulate } from "../../../src/sim/checker/virtual-cluster.js";
@@ -38,7 +38,7 @@ test.each([
   ["retry", QueueHandle, true, { refuses: true }, [{ kind: "retry" }]],
   ["remove", QueueHandle, true, { delayMs: 5_000 }, [{ kind: "remove" }]],
   ["resume", QueueHandle, undefined, {}, [{ kind: "pause" }, { kind: "resume" }]],
-  ["withDedupeKey", JobIndex, undefined, { delayMs: 5_000, dedupeKey: "a" }, [{ kind: "add", dedupeKey: "a" }]],
+  ["holderOf", Admission, undefined, { delayMs: 5_000, dedupeKey: "a" }, [{ kind: "add", dedupeKey: "a" }]],
 ])("it is a violation if %s does nothing", async (method, owner, result, job, later) => {
   const plan = planOf("file", calls(2_000, { kind: "add", ...job }), calls(3_000, ...later));
   expect((await simulate(plan)).violations).toEqual([]);

@@ -1,9 +1,11 @@
 /** Who has held a job, and what became of each copy. */
+
 import { areCurrent, computedMs } from "../checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
 import { copiesOf, replicasOf, transitMs } from "./conditions.js";
 import { hadOutage } from "./outages.js";
 import { isDamaged, sharersOf } from "./volumes.js";
+import { pollMs } from "./watch-holdings.js";
 
 /** A job in the memory of one replica, and in its file if it has one. */
 export interface Copy {
@@ -60,7 +62,10 @@ function wasPassedOn(history: History, { holder, from, until }: Copy, copies: re
   const atMs = until!.at;
   const marginMs = lagMs(history, atMs - transitMs(history), atMs + transitMs(history));
   // An outage can hold back the leader's permission for any time.
-  const [fromMs, toMs] = [hadOutage(history, atMs, atMs) ? from.at : atMs - marginMs, atMs + marginMs];
+  const [fromMs, toMs] = [
+    hadOutage(history, atMs, atMs) ? storedSinceMs(history, holder, from) : atMs - marginMs,
+    atMs + marginMs,
+  ];
   const isDraining = holder.ending?.how === "drain" && isBefore(holder.ending, until);
   const others = replicasOf(history).filter((other) => {
     const { started, killed, exited } = other;
@@ -70,6 +75,18 @@ function wasPassedOn(history: History, { holder, from, until }: Copy, copies: re
     return copies.some((one) => one.holder === other && one.from.at <= toMs && (one.until?.at ?? toMs) >= fromMs);
   });
   return others.length > (isDraining ? 0 : copiesOf(history).min);
+}
+
+/** A process that is stopped between two polls records the jobs that it had before only when it runs again. */
+function storedSinceMs({ outages }: History, { spawned }: ProcessRecord, from: LineOf): number {
+  const stop = outages.find(
+    ({ at, outage }) =>
+      ["freeze", "suspend"].includes(outage.do) &&
+      outage.slot === spawned.slot &&
+      at <= from.at &&
+      from.at <= at + outage.forMs + pollMs,
+  );
+  return (stop ?? from).at;
 }
 
 function lagMs(history: History, fromMs: number, toMs: number): number {

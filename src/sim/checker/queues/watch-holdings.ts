@@ -5,7 +5,8 @@ import type { Endpoint } from "../../../queue/endpoint.js";
 import { registryOf } from "../../../queue/local-queues.js";
 import type { Host } from "../host.js";
 
-const pollMs = 100;
+/** How often a replica records its jobs. */
+export const pollMs = 100;
 
 /**
  * Call it before the queue is opened. An earlier release does not show its jobs, so nothing is recorded for it.
