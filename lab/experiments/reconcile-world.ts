@@ -16,8 +16,7 @@ import { RepairSender, type RepairSenderEvent } from "../../src/core/history/rep
 import { Sequencer } from "../../src/core/history/sequencer.js";
 import type { Address } from "../../src/core/model/address.js";
 import type { Batch } from "../../src/core/model/batch.js";
-import type { Neighbor } from "../../src/core/model/identity.js";
-import { type PeerId, parsePeerId } from "../../src/core/model/identity.js";
+import { type Neighbor, type PeerId, parsePeerId } from "../../src/core/model/identity.js";
 import type { Message } from "../../src/core/model/message.js";
 import type { Gap } from "../../src/core/peer-events.js";
 import { Plumtree, type PlumtreeEvent } from "../../src/core/plumtree/plumtree.js";
@@ -68,7 +67,7 @@ export class ReconcilePeer {
   constructor(world: ReconcileWorld, random: Random, options: WorldOptions) {
     this.#world = world;
     const limits = { ...peerDefaults.history, ...options.history };
-    this.history = new History(limits, this.timers, (now, gap) => this.#gaps.tell(now, gap));
+    this.history = new History(limits, this.timers, (now, gap) => this.#gaps.emitSkipped(now, gap));
     this.sequencer = new Sequencer(limits, this.history, {
       ordered: (batch) => {
         this.ordered.push(batch);
@@ -103,14 +102,14 @@ export class ReconcilePeer {
   }
 
   take(now: number, batch: Batch): void {
-    if (this.history.add(now, batch, 1, -1)) this.sequencer.arrived(now, batch);
+    if (this.history.add(now, batch, 1, "self")) this.sequencer.arrived(now, batch);
   }
 
   neighborUp(now: number, neighbor: Neighbor, goesFirst: boolean): void {
     this.#neighbors.splice(neighbor.slot, 0, neighbor);
     this.#broadcast.neighborUp(neighbor);
     this.#serve.neighborUp(neighbor);
-    this.#comparison.neighborUp(now, neighbor, goesFirst || this.#gaps.isNew);
+    this.#comparison.neighborUp(now, neighbor, goesFirst || this.#gaps.isSkippingBacklog);
   }
 
   neighborDown(now: number, neighbor: Neighbor): void {
@@ -122,7 +121,7 @@ export class ReconcilePeer {
 
   /** Ends the wait for the past. A real peer does this when it has caught up. */
   pastIsKnown(now: number): void {
-    this.#gaps.forgive(now);
+    this.#gaps.onBacklogKnown(now);
   }
 
   congested(now: number, neighbor: Neighbor, isCongested: boolean): void {
@@ -150,10 +149,10 @@ export class ReconcilePeer {
         this.#broadcast.receive(now, neighbor, message);
         return true;
       case "want":
-        this.#serve.wanted(now, neighbor, message);
+        this.#serve.onWant(now, neighbor, message);
         return true;
       case "inventory":
-        return this.#inventory.told(now, neighbor, message);
+        return this.#inventory.onInventory(now, neighbor, message);
       case "summary":
       case "sums":
       case "versions":

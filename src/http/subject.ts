@@ -4,12 +4,12 @@
  */
 
 import type { TopicsOptions } from "../api/options/call-options.js";
-import type { PeerTopics } from "../api/topics/survey.js";
 import type { Peer } from "../api/peer.js";
+import type { PeerTopics } from "../api/topics/survey.js";
 import type { TopicState } from "../api/topics/topic-counts.js";
 import type { PeerId } from "../core/model/identity.js";
 import type { PeerCounters } from "../core/peer-events.js";
-import { isOver } from "../net/security/security.js";
+import { hasExpired } from "../net/security/security.js";
 import type { CustomMetrics } from "../observe/custom-metrics.js";
 import type { ReportQuestion } from "../observe/peer-report.js";
 import type { MapPages } from "./map-pages.js";
@@ -43,7 +43,7 @@ export interface PeerPages {
   directory(): DirectoryEntryAnswer[];
   neighbors(): NeighborAnswer[];
   trees(): TreeAnswer[];
-  /** Whether it sends its messages to every peer itself, and not on a tree. */
+  /** Whether it publishes by direct fan-out instead of a tree. */
   sendsStraight(): boolean;
   /** Number of messages in the history, and their size. */
   kept(): { readonly messages: number; readonly bytes: number };
@@ -52,7 +52,7 @@ export interface PeerPages {
   readonly maps: MapPages;
   /** What its application does with each topic. */
   topics(): TopicState[];
-  /** Asks all peers for that. */
+  /** Asks all peers for their topics. */
   askTopics(options: TopicsOptions): Promise<PeerTopics[]>;
   /** Counts since the start. */
   counters(): PeerCounters;
@@ -81,7 +81,7 @@ export interface NetworkActions {
   freeze(name: string): boolean;
   /** Continues a frozen peer. */
   thaw(name: string): boolean;
-  /** Makes a peer say goodbye, and end. */
+  /** Makes a peer leave gracefully. */
   leave(name: string): Promise<boolean>;
   cut(request: CutRequest): boolean;
   partition(request: PartitionRequest): boolean;
@@ -90,7 +90,7 @@ export interface NetworkActions {
 
 /** Why a program with this certificate is not ready; empty if it is. */
 export function certificateFaults(expiresAt: number | undefined): string[] {
-  return isOver(expiresAt) ? ["its certificate has expired"] : [];
+  return hasExpired(expiresAt) ? ["its certificate has expired"] : [];
 }
 
 /** A value for a key of a `latest` map; undefined deletes it. */
@@ -127,7 +127,7 @@ export interface Subject {
   /** What other code has added with `addMetrics`. */
   readonly customMetrics?: CustomMetrics;
   /** Calls `tell` for each event from now on, without messages. The returned function ends this. */
-  listen(tell: (event: StreamEvent) => void): () => void;
+  listen(emit: (event: StreamEvent) => void): () => void;
   /** Calls `tell` for each message and hop, maybe thousands a second. So it is used only while somebody listens. */
-  listenToMessages?(tell: (event: StreamEvent) => void): () => void;
+  listenToMessages?(emit: (event: StreamEvent) => void): () => void;
 }

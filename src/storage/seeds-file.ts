@@ -5,8 +5,8 @@
  */
 import { type Address, isWildcard } from "../core/model/address.js";
 import { SeedsFileError } from "../net/errors.js";
-import { quotedUnlessKey, withoutKeys } from "../net/security/key-text.js";
 import { normalizeText, readTextFile, type TextFileError } from "../net/platform/text-file.js";
+import { quotedUnlessKey, withoutKeys } from "../net/security/key-text.js";
 import { addressInLine, addressInRow, type Columns, columnsOf } from "./seed-columns.js";
 
 const maxFileBytes = 1_048_576;
@@ -32,7 +32,7 @@ export async function readSeedsFile(path: string): Promise<Address[]> {
 }
 
 /**
- * The seeds in a text, without repetitions. Errors begin with `name` and the line number.
+ * The seeds in a string, without repetitions. Errors begin with `name` and the line number.
  *
  * @throws {@link SeedsFileError} `empty` or `bad-line`
  */

@@ -70,7 +70,7 @@ describe("a scenario's bandwidth", () => {
     expect(report.duplicates).toBe(duplicates);
   });
 
-  test("may be narrow for a while, for some", () => {
+  test("bandwidth can be limited temporarily for some peers", () => {
     const narrow = (forMs: number) => at(9_000, bandwidth({ linkBytesPerS: 100_000 }, forMs, these(1)));
     expect(lastMs({ ...quiet, steps: [narrow(8_000), burst] })).toBeGreaterThan(2_000);
     expect(lastMs({ ...quiet, steps: [narrow(500), burst] })).toBeLessThan(100);
@@ -108,7 +108,7 @@ describe("a scenario's bandwidth", () => {
     expect(report.lastedMs).toBeGreaterThan(25_000);
   });
 
-  test("is about the bytes that the wire has", () => {
+  test("bandwidth counts the encoded size of messages", () => {
     const id = "a".repeat(32) as never;
     const messages: Message[] = [
       { type: "probe", nonce: 300 },
@@ -135,7 +135,7 @@ describe("a scenario's bandwidth", () => {
 });
 
 describe("faults", () => {
-  test("clog: what is said meanwhile is there when it ends", () => {
+  test("clog: messages sent during it arrive when it ends", () => {
     const step = at(10_500, publish(these(1), 1, 10));
     const clogged = [1, 2, 3, 4, 5].map((randomSeed) =>
       lastMs({ ...quiet, randomSeed, steps: [at(10_000, clog(these(1), 3_000)), step] }),
@@ -164,17 +164,19 @@ describe("faults", () => {
     });
     const run = new ScenarioRun(away, { trace: (line) => lines.push(line) });
     run.to(70_000);
-    const third = run.lives[2]!;
+    const third = run.processes[2]!;
     expect(third.process.frozen).toBe(true);
-    const before = third.had.get(`${run.lives[0]!.id}/${run.lives[0]!.epoch}`)!.size;
+    const before = third.received.get(`${run.processes[0]!.id}/${run.processes[0]!.epoch}`)!.size;
     expect(lines.some((line) => line.event === "dead" && line.subject === third.id)).toBe(true);
     run.toEnd();
     expect(run.report().violations).toEqual([]);
-    expect(run.lives).toHaveLength(6);
+    expect(run.processes).toHaveLength(6);
     // Nothing of what it had came again, and all of what it had missed came.
     expect(before).toBeLessThan(40);
-    expect(third.had.get(`${run.lives[0]!.id}/${run.lives[0]!.epoch}`)!.size).toBe(run.lives[0]!.published);
-    expect(run.lives[0]!.core.peer(third.id)?.status).toBe("alive");
+    expect(third.received.get(`${run.processes[0]!.id}/${run.processes[0]!.epoch}`)!.size).toBe(
+      run.processes[0]!.published,
+    );
+    expect(run.processes[0]!.core.peer(third.id)?.status).toBe("alive");
   });
 
   test("redial: whoever is dialed again has one neighbor of that name, not two", () => {
@@ -185,7 +187,7 @@ describe("faults", () => {
     for (const run of [plain, twice]) {
       while (!run.isOver) {
         run.step();
-        for (const life of run.lives) {
+        for (const life of run.processes) {
           const ids = life.core.neighbors().map(({ id }) => id);
           expect(new Set(ids).size).toBe(ids.length);
           most = Math.max(most, life.process.core.core.neighbors().length);
@@ -248,7 +250,7 @@ describe("a swarm", () => {
     expect(runScenario(regression(`suspended-machine-${number}`)).violations).toEqual([]);
   });
 
-  test("owes a newcomer no word of a message that a starved publisher has dated before its start", () => {
+  test("a new peer needs no gap for a message that a starved publisher dated before its start", () => {
     expect(runScenario(regression("starved-publisher")).violations).toEqual([]);
   });
 
@@ -270,7 +272,7 @@ describe("a swarm", () => {
     expect(runScenario(regression("endless-neighbor-search")).violations).toEqual([]);
   });
 
-  test("buries a peer again whose record a member has replayed to newcomers", () => {
+  test("a dead peer whose record is replayed to new peers is declared dead again", () => {
     expect(runScenario(regression("replayed-record")).violations).toEqual([]);
   });
 
@@ -284,7 +286,7 @@ describe("a swarm", () => {
     expect(runScenario(drawn).violations).toEqual([]);
   });
 
-  test("leaves out what it is told to, and nothing else of what was drawn", () => {
+  test("excluding a fault leaves the rest of the scenario unchanged", () => {
     const number = Array.from({ length: 200 }, (_, index) => index + 1).find((one) => {
       const { steps } = swarmScenario(one);
       return steps.some((step) => step.do === "corrupt" && step.misdeed === "false-accuser") && steps.length > 5;

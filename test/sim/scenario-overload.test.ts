@@ -27,8 +27,8 @@ describe("the judge of a run with processors", () => {
   function afterDeath(parts: ScenarioParts): string[] {
     const run = new ScenarioRun(scenario({ ...small, ...parts }));
     run.to(10_000);
-    const [observer, subject] = run.lives;
-    run.owner.told(observer!, { type: "dead", peer: subject!.core.peer(subject!.id) } as never);
+    const [observer, subject] = run.processes;
+    run.owner.onEvent(observer!, { type: "dead", peer: subject!.core.peer(subject!.id) } as never);
     return run.violations.map(({ promise }) => promise);
   }
 
@@ -73,7 +73,7 @@ describe("the judge of a run with processors", () => {
     expect(violations).toMatchObject([{ promise: "calm again", message: expect.stringMatching(message) }]);
   });
 
-  test("expects no calm beside a flooder", () => {
+  test("recovery from overload is not required while a flooder runs", () => {
     const flooded = scenario({
       ...small,
       forMs: 2_000,

@@ -41,7 +41,7 @@ const eventful = scenario({
 });
 
 describe("a scenario", () => {
-  seededRuns("is carried out, its promises are kept, and the same number makes the same run", 6, (randomSeed) => {
+  seededRuns("a scenario keeps the guarantees, and the same random seed repeats it", 6, (randomSeed) => {
     const played = { ...eventful, randomSeed };
     const lines: TraceLine[] = [];
     const report = runScenario(played, { trace: (line) => lines.push(line) });
@@ -63,7 +63,7 @@ describe("a scenario", () => {
     expect(runScenario({ ...eventful, randomSeed: randomSeed + 1 }).hash).not.toBe(report.hash);
   });
 
-  test("runs the same when every message goes through its bytes", () => {
+  test("encoding and decoding every message does not change a run", () => {
     const short = { ...eventful, forMs: 10_000, calmMs: 5_000 };
     expect(runScenario(short, { recheck: throughTheWire }).hash).toBe(runScenario(short).hash);
   });
@@ -83,7 +83,7 @@ describe("a scenario", () => {
   test("names peers by their numbers", () => {
     const run = new ScenarioRun(scenario({ peers: 4, forMs: 5_000, steps: [at(2_000, crash(these(2, 3)))] }));
     run.to(3_000);
-    expect(run.lives.map(({ number, isUp }) => [number, isUp])).toEqual([
+    expect(run.processes.map(({ number, isUp }) => [number, isUp])).toEqual([
       [1, true],
       [2, false],
       [3, false],
@@ -96,7 +96,7 @@ describe("the judge", () => {
   test("finds that a message comes twice, and tells both lines", () => {
     const run = new ScenarioRun(scenario({ peers: 3, forMs: 5_000 }));
     run.to(3_000);
-    const life = run.lives[0]!;
+    const life = run.processes[0]!;
     const [envelope] = life.core.retained("any")[0]!.messages;
     run.owner.arrived(life, envelope!, 1);
     expect(run.report().violations).toMatchObject([

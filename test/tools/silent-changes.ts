@@ -12,9 +12,9 @@ interface SilentChange extends Edit {
 export const silentChanges: readonly SilentChange[] = [
   {
     name: "a missing dead event",
-    file: "src/core/wiring/event-router.ts",
-    from: "notify({ type: event.change,",
-    to: 'notify({ type: event.change === "dead" ? "update" : event.change,',
+    file: "src/core/wiring/directory-routes.ts",
+    from: "notify({ type: change,",
+    to: 'notify({ type: change === "dead" ? "update" : change,',
     workload: "scenarios",
     record: /"event":"dead"/,
   },
@@ -32,6 +32,7 @@ export const silentChanges: readonly SilentChange[] = [
     from: "attempt: this.#attempts + 1",
     to: "attempt: this.#attempts + 2",
     workload: "peers",
-    record: /"attempt":1/,
+    // A handler that fails only its first attempts now succeeds too early.
+    record: /"event":"threw"/,
   },
 ];

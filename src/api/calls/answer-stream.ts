@@ -1,4 +1,6 @@
-/** Reads the answer of a responder that streams. The responder pushes pieces against this reader's credit in bytes. */
+/**
+ * Reads a streamed reply. For flow control, the responder sends chunks only as far as this reader has granted credit.
+ */
 
 import { pullsAheadOf } from "../../compat/api/pulled-pieces.js";
 import { Queue } from "../../core/collections/queue.js";
@@ -7,40 +9,45 @@ import { abortError, HearsayError, withCurrentStack } from "../errors.js";
 import type { NativePeerState } from "../membership/peer-filter.js";
 import { type Note, writeNote } from "../messages/message-note.js";
 import { type Bytes, joined } from "../messages/payload.js";
-import { checkWhole } from "../outbound/multipart.js";
+import { checkMultipartSize } from "../outbound/multipart.js";
 import { Answer } from "../outbound/unicast.js";
 import { onAbort } from "../scheduling/waiting.js";
 import { type CallRequest, type CallSources, errorOf } from "./call.js";
 import { contentOf, streamEnded } from "./control.js";
 
-/** The window begins with room for so many pieces like the first. It doubles whenever the reader has to wait. */
-const firstWindowPieces = 16;
-/** Two of the largest pieces: one is on its way while the other is read. */
+/** The initial window, as a multiple of the first chunk's size. It doubles whenever the reader has to wait. */
+const initialWindowChunks = 16;
+/** Fits two chunks of the maximum size, so that one can be in flight while the other is read. */
 const windowMaxBytes = 2_097_152;
-/** One credit is on its way while the other is used. Each may exceed the window by one piece. */
+/** One credit is in flight while the other is being used. Each may overshoot the window by one chunk. */
 const creditsMax = 2;
 
-/** A `next` question. */
+/** A pending `next` control request, which the responder answers with chunks. */
 interface Credit {
   readonly token: number;
   isUsed: boolean;
 }
 
-/** The pieces of one answer. It must be read once, or stopped. */
+/**
+ * The caller's side of one streamed reply. It receives chunks until the end or an error, which the reader sees after
+ * the buffered chunks. It must be read once or stopped, or the responder keeps its stream open.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Streaming replies".
+ */
 export class AnswerStream {
   readonly #request: CallRequest;
   readonly #sources: CallSources;
   readonly #peer: NativePeerState;
-  readonly #pieces = new Queue<{ readonly answer: Answer; readonly position: number }>();
+  readonly #chunks = new Queue<{ readonly answer: Answer; readonly position: number }>();
   readonly #credits = new Queue<Credit>();
-  /** 0, unless the responder runs release 0.3. */
+  /** Release 0.3 sends one chunk per request, so this many are requested ahead. 0 for later releases. */
   readonly #pullsAhead: number;
   #windowBytes: number;
   /** Positions in the stream. */
   #readUpTo = 0;
   #receivedUpTo = 0;
   #grantedUpTo = 0;
-  /** What follows the pieces. */
+  /** How the stream has ended. Undefined while more chunks may arrive. */
   #end: "end" | { readonly error: unknown } | undefined;
   #wake: (() => void) | undefined;
 
@@ -50,11 +57,11 @@ export class AnswerStream {
     this.#sources = sources;
     this.#peer = peer;
     this.#pullsAhead = note.position === undefined ? pullsAheadOf(payload.length) : 0;
-    this.#windowBytes = Math.min(windowMaxBytes, firstWindowPieces * (note.position ?? 0));
+    this.#windowBytes = Math.min(windowMaxBytes, initialWindowChunks * (note.position ?? 0));
     this.#take(payload, note);
   }
 
-  /** The reader gets this error after the pieces that are here. */
+  /** Ends the stream with an error, which the reader gets after the buffered chunks. */
   fail(error: unknown): void {
     this.#end ??= { error };
     this.#wake?.();
@@ -64,12 +71,12 @@ export class AnswerStream {
     return this.#peer.id === id && this.#end === undefined;
   }
 
-  /** @param pieceMaxMs - the longest wait for each piece */
-  async *read(pieceMaxMs: number): AsyncGenerator<Answer, void, void> {
+  /** @param chunkTimeoutMs - the timeout for each chunk */
+  async *read(chunkTimeoutMs: number): AsyncGenerator<Answer, void, void> {
     const { schedule } = this.#sources;
     const { signal } = this.#request;
     const stopWatching = onAbort(signal, () => {
-      this.#pieces.takeAll();
+      this.#chunks.takeAll();
       this.#end = undefined;
       this.fail(abortError(signal!));
       this.stop();
@@ -77,16 +84,16 @@ export class AnswerStream {
     try {
       for (;;) {
         if (schedule.isEnded) this.fail(errorOf("closed", "", "", this.#peer));
-        if (this.#pieces.size === 0) this.#windowBytes = Math.min(windowMaxBytes, 2 * this.#windowBytes);
+        if (this.#chunks.size === 0) this.#windowBytes = Math.min(windowMaxBytes, 2 * this.#windowBytes);
         while (this.#end === undefined && this.#needsCredit()) this.#grant(this.#readUpTo + this.#windowBytes);
-        const piece = this.#pieces.shift();
-        if (piece !== undefined) {
-          this.#readUpTo = piece.position;
-          yield piece.answer;
+        const chunk = this.#chunks.shift();
+        if (chunk !== undefined) {
+          this.#readUpTo = chunk.position;
+          yield chunk.answer;
         } else if (this.#end === "end") return;
         else if (this.#end !== undefined) throw withCurrentStack(this.#end.error);
         else {
-          const stopTimer = this.#timeOutAfter(pieceMaxMs);
+          const stopTimer = this.#timeOutAfter(chunkTimeoutMs);
           await new Promise<void>((resolve) => {
             this.#wake = resolve;
           });
@@ -99,38 +106,38 @@ export class AnswerStream {
     }
   }
 
-  /** All pieces as one answer, with the headers of the first. */
+  /** Concatenates all chunks into one answer, with the headers of the first. */
   async whole(withinMs: number): Promise<Answer> {
-    const pieces: Answer[] = [];
+    const chunks: Answer[] = [];
     let bytes = 0;
     const stopTimer = this.#timeOutAfter(withinMs);
     try {
-      for await (const piece of this.read(Number.POSITIVE_INFINITY)) {
-        pieces.push(piece);
-        bytes += piece.payload.length;
-        checkWhole(bytes);
+      for await (const chunk of this.read(Number.POSITIVE_INFINITY)) {
+        chunks.push(chunk);
+        bytes += chunk.payload.length;
+        checkMultipartSize(bytes);
       }
     } finally {
       stopTimer();
     }
-    return new Answer(this.#peer, joined(pieces.map(({ payload }) => payload)), pieces[0]);
+    return new Answer(this.#peer, joined(chunks.map(({ payload }) => payload)), chunks[0]);
   }
 
   #needsCredit(): boolean {
     const credits = this.#credits;
-    while (credits.first?.isUsed) this.#sources.requests.forget(credits.shift()!.token);
-    if (this.#pullsAhead > 0) return this.#pieces.size + credits.size < this.#pullsAhead;
+    while (credits.first?.isUsed) this.#sources.unicast.forget(credits.shift()!.token);
+    if (this.#pullsAhead > 0) return this.#chunks.size + credits.size < this.#pullsAhead;
     const aheadBytes = Math.max(this.#grantedUpTo, this.#receivedUpTo) - this.#readUpTo;
-    // Not for each piece: a credit costs as much as a small one.
+    // A credit costs as much as a small chunk, so grant one only after a quarter of the window has been read.
     return credits.size < creditsMax && aheadBytes <= 0.75 * this.#windowBytes;
   }
 
   #grant(upTo: number): void {
     const { topic, note } = this.#request;
     const { call } = note;
-    // The number in the note keeps the replies to all credits in order.
+    // The responder uses the call number as its ordering key, which keeps chunks in order across credits.
     const content = { ...contentOf({ type: "next", call, upTo }), note: writeNote({ call }) };
-    const token = this.#sources.requests.question(this.#peer.id, "none", content, Number.POSITIVE_INFINITY, {
+    const token = this.#sources.unicast.question(this.#peer.id, "none", content, Number.POSITIVE_INFINITY, {
       isForApplication: true,
       staysOpen: this.#pullsAhead === 0,
       answered: (payload, itsNote) => {
@@ -150,17 +157,17 @@ export class AnswerStream {
 
   #take(payload: Bytes, note: Note | undefined): void {
     if (note?.state === "end") this.#end ??= "end";
-    // A responder that has taken this peer for dead sends its unconfirmed pieces again.
+    // Skip duplicates: a responder that wrongly declared this peer dead resends its unacknowledged chunks.
     else if (this.#end === undefined && (note?.position ?? Number.POSITIVE_INFINITY) > this.#receivedUpTo) {
       this.#receivedUpTo = note?.position ?? 0;
-      this.#pieces.push({ answer: new Answer(this.#peer, payload, note), position: this.#receivedUpTo });
+      this.#chunks.push({ answer: new Answer(this.#peer, payload, note), position: this.#receivedUpTo });
     }
     this.#wake?.();
   }
 
   #timeOutAfter(delayMs: number): () => void {
     const tokens = (): number[] => this.#credits.toArray().map(({ token }) => token);
-    return this.#sources.requests.timeout(delayMs, tokens, () => this.#timeOut());
+    return this.#sources.unicast.timeout(delayMs, tokens, () => this.#timeOut());
   }
 
   #timeOut(): void {
@@ -169,11 +176,11 @@ export class AnswerStream {
     this.fail(new HearsayError("timeout", `${stream} has taken more than ${timeoutMs} ms`));
   }
 
-  /** Ends the stream at its responder, unless it has ended. Not for code that the core has called. */
+  /** Cancels the stream at its responder, unless it has ended. Must not be called during a core input. */
   stop(): void {
-    const { open, requests, providers } = this.#sources;
+    const { open, unicast, providers } = this.#sources;
     if (!open.current.delete(this.#request.note.call)) return;
-    for (const { token } of this.#credits.takeAll()) requests.forget(token);
+    for (const { token } of this.#credits.takeAll()) unicast.forget(token);
     if (this.#end !== "end") providers.cancel(this.#peer, { call: this.#request.note.call });
   }
 }

@@ -1,4 +1,7 @@
-/** The peers that may take this peer's requests and jobs. The table of topics says what each of them offers. */
+/**
+ * A *provider* is a peer that may take requests or jobs. Its *offers* are its responders and workers in the topic
+ * table.
+ */
 
 import { OfferWatch } from "../../compat/api/offer-watch.js";
 import { lruSet } from "../../core/collections/lru.js";
@@ -6,17 +9,17 @@ import type { PeerId } from "../../core/model/identity.js";
 import type { Random } from "../../core/random.js";
 import type { TopicSet } from "../../core/topics/topic-set.js";
 import type { NativePeerState } from "../membership/peer-filter.js";
-import type { Miss } from "../outbound/unicast.js";
+import type { NoReplyReason } from "../outbound/unicast.js";
 import type { CallContext } from "./context.js";
 import { type Control, contentOf } from "./control.js";
 import { FailureAccrual } from "./failure-accrual.js";
 import { ResponderLoad } from "./responder-load.js";
 
-/** The longest wait of the first calls for the offers of others. */
+/** How long the first calls wait at most for other peers' offers. */
 const startMaxMs = 1_000;
-/** The pause before a lost cancellation is repeated. Some failures come at once, and would repeat without end. */
+/** Delay before a lost cancellation is repeated. Some failures are immediate, and would cause a busy loop. */
 const cancelAgainMs = 100;
-/** Limit for tables by topic. There may be a topic for each user. */
+/** Bounds the caches, because an application may use a topic per user. */
 const topicsMax = 1_000;
 
 /** What a process offers. */
@@ -29,7 +32,7 @@ export class Provider {
   readonly failures = new FailureAccrual();
   /** Undefined until they are known. */
   offers: Offers | undefined;
-  /** Only in a mixed network. */
+  /** Polls its offers while the network has older peers, which don't replicate the topic table. */
   watch: OfferWatch | undefined;
   /** Topics that it has refused while it {@link isLegacy}. */
   readonly refused = new Set<string>();
@@ -80,45 +83,52 @@ export class Provider {
   }
 }
 
-/** What the providers need of their peer. */
+/** What the providers need from their peer. */
 interface ProviderSources extends CallContext {
   readonly ownOffers: Offers;
   /** Whether calls wait for a provider. */
   isWaiting(): boolean;
-  /** Calls that wait may go on. */
+  /** The providers have changed, so waiting calls should try again. */
   changed(): void;
   /** A process that was out of reach is back. @returns the numbers of the calls that wait for its replies */
   returned(provider: Provider): number[];
 }
 
-/** All providers of one peer, itself included. */
+/**
+ * A cache of all providers, including this peer, which {@link prepare} rebuilds from the directory and the topic table.
+ *
+ * It is `unused` until the first call, `joining` until the directory is known, `starting` until the offers are fresh,
+ * and then `running`. Calls are routed only while it is running. A `Provider` never outlives its process.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Routing".
+ */
 export class Providers {
   readonly #sources: ProviderSources;
   readonly #byId = new Map<PeerId, Provider>();
   /** The epochs of the processes that may still work on calls that have ended here. */
   readonly #abandoned = new Map<PeerId, number>();
-  /** Providers that have died. Their watches end when the core has finished. */
+  /** Dead providers whose offer watches must still be ended, which is not allowed during a core input. */
   readonly #replaced: Provider[] = [];
   readonly #byTopic = {
     answers: new Map<string, readonly Provider[]>(),
     works: new Map<string, readonly Provider[]>(),
   };
-  readonly #goOnSoon: () => void;
+  readonly #advanceSoon: () => void;
   #phase: "unused" | "joining" | "starting" | "running" = "unused";
   /** What has changed since the list was made. */
-  #outdated: "nothing" | "offers" | "peers" = "peers";
+  #stale: "nothing" | "offers" | "peers" = "peers";
   #isFresh = false;
   #lastTurn = 0;
 
   constructor(sources: ProviderSources) {
     this.#sources = sources;
-    this.#goOnSoon = sources.schedule.once(() => {
+    this.#advanceSoon = sources.schedule.once(() => {
       this.prepare();
       sources.changed();
     });
   }
 
-  /** Whether a peer that seems alive has yet to tell its offers. */
+  /** Whether the offers of some living peer are still unknown or out of date. */
   get isAwaiting(): boolean {
     const { table } = this.#sources;
     if (!table.knowsPeers) return true;
@@ -132,21 +142,21 @@ export class Providers {
   /** Brings the list up to date. @returns whether calls can be placed */
   prepare(): boolean {
     if (this.#phase === "unused") this.#phase = "joining";
-    // Through the runner: after a long stop, an overdue timer of the core first drops what is too old.
+    // Call the runner even if the cache seems current. After a long stall, that runs the timers that invalidate it.
     const peers = this.#sources.schedule.runner.call((core) => {
-      return this.#outdated === "peers" && core.isDirectoryKnown ? (core.peers() as NativePeerState[]) : undefined;
+      return this.#stale === "peers" && core.isDirectoryKnown ? (core.peers() as NativePeerState[]) : undefined;
     });
     if (peers !== undefined) this.#refreshPeers(peers);
-    if (peers !== undefined || this.#outdated === "offers") this.#refreshOffers();
+    if (peers !== undefined || this.#stale === "offers") this.#refreshOffers();
     return this.#phase === "running";
   }
 
-  /** An offer or (`isOfPeers`) the directory has changed. The core may call this. */
-  outdate(isOfPeers = false): void {
-    if (this.#outdated !== "peers") this.#outdated = isOfPeers ? "peers" : "offers";
+  /** Marks the offers as stale, and with `isOfPeers` the list of peers too. Safe to call during a core input. */
+  invalidate(isOfPeers = false): void {
+    if (this.#stale !== "peers") this.#stale = isOfPeers ? "peers" : "offers";
     if (this.#phase === "unused") return;
     const { isWaiting, table } = this.#sources;
-    if (isWaiting() || table.isMixed || (isOfPeers && this.#abandoned.size > 0)) this.#goOnSoon();
+    if (isWaiting() || table.isMixed || (isOfPeers && this.#abandoned.size > 0)) this.#advanceSoon();
   }
 
   /** A process counts as dead. If it comes back, it is a new provider. The core calls this. */
@@ -154,27 +164,28 @@ export class Providers {
     const provider = this.#byId.get(id);
     if (provider?.peer.epoch !== epoch) return;
     this.#byId.delete(id);
-    this.#outdated = "peers";
+    this.#stale = "peers";
     this.#replaced.push(provider);
   }
 
-  /** Tells a process that nobody waits for some calls any more. Not for code that the core has called. */
+  /** Cancels calls at a process. Must not be called during a core input. */
   cancel(peer: NativePeerState, calls: Omit<Extract<Control, { type: "cancel" }>, "type">): void {
-    const { requests, schedule } = this.#sources;
+    const { unicast, schedule } = this.#sources;
     if (schedule.isEnded) return;
-    const asked = { answered() {}, missing: (reason: Miss) => this.unanswered(peer, reason) };
-    requests.question(peer.id, "none", contentOf({ type: "cancel", ...calls }), Number.POSITIVE_INFINITY, asked);
+    const asked = { answered() {}, missing: (reason: NoReplyReason) => this.unanswered(peer, reason) };
+    unicast.question(peer.id, "none", contentOf({ type: "cancel", ...calls }), Number.POSITIVE_INFINITY, asked);
   }
 
   /**
-   * A call or a cancellation has ended without an answer. If an outage is the cause, the process is told which calls are
-   * still open as soon as it is listed, and again until it has confirmed that. The core may call this.
+   * A call or cancellation has ended without a reply. After an outage, the process may still be running calls that have
+   * failed here. So once it is back, all but the open calls are canceled, repeatedly until it confirms. Safe to call
+   * during a core input.
    */
-  unanswered({ id, epoch }: NativePeerState, reason: Miss): void {
+  unanswered({ id, epoch }: NativePeerState, reason: NoReplyReason): void {
     const { schedule } = this.#sources;
     if ((reason !== "dead" && reason !== "timeout") || (this.#abandoned.get(id) ?? -1) >= epoch) return;
     lruSet(this.#abandoned, id, epoch, topicsMax);
-    schedule.soon(() => schedule.after(cancelAgainMs, () => this.outdate(true)));
+    schedule.soon(() => schedule.after(cancelAgainMs, () => this.invalidate(true)));
   }
 
   /** The next position in the round robin, which the job queues of all topics share. */
@@ -182,12 +193,12 @@ export class Providers {
     return ++this.#lastTurn;
   }
 
-  /** Those that may answer a topic. */
+  /** The providers that may answer a topic. */
   responders(topic: string): readonly Provider[] {
     return this.#byTopic.answers.get(topic) ?? this.#find("answers", topic, (one) => one.answers(topic));
   }
 
-  /** Those that have a worker for a topic. */
+  /** The providers that have a worker for a topic. */
   workers(topic: string): readonly Provider[] {
     return this.#byTopic.works.get(topic) ?? this.#find("works", topic, (one) => one.concurrency(topic) > 0);
   }
@@ -198,11 +209,14 @@ export class Providers {
     if (isLegacy) refused.add(topic);
   }
 
-  /** Calls back when the offers have come that were made before this call, or when {@link isAwaiting} covers them. */
+  /**
+   * Polls the network for recent offers. At the callback they have arrived, or {@link isAwaiting} is true until they
+   * do.
+   */
   check(end: () => void): void {
     const { schedule } = this.#sources;
     const ended = (): void => {
-      // With overlapping rounds, some answer would always be missing.
+      // Poll older peers only if no poll is pending. With overlapping polls, `isAwaiting` might never become false.
       if (this.prepare() && !this.isAwaiting) for (const { watch } of this.#byId.values()) watch?.check();
       end();
     };
@@ -233,7 +247,7 @@ export class Providers {
 
   #refreshOffers(): void {
     const { table, ownOffers } = this.#sources;
-    this.#outdated = "nothing";
+    this.#stale = "nothing";
     this.#byTopic.answers.clear();
     this.#byTopic.works.clear();
     for (const provider of this.#byId.values()) {
@@ -252,7 +266,7 @@ export class Providers {
     schedule.runner.call(({ topics }, now) =>
       topics.refreshOnce(now, () => {
         this.#isFresh = true;
-        this.outdate();
+        this.invalidate();
       }),
     );
     schedule.after(startMaxMs, () => {
@@ -261,7 +275,9 @@ export class Providers {
     });
   }
 
-  /** Before any new call goes there: release 0.3 ignores `except`. */
+  /**
+   * Cancels stale calls at a process that has returned. This must precede new calls, as release 0.3 ignores `except`.
+   */
   #cancelAbandoned(provider: Provider): void {
     const { id, epoch } = provider.peer;
     const isBack = this.#abandoned.get(id) === epoch;
@@ -270,9 +286,9 @@ export class Providers {
   }
 
   #watch(provider: Provider): void {
-    const { schedule, requests, table } = this.#sources;
+    const { schedule, unicast, table } = this.#sources;
     if (table.isMixed) {
-      provider.watch ??= new OfferWatch(provider.peer.id, { schedule, requests, outdate: () => this.outdate() });
+      provider.watch ??= new OfferWatch(provider.peer.id, { schedule, unicast, invalidate: () => this.invalidate() });
       provider.watch.renew();
     } else {
       provider.watch?.end();

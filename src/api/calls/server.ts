@@ -1,4 +1,4 @@
-/** The answering side of a peer: its responders and workers, and which of them gets a question. */
+/** The serving side of a peer: registers responders and workers, and routes inbound requests to them. */
 
 import { OwnOffers } from "../../compat/api/own-offers.js";
 import { RoomTickets } from "../../compat/api/room-tickets.js";
@@ -25,26 +25,34 @@ import {
   type OfferList,
   readControl,
 } from "./control.js";
-import { LiveQuestion, type QuestionHandler, type Worker } from "./inbound-call.js";
+import { InboundCall, type QuestionHandler, type Worker } from "./inbound-call.js";
 import { HandlerCost } from "./run-queue.js";
 import { type Handler, Runs } from "./runs.js";
 
-/** What the server needs of its peer. */
+/** What the server needs from its peer. */
 export interface ServerSources extends CallContext {
   /** The responders or workers have changed. */
   changed(): void;
   subscribes(topic: string): boolean;
   topics(): TopicState[];
   /** A worker gives this peer a credit. @returns the number of jobs that still wait for that worker */
-  credit(from: LiveQuestion, credit: Credit): number;
+  credit(from: InboundCall, credit: Credit): number;
 }
 
-/** A question, or code that must run in order with the questions of a peer. */
-type Arrival = LiveQuestion | (() => void);
+/** A request, or a callback that must run in order with the requests from the same peer. */
+type Arrival = InboundCall | (() => void);
 
 const noBytes = new Uint8Array(0);
 
-/** The responders and workers of one peer. */
+/**
+ * The responders and workers of one peer, at most one of each per topic. Requests are routed in arrival order, after
+ * the core input that delivered them.
+ *
+ * The phase only advances, from `open` through `draining` to `closing`. The peer's own requests are served in all
+ * phases.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Draining".
+ */
 export class Server {
   readonly runs: Runs;
   readonly #offers: OwnOffers;
@@ -54,13 +62,13 @@ export class Server {
   readonly #responders = new Map<string, Handler>();
   readonly #runningJobs = new Map<string, number>();
   readonly #workers = new Map<string, WorkerSlots>();
-  /** Questions that are not begun: those of other peers, and this peer's own. */
+  /** Requests from other peers that have not been routed yet. `#own` has this peer's own. */
   readonly #arrived: Arrival[] = [];
   readonly #own: Arrival[] = [];
   readonly #routeOwnAfterTurn: () => void;
-  /** Functions that stop the wait for a silent dispatcher, by process. */
+  /** Cancels the grace period for the jobs of a dispatcher that may only be paused, by process. */
   readonly #silent = new Map<string, () => void>();
-  /** `draining`: it takes no requests and jobs of other peers. `closing`: nor their questions. */
+  /** `draining` refuses other peers' requests and jobs. `closing` also ignores their `ask` calls. */
   #phase: "open" | "draining" | "closing" = "open";
   #isPolling = false;
 
@@ -71,10 +79,10 @@ export class Server {
       (run) => sources.schedule.runner.nextTurn().then(run),
     );
     this.runs = new Runs(sources, {
-      mayBegin: (question, handler) =>
-        (this.#phase !== "closing" || question.origin === sources.id) &&
+      mayBegin: (request, handler) =>
+        (this.#phase !== "closing" || request.origin === sources.id) &&
         (handler.kind === "work" ? this.#workers : this.#responders).get(handler.topic) === handler,
-      route: (question) => this.#route(question),
+      route: (request) => this.#route(request),
     });
     this.#isolation = new Isolation(sources.schedule);
     this.#tickets = new RoomTickets(sources.schedule, (ticket, slots) => this.#answer(ticket, slots));
@@ -83,27 +91,27 @@ export class Server {
         answers: sources.table.own.entries(["answers"]).map(({ topic }) => topic),
         works: sources.table.own.entries(["works"]).map(({ topic, value }) => [topic, value]),
       }),
-      (question, list) => this.#answer(question, list),
+      (request, list) => this.#answer(request, list),
     );
   }
 
   /** After {@link withdraw}: whether all callers know of that, and their earlier calls have come. */
   get isWithdrawalKnown(): boolean {
-    return !this.#isPolling && this.#offers.areKnown((id) => this.#sources.table.isLegacy(id));
+    return !this.#isPolling && this.#offers.areKnown((id) => this.#sources.table.needsDirectQuery(id));
   }
 
-  /** What this peer takes from itself, as the table of topics would say it. */
+  /** Like `TopicSet.match`, for calls that this peer makes to itself. */
   match(role: TopicRole, topic: string): number {
     if (role === "works") return this.#workers.get(topic)?.concurrency ?? 0;
     return this.#responderOf(topic)?.kind === "answer" ? exact : 0;
   }
 
-  /** Number of questions and jobs that were taken, and have no reply yet. */
+  /** Number of received requests and jobs that have no reply yet. */
   get running(): number {
     return this.#arrived.length + this.#own.length + this.runs.size;
   }
 
-  /** What this peer takes from itself. That holds until it is closed: a running handler may need another one. */
+  /** The local responders and workers. They stay listed during a drain, because a running handler may call another. */
   list(): Omit<OfferList, "version"> {
     return {
       answers: [...this.#responders.values()].filter(({ kind }) => kind === "answer").map(({ topic }) => topic),
@@ -111,7 +119,7 @@ export class Server {
     };
   }
 
-  /** Answers questions on a topic. @returns a function that ends it */
+  /** Registers a responder. @returns a function that removes it */
   answer(
     topic: string,
     handle: QuestionHandler,
@@ -122,7 +130,7 @@ export class Server {
     return this.#add(this.#responders, responder, "answers questions");
   }
 
-  /** Does jobs of a topic. @returns a function that ends it */
+  /** Registers a worker. @returns a function that removes it */
   work(topic: string, handle: Worker, concurrency: number): () => void {
     if (isBroad(topic)) throw new HearsayError("bad-topic", "the topic of a worker can't end with *");
     if (this.#workers.size >= workersMax) {
@@ -137,7 +145,7 @@ export class Server {
     };
   }
 
-  /** Takes less from other peers from now on, and tells them. */
+  /** Enters a shutdown phase, and withdraws the responders and workers from the topic table. */
   withdraw(phase: "draining" | "closing"): void {
     if (this.#phase === "closing") return;
     const { table, schedule } = this.#sources;
@@ -158,20 +166,20 @@ export class Server {
     });
   }
 
-  /** Questions have come. They take their places now, and find their handlers when the core has finished. */
+  /** Receives requests from the core. They reserve their queue positions now, and are routed after the core's input. */
   take(batch: Batch): void {
     const arrivals = this.#arrivalsOf(batch.origin);
-    for (const question of LiveQuestion.allOf(batch)) {
-      arrivals.push(question);
-      if (question.topic !== controlTopic) this.runs.reserve(question, () => this.#routeAll(arrivals));
+    for (const request of InboundCall.allOf(batch)) {
+      arrivals.push(request);
+      if (request.topic !== controlTopic) this.runs.reserve(request, () => this.#routeAll(arrivals));
     }
   }
 
-  /** A process has died or left. Not for code that the core has called. */
+  /** Aborts the calls of a process that has died or left. Must not be called during a core input. */
   peerEnded(id: PeerId, epoch: number, hasLeft: boolean): void {
     const { schedule } = this.#sources;
     const process = epochKey({ origin: id, epoch });
-    const mayReturn = !hasLeft && this.#isOnlySilent(id, epoch);
+    const mayReturn = !hasLeft && this.#mayBePaused(id, epoch);
     this.#offers.forget(id, epoch, !hasLeft);
     for (const worker of this.#workers.values()) worker.dismiss((one) => one === process, !hasLeft);
     this.#silent.get(process)?.();
@@ -190,7 +198,7 @@ export class Server {
     });
   }
 
-  /** Whether this peer does all of that for others. */
+  /** Whether this peer offers all of these abilities to other peers. */
   can({ subscribes, answers, works }: Abilities): boolean {
     const serves = (role: TopicRole, topic: string | undefined): boolean =>
       topic === undefined || (this.#phase === "open" && this.match(role, String(topic)) > 0);
@@ -222,18 +230,20 @@ export class Server {
     };
   }
 
-  /** Whether nothing proves that a dead process has ended: its port has refused nobody, and it has no successor. */
-  #isOnlySilent(id: PeerId, epoch: number): boolean {
+  /**
+   * Whether a process that was declared dead may only be paused: no dial to it was refused, and it has not restarted.
+   */
+  #mayBePaused(id: PeerId, epoch: number): boolean {
     return this.#sources.schedule.runner.call(
       (core) => core.peer(id)?.epoch === epoch && !core.inspection.accusationsOf(id).some(saysGone),
     );
   }
 
-  /** The list for what comes from a peer. It is worked off soon. The core may call this. */
+  /** Returns the list for a peer's requests, and schedules their routing. Safe to call during a core input. */
   #arrivalsOf(origin: PeerId): Arrival[] {
     const { id, schedule } = this.#sources;
     const list = origin === id ? this.#own : this.#arrived;
-    // Without a turn of the event loop, a peer that works off its own jobs would hear nothing until all are done.
+    // Local calls need no I/O. Without yielding, a peer that runs its own jobs would read no socket until all are done.
     if (list === this.#own) this.#routeOwnAfterTurn();
     else if (list.length === 0) schedule.soon(() => this.#routeAll(list));
     return list;
@@ -251,42 +261,44 @@ export class Server {
     });
   }
 
-  #isWelcome({ origin }: LiveQuestion): boolean {
+  #isAdmitted({ origin }: InboundCall): boolean {
     return this.#phase === "open" || origin === this.#sources.id;
   }
 
-  #route(question: LiveQuestion): void {
-    const { topic, call, attempt } = question;
-    const isWelcome = this.#isWelcome(question);
-    if (topic === controlTopic) this.#control(question);
-    else if (!isWelcome && call !== undefined) this.runs.refuse(question);
-    // An asker gets `left` with this peer's goodbye. An earlier refusal would make it ask the same owner again.
-    else if (!isWelcome && this.#phase === "closing") return;
+  #route(request: InboundCall): void {
+    const { topic, call, attempt } = request;
+    const isAdmitted = this.#isAdmitted(request);
+    if (topic === controlTopic) this.#control(request);
+    else if (!isAdmitted && call !== undefined) this.runs.refuse(request);
+    // Ignore an `ask`, whose caller gets `left` when this peer leaves. If it were refused now, the caller would still
+    // see this peer as the owner of its keys, and ask again.
+    else if (!isAdmitted && this.#phase === "closing") return;
     else {
       const handler = attempt > 0 ? this.#workers.get(topic) : this.#responderOf(topic);
       const isJob = handler instanceof WorkerSlots;
-      const isPushed = isJob && question.credit === undefined;
-      if (handler === undefined) this.runs.refuse(question);
-      else if (isPushed && !this.#tickets.hasRoom(question, handler)) this.runs.refuse(question, "full");
-      else if (isJob && !isPushed && !this.#isolation.admits(question)) this.runs.refuse(question, "busy");
-      else this.runs.accept(question, handler);
+      const isPushed = isJob && request.credit === undefined;
+      if (handler === undefined) this.runs.refuse(request);
+      else if (isPushed && !this.#tickets.hasCapacity(request, handler)) this.runs.refuse(request, "full");
+      else if (isJob && !isPushed && !this.#isolation.admits(request)) this.runs.refuse(request, "busy");
+      else this.runs.accept(request, handler);
     }
   }
 
-  #demand(question: LiveQuestion, topic: string, jobs: number, isIsolated: boolean): void {
-    const { requests } = this.#sources;
-    const { origin, process } = question;
+  #demand(request: InboundCall, topic: string, jobs: number, isIsolated: boolean): void {
+    const { unicast } = this.#sources;
+    const { origin, process } = request;
     const worker = this.#workers.get(topic);
-    // Not a refusal: the dispatcher would take this peer for one of release 0.3.
-    const end = (): void => requests.reply(question, "answer", noBytes, undefined, { wait: false });
-    if (worker === undefined || !this.#isWelcome(question)) {
+    // End a demand with an empty answer. After a refusal, the dispatcher would assume that this peer runs release 0.3.
+    const end = (): void => unicast.reply(request, "answer", noBytes, undefined, { wait: false });
+    if (worker === undefined || !this.#isAdmitted(request)) {
       end();
       return;
     }
     const credit = (count: number, settle: (jobs: number | undefined) => void): void => {
-      // The answer must count behind the jobs that it follows.
+      // The credited jobs precede this reply, but may not be routed yet. Settle after them, or their slots would look
+      // free.
       const settleInOrder = (left?: number): void => void this.#arrivalsOf(origin).push(() => settle(left));
-      requests.question(
+      unicast.question(
         origin,
         "none",
         contentOf({ type: "credit", topic, count, isIsolated }),
@@ -300,55 +312,57 @@ export class Server {
     worker.register({ dispatcher: process, jobs, isIsolated, credit, end });
   }
 
-  #control(question: LiveQuestion): void {
-    const control = Object(readControl(question.payload)) as Control;
+  #control(request: InboundCall): void {
+    const control = Object(readControl(request.payload)) as Control;
     switch (control.type) {
       case "offers":
-        if (control.isFirst) this.runs.cancel(question);
-        this.#offers.asked(question, control.version);
+        if (control.isFirst) this.runs.cancel(request);
+        this.#offers.asked(request, control.version);
         break;
       case "demand":
-        this.#demand(question, control.topic, countOf(control.jobs), control.isIsolated === true);
+        this.#demand(request, control.topic, countOf(control.jobs), control.isIsolated === true);
         break;
       case "credit":
-        this.#answer(question, this.#sources.credit(question, { ...control, count: countOf(control.count) }), "job");
+        this.#answer(request, this.#sources.credit(request, { ...control, count: countOf(control.count) }), "job");
         break;
       case "result":
-        this.runs.result(question, control.call);
+        this.runs.result(request, control.call);
         break;
       case "room":
-        if (this.#workers.has(control.topic)) this.#tickets.wait(question, this.#workers.get(control.topic)!);
-        else this.#answer(question, 0);
+        if (this.#workers.has(control.topic)) this.#tickets.wait(request, this.#workers.get(control.topic)!);
+        else this.#answer(request, 0);
         break;
       case "next":
-        this.runs.next(question, control.call, countOf(control.upTo));
+        this.runs.next(request, control.call, countOf(control.upTo));
         break;
       case "cancel":
-        this.runs.cancel(question, control.call, new Set(Array.isArray(control.except) ? control.except : []));
-        this.#answer(question, null);
+        this.runs.cancel(request, control.call, new Set(Array.isArray(control.except) ? control.except : []));
+        this.#answer(request, null);
         break;
       case "find":
-        this.#answer(question, this.can(control));
+        this.#answer(request, this.can(control));
         break;
       case "topics": {
         const topics = this.#sources.topics().slice(0, control.limit);
         while (json(topics).length > this.#sources.maxPayloadBytes && topics.length > 0) topics.length >>= 1;
-        this.#answer(question, topics);
+        this.#answer(request, topics);
         break;
       }
       default:
-        this.runs.refuse(question);
+        this.runs.refuse(request);
     }
   }
 
-  /** `close` does not wait for these answers: its goodbye says the same. */
-  #answer(question: LiveQuestion, value: unknown, orderingKey?: "job"): void {
+  /**
+   * Answers a control request. `close` does not wait for the acknowledgement, because leaving ends the request anyway.
+   */
+  #answer(request: InboundCall, value: unknown, orderingKey?: "job"): void {
     const payload = json(value);
-    if (payload.length > this.#sources.maxPayloadBytes) this.runs.refuse(question);
-    else this.#sources.requests.reply(question, "answer", payload, undefined, { wait: false, orderingKey });
+    if (payload.length > this.#sources.maxPayloadBytes) this.runs.refuse(request);
+    else this.#sources.unicast.reply(request, "answer", payload, undefined, { wait: false, orderingKey });
   }
 
-  /** The responder of exactly this topic, or else the one with the longest matching beginning. */
+  /** The responder for exactly this topic, or else the one with the longest matching prefix. */
   #responderOf(topic: string): Handler | undefined {
     let responder = this.#responders.get(topic);
     if (isInternal(topic)) return responder;
@@ -359,7 +373,7 @@ export class Server {
   }
 }
 
-/** A number that another peer has sent; 0 if it is no count. */
+/** Validates a count from another peer. Anything but a positive integer becomes 0. */
 function countOf(value: unknown): number {
   return Number.isSafeInteger(value) && (value as number) > 0 ? (value as number) : 0;
 }

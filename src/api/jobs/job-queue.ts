@@ -1,6 +1,7 @@
 /**
- * The jobs of one topic at their dispatcher. A job stays here until a worker gives a credit for it: see
- * `worker-slots.ts`. The queue tells its demand to as few workers as may cover it, and to more while these are full.
+ * The jobs of one topic at their dispatcher. A job stays here until a worker grants a credit for it: see
+ * `worker-slots.ts`. The queue announces its *demand*, the number of waiting jobs, to as few workers as could cover it,
+ * and to more if those turn out to be full.
  */
 import { PushedJobs } from "../../compat/api/pushed-jobs.js";
 import type { CallSources } from "../calls/call.js";
@@ -8,22 +9,22 @@ import { contentOf } from "../calls/control.js";
 import type { Provider } from "../calls/providers.js";
 import { type WaitingJob, WaitingJobs } from "./waiting-jobs.js";
 
-/** The pause after a worker has ended a demand. Some failures come at once, and would repeat without end. */
-const againMs = 100;
+/** Delay before renewing a demand that has ended. Some failures are immediate, and would cause a busy loop. */
+const renewDelayMs = 100;
 /** A worker that has not reacted to a demand after this time may be blocked, so others are asked too. */
 const reactionMs = 100;
-/** Longer than most restarts of a worker. */
+/** Delay of the `no-worker` event. It is longer than most restarts of a worker. */
 const noWorkerMs = 5_000;
 
-/** What this queue has with one worker. */
+/** This queue's view of one worker. */
 interface WorkerState {
-  /** Its jobs there. */
+  /** Number of this queue's jobs in flight there. */
   open: number;
   /** The number of waiting jobs that the worker was told last. */
   demand: number;
-  /** The question that registers the demand. */
+  /** Token of the pending `demand` request. */
   token: number | undefined;
-  /** False while a credit for the whole demand is expected at once. */
+  /** Whether the worker seems to have no free slots. Otherwise a credit for the whole demand is expected promptly. */
   isFull: boolean;
   isPaused: boolean;
   stopTimer: (() => void) | undefined;
@@ -31,24 +32,30 @@ interface WorkerState {
   pushed: PushedJobs | undefined;
 }
 
-/** The ordinary jobs of one topic, or the isolated ones. */
+/**
+ * The ordinary jobs of one topic, or the isolated ones. Each worker has no demand from this queue, is expected to grant
+ * a credit, is full, or is paused after dropping a demand. It has at most one pending `demand` request, and gets a job
+ * only against a credit.
+ *
+ * Specification: docs/internals/protocol/calls.md, "Job credits".
+ */
 export class JobQueue {
   readonly isIsolated: boolean;
-  readonly #goOnSoon: () => void;
+  readonly #advanceSoon: () => void;
   readonly #topic: string;
   readonly #sources: CallSources;
   readonly #states = new Map<Provider, WorkerState>();
   readonly #jobs = new WaitingJobs();
-  /** Stops the wait for the time at which a retry may go back to its worker. */
+  /** Cancels the timer for when a retry may return to a worker where it has failed. */
   #stopRetryTimer: (() => void) | undefined;
-  /** Set while jobs wait and no worker exists. */
-  #stopNotice: (() => void) | undefined;
+  /** Cancels the `no-worker` timer. Set while jobs are waiting and no worker exists. */
+  #stopNoWorkerTimer: (() => void) | undefined;
 
   constructor(topic: string, isIsolated: boolean, sources: CallSources) {
     this.#topic = topic;
     this.isIsolated = isIsolated;
     this.#sources = sources;
-    this.#goOnSoon = sources.schedule.once(() => this.goOn());
+    this.#advanceSoon = sources.schedule.once(() => this.advance());
   }
 
   /** Number of jobs that wait for a worker. */
@@ -58,18 +65,18 @@ export class JobQueue {
 
   add(job: WaitingJob): void {
     this.#jobs.add(job);
-    this.#goOnSoon();
+    this.#advanceSoon();
   }
 
   remove(job: WaitingJob): void {
     this.#jobs.remove(job);
-    this.#goOnSoon();
+    this.#advanceSoon();
   }
 
   /** Brings the demand at each worker up to date. */
-  goOn(): void {
+  advance(): void {
     this.#stopRetryTimer?.();
-    if (this.#jobs.size + this.#states.size === 0 && this.#stopNotice === undefined) return;
+    if (this.#jobs.size + this.#states.size === 0 && this.#stopNoWorkerTimer === undefined) return;
     const workers = this.#workers();
     const { schedule } = this.#sources;
     const { now } = schedule;
@@ -80,7 +87,7 @@ export class JobQueue {
       if (state.open === 0 && !living.has(worker)) this.#states.delete(worker);
     }
     for (const [jobs, eligible] of this.#jobs.demands(now, workers)) this.#spread(jobs, eligible);
-    this.#stopRetryTimer = schedule.after(this.#jobs.nextChangeAt(now, workers) - now, () => this.goOn());
+    this.#stopRetryTimer = schedule.after(this.#jobs.nextChangeAt(now, workers) - now, () => this.advance());
     this.#watchForWorkers();
   }
 
@@ -89,9 +96,10 @@ export class JobQueue {
     const { now } = this.#sources.schedule;
     const workers = this.#workers();
     const worker = workers.find(({ peer }) => peer.id === from.origin && peer.epoch === from.epoch);
-    this.#goOnSoon();
+    this.#advanceSoon();
     if (worker === undefined) {
-      // The answer ends the demand, also if this worker is no suspect any more when the queue goes on.
+      // The credit is from a suspect or unknown worker, and answering 0 ends the demand there. End it here too, or it
+      // would never be renewed if the worker recovers before the next update.
       for (const [{ peer }, state] of this.#states) if (peer.id === from.origin) this.#endDemand(state);
       return 0;
     }
@@ -116,7 +124,7 @@ export class JobQueue {
     const state = this.#stateOf(worker);
     state.open--;
     state.pushed?.released(slot);
-    this.#goOnSoon();
+    this.#advanceSoon();
   }
 
   /** A worker's handler has returned a result, or has thrown. */
@@ -137,7 +145,9 @@ export class JobQueue {
     }, 0);
   }
 
-  /** Asks for credits for so many jobs. Each full worker widens the search, so it takes few round trips. */
+  /**
+   * Spreads the demand for `jobs` over workers. Each full worker multiplies it, to find a free one in few round trips.
+   */
   #spread(jobs: number, workers: readonly Provider[]): void {
     const { providers, random } = this.#sources;
     const usable = workers.filter((worker) => {
@@ -160,26 +170,26 @@ export class JobQueue {
     }
     for (const { worker, before, demand } of shares) {
       if (demand > before) this.#demand(worker, demand);
-      // This peer's own jobs fill that worker.
+      // Our own jobs already fill this worker. Register the demand anyway, to get its next free slot.
       else if (missing > 0 && demand === 0) this.#demand(worker, jobs, true);
     }
   }
 
-  /** Tells a worker the number of waiting jobs. The question stays open as long as the worker knows of them. */
+  /** Tells a worker how many jobs are waiting. The request stays pending for as long as the demand is registered. */
   #demand(worker: Provider, jobs: number, isFull = false): void {
-    const { requests, schedule } = this.#sources;
+    const { unicast, schedule } = this.#sources;
     const state = this.#stateOf(worker);
-    if (state.token !== undefined) requests.forget(state.token);
+    if (state.token !== undefined) unicast.forget(state.token);
     if (jobs === 0) this.#endDemand(state);
     else if (state.demand === 0 && !isFull) {
       state.stopTimer = schedule.after(reactionMs, () => {
         state.isFull = true;
-        this.goOn();
+        this.advance();
       });
     }
     Object.assign(state, { demand: jobs, isFull });
     if (worker.hasNoCredits) {
-      this.#pushedTo(worker, state).goOnSoon();
+      this.#pushedTo(worker, state).advanceSoon();
       return;
     }
     const ended = (reason?: string): void =>
@@ -188,27 +198,28 @@ export class JobQueue {
         this.#endDemand(state);
         if (reason === "no-handler") worker.onCreditsUnsupported();
         else this.#pause(state);
-        this.goOn();
+        this.advance();
       });
     const content = contentOf({ type: "demand", topic: this.#topic, jobs, isIsolated: this.isIsolated });
-    const asked = { answered: () => ended(), missing: ended };
-    // The answer to a credit states the demand too, and waits behind its jobs. A newer demand must not overtake it.
-    const token = requests.question(worker.peer.id, "job", content, Number.POSITIVE_INFINITY, asked);
+    const handler = { answered: () => ended(), missing: ended };
+    // Our reply to a credit also carries a demand, and is queued behind the jobs. Use the same ordering key, or that
+    // stale demand could overwrite this one.
+    const token = unicast.question(worker.peer.id, "job", content, Number.POSITIVE_INFINITY, handler);
     if (jobs > 0) state.token = token;
-    else requests.forget(token);
+    else unicast.forget(token);
   }
 
   #endDemand(state: WorkerState): void {
-    if (state.token !== undefined) this.#sources.requests.forget(state.token);
+    if (state.token !== undefined) this.#sources.unicast.forget(state.token);
     state.stopTimer?.();
     Object.assign(state, { demand: 0, token: undefined, isFull: false });
   }
 
   #pause(state: WorkerState): void {
     state.isPaused = true;
-    this.#sources.schedule.after(againMs, () => {
+    this.#sources.schedule.after(renewDelayMs, () => {
       state.isPaused = false;
-      this.goOn();
+      this.advance();
     });
   }
 
@@ -233,11 +244,11 @@ export class JobQueue {
     const { providers, schedule, report } = this.#sources;
     const topic = this.#topic;
     if (this.#jobs.size === 0 || providers.workers(topic).length > 0) {
-      this.#stopNotice?.();
-      this.#stopNotice = undefined;
+      this.#stopNoWorkerTimer?.();
+      this.#stopNoWorkerTimer = undefined;
       return;
     }
-    this.#stopNotice ??= schedule.after(noWorkerMs, () => {
+    this.#stopNoWorkerTimer ??= schedule.after(noWorkerMs, () => {
       const message = `jobs on ${JSON.stringify(topic)} wait, but no peer works on this topic: check its name, or start a worker`;
       report({ type: "no-worker", topic, waitingJobs: this.waiting, message });
     });
@@ -251,7 +262,7 @@ interface Share {
   demand: number;
 }
 
-/** The one with the fewest jobs for its size. Among equals they take turns. */
+/** The worker with the fewest jobs per slot, with round robin among equals. Undefined if all are full. */
 function leastLoaded(shares: readonly Share[], demandMax: number): Share | undefined {
   let best: Share | undefined;
   let bestLoad = 1;

@@ -38,7 +38,7 @@ export interface StorageEvent {
   readonly type: "storage";
   /** Empty for a map without a file. */
   readonly path: string;
-  /** For people: what is wrong. */
+  /** A human-readable description of what is wrong. */
   readonly message: string;
   /** Only from `close`: the keys whose last write is neither at another peer nor on disk. */
   readonly lost?: { readonly map: string; readonly keys: readonly string[] };
@@ -47,7 +47,7 @@ export interface StorageEvent {
 }
 
 /** A map that is kept on disk. */
-interface KeptMap {
+interface PersistedMap {
   readonly file: string;
   readonly snapshot: Snapshot;
   isRead: boolean;
@@ -57,20 +57,25 @@ const refusals = {
   keys: `the shared maps have ${keysMax} keys, which is the limit: delete some`,
   bytes: `the values of the shared maps would exceed the limit of ${valuesMaxBytes / 2 ** 20} MiB: delete some`,
 };
-/** A closing peer goes on giving others' entries to a neighbor for this long at most. They may never stop coming. */
-const feedingMaxMs = 10_000;
+/** How long a closing peer keeps replicating other peers' entries to a neighbor. New ones may never stop arriving. */
+const replicationMaxMs = 10_000;
 const noBytes = new Uint8Array(0);
 
-/** All shared maps of one peer. */
+/**
+ * All shared maps of one peer. The core owns the entries; this class adds views, change streams and files. It is open,
+ * then closing, when writes to `latest` maps are rejected, and then ended. No two maps share a file.
+ *
+ * Specification: docs/internals/protocol/maps.md.
+ */
 export class SharedMaps implements MapSource, MapsWatcher {
   readonly #copies = new PayloadCopies(valueMaxBytes);
   readonly #open = {
     latest: new OpenMaps((name) => new Latest(this, name)),
     presence: new OpenMaps((name) => new Presence(this, name)),
   };
-  /** By name of the map. */
-  readonly #kept = new Map<string, KeptMap>();
-  /** Each resolves a promise of `ready`, if its map is here. */
+  /** The maps that have a file, by name. */
+  readonly #persisted = new Map<string, PersistedMap>();
+  /** One for each pending `ready()`. It resolves the promise if its map has been synced and loaded. */
   readonly #readyChecks = new Set<() => void>();
   readonly #schedule: Schedule;
   readonly #report: (event: StorageEvent) => void;
@@ -96,7 +101,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
   latest(name: string, { file }: LatestOptions): Latest {
     if (isBroad(name)) throw new HearsayError("bad-topic", "the name of a map of latest values can't end with *");
     const map = this.#open.latest.open(name);
-    if (file !== undefined && this.#kept.get(name)?.file !== file) this.#keep(name, file);
+    if (file !== undefined && this.#persisted.get(name)?.file !== file) this.#persist(name, file);
     return map;
   }
 
@@ -105,8 +110,8 @@ export class SharedMaps implements MapSource, MapsWatcher {
   }
 
   get(map: string, key: string): SharedValue | undefined {
-    const held = this.#state.replica.store.latest(map, key);
-    return held === undefined ? undefined : viewOf(held, undefined);
+    const stored = this.#state.replica.store.latest(map, key);
+    return stored === undefined ? undefined : viewOf(stored, undefined);
   }
 
   values(kind: Kind, name: string): SharedValue[] {
@@ -116,9 +121,9 @@ export class SharedMaps implements MapSource, MapsWatcher {
     const values: SharedValue[] = [];
     for (const map of isBroad(name) ? store.names(kind) : [name]) {
       if (!isWantedTopic(name, map) || (name === "*" && isInternal(map))) continue;
-      for (const held of store.of(kind, map)) {
-        const owner = kind === "presence" ? owners.of(held.entry) : undefined;
-        const value = owner?.isPresent === false ? undefined : viewOf(held, owner?.peer);
+      for (const stored of store.of(kind, map)) {
+        const owner = kind === "presence" ? owners.of(stored.entry) : undefined;
+        const value = owner?.isPresent === false ? undefined : viewOf(stored, owner?.peer);
         if (value !== undefined) values.push(value);
       }
     }
@@ -129,7 +134,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
   write({ kind, map, key, isDefault }: Omit<EntryRequest, "value">, payload: Uint8Array | string | undefined): void {
     if (isBroad(map))
       throw new HearsayError("bad-topic", `${map} is a wildcard: to change entries, use a name without *`);
-    // Presence ends with the peer anyway, and connections often close together with it.
+    // Presence writes stay allowed while closing. Applications untrack their clients then, and nothing can be lost.
     if (this.#schedule.isEnded || (this.#refusesWrites && kind === "latest")) throw closedError();
     checkTopic(key, "key");
     // A value may stay for years, so it must not keep a shared block of memory alive.
@@ -148,7 +153,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
     return this.#wait(signal, ({ resolve }) => {
       const check = (): void => {
         const isHere = isBroad(name) ? this.#state.isKnown : this.#state.isReady(kind, name);
-        if (isHere && (kind === "presence" || this.#kept.get(name)?.isRead !== false)) resolve();
+        if (isHere && (kind === "presence" || this.#persisted.get(name)?.isRead !== false)) resolve();
       };
       check();
       this.#readyChecks.add(check);
@@ -159,7 +164,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
   flush(kind: Kind, name: string, signal: AbortSignal | undefined): Promise<void> {
     return this.#wait(signal, ({ resolve, reject }) => {
       const { runner } = this.#schedule;
-      const saved = kind === "latest" ? this.#kept.get(name)?.snapshot.flush() : undefined;
+      const saved = kind === "latest" ? this.#persisted.get(name)?.snapshot.flush() : undefined;
       const sent = new Promise<FlushOutcome>((end) =>
         runner.call(({ maps }, now) => maps.flushes.begin(now, this.#schedule.resuming(end))),
       );
@@ -178,16 +183,16 @@ export class SharedMaps implements MapSource, MapsWatcher {
   }
 
   /** See {@link MapsWatcher}. */
-  showing(held: StoredEntry, next: Entry | undefined, peer: PeerState | undefined): void {
-    const { kind, map, key } = held.entry;
+  showing(stored: StoredEntry, next: Entry | undefined, peer: PeerState | undefined): void {
+    const { kind, map, key } = stored.entry;
     const readers = this.#open[kind].readersOf(map);
-    const before = readers.length > 0 ? viewOf(held, peer) : undefined;
-    // Entries arrive in slices. Without this, the first `list()` would make all their objects in one turn.
+    const before = readers.length > 0 ? viewOf(stored, peer) : undefined;
+    // Create the values of open maps now, in slices. Otherwise the first `list()` would create all of them in one turn.
     const isNeeded = readers.length > 0 || this.#open[kind].shows(map);
     const value = next !== undefined && isNeeded ? sharedValueOf(next, peer) : undefined;
-    held.view = value;
-    const { origin } = next ?? held.entry;
-    for (const reader of readers) reader.add(held, { map, key, value, before }, origin, next?.value?.length ?? 0);
+    stored.view = value;
+    const { origin } = next ?? stored.entry;
+    for (const reader of readers) reader.add(stored, { map, key, value, before }, origin, next?.value?.length ?? 0);
   }
 
   /** See {@link MapsWatcher}. */
@@ -197,7 +202,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
 
   /** The core has a new or changed entry. */
   changed({ kind, map, key }: Entry): void {
-    if (kind === "latest") this.#kept.get(map)?.snapshot.changed(key);
+    if (kind === "latest") this.#persisted.get(map)?.snapshot.changed(key);
   }
 
   /**
@@ -214,35 +219,37 @@ export class SharedMaps implements MapSource, MapsWatcher {
     };
     if (this.#unconfirmedKeys(1).size === 0) end("confirmed");
     else runner.call(({ maps }, now) => maps.flushes.begin(now, end));
-    // The files come first too, because a process that closes slowly is often killed. `close` reports their failures.
-    const firstSaves = Promise.allSettled(Array.from(this.#kept.values(), ({ snapshot }) => snapshot.flush()));
-    const feedsUntil = this.#schedule.now + feedingMaxMs;
-    const isFeeding = (): boolean => runner.call(({ maps }, now) => now < feedsUntil && maps.isFeeding(now));
+    // A process that closes slowly is often killed, so save the files before waiting too. The second flush reports
+    // errors.
+    const firstSaves = Promise.allSettled(Array.from(this.#persisted.values(), ({ snapshot }) => snapshot.flush()));
+    const replicatesUntil = this.#schedule.now + replicationMaxMs;
+    const isFeeding = (): boolean => runner.call(({ maps }, now) => now < replicatesUntil && maps.isFeeding(now));
     const isCutOff = runner.call((core) => core.neighbors().length === 0);
     const isLate = await settle(() => outcome !== undefined && !isFeeding());
     await firstSaves;
     const failures = new Map<string, Error>();
-    for (const [map, { snapshot }] of this.#kept) await snapshot.flush().catch((error) => failures.set(map, error));
+    for (const [map, { snapshot }] of this.#persisted)
+      await snapshot.flush().catch((error) => failures.set(map, error));
     const isUnsent = outcome === "timeout" || (outcome === undefined && (isLate || isCutOff));
     if (!isUnsent && failures.size === 0) return;
     for (const [map, keys] of this.#unconfirmedKeys()) {
-      const kept = this.#kept.get(map);
-      const lost = kept === undefined ? keys : keys.filter((key) => kept.snapshot.isUnsaved(key));
-      if (lost.length === 0 || (kept === undefined && !isUnsent)) continue;
+      const persisted = this.#persisted.get(map);
+      const lost = persisted === undefined ? keys : keys.filter((key) => persisted.snapshot.isUnsaved(key));
+      if (lost.length === 0 || (persisted === undefined && !isUnsent)) continue;
       const why = failures.get(map)?.message ?? "no other peer has confirmed them";
       const message = `the last writes to ${lost.length} of the keys of the map ${JSON.stringify(map)} are lost: ${why}`;
-      this.#report({ type: "storage", path: kept?.file ?? "", message, lost: { map, keys: lost } });
+      this.#report({ type: "storage", path: persisted?.file ?? "", message, lost: { map, keys: lost } });
     }
   }
 
   /** Whether {@link close} has anything to do. */
   get isUsed(): boolean {
-    return this.#state.size > 0 || this.#kept.size > 0;
+    return this.#state.size > 0 || this.#persisted.size > 0;
   }
 
   /** The core has ended. */
   end(): void {
-    for (const { snapshot } of this.#kept.values()) snapshot.stop();
+    for (const { snapshot } of this.#persisted.values()) snapshot.stop();
     for (const maps of Object.values(this.#open)) maps.end();
   }
 
@@ -250,7 +257,9 @@ export class SharedMaps implements MapSource, MapsWatcher {
     return this.#schedule.pacing.paceUnordered(this.#schedule.wait(...how));
   }
 
-  /** The unconfirmed keys of `latest` maps, by map. It stops at the first key of map number `mapsMax`. */
+  /**
+   * Keys of `latest` maps with unacknowledged writes, by map. The search stops as soon as it has found `mapsMax` maps.
+   */
   #unconfirmedKeys(mapsMax = Number.POSITIVE_INFINITY): Map<string, string[]> {
     const found = new Map<string, string[]>();
     for (const { entry } of this.#state.flushes.unconfirmed) {
@@ -262,21 +271,21 @@ export class SharedMaps implements MapSource, MapsWatcher {
     return found;
   }
 
-  #keep(name: string, file: string): void {
+  #persist(name: string, file: string): void {
     if (typeof file !== "string") throw new HearsayError("bad-option", "file must be the path of a file");
     const snapshot = this.#schedule.runner.snapshot(file, this.#savedMap(name, file));
-    for (const [other, kept] of this.#kept) {
-      const isSameFile = kept.snapshot.place === snapshot.place;
+    for (const [other, persisted] of this.#persisted) {
+      const isSameFile = persisted.snapshot.place === snapshot.place;
       if (other === name && isSameFile) return;
       if (other !== name && !isSameFile) continue;
       const advice = isSameFile ? ": give each map a file of its own" : "";
-      throw new HearsayError("bad-option", `this peer already keeps the map "${other}" in ${kept.file}${advice}`);
+      throw new HearsayError("bad-option", `this peer already keeps the map "${other}" in ${persisted.file}${advice}`);
     }
-    const kept = { file, snapshot, isRead: false };
-    this.#kept.set(name, kept);
+    const persisted = { file, snapshot, isRead: false };
+    this.#persisted.set(name, persisted);
     this.#schedule.runner.call(({ maps }, now) => maps.reading(now, true));
     void snapshot.open().then(() => {
-      kept.isRead = true;
+      persisted.isRead = true;
       if (!this.#schedule.isEnded) this.#schedule.runner.call(({ maps }, now) => maps.reading(now, false));
       this.progressed();
     });
@@ -291,7 +300,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
         for (const { entry } of store.of("latest", name)) yield entry;
       },
       restore: (entries) => {
-        const isOlder = !this.#kept.get(name)!.isRead;
+        const isOlder = !this.#persisted.get(name)!.isRead;
         if (!this.#schedule.isEnded)
           this.#schedule.runner.call((core, now) => core.restoreEntries(now, entries, isOlder));
       },
@@ -300,9 +309,9 @@ export class SharedMaps implements MapSource, MapsWatcher {
   }
 }
 
-/** The application's object for what a key shows. It is made once. */
-function viewOf(held: StoredEntry, peer: PeerState | undefined): SharedValue | undefined {
-  if (held.shown === undefined) return undefined;
-  held.view ??= sharedValueOf(held.shown, peer);
-  return held.view as SharedValue;
+/** The application's object for an entry's visible value, cached on the entry. */
+function viewOf(stored: StoredEntry, peer: PeerState | undefined): SharedValue | undefined {
+  if (stored.shown === undefined) return undefined;
+  stored.view ??= sharedValueOf(stored.shown, peer);
+  return stored.view as SharedValue;
 }

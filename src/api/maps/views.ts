@@ -17,7 +17,7 @@ import type { Present, SharedValue } from "./values.js";
 
 type Kind = Entry["kind"];
 
-/** What a map needs of its peer. The map itself holds nothing, so an unused one costs nothing. */
+/** What a map needs from its peer. The map itself holds nothing, so an unused one costs nothing. */
 export interface MapSource {
   /** Where warnings go. Default: the process. */
   readonly warn?: ((message: string) => void) | undefined;
@@ -55,7 +55,7 @@ abstract class SharedMap<Value extends SharedValue> {
   /**
    * Resolves when this peer's earlier writes are at another peer, if there is one, and on disk, if the map has a file.
    *
-   * @throws HearsayError as a rejection: `timeout` if no other peer has confirmed anything for 5 s; `storage` if the
+   * @throws HearsayError as a rejection: `timeout` if no other peer has acknowledged anything for 5 s; `storage` if the
    *   file can't be written; `aborted`; `closed`. The peer still tries to deliver the writes
    */
   flush(options: { readonly signal?: AbortSignal | undefined } = {}): Promise<void> {

@@ -1,13 +1,11 @@
 /**
- * Collects published messages into batches. The core answers once for a batch, and all of its promises are settled.
+ * Collects published messages into batches. The core reports one outcome per batch, which settles all of its promises.
  *
- * A batch closes when the publishing code returns or awaits, so a single message does not wait. Under load it stays open
- * longer (see `net/pacing/batch-pace.ts`), so that many messages share its cost.
- * In an overloaded network it stays open for up to seconds (`Publisher.pauseMs`).
- * A batch closes sooner when it has 64 KiB, or no room for the next message.
+ * A batch closes when the publishing code returns or awaits, so a single message does not wait. Under load it stays
+ * open longer (see `net/pacing/batch-pace.ts`), and in an overloaded network for up to seconds
+ * (`PeerCore.publishPauseMs`). It always closes at 64 KiB, or when the next message does not fit.
  */
 
-import type { PublishRequest } from "../../core/publish/publisher.js";
 import {
   type Batch,
   batchMax,
@@ -19,11 +17,12 @@ import {
 } from "../../core/model/batch.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { PeerEvent } from "../../core/peer-events.js";
+import type { PublishRequest } from "../../core/publish/publisher.js";
 import { closedError, HearsayError } from "../errors.js";
 import { printMessageId } from "../messages/received-message.js";
 import type { Schedule } from "../scheduling/schedule.js";
-import type { TopicCounts } from "../topics/topic-counts.js";
 import type { Wait } from "../scheduling/waiting.js";
+import type { TopicCounts } from "../topics/topic-counts.js";
 
 /** A published message. Subscribers see the same `origin`, `epoch` and `seq`. */
 export interface Published extends MessageId {
@@ -36,12 +35,12 @@ export interface Published extends MessageId {
 type Publication = Wait<Published>;
 
 /** Options that are the same for all messages of a batch. */
-export type HowToPublish = Required<Pick<PublishRequest, "allowAlone" | "ack" | "retain">>;
+export type BatchOptions = Required<Pick<PublishRequest, "allowAlone" | "ack" | "retain">>;
 
-/** A batch that is open, or waits for its answer. */
-interface Pending {
+/** A batch whose outcome is not known yet. */
+interface PendingBatch {
   readonly token: number;
-  readonly how: HowToPublish;
+  readonly options: BatchOptions;
   readonly contents: Content[];
   readonly topics: Set<string>;
   bytes: number;
@@ -49,13 +48,18 @@ interface Pending {
   readonly publications: Publication[];
 }
 
-/** Open promises of one peer's `publish`. The core limits their number. */
+/**
+ * The pending `publish` calls of one peer. A batch is open, then possibly paced, then with the core until it is
+ * acknowledged or fails. At most one is open and one paced, and retained batches reach the core in call order.
+ *
+ * Specification: docs/internals/protocol/timing.md, "Publisher pacing".
+ */
 export class Publications {
-  readonly #pending = new Map<number, Pending>();
+  readonly #pending = new Map<number, PendingBatch>();
   /** The batch that takes new messages. */
-  #open: Pending | undefined;
+  #open: PendingBatch | undefined;
   /** A retained batch that stays open while the network is overloaded. Unretained ones pass it. */
-  #paced: Pending | undefined;
+  #paced: PendingBatch | undefined;
   #lastToken = 0;
   readonly #counts: TopicCounts;
   readonly #schedule: Schedule;
@@ -65,7 +69,7 @@ export class Publications {
     this.#counts = counts;
   }
 
-  /** Number of batches without an answer, with the open one. */
+  /** Number of pending batches, including the open one. */
   get size(): number {
     return this.#pending.size;
   }
@@ -75,15 +79,15 @@ export class Publications {
    *
    * @param content - must not change any more
    */
-  add(content: Content, how: HowToPublish, publication: Publication): void {
-    let batch = (how.retain ? this.#paced : undefined) ?? this.#open;
-    if (batch !== undefined && !hasRoom(batch, content, how)) {
-      if (how.retain) this.flush();
+  add(content: Content, options: BatchOptions, publication: Publication): void {
+    let batch = (options.retain ? this.#paced : undefined) ?? this.#open;
+    if (batch !== undefined && !hasCapacity(batch, content, options)) {
+      if (options.retain) this.flush();
       else this.#send(batch, true);
       batch = undefined;
     }
     const isFirst = batch === undefined;
-    if (batch === undefined) batch = this.#open = this.#begin(how);
+    if (batch === undefined) batch = this.#open = this.#begin(options);
     batch.contents.push(content);
     batch.topics.add(content.topic);
     batch.bytes += content.payload.length;
@@ -95,7 +99,7 @@ export class Publications {
         () => {
           if (this.#open === batch) this.#send(batch, true);
         },
-        how.retain ? this.size - 1 : Math.min(1, this.size - 1),
+        options.retain ? this.size - 1 : Math.min(1, this.size - 1),
       );
     }
   }
@@ -106,17 +110,19 @@ export class Publications {
     if (this.#open !== undefined) this.#send(this.#open);
   }
 
-  /** @param mayWait - whether a retained batch stays open for the core's pause. That pause may grow meanwhile */
-  #send(batch: Pending, mayWait = false): void {
+  /**
+   * @param mayWait - whether to hold a retained batch back while the core asks for a pause, which is then checked again
+   */
+  #send(batch: PendingBatch, mayWait = false): void {
     if (this.#open === batch) this.#open = undefined;
     else this.#paced = undefined;
-    const { token, contents, how } = batch;
+    const { token, contents, options } = batch;
     try {
       const pauseMs = this.#schedule.runner.call((core, now, publishedAt) => {
-        const dueInMs = mayWait && how.retain ? core.publishPauseMs(now) : 0;
+        const dueInMs = mayWait && options.retain ? core.publishPauseMs(now) : 0;
         if (dueInMs > 0) return dueInMs;
         this.#count(batch);
-        core.publish(now, { token, contents, ...how, publishedAt });
+        core.publish(now, { token, contents, ...options, publishedAt });
         return 0;
       });
       if (pauseMs === 0) return;
@@ -127,7 +133,7 @@ export class Publications {
     }
   }
 
-  #count({ contents, topics, bytes }: Pending): void {
+  #count({ contents, topics, bytes }: PendingBatch): void {
     if (topics.size === 1) this.#counts.published(contents[0]!.topic, contents.length, bytes);
     else for (const { topic, payload } of contents) this.#counts.published(topic, 1, payload.length);
   }
@@ -141,7 +147,8 @@ export class Publications {
   }
 
   failed({ token, code, message }: Extract<PeerEvent, { type: "publish-failed" }>): void {
-    // One error for the batch: a stack trace for each refused message of a burst blocks until neighbors give up.
+    // Share one error. A stack trace for each message of a rejected burst could block until neighbors suspect this
+    // peer.
     const error = code === "left" ? closedError() : new HearsayError(code, message);
     for (const publication of this.#take(token)) publication.reject(error);
   }
@@ -152,9 +159,9 @@ export class Publications {
       for (const publication of this.#take(token)) publication.reject(closedError());
   }
 
-  #begin(how: HowToPublish): Pending {
+  #begin(options: BatchOptions): PendingBatch {
     const token = ++this.#lastToken;
-    const batch = { token, how, contents: [], topics: new Set<string>(), bytes: 0, noteBytes: 0, publications: [] };
+    const batch = { token, options, contents: [], topics: new Set<string>(), bytes: 0, noteBytes: 0, publications: [] };
     this.#pending.set(token, batch);
     return batch;
   }
@@ -188,16 +195,16 @@ class PublishedMessage implements Published {
   }
 }
 
-/** Whether a batch has room for one more message. A message that is too large for any batch gets one of its own. */
-function hasRoom(
-  batch: Pending,
+/** Whether another message fits into a batch. A message that is too large for any batch gets one of its own. */
+function hasCapacity(
+  batch: PendingBatch,
   { topic, payload, note }: Content,
-  { allowAlone, ack, retain }: HowToPublish,
+  { allowAlone, ack, retain }: BatchOptions,
 ): boolean {
-  const { how, contents, topics, bytes } = batch;
-  if (how.allowAlone !== allowAlone || how.ack !== ack || contents.length >= batchMax) return false;
-  if (how.retain !== retain) return false;
-  // An unretained batch must not carry one topic to the readers of another.
+  const { options, contents, topics, bytes } = batch;
+  if (options.allowAlone !== allowAlone || options.ack !== ack || contents.length >= batchMax) return false;
+  if (options.retain !== retain) return false;
+  // An unretained batch goes only to its topic's subscribers, so it can't mix topics.
   if (topics.size >= (retain ? batchTopicsMax : 1) && !topics.has(topic)) return false;
   const noteBytes = batch.noteBytes + (note?.length ?? 0);
   return bytes + payload.length <= batchMaxBytes && hasRoomForNotes(contents.length + 1, topics.size + 1, noteBytes);

@@ -1,12 +1,14 @@
 /**
- * Decides which queued call runs next.
+ * Decides which queued call into the application runs next.
  *
- * A call never overtakes an earlier one of its sender. Messages, changes and events also keep their order across
- * senders. Questions and replies may pass, or one peer's burst would make the requests to and from all others time out.
- * So may the messages of a loop that prefers losing messages to falling behind, but only while there is a backlog.
+ * A call never overtakes an earlier one from the same sender. Across senders there are two kinds:
  *
- * The ordered and the passing calls each get half of the time, and senders of passing calls take turns of one slice.
- * Alternating by count would slow a stream of cheap calls down to the rate of an expensive one.
+ * - *Ordered* calls keep their arrival order. These are messages, map changes and events.
+ * - *Passing* calls may overtake those of other senders. These are requests and replies, which would otherwise all time
+ *   out behind one peer's burst. During a backlog, the messages of a subscription that drops on overflow pass too.
+ *
+ * Each kind gets half of the time, and the senders of passing calls take turns of one slice. Alternating by count would
+ * slow a stream of cheap calls down to the rate of an expensive one.
  */
 import { Queue } from "../../core/collections/queue.js";
 import { sliceMs } from "./handler-slices.js";
@@ -15,55 +17,62 @@ import { sliceMs } from "./handler-slices.js";
 export interface OrderedCall {
   /** The id of the peer that has caused it. A call without one waits for all earlier calls, unless it may pass. */
   readonly sender?: string | undefined;
-  /** Whether it waits for the calls of its sender only. Its owner limits the number of such calls. */
+  /**
+   * Whether it may overtake other senders' calls. These don't count as backlog, so whoever queues them must limit them.
+   */
   readonly mayPass?: boolean;
-  /** Whether it may pass as well, from the moment that the queue has a backlog. It must have a sender. */
+  /** Whether it becomes a passing call once the queue has a backlog. Requires a sender. */
   readonly mayPassBacklog?: boolean;
-  /** Calls of one group reach the application after equally many microtasks, so they need none between them. */
+  /** Calls of one group take equally many microtasks to reach the application, so they stay in order without a wait. */
   readonly group?: object | undefined;
 }
 
 /** A call's position in the queue. */
-export interface Place<Call> {
-  /** Undefined when it is done. */
+export interface QueueEntry<Call> {
+  /** Undefined once the call has finished. */
   call: Call | undefined;
-  /** The next place of the same sender. */
-  next: Place<Call> | undefined;
-  /** Whether it waits for the calls of its sender only. */
+  /** The next entry from the same sender. */
+  next: QueueEntry<Call> | undefined;
+  /** Whether it may overtake other senders' calls. */
   mayPass: boolean;
 }
 
-/** The calls of one peer. In each of its queues, the first place is never done. */
+/**
+ * The queued calls of one peer. An entry can be in several queues, so a finished one is only marked, and is removed
+ * when it reaches the front. The first entry of each queue is always unfinished.
+ *
+ * §Specification: docs/internals/protocol/Handler.md, "order".
+ */
 export class CallOrder<Call extends OrderedCall> {
-  /** In the order of arrival. */
-  readonly #places = new Queue<Place<Call>>();
-  /** Those that no later message overtakes. */
-  readonly #ordered = new Queue<Place<Call>>();
-  /** Those that may pass, and are the first of their sender. */
-  readonly #passing = new Queue<Place<Call>>();
-  readonly #bySender = new Map<string, { first: Place<Call>; last: Place<Call> }>();
-  /** Those that may pass once there is a backlog. */
-  #awaitingBacklog: Place<Call>[] = [];
+  /** All entries, in arrival order. */
+  readonly #entries = new Queue<QueueEntry<Call>>();
+  /** Entries that keep their order across senders. */
+  readonly #ordered = new Queue<QueueEntry<Call>>();
+  /** Passing entries that are ready to run, because their sender has no earlier one. */
+  readonly #passing = new Queue<QueueEntry<Call>>();
+  readonly #bySender = new Map<string, { first: QueueEntry<Call>; last: QueueEntry<Call> }>();
+  /** Entries that become passing once there is a backlog. */
+  #awaitingBacklog: QueueEntry<Call>[] = [];
   #hasBacklog = false;
   #finished = 0;
-  /** Whose time the running call uses. Undefined if no other call competed with it. */
+  /** Which kind the running call's time is charged to. Undefined if no other call competed with it. */
   #share: "ordered" | "passing" | undefined;
   /** How much longer the passing calls have run than the ordered ones. At most one group's time, either way. */
   #passingLeadMs = 0;
-  /** Alternates on a tie. Without a clock, every choice is a tie. */
+  /** Which kind runs next. It alternates when both have had equal time, which is always so in virtual time. */
   #isPassingNext = false;
   /** The passing call that continues its sender's turn, and the length of that turn so far. */
-  #inTurn: Place<Call> | undefined;
+  #inTurn: QueueEntry<Call> | undefined;
   #turnMs = 0;
 
-  /** Includes calls that are done, as long as an earlier one is not. */
+  /** Number of entries, including finished ones behind an unfinished one. */
   get size(): number {
-    return this.#places.size;
+    return this.#entries.size;
   }
 
   /** The call that was pushed last, unless it is done. */
   get last(): Call | undefined {
-    return this.#places.at(this.#places.size - 1)?.call;
+    return this.#entries.at(this.#entries.size - 1)?.call;
   }
 
   /** Whether {@link next} has had to choose between two calls. */
@@ -76,46 +85,48 @@ export class CallOrder<Call extends OrderedCall> {
     return this.#hasBacklog;
   }
 
-  /** Makes a function that says whether all calls that wait now are done. */
-  watermark(): () => boolean {
-    const count = this.#finished + this.#places.size;
+  /** Returns a predicate that becomes true once all currently queued calls have finished. */
+  barrier(): () => boolean {
+    const count = this.#finished + this.#entries.size;
     return () => this.#finished >= count;
   }
 
   push(call: Call): void {
     const { sender, mayPass = false } = call;
-    const place: Place<Call> = { call, next: undefined, mayPass };
+    const entry: QueueEntry<Call> = { call, next: undefined, mayPass };
     const earlier = sender === undefined ? undefined : this.#bySender.get(sender);
     if (earlier !== undefined) {
-      earlier.last.next = place;
-      earlier.last = place;
+      earlier.last.next = entry;
+      earlier.last = entry;
     } else {
-      if (sender !== undefined) this.#bySender.set(sender, { first: place, last: place });
-      if (mayPass) this.#passing.push(place);
+      if (sender !== undefined) this.#bySender.set(sender, { first: entry, last: entry });
+      if (mayPass) this.#passing.push(entry);
     }
-    if (!mayPass || sender === undefined) this.#ordered.push(place);
-    this.#places.push(place);
+    if (!mayPass || sender === undefined) this.#ordered.push(entry);
+    this.#entries.push(entry);
     if (!call.mayPassBacklog) return;
-    if (this.#hasBacklog) this.#letPass(place);
-    else this.#awaitingBacklog.push(place);
+    if (this.#hasBacklog) this.#letPass(entry);
+    else this.#awaitingBacklog.push(entry);
   }
 
   /** The slice has ended, so the calls that are left are a backlog. */
   markBacklog(): void {
     if (this.size === 0) return;
     this.#hasBacklog = true;
-    for (const place of this.#awaitingBacklog.splice(0)) this.#letPass(place);
+    for (const entry of this.#awaitingBacklog.splice(0)) this.#letPass(entry);
   }
 
-  /** A call has used up a slice, and has more to do. The passing calls of other senders must not wait for all of that. */
-  requeue(place: Place<Call>): void {
-    if (this.#passing.first !== place) return;
+  /**
+   * Moves a passing call that has used up a slice to the back, so that other senders need not wait for the rest of it.
+   */
+  requeue(entry: QueueEntry<Call>): void {
+    if (this.#passing.first !== entry) return;
     this.#passing.push(this.#passing.shift()!);
     dropDone(this.#passing);
   }
 
   /** Chooses a call. Report its time, including that of the rest of its group, to {@link charge}. */
-  next(): Place<Call> | undefined {
+  next(): QueueEntry<Call> | undefined {
     if (this.#inTurn?.call === undefined || this.#turnMs >= sliceMs) {
       this.#inTurn = undefined;
       this.#turnMs = 0;
@@ -129,17 +140,17 @@ export class CallOrder<Call extends OrderedCall> {
   }
 
   /** A call of the same group that can run right after this one. */
-  nextOfGroup(place: Place<Call>): Place<Call> | undefined {
-    const { group } = place.call!;
-    if (place.next?.call?.group === group) return place.next;
-    const other = this.#passing.at(this.#passing.first === place ? 1 : 0);
+  nextOfGroup(entry: QueueEntry<Call>): QueueEntry<Call> | undefined {
+    const { group } = entry.call!;
+    if (entry.next?.call?.group === group) return entry.next;
+    const other = this.#passing.at(this.#passing.first === entry ? 1 : 0);
     return other?.call?.group === group ? other : undefined;
   }
 
-  finish(place: Place<Call>): void {
-    const { sender } = place.call!;
-    const { next } = place;
-    place.call = place.next = undefined;
+  finish(entry: QueueEntry<Call>): void {
+    const { sender } = entry.call!;
+    const { next } = entry;
+    entry.call = entry.next = undefined;
     if (next !== undefined) this.#bySender.get(sender!)!.first = next;
     else if (sender !== undefined) this.#bySender.delete(sender);
     if (next?.mayPass) {
@@ -148,7 +159,7 @@ export class CallOrder<Call extends OrderedCall> {
     }
     dropDone(this.#passing);
     dropDone(this.#ordered);
-    this.#finished += dropDone(this.#places);
+    this.#finished += dropDone(this.#entries);
     if (this.size > 0) return;
     this.#hasBacklog = false;
     if (this.#awaitingBacklog.length > 0) this.#awaitingBacklog = [];
@@ -160,29 +171,29 @@ export class CallOrder<Call extends OrderedCall> {
       this.#passingLeadMs += tookMs;
       this.#turnMs += tookMs;
     } else this.#passingLeadMs -= tookMs;
-    // Neither side saves up time while it has nothing to run.
+    // Reset the balance, or the kind that had nothing to run would save up time and later starve the other.
     if (this.size === 0 || (!this.isContended && this.#passingLeadMs < 0)) this.#passingLeadMs = 0;
   }
 
-  /** The call also keeps its place among the ordered ones, and runs at whichever place comes first. */
-  #letPass(place: Place<Call>): void {
-    if (place.call === undefined) return;
-    place.mayPass = true;
-    if (this.#bySender.get(place.call.sender!)!.first === place) this.#passing.push(place);
+  /** Makes an entry passing. It also stays in the ordered queue, and runs from whichever queue reaches it first. */
+  #letPass(entry: QueueEntry<Call>): void {
+    if (entry.call === undefined) return;
+    entry.mayPass = true;
+    if (this.#bySender.get(entry.call.sender!)!.first === entry) this.#passing.push(entry);
   }
 
   /** The oldest ordered call, or the first call that it waits for. Without any, the oldest call of all. */
-  #nextOrdered(): Place<Call> | undefined {
-    const place = this.#ordered.first;
-    const call = place?.call;
+  #nextOrdered(): QueueEntry<Call> | undefined {
+    const entry = this.#ordered.first;
+    const call = entry?.call;
     if (call?.sender !== undefined) return this.#bySender.get(call.sender)!.first;
-    return call?.mayPass ? place : this.#places.first;
+    return call?.mayPass ? entry : this.#entries.first;
   }
 }
 
-/** Removes the places at the front that are done. @returns their number */
-function dropDone<Call>(places: Queue<Place<Call>>): number {
-  const { size } = places;
-  while (places.first !== undefined && places.first.call === undefined) places.shift();
-  return size - places.size;
+/** Removes finished entries from the front. @returns how many */
+function dropDone<Call>(entries: Queue<QueueEntry<Call>>): number {
+  const { size } = entries;
+  while (entries.first !== undefined && entries.first.call === undefined) entries.shift();
+  return size - entries.size;
 }

@@ -13,11 +13,11 @@ import type { Added } from "../added.js";
 import type { Interceptors } from "../interceptors.js";
 import { isExpired } from "../messages/message-note.js";
 import { copiesOf, type ReceivedMessage } from "../messages/received-message.js";
-import type { Reader, Routes } from "./subscription-index.js";
 import type { Schedule } from "../scheduling/schedule.js";
-import type { SubscriptionRequest } from "./subscription.js";
-import type { TopicMatch } from "./topic-filter.js";
 import { onAbort } from "../scheduling/waiting.js";
+import type { SubscriptionRequest } from "./subscription.js";
+import type { Reader, SubscriptionIndex } from "./subscription-index.js";
+import type { TopicMatch } from "./topic-filter.js";
 
 /** Gets each message. The next call does not wait for a promise that it returns. */
 export type MessageHandler<Value = unknown> = (message: ReceivedMessage<Value>, delivery: Delivery) => unknown;
@@ -67,11 +67,11 @@ export interface ListenRequest extends Pick<SubscriptionRequest, "filter" | "sig
   readonly onError: MessageListenOptions["onError"];
   readonly handler: MessageHandler;
   readonly awaitOnDrain: boolean;
-  /** Its messages are not wanted. */
+  /** Messages from this peer are skipped. It is the local peer's id with `echo: false`. */
   readonly muted: PeerId | undefined;
 }
 
-/** What listeners need of their peer. */
+/** What listeners need from their peer. */
 export interface ListenerSources {
   readonly interceptors: Interceptors;
   readonly schedule: Schedule;
@@ -81,26 +81,31 @@ export interface ListenerSources {
 interface LiveListener extends Reader {
   /** Open promises of its handler. */
   pending: number;
-  /** During a drain it takes `direct` messages only, or `none`. */
+  /** Which messages it accepts. A drain narrows this to `direct`, and possibly to `none`: see `Listeners.admits`. */
   takes: "all" | "direct" | "none";
   readonly awaitOnDrain: boolean;
   /** Takes no further published messages. */
   unsubscribe(): void;
 }
 
-/** The listeners of one peer. */
+/**
+ * The listeners of one peer. It counts their queued and running calls, so that a drain can wait for them. A listener
+ * that has ended still gets its queued messages, unless it was canceled.
+ *
+ * §Specification: docs/internals/protocol/Handler.md, "order".
+ */
 export class Listeners {
   readonly #sources: ListenerSources;
-  readonly #routes: Routes;
+  readonly #index: SubscriptionIndex;
   readonly #all = new Set<LiveListener>();
   #queued = 0;
   #pending = 0;
   /** The part of the open promises that a drain does not wait for. */
   #unawaited = 0;
 
-  constructor(sources: ListenerSources, routes: Routes) {
+  constructor(sources: ListenerSources, index: SubscriptionIndex) {
     this.#sources = sources;
-    this.#routes = routes;
+    this.#index = index;
   }
 
   /** Calls that are queued, or {@link pending}. */
@@ -113,8 +118,8 @@ export class Listeners {
     return this.#pending - this.#unawaited;
   }
 
-  /** Starts a listener. It gets the messages of `past` first. */
-  add(request: ListenRequest, past: readonly Batch[]): Listening {
+  /** Starts a listener. It first gets the retained messages in `replay`. */
+  add(request: ListenRequest, replay: readonly Batch[]): Listening {
     const { filter, muted, since, interest, signal } = request;
     let isCancelled = false;
     let stopWatching: (() => void) | undefined;
@@ -145,7 +150,7 @@ export class Listeners {
       },
       end: () => {
         if (!this.#all.delete(reader)) return;
-        this.#routes.remove(reader);
+        this.#index.remove(reader);
         stopWatching?.();
         reader.unsubscribe();
       },
@@ -160,8 +165,8 @@ export class Listeners {
       reader.end();
     };
     this.#all.add(reader);
-    this.#routes.add(reader);
-    for (const batch of past) {
+    this.#index.add(reader);
+    for (const batch of replay) {
       for (const message of copiesOf(batch.messages.filter(({ topic }) => filter.matches(topic)))) {
         reader.take(message, Number.POSITIVE_INFINITY);
       }
@@ -184,8 +189,9 @@ export class Listeners {
   }
 
   /**
-   * After {@link unsubscribe}: whether a direct message may be confirmed. A running handler may depend on it. But a
-   * listener whose calls overlap might never be idle, so its messages are refused from the first overlap on.
+   * Whether a draining peer may still acknowledge a direct message on this topic. It normally does, because a running
+   * handler may be waiting for that message. But a listener whose calls overlap might never become idle, so its
+   * messages are refused from the first overlap on.
    */
   admits(topic: string): boolean {
     for (const listener of this.#all) {

@@ -1,16 +1,16 @@
-/** Finds out what peers do with topics: from the table of topics, and by a question where that does not say enough. */
+/** Finds out how peers use topics: from the topic table, or by asking them where the table is not precise enough. */
 
 import { topicRoles } from "../../core/model/message.js";
 import { approximate, type TopicSet } from "../../core/topics/topic-set.js";
 import type { Added } from "../added.js";
-import { checkedCount, type FindOptions, type TopicsOptions, timeLimit } from "../options/call-options.js";
+import { type Abilities, contentOf, readControl } from "../calls/control.js";
 import { closedError, HearsayError } from "../errors.js";
-import type { PeerInbox } from "../peer-services.js";
 import type { NativePeerState } from "../membership/peer-filter.js";
-import type { MissingAnswer, Requests } from "../outbound/unicast.js";
+import { checkedCount, type FindOptions, type TopicsOptions, timeLimit } from "../options/call-options.js";
+import type { MissingAnswer, Unicast } from "../outbound/unicast.js";
+import type { PeerServices } from "../peer-services.js";
 import { checkTopic } from "./topic.js";
 import { noCounts, type TopicState } from "./topic-counts.js";
-import { type Abilities, contentOf, readControl } from "../calls/control.js";
 
 /** What one peer does with topics. */
 export interface PeerTopics {
@@ -45,9 +45,9 @@ export type TopicsResult = Survey<true>;
 
 const surveyTimeoutMs = 1_000;
 
-/** Those of the peers that have the abilities. `peers` is read when the table is up to date. */
+/** Implements `Peer.findPeers`. `peers` is called once the topic table is up to date. */
 export async function findPeers(
-  { schedule, requests, server }: PeerInbox,
+  { schedule, unicast, server }: PeerServices,
   peers: () => NativePeerState[],
   options: FindOptions,
 ): Promise<NativePeerState[]> {
@@ -60,7 +60,7 @@ export async function findPeers(
     const polled = schedule.resuming(resolve);
     schedule.runner.call((_core, now) => table.poll(now, "read", () => polled()));
     return [
-      // The other half is for the peers that must be asked.
+      // The poll gets half of the timeout, to leave time for the peers that must be asked directly.
       schedule.after(timeoutMs / 2, () => table.knowsPeers && resolve()),
       schedule.after(timeoutMs, resolve),
     ];
@@ -79,11 +79,11 @@ export async function findPeers(
     verdict === "likely" || verdict === "unknown" || (table.isMixed && !peer.isSelf) ? [peer] : [],
   );
   const how = { timeoutMs: Math.max(1, deadline - schedule.now), signal };
-  const said = await requests.ask(asked, contentOf({ type: "find", ...abilities }), how);
-  for (const { peer, payload } of said.answers) {
+  const replies = await unicast.ask(asked, contentOf({ type: "find", ...abilities }), how);
+  for (const { peer, payload } of replies.answers) {
     verdicts.set(peer as NativePeerState, readControl(payload) === true ? "yes" : "no");
   }
-  for (const { peer, reason } of said.missing) {
+  for (const { peer, reason } of replies.missing) {
     if (reason === "dead" || reason === "left") verdicts.delete(peer as NativePeerState);
     else if (reason === "timeout" && verdicts.get(peer as NativePeerState) === "unknown" && peer.status === "alive") {
       throw new HearsayError("timeout", `${peer.address} has not reported its topics within ${timeoutMs} ms`);
@@ -92,8 +92,12 @@ export async function findPeers(
   return [...verdicts].flatMap(([peer, verdict]) => (verdict === "yes" || verdict === "likely" ? [peer] : []));
 }
 
-/** Those of the peers that the table does not rule out as responders. */
-export function mayAnswer({ schedule, server }: PeerInbox, peers: NativePeerState[], topic: string): NativePeerState[] {
+/** The peers that the topic table does not rule out as responders. */
+export function mayAnswer(
+  { schedule, server }: PeerServices,
+  peers: NativePeerState[],
+  topic: string,
+): NativePeerState[] {
   checkTopic(topic);
   const table = schedule.runner.call(({ topics }) => topics);
   const abilities = { answers: topic };
@@ -118,24 +122,24 @@ function verdictOf(topics: TopicSet | undefined, abilities: Abilities): Verdict 
   return verdict;
 }
 
-/** The topics of each peer with their counters. These change with every message, so they are asked for. */
+/** Implements `Peer.topics`. The counters change with every message, so they are requested instead of gossiped. */
 export async function topicsOf(
-  requests: Requests,
+  unicast: Unicast,
   peers: NativePeerState[],
   { limit, timeoutMs = surveyTimeoutMs, signal }: TopicsOptions,
 ): Promise<TopicsSurvey> {
   if (limit !== undefined) checkedCount("limit", limit);
   const how = { timeoutMs: timeLimit(timeoutMs), signal };
-  const { answers, missing } = await requests.ask(peers, contentOf({ type: "topics", limit }), how);
-  const said = new Map(answers.map(({ peer, payload }) => [peer, readControl(payload)]));
+  const { answers, missing } = await unicast.ask(peers, contentOf({ type: "topics", limit }), how);
+  const replies = new Map(answers.map(({ peer, payload }) => [peer, readControl(payload)]));
   const survey = peers.flatMap((peer) => {
-    const topics = said.get(peer);
+    const topics = replies.get(peer);
     return Array.isArray(topics) ? { peer, topics: topics.map(withJobOutcomes).filter(isTopicState) } : [];
   });
   return Object.defineProperty(survey, "missing", { value: missing });
 }
 
-/** Peers before 0.5 do not report them. */
+/** Fills in the job counters, which peers before 0.5 do not report. */
 function withJobOutcomes(state: object): unknown {
   return { completedJobs: 0, failedJobs: 0, ...state };
 }

@@ -16,9 +16,11 @@ import { lruSet } from "../collections/lru.js";
 import type { ComponentContext } from "../component.js";
 import type { DirectoryConfig } from "../config.js";
 import type { DownReason, LinkId } from "../effects.js";
-import { type ConnectionPool, isChannel } from "../links/connection-pool.js";
-import { type Exchange, type HelloSelf, PendingExchanges } from "../links/handshake.js";
+import { isChannel } from "../links/channel-mux.js";
+import type { ConnectionPool } from "../links/connection-pool.js";
+import type { HelloSelf } from "../links/hello.js";
 import type { Keepalive } from "../links/keepalive.js";
+import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
 import type { Address } from "../model/address.js";
 import type { Contact, Neighbor, PeerId } from "../model/identity.js";
 import { smallNetworkMax } from "../model/members.js";
@@ -50,7 +52,7 @@ export interface HealthCheckSources extends SuspicionSources {
   readonly suspicion: Suspicion;
   readonly keepalive: Keepalive;
   readonly idleDetector: IdleDetector;
-  readonly links: Pick<ConnectionPool, "now" | "isConnecting" | "isStandingTo" | "lastProgressWith" | "wasHeardSince">;
+  readonly links: Pick<ConnectionPool, "now" | "isConnecting" | "isPooledTo" | "lastProgressWith" | "wasHeardSince">;
 }
 
 interface Check extends Exchange {
@@ -215,7 +217,8 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   /**
    * Checks a peer that others find silent, or to which a dial has timed out, as soon as admission permits.
    *
-   * @param how - `indirect`: whether neighbors are asked to check it too if this check fails. `notBefore`: a later start
+   * @param how - `indirect`: whether neighbors are asked to check it too if this check fails. `notBefore`: a later
+   * start
    */
   probe(
     now: number,
@@ -340,7 +343,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const { record, timeoutMs, begunAt, isFirstHand } = check;
     const { links } = this.#sources;
     const progressAt = Math.max(check.progressAt, links.lastProgressWith(record.id));
-    const isLinked = links.isStandingTo(record.id);
+    const isLinked = links.isPooledTo(record.id);
     const trips = checkTrips * (isUndialable(record) && !isLinked ? callFactor : 1);
     // The kernel accepts connections even for a slow process, so the peer's delays count only once connected.
     const slowPeer = this.isConnected(check) ? record.id : undefined;
@@ -374,9 +377,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   #isAffordable(id: PeerId): boolean {
     const { members, links } = this.#sources;
     if (members.present <= smallNetworkMax) return true;
-    return (
-      this.io.admission.permits("optional") && (links.isStandingTo(id) || this.io.random.below(turnsPerDial) === 0)
-    );
+    return this.io.admission.permits("optional") && (links.isPooledTo(id) || this.io.random.below(turnsPerDial) === 0);
   }
 
   /**

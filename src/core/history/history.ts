@@ -20,16 +20,24 @@ import type { Neighbor, PeerId } from "../model/identity.js";
 import { epochKey, type Ranges } from "../model/message.js";
 import type { Gap } from "../peer-events.js";
 import { type Timer, Timers } from "../timing/timers.js";
-import { EvictionBuffer, reserveMs } from "./eviction-buffer.js";
+import type { Writable } from "../writable.js";
+import { EvictionBuffer, evictionGraceMs } from "./eviction-buffer.js";
 import { TopicIndex } from "./topic-index.js";
+
+/**
+ * Where a batch came from:
+ * - a number: the neighbor with this slot
+ * - `self`: this process has published it
+ * - `origin`: its publisher has sent it by direct fan-out, so its signature has not been verified
+ */
+export type BatchSource = number | "self" | "origin";
 
 /** A kept batch, and how it arrived. */
 export interface Retained {
   readonly batch: Batch;
   /** Hops from its origin to this peer. */
   readonly round: number;
-  /** The slot of the neighbor that sent it; -1 for this peer's own batches; or {@link firstHand}. */
-  readonly from: number;
+  readonly from: BatchSource;
   /** When it entered the network, as far as this peer knows, in milliseconds since 1970. */
   readonly arrivedAt: number;
 }
@@ -75,11 +83,8 @@ interface Kept extends Retained {
 /** Called for each batch that is no longer kept. `isLast`: no later batch of its epoch is kept. */
 export type Dropped = (now: number, retained: Retained, isLast: boolean) => void;
 
-/** Stands for the sender of a batch that came straight from its origin. Its signature was not checked. */
-export const firstHand = -2;
-
 /** A hole counts after this time, because messages can overtake each other. */
-export const holeLookMs = 1_000;
+export const holeCheckMs = 1_000;
 /** Limit for the epochs of one origin. All of them must fit into one message. */
 const epochsMax = 250;
 /** Limit for the average number of epochs per origin. Only attackers reach it. */
@@ -97,16 +102,18 @@ const overheadBytes = 100;
 /** The messages that one peer has seen. */
 export class History {
   /** Number of messages that are kept whole, and their payloads with 100 bytes per batch. Read-only outside. */
-  size = 0;
-  bytes = 0;
+  readonly size: number = 0;
+  readonly bytes: number = 0;
+  readonly #writable: Writable<History> = this;
+  readonly #holed = new Set<EpochView>();
   /** Epochs with holes: missing numbers below seen ones. Read-only outside. */
-  readonly holed = new Set<EpochView>();
+  readonly holed: ReadonlySet<EpochView> = this.#holed;
   readonly #config: HistoryConfig & HistoryLimits;
   /** The epochs of each origin, oldest first. The origin that was silent for longest comes first. */
   readonly #origins = new Map<PeerId, EpochLog[]>();
   #latestOrigin: PeerId | undefined;
   /** Origins that are classic texts. Their epoch is 0. */
-  readonly #texts = new Set<PeerId>();
+  readonly #classicOrigins = new Set<PeerId>();
   /** The last number of each epoch that `#limitEpochs` has removed. All numbers up to it count as seen. */
   readonly #ended = new Map<string, number>();
   readonly #versions = new DigestIndex();
@@ -127,7 +134,7 @@ export class History {
   readonly #lost: (now: number, gap: Gap) => void;
   readonly #gaps: Gap[] = [];
   readonly #dropped: Dropped;
-  readonly #reserve: EvictionBuffer<Retained>;
+  readonly #evicted: EvictionBuffer<Retained>;
   /** Made for the first reader that wants the past of a topic. Many processes have none. */
   #byTopic: TopicIndex<Kept> | undefined;
   #added = 0;
@@ -143,7 +150,7 @@ export class History {
     dropped: Dropped = () => {},
   ) {
     this.#dropped = dropped;
-    this.#reserve = new EvictionBuffer(config.retainedMaxBytes / 2);
+    this.#evicted = new EvictionBuffer(config.retainedMaxBytes / 2);
     this.#expiryTimer = timers.add("expire-history", (now) => this.wake(now));
     this.#holeTimer = timers.get("give-up-holes");
     this.#lost = lost;
@@ -168,8 +175,8 @@ export class History {
     const log = this.#find(origin, epoch);
     if (log === undefined) return undefined;
     const kept = log.batches[placeOf(log.batches, seq)];
-    const reserved = this.#reserve.next(log, seq);
-    return reserved === undefined || (kept !== undefined && kept.batch.seq < reserved.batch.seq) ? kept : reserved;
+    const evicted = this.#evicted.next(log, seq);
+    return evicted === undefined || (kept !== undefined && kept.batch.seq < evicted.batch.seq) ? kept : evicted;
   }
 
   /** The numbers that a neighbor can fetch: the kept ones, and those in the {@link EvictionBuffer}. */
@@ -177,7 +184,7 @@ export class History {
     // A burst can break the link, so the start of the process counts, unless its clock is ahead.
     const startedAt = Math.min(neighbor.since, neighbor.epoch);
     const log = this.#find(origin, epoch);
-    return log === undefined ? [] : union(log.kept.bounds, this.#reserve.seqs(log, startedAt)).slice(-2 * rangesMax);
+    return log === undefined ? [] : union(log.kept.bounds, this.#evicted.seqs(log, startedAt)).slice(-2 * rangesMax);
   }
 
   /** A neighbor gets an announcement in place of this batch, and may ask for it soon. */
@@ -215,11 +222,10 @@ export class History {
    * Adds a batch.
    *
    * @param round - hops from its origin to this peer
-   * @param from - the slot of the neighbor that sent it; -1 for own batches
    * @param ageMs - how long ago it entered the network
    * @returns whether the batch is new. A new batch beyond the retention time is not kept
    */
-  add(now: number, batch: Batch, round: number, from: number, ageMs = 0): boolean {
+  add(now: number, batch: Batch, round: number, from: BatchSource, ageMs = 0): boolean {
     const { origin, epoch, seq } = batch;
     let log = this.#find(origin, epoch);
     if (log === undefined) {
@@ -238,7 +244,7 @@ export class History {
     if (!isNext) this.#noteHoles(now, log);
     this.#changed.add(log);
     this.#keep(now, { log, batch, round, from, arrivedAt: now - ageMs, number: this.#added++ });
-    this.#tellLost(now);
+    this.#reportLost(now);
     return true;
   }
 
@@ -251,7 +257,7 @@ export class History {
     log.seen.addAll(bounds);
     this.#changed.add(log);
     this.#noteHoles(now, log);
-    this.#tellLost(now);
+    this.#reportLost(now);
   }
 
   /** Drops a batch that must not be passed on. */
@@ -266,8 +272,8 @@ export class History {
 
   /** Drops messages that are too old. */
   wake(now: number): void {
-    this.#reserve.expire(now);
-    let next = this.#reserve.dueAt;
+    this.#evicted.expire(now);
+    let next = this.#evicted.dueAt;
     for (const kept of this.#kept) {
       const dueAt = this.#dueAt(kept.arrivedAt);
       if (dueAt <= now) this.#drop(now, kept);
@@ -330,7 +336,7 @@ export class History {
       this.#ended.delete(epochKey({ origin, epoch }));
       log.seen.addAll([1, end]);
     }
-    if (epoch === 0) this.#texts.add(origin);
+    if (epoch === 0) this.#classicOrigins.add(origin);
     const logs = this.#origins.get(origin) ?? [];
     this.#limitEpochs(now, logs);
     logs.push(log);
@@ -352,18 +358,18 @@ export class History {
   /** Forgets all of an epoch but its last number. */
   #end(now: number, logs: EpochLog[], log: EpochLog): void {
     logs.splice(logs.indexOf(log), 1);
-    this.#letGo(now, log);
+    this.#forgetEpoch(now, log);
     lruSet(this.#ended, epochKey(log), log.seen.last, endedMax);
   }
 
   /** Forgets the origin that was silent for longest. Classic texts go first: anybody can make thousands of them. */
   #forgetOrigin(now: number): void {
-    const [text] = this.#texts;
+    const [text] = this.#classicOrigins;
     const [oldest] = this.#origins.keys();
     const id = text ?? oldest!;
-    for (const log of this.#origins.get(id)!) this.#letGo(now, log);
+    for (const log of this.#origins.get(id)!) this.#forgetEpoch(now, log);
     this.#origins.delete(id);
-    this.#texts.delete(id);
+    this.#classicOrigins.delete(id);
     if (this.#latestOrigin === id) this.#latestOrigin = undefined;
   }
 
@@ -372,29 +378,29 @@ export class History {
     return (Math.floor(arrivedAt / this.#stepMs) + ageSteps + 1) * this.#stepMs;
   }
 
-  #letGo(now: number, log: EpochLog): void {
+  #forgetEpoch(now: number, log: EpochLog): void {
     this.#epochCount--;
     for (const kept of [...log.batches]) this.#drop(now, kept);
     const holes = holesOf(log.seen.bounds);
     const { origin, epoch } = log;
     for (let i = 0; i < holes.length; i += 2) this.#gaps.push(gapOf(origin, epoch, holes[i]!, holes[i + 1]!));
-    this.holed.delete(log);
+    this.#holed.delete(log);
     if (this.#recent === log) this.#recent = undefined;
   }
 
   /** Called after all other changes, because the callback reads the history. */
-  #tellLost(now: number): void {
+  #reportLost(now: number): void {
     if (this.#gaps.length > 0) for (const gap of this.#gaps.splice(0)) this.#lost(now, gap);
   }
 
   #noteHoles(now: number, log: EpochLog): void {
     if (log.seen.isWhole) {
-      this.holed.delete(log);
+      this.#holed.delete(log);
       return;
     }
-    if (!this.holed.has(log)) log.holedAt = now;
-    this.holed.add(log);
-    this.#holeTimer.setBy(this.hasTooManyHoles(log) ? now : now + holeLookMs);
+    if (!this.#holed.has(log)) log.holedAt = now;
+    this.#holed.add(log);
+    this.#holeTimer.setBy(this.hasTooManyHoles(log) ? now : now + holeCheckMs);
   }
 
   #keep(now: number, kept: Kept): void {
@@ -410,8 +416,8 @@ export class History {
     else batches.splice(placeOf(batches, batch.seq), 0, kept);
     log.kept.add(batch.seq, lastOfBatch(batch));
     log.count += batch.count;
-    this.size += batch.count;
-    this.bytes += batch.payloadBytes + overheadBytes;
+    this.#writable.size += batch.count;
+    this.#writable.bytes += batch.payloadBytes + overheadBytes;
     this.#kept.add(kept);
     this.#byTopic?.add(batch.topics, kept);
     this.#expiryTimer.setBy(dueAt);
@@ -447,7 +453,7 @@ export class History {
    */
   #spare(kept: Kept): boolean {
     const { log, batch } = kept;
-    if (log.spared !== undefined || log.batches.at(-1) !== kept || this.#texts.has(log.origin)) return false;
+    if (log.spared !== undefined || log.batches.at(-1) !== kept || this.#classicOrigins.has(log.origin)) return false;
     const bytes = this.#sparedBytes + batch.payloadBytes + overheadBytes;
     if (2 * bytes > this.#config.retainedMaxBytes) return false;
     this.#sparedSize += batch.count;
@@ -459,9 +465,9 @@ export class History {
   /** Drops a batch to make room. A young one that a neighbor may still ask for goes into the reserve. */
   #evict(now: number, kept: Kept): void {
     const { log, arrivedAt } = kept;
-    if (now - Math.min(arrivedAt, log.announcedAt) < reserveMs) {
-      this.#reserve.add(now, log, kept);
-      this.#expiryTimer.setBy(this.#reserve.dueAt);
+    if (now - Math.min(arrivedAt, log.announcedAt) < evictionGraceMs) {
+      this.#evicted.add(now, log, kept);
+      this.#expiryTimer.setBy(this.#evicted.dueAt);
     }
     this.#drop(now, kept);
   }
@@ -473,8 +479,8 @@ export class History {
     else batches.splice(placeOf(batches, batch.seq), 1);
     log.kept.remove(batch.seq, lastOfBatch(batch));
     log.count -= batch.count;
-    this.size -= batch.count;
-    this.bytes -= batch.payloadBytes + overheadBytes;
+    this.#writable.size -= batch.count;
+    this.#writable.bytes -= batch.payloadBytes + overheadBytes;
     this.#kept.delete(kept);
     this.#byTopic?.remove(batch.topics, kept);
     if (log.spared === kept) {

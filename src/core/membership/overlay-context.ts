@@ -1,12 +1,13 @@
 /** The events, dependencies and helpers that the classes of the overlay share. */
+
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import { type Handshake, type Handshakes } from "../links/handshake.js";
+import type { Handshake, Handshakes } from "../links/handshake.js";
 import { type Address, splitAddress } from "../model/address.js";
 import type { Contact, Neighbor, PeerId } from "../model/identity.js";
-import { type Direct, type Message, type Receipt } from "../model/message.js";
+import type { Direct, Message, Receipt } from "../model/message.js";
 import type { PeerEventOf } from "../peer-events.js";
-import { type Reconnect, type ReconnectSources } from "./reconnect.js";
+import type { Reconnect, ReconnectSources } from "./reconnect.js";
 import type { Views } from "./views.js";
 
 /**
@@ -31,7 +32,9 @@ export type OverlayEvent =
   | { readonly type: "dial-failed"; readonly contact: Contact; readonly reason: DownReason }
   /** Nobody was found at an address that was given without an id. */
   | { readonly type: "address-failed"; readonly address: Address; readonly reason: DownReason }
-  /** This peer has no contacts left to ask, and needs new ones from the seeds or the directory. Repeated, with pauses. */
+  /**
+   * This peer has no contacts left to ask, and needs new ones from the seeds or the directory. Repeated, with pauses.
+   */
   | { readonly type: "contacts-needed" }
   /** There is no other peer, and all seeds have answered or failed. */
   | { readonly type: "alone" }

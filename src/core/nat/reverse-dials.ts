@@ -14,11 +14,13 @@
 import { lruSet } from "../collections/lru.js";
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
-import type { PooledConnection } from "../links/connection-pool.js";
-import { type Exchange, type HelloSelf, PendingExchanges } from "../links/handshake.js";
+import type { PooledConnection } from "../links/connection.js";
+import type { HelloSelf } from "../links/hello.js";
+import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
 import type { Address } from "../model/address.js";
+import { capabilitiesOf } from "../model/capabilities.js";
 import type { PeerId } from "../model/identity.js";
-import { type Call, type CallFailed, type Message, relayCapability } from "../model/message.js";
+import type { Call, CallFailed, Message } from "../model/message.js";
 import { relaysMax, relaysOf, siteOf } from "../model/reserved-tags.js";
 import { backoffMs } from "../timing/backoff.js";
 import { TokenBucket } from "../timing/rate-limits.js";
@@ -96,7 +98,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
     const search = this.#searches.get(id);
     if (search === undefined) return;
     this.#end(search);
-    if (this.#sources.links.isCalled(id)) this.request(now, id);
+    if (this.#sources.links.awaitsReverseDial(id)) this.request(now, id);
   }
 
   /** The status of the peer at this address has changed. Relays that are not alive are asked last. */
@@ -109,10 +111,10 @@ export class ReverseDials extends PendingExchanges<Ask> {
   receive(now: number, link: LinkId, message: Message): void {
     const ask = this.on(link)!;
     const { links, meetings } = this.#sources;
-    const standing = links.standingOf(link);
+    const standing = links.pooledConnectionOf(link);
     // The target itself has answered. The pool moves the waiting links to this connection, which ends the search.
     if (standing?.hello.self.id === ask.search.id) return;
-    const isAble = ask.isRelay && message.type === "hello" && (message.capabilities & relayCapability) !== 0;
+    const isAble = ask.isRelay && message.type === "hello" && capabilitiesOf(message).natTraversal;
     if (standing === undefined || !isAble) {
       this.fail(now, ask, "garbage");
       return;
@@ -130,7 +132,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
   onRelayRefused(now: number, standing: PooledConnection, { to }: CallFailed): void {
     const { links } = this.#sources;
     const ask = this.all.find(
-      (one) => one.search.id === to && one.isRelay && links.standingOf(one.links[0]!) === standing,
+      (one) => one.search.id === to && one.isRelay && links.pooledConnectionOf(one.links[0]!) === standing,
     );
     if (ask === undefined) return;
     ask.search.hasLinklessRelay = true;
@@ -196,9 +198,9 @@ export class ReverseDials extends PendingExchanges<Ask> {
         .reverse();
       search.isSentByMe = search.hasLinklessRelay = false;
     }
-    if (search.untried.length === 0 || !links.isCalled(id)) {
+    if (search.untried.length === 0 || !links.awaitsReverseDial(id)) {
       this.#end(search);
-      links.dialCalled(id);
+      links.dialAwaiting(id);
       return;
     }
     if (this.#mustWait(now, search)) {
@@ -262,7 +264,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
 
   #fail(now: number, search: Search, reason: DownReason): void {
     this.#end(search);
-    this.#sources.links.failCalled(now, search.id, reason);
+    this.#sources.links.failAwaiting(now, search.id, reason);
   }
 
   #end(search: Search): void {

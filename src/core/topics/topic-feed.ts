@@ -5,15 +5,9 @@
  */
 
 import type { ComponentContext } from "../component.js";
-import { isCapable, type Neighbor, type PeerId } from "../model/identity.js";
-import {
-  listMax,
-  type Poll,
-  type PollAck,
-  type TopicHead,
-  type TopicPage,
-  topicsCapability,
-} from "../model/message.js";
+import { capabilitiesOf } from "../model/capabilities.js";
+import type { Neighbor, PeerId } from "../model/identity.js";
+import { listMax, type Poll, type PollAck, type TopicHead, type TopicPage } from "../model/message.js";
 import { proofBytes } from "../model/record.js";
 import { Throttle } from "../timing/rate-limits.js";
 import type { Timer } from "../timing/timers.js";
@@ -77,7 +71,7 @@ export class TopicFeed {
   }
 
   neighborUp(neighbor: Neighbor): void {
-    if (!isCapable(neighbor, topicsCapability)) return;
+    if (!capabilitiesOf(neighbor).topicTable) return;
     this.#due.set(neighbor, { pushed: new Map(), wanted: new Map(), wants: new Map(), polls: [], acks: [] });
   }
 
@@ -100,7 +94,7 @@ export class TopicFeed {
   }
 
   /** A neighbor has a log up to this page. It need not be told what it knows. */
-  heard(neighbor: Neighbor, head: TopicHead): void {
+  onHead(neighbor: Neighbor, head: TopicHead): void {
     const isAll = this.#table.get(head.id)?.epoch === head.epoch && this.#table.lastVersionOf(head) <= head.version;
     if (isAll) this.#due.get(neighbor)?.pushed.delete(head.id);
   }
@@ -112,7 +106,7 @@ export class TopicFeed {
   }
 
   /** A neighbor asks for the pages after this one. */
-  wanted(now: number, neighbor: Neighbor, { id, epoch, version }: TopicHead): void {
+  onWant(now: number, neighbor: Neighbor, { id, epoch, version }: TopicHead): void {
     const due = this.#due.get(neighbor);
     if (due === undefined || this.#table.get(id)?.epoch !== epoch) return;
     due.pushed.delete(id);

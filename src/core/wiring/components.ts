@@ -43,7 +43,8 @@ import { RequestedDials } from "../nat/requested-dials.js";
 import { ReverseDials } from "../nat/reverse-dials.js";
 import type { PeerEvent, PeerSelf } from "../peer-events.js";
 import { Plumtree, type PlumtreeEvent } from "../plumtree/plumtree.js";
-import { OwnEpoch, Publisher, type PublisherEvent } from "../publish/publisher.js";
+import { OwnEpoch } from "../publish/own-epoch.js";
+import { Publisher, type PublisherEvent } from "../publish/publisher.js";
 import type { Random } from "../random.js";
 import { type SessionEvent, Sessions } from "../session/sessions.js";
 import { Alarms } from "../timing/alarms.js";
@@ -166,7 +167,7 @@ export class Components {
     this.history = new History(
       config.history,
       timers,
-      (now, gap) => this.gaps.tell(now, gap),
+      (now, gap) => this.gaps.emitSkipped(now, gap),
       (now, retained, isLast) => this.watermarks.dropped(now, retained, isLast),
     );
     this.own = new OwnEpoch(self, this.history);

@@ -52,7 +52,7 @@ export class NatRoutes {
     if (before?.tags[relaysTag] === record.tags[relaysTag] && !hasMoved) return;
     relays.recheck(now, id);
     reverseDials.restart(now, id);
-    if (relaysOf(record).length > 0) links.callInstead(id);
+    if (relaysOf(record).length > 0) links.switchToReverseDial(id);
   }
 
   /** Publishes this peer's relays. Undefined means that it can be dialed. */
@@ -60,7 +60,7 @@ export class NatRoutes {
     const { directory, links, registration } = this.#components;
     directory.setRelays(now, relays);
     if (links.isUndialable === (relays !== undefined)) return;
-    links.isUndialable = relays !== undefined;
+    links.setUndialable(relays !== undefined);
     registration.renew(now);
   }
 }

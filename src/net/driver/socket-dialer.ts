@@ -121,22 +121,24 @@ export class SocketDialer {
     );
     const to = { host: ip, port, lookup, ...localAddressFor(ip, this.#context.options.localIp) };
     const isCut = relayed === undefined && this.#context.faults.isCut(port);
-    // TLS dials by itself. If the path is cut, it gets a socket that dials later.
+    // `tls.connect` normally creates the socket and dials at once. On a cut path, give it one that dials after the
+    // repair.
     const isOwnSocket = security === undefined || isCut;
     const plain = relayed ?? (isOwnSocket ? new Socket({ allowHalfOpen: true }).setNoDelay(true) : undefined);
     const socket = security?.dial(plain === undefined ? to : { socket: plain }) ?? plain!;
     const connection = this.#links.open(link, socket, address, dialect, false);
     const isForbidden = this.#isForbidden(ip);
-    if (isForbidden) this.#links.turned({ remote: address, why: "other-machine" });
+    if (isForbidden) this.#links.onRefusal({ remote: address, why: "other-machine" });
     if (isForbidden || !this.#context.options.dialects?.includes(dialect)) {
       // With a secret, the classic dialect is off. Otherwise attackers could break encrypted links to force plain text.
-      process.nextTick(() => this.#links.down(connection, "untrusted"));
+      process.nextTick(() => this.#links.onDown(connection, "untrusted"));
       socket.destroy();
       return;
     }
-    if (isCut) connection.block(() => (connection.isKnown ? plain!.connect(to) : socket.destroy()));
+    if (isCut) connection.block(() => (connection.isAttached ? plain!.connect(to) : socket.destroy()));
     else if (relayed === undefined) plain?.connect(to);
-    // Not earlier: before it dials, a socket has no handle, and `unref` would only work after the connection is made.
+    // This must follow `connect`. Before it the socket has no handle, and `unref` would take effect only once
+    // connected.
     if (this.#context.table.isUnref) connection.unref();
     this.#context.deadlines.startLifetime(connection, now());
     this.#loop.onDeadlineStarted();
@@ -148,7 +150,7 @@ export class SocketDialer {
   /** Follows the TLS handshake of a dial, and verifies the other side's certificate. */
   #secure(connection: Connection, socket: TLSSocket, security: Security, isRelayed: boolean): void {
     const { link, remote: address, dialect } = connection;
-    const { marks } = security;
+    const { fingerprints } = security;
     if (isRelayed) this.#startTlsDeadline(connection);
     else {
       socket.once("connect", () => {
@@ -158,22 +160,23 @@ export class SocketDialer {
     }
     socket.once("secureConnect", () => {
       this.#onHandshakeComplete(connection);
-      const verdict = security.judge(socket, false, marks);
+      const verdict = security.verify(socket, false, fingerprints);
       if (!("why" in verdict)) {
         connection.authenticate(verdict);
         this.#onConnected(connection, socket);
       } else {
-        this.#links.turned({ remote: address, ...verdict });
+        this.#links.onRefusal({ remote: address, ...verdict });
         // Ends without a reset, so that the other side gets this side's certificate, and can name the cause too.
-        this.#links.down(connection, "untrusted");
+        this.#links.onDown(connection, "untrusted");
         endWith(socket, distrustNotice());
       }
       this.dialQueued(connection);
     });
     socket.once("error", (error) => {
       if (downReasonOf(error) !== "untrusted") return;
-      if (!this.#context.options.acceptsPlain) this.#links.turned({ remote: address, why: "handshake-failed", error });
-      else if (!isRelayed && connection.isKnown && connection.proof === undefined && !this.#loop.isStopped) {
+      if (!this.#context.options.acceptsPlain)
+        this.#links.onRefusal({ remote: address, why: "handshake-failed", error });
+      else if (!isRelayed && connection.isAttached && connection.proof === undefined && !this.#loop.isStopped) {
         // The other side does not encrypt, and that is allowed. For the core, the link stays the same.
         connection.detach();
         this.#connect(link, address, dialect, undefined);
@@ -188,7 +191,7 @@ export class SocketDialer {
 
   /** A handshake is complete. If the core has given up on it, the next dial to that address gets the connection. */
   #onHandshakeComplete(connection: Connection): void {
-    // An overdue timer may give up on it right now.
+    // Run overdue timers first, because the core may abandon this dial in one of them.
     if (!this.#loop.isStopped && !this.#context.faults.isFrozen) this.#loop.inputTime();
     const link = this.#handshakes.complete(connection);
     if (link === undefined || this.#loop.isStopped) return;
@@ -210,7 +213,7 @@ export class SocketDialer {
         socket.setKeepAlive(true, keepAliveMs);
         this.#context.ownIp?.connected(socket);
       }
-      if (connection.isKnown) this.#links.up(connection);
+      if (connection.isAttached) this.#links.onUp(connection);
       else connection.close();
     });
   }

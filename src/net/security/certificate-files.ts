@@ -3,11 +3,11 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { HearsayError } from "../../api/errors.js";
 import type { CredentialsEvent } from "../../core/peer-events.js";
 import { readTextFile } from "../platform/text-file.js";
+import { pollCredentials } from "./file-polling.js";
 import { hasKey, pemIn, shownFileName } from "./key-text.js";
-import { lookAgain } from "./file-polling.js";
 import { encryptedKeyFault, pemBlocks, privateKeyBlock } from "./pem.js";
-import { markOf } from "./secret.js";
-import { type Credentials, isOver, type Security } from "./security.js";
+import { fingerprintOf } from "./secret.js";
+import { type Credentials, hasExpired, type Security } from "./security.js";
 import type { TlsOptions } from "./security-options.js";
 import { anchorsOf, isIssuedBy } from "./trust-anchors.js";
 
@@ -16,8 +16,10 @@ export type TlsRole = "client" | "server";
 
 /** The content of the files, in PEM, and what follows from it. */
 export interface Certificates extends Credentials {
-  /** Marks of all authorities: 16 hex digits of each key's hash. The issuer of this program's certificate is first. */
-  readonly marks: readonly string[];
+  /**
+   * Fingerprints of all authorities: 16 hex digits of each key's hash. The issuer of the local certificate is first.
+   */
+  readonly fingerprints: readonly string[];
   /** The roles that the certificate allows. */
   readonly roles: readonly TlsRole[];
   /** When the certificate becomes valid, in milliseconds since 1970. */
@@ -51,13 +53,15 @@ export async function readCertificates(options: TlsOptions): Promise<Certificate
   const expiresAt = Math.min(...chain.map(endOf), intermediateEnd(last, authorities));
   const renewAt = expiresAt - (expiresAt - Date.parse(own.validFrom)) / 3;
   const heightOf = ({ subject }: X509Certificate) => chain.findLastIndex(({ issuer }) => issuer === subject);
-  const marks = authorities.sort((a, b) => heightOf(b) - heightOf(a)).map(({ publicKey }) => markOf(publicKey));
+  const fingerprints = authorities
+    .sort((a, b) => heightOf(b) - heightOf(a))
+    .map(({ publicKey }) => fingerprintOf(publicKey));
   const cert = presented.map(({ text }) => text).join("");
   const validAt = Date.parse(own.validFrom);
-  return { cert, key, ...anchorsOf(listed), marks, roles: rolesOf(own), validAt, expiresAt, renewAt };
+  return { cert, key, ...anchorsOf(listed), fingerprints, roles: rolesOf(own), validAt, expiresAt, renewAt };
 }
 
-/** @throws HearsayError `bad-option` if others would refuse the certificate because of its purpose or its start */
+/** @throws HearsayError `bad-option` if the certificate has the wrong key usage, or is not valid yet */
 export function checkUsable({ roles, validAt }: Certificates, role: TlsRole): void {
   if (!roles.includes(role)) {
     const purpose = roles.length === 0 ? "neither for servers nor for clients" : `for ${roles[0]}s only`;
@@ -76,7 +80,7 @@ export function checkUsable({ roles, validAt }: Certificates, role: TlsRole): vo
 
 /**
  * Reads the files again every few seconds, and calls `changed` with new ones. Invalid files change nothing, and are
- * reported. The end of the certificate is reported too, and the last third of its time.
+ * reported. It also reports when a third of the certificate's lifetime is left, and when it has expired.
  *
  * @param used - the certificates that were read at the start
  * @returns a function that ends this
@@ -90,11 +94,11 @@ export function followCertificates(
   let current = used;
   let fault: string | undefined;
   let stage: "expiring" | "expired" | undefined;
-  const tell = (state: CredentialsEvent["state"], message: string) =>
+  const report = (state: CredentialsEvent["state"], message: string) =>
     security.onTrouble?.({ type: "credentials", state, message });
-  return lookAgain(options.key, security, async () => {
+  return pollCredentials(options.key, security, async () => {
     // Certificates of other peers may have expired.
-    security.onDoubt?.();
+    security.onRevalidate?.();
     const before = fault;
     fault = undefined;
     try {
@@ -105,14 +109,14 @@ export function followCertificates(
       }
     } catch (error) {
       fault = (error as Error).message;
-      if (fault !== before) tell("unread", `the earlier certificate stays in use: ${fault}`);
+      if (fault !== before) report("unread", `the earlier certificate stays in use: ${fault}`);
     }
     const lastStage = stage;
-    stage = isOver(current.expiresAt) ? "expired" : isOver(current.renewAt) ? "expiring" : undefined;
+    stage = hasExpired(current.expiresAt) ? "expired" : hasExpired(current.renewAt) ? "expiring" : undefined;
     if (stage === undefined || stage === lastStage) return;
     const end = new Date(current.expiresAt).toISOString();
     const then = stage === "expired" ? `has expired at ${end}: others refuse it` : `expires at ${end}: renew it`;
-    tell(stage, `this program's certificate ${then}`);
+    report(stage, `this program's certificate ${then}`);
   });
 }
 

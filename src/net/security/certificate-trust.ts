@@ -10,31 +10,36 @@ import type { TLSSocket } from "node:tls";
 import type { Hello } from "../../core/model/message.js";
 import type { Certificates } from "./certificate-files.js";
 import type { Identity } from "./keys.js";
-import type { Distrust, Proof, Trust } from "./security.js";
+import type { AuthFailure, Proof, Trust } from "./security.js";
 import { isProven, proofOf } from "./signatures.js";
 
 const signedText = Buffer.from("hearsay hello");
 
 /** Trusts peers whose certificate comes from one of these authorities. */
 export function trustCertificates(identity: Identity, certificates: Certificates): Trust {
-  const { marks, expiresAt } = certificates;
+  const { fingerprints, expiresAt } = certificates;
   return {
     id: identity.id,
-    marks,
+    fingerprints,
     expiresAt,
     credentials: certificates,
-    judge: (socket, isInbound, marksThen) => judge(socket, isInbound, identity, marksThen),
+    verify: (socket, isInbound, fingerprintsAtStart) => verify(socket, isInbound, identity, fingerprintsAtStart),
   };
 }
 
-function judge(socket: TLSSocket, isInbound: boolean, identity: Identity, marks: readonly string[]): Proof | Distrust {
+function verify(
+  socket: TLSSocket,
+  isInbound: boolean,
+  identity: Identity,
+  fingerprints: readonly string[],
+): Proof | AuthFailure {
   const { raw } = socket.getPeerCertificate() ?? {};
   if (raw === undefined) return { why: "no-certificate" };
   if (!socket.authorized) return { why: "bad-certificate", error: new Error(faultText(socket.authorizationError)) };
   const [own, theirs] = keyingMaterial(socket, isInbound);
   const { validTo, subjectAltName } = new X509Certificate(raw);
   return {
-    marks,
+    fingerprints,
     expiresAt: Date.parse(validTo),
     names: urisOf(subjectAltName),
     sign: (hello) => ({ ...hello, proof: helloProof(identity, own) }),

@@ -1,44 +1,44 @@
-/** Reads files with secrets and certificates again while the program runs. Not every file system reports changes. */
+/** Polls secret and certificate files for changes, because not every file system supports watching. */
 import { stat } from "node:fs/promises";
 import type { Security } from "./security.js";
 
-/** Time between two looks at the files, in milliseconds. */
-const lookIntervalMs = 5_000;
+/** The polling interval, in milliseconds. */
+const pollIntervalMs = 5_000;
 
 /**
- * Calls `look` every few seconds, but never twice at the same time. Does not keep the process running. Warns once if
+ * Calls `poll` every few seconds, but never twice at the same time. Does not keep the process running. Warns once if
  * every user of this machine can read the secret.
  *
  * @param secretFile - the file with the secret or private key
- * @param look - must not throw
+ * @param poll - must not throw
  * @returns a function that ends this
  */
-export function lookAgain(secretFile: string, security: Security, look: () => Promise<void>): () => void {
-  let isExposureTold = false;
-  return repeatLook(async () => {
-    if (!isExposureTold && (await isOpenToAll(secretFile))) {
-      isExposureTold = true;
+export function pollCredentials(secretFile: string, security: Security, poll: () => Promise<void>): () => void {
+  let isExposureReported = false;
+  return pollPeriodically(async () => {
+    if (!isExposureReported && (await isOpenToAll(secretFile))) {
+      isExposureReported = true;
       const message = `every user of this machine can read ${secretFile}: run chmod 600 on it, or set defaultMode in Kubernetes`;
       security.onTrouble?.({ type: "credentials", state: "exposed", message });
     }
-    await look();
+    await poll();
   });
 }
 
-/** Like {@link lookAgain}, without the warning. */
-export function repeatLook(look: () => Promise<void>): () => void {
-  let isLooking = false;
+/** Like {@link pollCredentials}, without the warning. */
+export function pollPeriodically(poll: () => Promise<void>): () => void {
+  let isPolling = false;
   const timer = setInterval(() => {
-    if (isLooking) return;
-    isLooking = true;
-    void look().finally(() => {
-      isLooking = false;
+    if (isPolling) return;
+    isPolling = true;
+    void poll().finally(() => {
+      isPolling = false;
     });
-  }, lookIntervalMs).unref();
+  }, pollIntervalMs).unref();
   return () => clearInterval(timer);
 }
 
-/** Access for a group is fine: keys are often shared like that. A key that is given as text has no file. */
+/** Whether a file is world-readable. Group access is common and allowed. False for inline PEM, which has no file. */
 async function isOpenToAll(file: string): Promise<boolean> {
   if (process.platform === "win32") return false;
   const found = await stat(file).catch(() => undefined);
