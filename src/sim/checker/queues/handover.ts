@@ -18,6 +18,7 @@ export function* eachJobIsSentOnce(history: History): Iterable<Violation> {
   if (!areCurrent(...history.processes)) return;
   const replicas = replicasOf(history);
   const adds = callsOf(history, "add");
+  const scheduledRuns = callsOf(history, "schedule").flatMap(({ runs }) => runs).length;
   for (const replica of replicas) {
     const { number, spawned, holdings, runs } = replica;
     const last = holdings.findLast((line) => isBefore(line, history.phases.shutdown));
@@ -26,9 +27,12 @@ export function* eachJobIsSentOnce(history: History): Iterable<Violation> {
     // A standby that has dropped its copy needs it again when it becomes a follower.
     const timesOf = ({ settled }: CallRecord): number =>
       settled?.job !== undefined && isBefore(settled, spawned) ? timesStored(replica, settled.job) : resendsMax;
+    const listed = new Set(replica.calls.flatMap(({ settled }) => settled?.completed?.map(({ job }) => job) ?? []));
     const allowedBytes =
+      adds.reduce((sum, add) => sum + (listed.has(add.settled?.job ?? "") ? bytesOf(add) : 0), 0) +
       adds.reduce((sum, add) => sum + timesOf(add) * bytesOf(add), 0) +
       runs.reduce((sum, { call }) => sum + bytesOf(call), 0) +
+      scheduledRuns * resendsMax * overheadBytes +
       replicas.length * sessionBytes;
     // Reading the failed list fetches payloads too.
     if (last.receivedBytes > 1.5 * allowedBytes && !replica.calls.some(({ plan }) => plan.kind === "retry"))
