@@ -3,12 +3,12 @@ import { builtinModules } from "node:module";
 import { dirname, resolve } from "node:path";
 import type { BuildOptions } from "rolldown";
 import { esmExternalRequirePlugin } from "rolldown/plugins";
-import { asciiOnly } from "./build/ascii-only.js";
-import { declarations } from "./build/declarations.js";
-import { embedDashboard } from "./build/embed-dashboard.js";
-import { minifyPackages } from "./build/minify-packages.js";
-import { isPackage, isRequireShim, licenses, packageNameOf, withoutUnusedParts } from "./build/packages.js";
 import packageJson from "./package.json" with { type: "json" };
+import { asciiOnly } from "./tools/build/ascii-only.js";
+import { declarations } from "./tools/build/declarations.js";
+import { embedDashboard } from "./tools/build/embed-dashboard.js";
+import { minifyPackages } from "./tools/build/minify-packages.js";
+import { isPackage, isRequireShim, licenses, packageNameOf, withoutUnusedParts } from "./tools/build/packages.js";
 
 /** All that one module needs at run time, itself included: what its imports lead to, but for those of types. */
 function reach(entry: string, reached = new Set<string>()): ReadonlySet<string> {

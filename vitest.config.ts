@@ -6,6 +6,14 @@
  * - `slow`: the rest. `.ci/run` runs both.
  * - `long`: all, with many more random seeds.
  *
+ * A file's suffix chooses its tier:
+ *
+ * - `.test.ts`: `main`, and also `fast` in the folders that are listed below.
+ * - `.heavy.test.ts`: `main` but not `fast`, because it computes for seconds.
+ * - `.slow.test.ts`: `slow`. Large simulations, fuzzing, many processes, real timeouts, browsers or other runtimes.
+ * - `.patient.test.ts`: `slow`, after the tests that compute. It has real deadlines, and needs a free CPU to meet them.
+ * - `.alone.test.ts`: `slow`, with nothing else running, because it fills the machine.
+ *
  * `npx vitest run <file>` has no such mode. It finds every test, and runs the sources.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
@@ -22,81 +30,15 @@ function under(...beginnings: string[]): string[] {
   return all.filter((path) => beginnings.some((beginning) => path.startsWith(`test/${beginning}`)));
 }
 
-/** Many peers, or many enemies, in real time. They mostly wait, and must not run beside tests that compute. */
-const patient = [
-  ...under("net/hostile.", "net/hostile-bounds", "net/promises-", "net/twenty-peers", "net/nat.", "bullmq/processes"),
-  // Their programs have time limits, and need the processor to keep them.
-  ...under("environments/upgrade", "environments/installed"),
-];
-
-/** Real processes that fill the machine. Nothing runs beside them. */
-const alone = under("net/fleet.");
-
-const slow = [
-  ...patient,
-  ...alone,
-  // Many processes that wait for the timers of the classic protocol.
-  ...under("interop/", "net/signals"),
-  // Other runtimes, machines of their own, and the installed package.
-  ...under("environments/", "deploy/image", "net/namespaces", "declarations"),
-  // Every adapter beside its rival on Redis, and with other versions of its library.
-  ...under("adapters/suite", "adapters/versions", "bullmq/differential", "queue/older-replicas"),
-  // A browser.
-  ...under("web/dashboard", "web/incident-page", "web/large-network", "web/playground", "web/story", "web/topics-page"),
-  ...under("bullmq/integrations", "web/queues-page", "web/demo-page"),
-  // Experiments, long simulations and planted bugs.
-  ...under("lab/experiments", "lab/fleet-promises", "lab/run", "lab/stalls", "released/experiment"),
-  ...under("sim/scenario-faults", "sim/swarm", "tools/fingerprint", "checker/"),
-  // Large simulated networks, models and fuzzing.
-  ...under("classic/bridge", "classic/overlay", "classic/slow-seed"),
-  ...under("core/bootstrap", "core/directory.", "core/directory-", "core/directory/partitions"),
-  ...under("core/fleet-joins", "core/overlay", "core/reconcile", "core/reused-address", "core/straight/overload"),
-  ...under("sim/checker/queues", "sim/listed-peers"),
-  ...under("sim/checker/checks", "sim/full-uplink", "sim/maps/first-copy", "sim/maps/model", "sim/max-pause"),
-  ...under("sim/requests-model", "sim/scenario-", "sim/shared-maps", "sim/slow-drain", "sim/undialable"),
-  ...under("sim/topics/gossip", "sim/topics/promises", "wire/classic.fuzz", "wire/native.fuzz"),
-  ...under("classic/seed", "core/directory/forged-records", "core/hostile-neighbor", "core/straight/retained"),
-  ...under("core/straight/uplink", "core/topics/subscription-filter", "sim/answers", "sim/calls/lost-cancels"),
-  ...under("sim/calls/messages", "sim/maps/presence", "sim/requests.", "sim/scenario.", "sim/session-model"),
-  ...under("queue/replication", "sim/slow-links", "sim/busy-receivers", "sim/narrow-bystanders", "web/chronicle"),
-  // Dozens of processes each. The programs of the README run in `main`.
-  ...under(
-    "cli/doctor.",
-    "cli/doctor-queues",
-    "cli/http",
-    "cli/life",
-    "cli/native",
-    "cli/output",
-    "cli/peers",
-    "cli/sim",
-    "cli/spacetime",
-  ),
-  ...under("cli/queue", "examples", "pages", "redis/command-line", "redis/sidecars"),
-  ...under(
-    "cli/up",
-    "deploy/pages",
-    "deploy/workloads",
-    "net/security/token-file",
-    "redis/same-bytes",
-    "runtime/duplicate-identity",
-  ),
-  // Real timeouts, or many megabytes.
-  ...under("cli/network-faults", "net/bad-neighbor", "net/liveness", "net/security/links", "released/files"),
-  ...under("api/awaited-loops", "redis/census", "redis/guards", "redis/network"),
-  // The compiler, the bundler and the benchmarks.
-  ...under("types/", "http/bundled", "bench/"),
-];
-
-/** Large or many simulated networks. Each of these files computes for seconds. */
-const computing = [
-  ...under("api/slices", "core/broadcast.", "core/crash-loops", "core/peer.", "core/registration"),
-  ...under("core/straight/unretained", "sim/absence", "sim/burst", "sim/caught-up", "sim/checker/", "sim/faults"),
-  ...under("sim/calls/handlers", "sim/calls/promises", "sim/calls/work-model", "sim/test-network"),
-];
+const withSuffix = (suffix: string) => all.filter((path) => path.endsWith(`.${suffix}.test.ts`));
+const patient = withSuffix("patient");
+const alone = withSuffix("alone");
+const slow = [...patient, ...alone, ...withSuffix("slow")];
+const heavy = withSuffix("heavy");
 
 const main = all.filter((path) => !slow.includes(path));
-const fast = under("api/", "classic/", "core/", "seed/", "sim/", "web/", "wire/").filter(
-  (path) => main.includes(path) && !computing.includes(path),
+const fast = under("api/", "classic/", "compat/", "core/", "seed/", "sim/", "web/", "wire/").filter(
+  (path) => main.includes(path) && !heavy.includes(path),
 );
 const filesByMode: Record<string, string[]> = { fast, main, slow };
 
@@ -138,8 +80,8 @@ export default defineConfig(({ mode }) => {
   const common = {
     // Tests start hundreds of processes. With extra certificates, each would take a tenth of a second to read them.
     env: { ...Object.fromEntries(ofNetwork), NODE_EXTRA_CA_CERTS: "", ...(isLong && { HEARSAY_LONG: "1" }) },
-    setupFiles: ["test/own-network.ts"],
-    // Limits only end what hangs: a test that waits (see test/patience.ts) says for what, before its own time is over.
+    setupFiles: ["test/support/own-network.ts"],
+    // Limits only end what hangs: a test that waits (see test/support/patience.ts) says for what, before its own time is over.
     testTimeout: isLong ? 900_000 : 150_000,
     hookTimeout: 150_000,
     // A failure on another machine leaves only its message, so that must show the values.

@@ -5,7 +5,7 @@
 import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { quantile } from "../lab/experiments/rows.js";
+import { quantile } from "../tools/lab/experiments/rows.js";
 import { installRivals, missingProgram } from "./broadcast/systems.js";
 import { type Figure, figure } from "./figures.js";
 

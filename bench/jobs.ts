@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { quantile } from "../lab/experiments/rows.js";
+import { quantile } from "../tools/lab/experiments/rows.js";
 import { missingProgram } from "./broadcast/systems.js";
 import { ended } from "./ending.js";
 import { prepare } from "./everyday/systems.js";

@@ -8,7 +8,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { availableParallelism, loadavg } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
-import { type Goal, type Row, row } from "../lab/experiments/rows.js";
+import { type Goal, type Row, row } from "../tools/lab/experiments/rows.js";
 import { columns } from "./figures.js";
 import { Crowd, type Layout, type Seat, until } from "./liveness/crowd.js";
 import type { Place } from "./liveness/place.js";

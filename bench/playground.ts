@@ -9,10 +9,10 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { fileURLToPath } from "node:url";
 import { chromium, type Page } from "playwright-core";
-import { type Row, row } from "../lab/experiments/rows.js";
 import { fileServer } from "../src/http/file-server.js";
 import { scenarioFragment } from "../src/sim/scenario/fragment.js";
 import { scenario } from "../src/sim/scenario/scenario.js";
+import { type Row, row } from "../tools/lab/experiments/rows.js";
 import { columns } from "./figures.js";
 
 /** Options of the benchmark. */

@@ -2,7 +2,7 @@
  * Measures `hearsay/queue` with a secret, compared with BullMQ on Redis with TLS. Hearsay waits for two copies of each
  * job and makes a third. Redis keeps one, so it has no failover or handover to compare.
  */
-import { quantile } from "../lab/experiments/rows.js";
+import { quantile } from "../tools/lab/experiments/rows.js";
 import { missingProgram } from "./broadcast/systems.js";
 import { Cluster, type ClusterOptions } from "./queue/cluster.js";
 import {

@@ -9,7 +9,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import { type Goal, type Row, row } from "../lab/experiments/rows.js";
+import { type Goal, type Row, row } from "../tools/lab/experiments/rows.js";
 import { columns } from "./figures.js";
 
 /** Options of the benchmark. */

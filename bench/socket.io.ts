@@ -11,7 +11,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { io as connect, type Socket } from "socket.io-client";
-import { quantile } from "../lab/experiments/rows.js";
+import { quantile } from "../tools/lab/experiments/rows.js";
 import { missingProgram } from "./broadcast/systems.js";
 import { type Figure, figure } from "./figures.js";
 

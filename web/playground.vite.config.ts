@@ -1,8 +1,8 @@
 /** Builds the playground and its story. The files work in any folder of a server, and load nothing from others. */
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vite";
-import { licenses } from "../build/packages.js";
-import { sourcePages } from "../build/source-pages.js";
+import { licenses } from "../tools/build/packages.js";
+import { sourcePages } from "../tools/build/source-pages.js";
 import { steps } from "./playground/story/steps.js";
 
 export default defineConfig({

@@ -1,5 +1,5 @@
 /** Turns the measurements of all systems into rows, and checks the goals. */
-import { quantile } from "../../lab/experiments/rows.js";
+import { quantile } from "../../tools/lab/experiments/rows.js";
 import type { Faults, Latency, Throughput } from "./system-process.js";
 import { type SystemName, systemNames } from "./systems.js";
 

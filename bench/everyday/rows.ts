@@ -1,5 +1,5 @@
 /** The figures of all rounds as medians and ratios, and their table. */
-import { quantile } from "../../lab/experiments/rows.js";
+import { quantile } from "../../tools/lab/experiments/rows.js";
 import { columns } from "../figures.js";
 import type { LoadName } from "./loads.js";
 import type { EverydaySystem } from "./systems.js";

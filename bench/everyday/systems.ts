@@ -2,8 +2,8 @@
 import { execFileSync } from "node:child_process";
 import { join, resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { buildRelease, lastRelease } from "../../build/release.js";
 import { createSecret } from "../../src/net/security/secret.js";
+import { buildRelease, lastRelease } from "../../tools/build/release.js";
 import { installRivals } from "../broadcast/systems.js";
 
 /** The ways to run Hearsay, as changes to the options of `createPeer` and `publish`. `release` is the last release. */

@@ -4,7 +4,7 @@ import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
-import { quantile } from "../../lab/experiments/rows.js";
+import { quantile } from "../../tools/lab/experiments/rows.js";
 import { ended } from "../ending.js";
 import type { rolesOf } from "./loads.js";
 import type { Setup } from "./systems.js";

@@ -1,5 +1,5 @@
 /** The figures of one turn. */
-import { mean, quantile } from "../../lab/experiments/rows.js";
+import { mean, quantile } from "../../tools/lab/experiments/rows.js";
 import type { Sample } from "./fleet.js";
 import type { History, Span } from "./history.js";
 import { kinds } from "./load.js";

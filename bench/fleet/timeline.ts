@@ -1,5 +1,5 @@
 /** The course of a turn, in steps of five seconds. */
-import { quantile } from "../../lab/experiments/rows.js";
+import { quantile } from "../../tools/lab/experiments/rows.js";
 import { columns } from "../figures.js";
 import type { Fleet, Sample } from "./fleet.js";
 import { cpuPercent, workNames } from "./measured.js";

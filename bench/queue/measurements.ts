@@ -1,7 +1,7 @@
 /** The measurements of the queue benchmark. */
 import type { ChildProcess } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { quantile } from "../../lab/experiments/rows.js";
+import { quantile } from "../../tools/lab/experiments/rows.js";
 import { order } from "../request.js";
 import { type Cluster, orderAll, payloadBytes } from "./cluster.js";
 

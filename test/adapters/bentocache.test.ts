@@ -4,8 +4,8 @@ import { memoryDriver } from "bentocache/drivers/memory";
 import { beforeAll, describe, expect, test, vi } from "vitest";
 import { HearsayTransport, hearsayBusDriver } from "../../src/adapters/bentocache.js";
 import { createTestNetwork, type Peer } from "../../src/index.js";
+import { linkedPeers } from "../support/api/loopback.js";
 import { closedAtEnd } from "../support/cleanup.js";
-import { linkedPeers } from "../support/loopback.js";
 
 let here: Peer;
 let there: Peer;

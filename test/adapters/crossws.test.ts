@@ -5,8 +5,8 @@ import WebSocket from "crossws/websocket";
 import { expect, test } from "vitest";
 import { hearsay } from "../../src/adapters/crossws.js";
 import type { Peer } from "../../src/index.js";
+import { linkedPeers } from "../support/api/loopback.js";
 import { atEnd, closedAtEnd } from "../support/cleanup.js";
-import { linkedPeers } from "../support/loopback.js";
 import { serve } from "../support/ports.js";
 
 /** A server whose clients are all in one chat. */

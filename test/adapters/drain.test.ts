@@ -12,8 +12,8 @@ import { ClientHearsay, ServerHearsay } from "../../src/adapters/nestjs.js";
 import { HearsayRunCoordinator } from "../../src/adapters/node-cron.js";
 import { HearsayMessageProvider } from "../../src/adapters/qified.js";
 import { createTestNetwork, type Peer } from "../../src/index.js";
+import { linkedPeers, startTestPeer } from "../support/api/loopback.js";
 import { atEnd, closedAtEnd } from "../support/cleanup.js";
-import { linkedPeers, startTestPeer } from "../support/loopback.js";
 
 /** A drain that waited for its timeout would outlast the test. */
 const unlimited = { timeoutMs: 3_600_000 };

@@ -3,7 +3,7 @@ import { withFilter } from "graphql-subscriptions";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { HearsayPubSub } from "../../src/adapters/graphql.js";
 import type { Peer } from "../../src/index.js";
-import { startTestPeer } from "../support/loopback.js";
+import { startTestPeer } from "../support/api/loopback.js";
 
 let first: Peer;
 let second: Peer;

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { beforeEach, expect, test } from "vitest";
 import { Messenger } from "../../src/adapters/messenger.js";
 import { createTestNetwork, type Peer, type TestNetwork } from "../../src/index.js";
-import { stateOf } from "../support/api-world.js";
+import { stateOf } from "../support/api/api-world.js";
 import { closedAtEnd } from "../support/cleanup.js";
 
 let network: TestNetwork;

@@ -7,8 +7,8 @@ import { type BrokerOptions, type Context, Errors, ServiceBroker, type ServiceSc
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { HearsayDiscoverer, HearsayTransporter } from "../../src/adapters/moleculer.js";
 import type { Peer } from "../../src/index.js";
-import { patienceMs } from "../patience.js";
-import { linkedPeers } from "../support/loopback.js";
+import { linkedPeers } from "../support/api/loopback.js";
+import { patienceMs } from "../support/patience.js";
 
 /** Without heartbeats: who is found dead was not found so by Moleculer. */
 const silent: BrokerOptions = { logger: false, heartbeatInterval: 0, namespace: "test" };

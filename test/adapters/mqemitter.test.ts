@@ -7,9 +7,9 @@ import { generate, type Packet, parser } from "mqtt-packet";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { type MQEmitter, type MQEmitterOptions, mqemitter } from "../../src/adapters/mqemitter.js";
 import { createTestNetwork, type Peer } from "../../src/index.js";
-import { stateOf } from "../support/api-world.js";
+import { stateOf } from "../support/api/api-world.js";
+import { startTestPeer } from "../support/api/loopback.js";
 import { closedAtEnd } from "../support/cleanup.js";
-import { startTestPeer } from "../support/loopback.js";
 
 const require = createRequire(import.meta.url);
 

@@ -4,7 +4,7 @@ import { concatMap, from, lastValueFrom, NEVER, of, startWith, tap, toArray } fr
 import { beforeEach, expect, test } from "vitest";
 import { ClientHearsay, ServerHearsay } from "../../src/adapters/nestjs.js";
 import type { Peer } from "../../src/index.js";
-import { linkedPeers } from "../support/loopback.js";
+import { linkedPeers } from "../support/api/loopback.js";
 import { burst, compute } from "./slow-handlers.js";
 
 let here: Peer;

@@ -23,10 +23,10 @@ import {
   ServerHearsay,
 } from "../../src/adapters/nestjs.js";
 import { createPeer, createTestNetwork, type Peer } from "../../src/index.js";
-import { patienceMs } from "../patience.js";
-import { stateOf } from "../support/api-world.js";
+import { stateOf } from "../support/api/api-world.js";
+import { linkedPeers } from "../support/api/loopback.js";
 import { closedAtEnd } from "../support/cleanup.js";
-import { linkedPeers } from "../support/loopback.js";
+import { patienceMs } from "../support/patience.js";
 
 /** What controllers have heard: `server event`. */
 const heard: string[] = [];

@@ -6,7 +6,7 @@ import cron from "node-cron";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { HearsayRunCoordinator } from "../../src/adapters/node-cron.js";
 import { createPeer, createTestNetwork, type TestNetwork } from "../../src/index.js";
-import { stateOf } from "../support/api-world.js";
+import { stateOf } from "../support/api/api-world.js";
 import { atEnd } from "../support/cleanup.js";
 
 const runs = Array.from({ length: 30 }, (_, index) => `backup:${index}`);

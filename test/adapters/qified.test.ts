@@ -3,7 +3,7 @@ import { type Message, Qified } from "qified";
 import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { HearsayMessageProvider } from "../../src/adapters/qified.js";
 import type { Peer } from "../../src/index.js";
-import { linkedPeers } from "../support/loopback.js";
+import { linkedPeers } from "../support/api/loopback.js";
 import { virtualStage } from "./stages.js";
 
 let here: Peer;

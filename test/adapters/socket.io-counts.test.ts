@@ -4,7 +4,7 @@ import { Server } from "socket.io";
 import { expect, test } from "vitest";
 import { createAdapter } from "../../src/adapters/socket.io.js";
 import { createTestNetwork, type Peer, type TestNetwork } from "../../src/index.js";
-import { stateOf } from "../support/api-world.js";
+import { stateOf } from "../support/api/api-world.js";
 import { closedAtEnd } from "../support/cleanup.js";
 import { Servers } from "./socket.io-servers.js";
 

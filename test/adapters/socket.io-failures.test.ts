@@ -5,8 +5,8 @@ import { fileURLToPath } from "node:url";
 import { io as connect } from "socket.io-client";
 import { beforeAll, expect, test } from "vitest";
 import type { Peer } from "../../src/index.js";
-import { patienceMs } from "../patience.js";
 import { killedAtEnd } from "../support/cleanup.js";
+import { patienceMs } from "../support/patience.js";
 import { Servers, until } from "./socket.io-servers.js";
 import { virtualStage } from "./stages.js";
 

@@ -7,8 +7,8 @@ import { type DefaultEventsMap, Server, type ServerOptions, type Socket } from "
 import { type Socket as Client, io as connect, type ManagerOptions, type SocketOptions } from "socket.io-client";
 import { createAdapter } from "../../src/adapters/socket.io.js";
 import { createPeer, type Peer } from "../../src/index.js";
-import { patienceMs, until as untilTrue } from "../patience.js";
 import { closedAtEnd } from "../support/cleanup.js";
+import { patienceMs, until as untilTrue } from "../support/patience.js";
 
 type AnyServer = Server<DefaultEventsMap, DefaultEventsMap, DefaultEventsMap, unknown>;
 export type AnySocket = Socket<DefaultEventsMap, DefaultEventsMap, DefaultEventsMap, unknown>;

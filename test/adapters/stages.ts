@@ -3,8 +3,8 @@ import { connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import { vi } from "vitest";
 import { createTestNetwork, type Peer } from "../../src/index.js";
-import { patienceMs, until } from "../patience.js";
 import { atEnd, closedAtEnd } from "../support/cleanup.js";
+import { patienceMs, until } from "../support/patience.js";
 import { serve } from "../support/ports.js";
 import type { Carrier } from "./libraries.js";
 

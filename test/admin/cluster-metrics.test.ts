@@ -4,8 +4,8 @@ import { AggregatorRegistry, Registry } from "prom-client";
 import { expect, test } from "vitest";
 import { registerMetrics } from "../../src/admin/index.js";
 import { addMetrics } from "../../src/index.js";
-import { until } from "../patience.js";
-import { linkedPeers } from "../support/loopback.js";
+import { linkedPeers } from "../support/api/loopback.js";
+import { until } from "../support/patience.js";
 
 const valueIn = (text: string, series: string) =>
   Number(

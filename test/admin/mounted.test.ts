@@ -8,8 +8,8 @@ import { Hono } from "hono";
 import { describe, expect, test } from "vitest";
 import { type Admin, type CreateAdminOptions, createAdmin } from "../../src/admin/index.js";
 import { eventsUntil, json } from "../http/endpoints.js";
+import { linkedPeers } from "../support/api/loopback.js";
 import { atEnd } from "../support/cleanup.js";
-import { linkedPeers } from "../support/loopback.js";
 import { serve } from "../support/ports.js";
 
 const token = "correct-horse-battery-staple";

@@ -6,9 +6,9 @@ import { countersSchema } from "../../src/http/schemas.js";
 import { addMetrics, type CustomMetric, createPeer, createTestNetwork, ListenError } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
 import { TestAuthority } from "../net/security/test-authority.js";
-import { patienceMs, until } from "../patience.js";
+import { linkedPeers, startTestPeer } from "../support/api/loopback.js";
 import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.js";
-import { linkedPeers, startTestPeer } from "../support/loopback.js";
+import { patienceMs, until } from "../support/patience.js";
 
 const token = "correct-horse-battery-staple";
 const get = (url: string, path: string, headers: Record<string, string> = {}) =>

@@ -2,7 +2,7 @@
 import { type BackendFactory, Queue, QueueEvents, Worker } from "bullmq";
 import { onTestFinished } from "vitest";
 import { type BackendOptions, createBackendFactory } from "../../src/bullmq/index.js";
-import { linkedPeers } from "../support/loopback.js";
+import { linkedPeers } from "../support/api/loopback.js";
 
 /** @param factory - undefined for Redis */
 export function bullOn(factory: BackendFactory | undefined, connection = {}) {

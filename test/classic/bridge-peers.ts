@@ -10,9 +10,9 @@ import type { PeerEvent } from "../../src/core/peer-events.js";
 import { type Random, sample } from "../../src/core/random.js";
 import { virtualClassicSide } from "../../src/sim/classic-side.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
+import { OriginalSeedCore, type SpeakingCore, ToyCore } from "../support/core/toy-cores.js";
+import { type Member, seedAddress } from "../support/core/world.js";
 import type { Graph } from "../support/graph.js";
-import { OriginalSeedCore, type SpeakingCore, ToyCore } from "../support/toy-cores.js";
-import { type Member, seedAddress } from "../support/world.js";
 import { ClassicWorld } from "./classic-peers.js";
 
 const encoder = new TextEncoder();

@@ -2,8 +2,8 @@
 import { ClassicPeerCore, type ClassicPeerEvent } from "../../src/classic/classic-peer-core.js";
 import { type ClassicPeerConfig, classicPeerDefaults } from "../../src/core/classic.js";
 import { type Address, parseAddress, splitAddress } from "../../src/core/model/address.js";
+import { type Member, World, type WorldOptions } from "../support/core/world.js";
 import { componentsOf, type Graph, oneWayLinks } from "../support/graph.js";
-import { type Member, World, type WorldOptions } from "../support/world.js";
 
 export type SimPeer = Member<ClassicPeerCore, ClassicPeerEvent>;
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { PeerWorld } from "../support/core/peer-world.js";
 import { addressOf } from "../support/numbered.js";
-import { PeerWorld } from "../support/peer-world.js";
 
 test("peers that know an original seed alone find each other by texts, and go on natively, with one link to each", () => {
   const world = new PeerWorld(3);

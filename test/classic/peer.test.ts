@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { PeerError } from "../../src/classic/classic-peer-core.js";
 import { parseAddress } from "../../src/core/model/address.js";
-import { seededRuns } from "../seeded.js";
-import { seedAddress } from "../support/world.js";
+import { seedAddress } from "../support/core/world.js";
+import { seededRuns } from "../support/seeded.js";
 import { ClassicWorld, deliveredTo } from "./classic-peers.js";
 
 const secondMs = 1_000;

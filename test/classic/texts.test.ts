@@ -18,7 +18,7 @@ import { parsePeerId } from "../../src/core/model/identity.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 import { ClassicReader, encodeClassic } from "../../src/wire/classic.js";
 import { encodeBatch } from "../../src/wire/native/batch.js";
-import { seededRuns } from "../seeded.js";
+import { seededRuns } from "../support/seeded.js";
 
 const sha256 = (bytes: Uint8Array) => createHash("sha256").update(bytes).digest("hex");
 const encoder = new TextEncoder();

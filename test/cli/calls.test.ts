@@ -1,7 +1,7 @@
 /** `hearsay request`, `dispatch` and `topics` of the built command line. */
 import { expect, test } from "vitest";
 import { AnswerError } from "../../src/index.js";
-import { startTestPeer } from "../support/loopback.js";
+import { startTestPeer } from "../support/api/loopback.js";
 import { Workshop } from "./running.js";
 
 async function service() {

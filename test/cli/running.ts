@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { patienceMs, until as untilTrue } from "../patience.js";
 import { atEnd, tempFolder } from "../support/cleanup.js";
+import { patienceMs, until as untilTrue } from "../support/patience.js";
 
 const commandLine = fileURLToPath(new URL("../../lib/cli/main.js", import.meta.url));
 

@@ -3,8 +3,8 @@ import { expect, test } from "vitest";
 import { NewBatch } from "../../src/core/model/batch.js";
 import type { Message, News } from "../../src/core/model/message.js";
 import type { PeerRecord } from "../../src/core/model/record.js";
-import type { Foe } from "../support/peer-world.js";
-import { PeerWorld, type TestPeer } from "../support/peer-world.js";
+import type { Foe } from "../support/core/peer-world.js";
+import { PeerWorld, type TestPeer } from "../support/core/peer-world.js";
 
 function worldWithFoe(randomSeed: number): { world: PeerWorld; foe: Foe } {
   const world = new PeerWorld(randomSeed).grow(5);

@@ -1,7 +1,7 @@
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { beforeAll, describe, expect, test } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
-import { until } from "../patience.js";
+import { until } from "../support/patience.js";
 import {
   json,
   type NetworkScene,

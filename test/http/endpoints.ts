@@ -11,8 +11,8 @@ import { NetworkSubject } from "../../src/local-network/subject.js";
 import type { SecurityOptions } from "../../src/net/security/security-options.js";
 import { type StartedPeer, startPeer } from "../../src/runtime/create-peer.js";
 import { createSeed } from "../../src/runtime/create-seed.js";
-import { patienceMs, until } from "../patience.js";
 import { closedAtEnd } from "../support/cleanup.js";
+import { patienceMs, until } from "../support/patience.js";
 
 type Options = Partial<EndpointOptions>;
 

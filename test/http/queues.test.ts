@@ -7,8 +7,8 @@ import { statusAnswerOf } from "../../src/http/queues.js";
 import { failedJobsSchema, queuesSchema } from "../../src/http/schemas.js";
 import type { Peer } from "../../src/index.js";
 import { listQueues, localQueues, openQueue, type QueueOptions } from "../../src/queue/index.js";
-import { linkedPeers } from "../support/loopback.js";
-import { addCompletedJob, addFailedJobs } from "../support/queues.js";
+import { linkedPeers } from "../support/api/loopback.js";
+import { addCompletedJob, addFailedJobs } from "../support/api/queues.js";
 import { json, peerScene } from "./endpoints.js";
 
 const name = '../mail?x="1"&\\\n';

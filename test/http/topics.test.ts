@@ -7,8 +7,8 @@ import { mergeTopics, type TopicReporter } from "../../src/http/merge-topics.js"
 import { topicsSchema } from "../../src/http/schemas.js";
 import { TopicMetrics } from "../../src/http/topic-metrics.js";
 import type { Peer } from "../../src/index.js";
-import { until } from "../patience.js";
-import { linkedPeers } from "../support/loopback.js";
+import { linkedPeers } from "../support/api/loopback.js";
+import { until } from "../support/patience.js";
 import { eventsUntil } from "./endpoints.js";
 
 const state = (topic: string, counts: Partial<TopicState> = {}): TopicState => ({ ...noCounts(topic), ...counts });

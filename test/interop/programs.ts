@@ -7,8 +7,8 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Address, joinAddress } from "../../src/core/model/address.js";
-import { patienceMs, until } from "../patience.js";
 import { atEnd, tempFolder } from "../support/cleanup.js";
+import { patienceMs, until } from "../support/patience.js";
 
 const loopback = "127.0.0.1";
 const ownProgram = fileURLToPath(new URL("../../lib/cli/main.js", import.meta.url));

@@ -3,8 +3,8 @@ import { expect, test } from "vitest";
 import { createPeer, type Peer } from "../../src/index.js";
 import { failedJobsMax, mailQueue, placeOrder, serveShop, waitingJobsMax } from "../../src/local-network/demo/shop.js";
 import { openQueue, type Queue } from "../../src/queue/index.js";
+import { addFailedJobs } from "../support/api/queues.js";
 import { closedAtEnd } from "../support/cleanup.js";
-import { addFailedJobs } from "../support/queues.js";
 
 /** Its job is neither delayed nor failing. */
 const plainOrder = 2;

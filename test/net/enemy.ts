@@ -6,7 +6,7 @@ import { type Contact, type PeerId, parsePeerId } from "../../src/core/model/ide
 import type { Hello, Message } from "../../src/core/model/message.js";
 import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
-import { until } from "../patience.js";
+import { until } from "../support/patience.js";
 import { serve } from "../support/ports.js";
 
 /** An id that nobody else has. */

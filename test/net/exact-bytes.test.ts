@@ -2,7 +2,7 @@ import { networkInterfaces } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import fc from "fast-check";
 import { beforeEach, describe, expect, test } from "vitest";
-import { until } from "../patience.js";
+import { until } from "../support/patience.js";
 import {
   askOnce,
   type Listener,

@@ -5,7 +5,7 @@ import type { PeerId } from "../../src/core/model/identity.js";
 import type { Message } from "../../src/core/model/message.js";
 import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, nativePreamble } from "../../src/wire/native.js";
-import { until } from "../patience.js";
+import { until } from "../support/patience.js";
 import { aimed, attack, deadAddress, type Names } from "../wire/aimed-messages.js";
 import { message as anyMessage, cut, cuts } from "../wire/native-messages.js";
 import { Enemy, Trap } from "./enemy.js";

@@ -13,8 +13,8 @@ import type { Refusal } from "../../src/net/connections/refusals.js";
 import type { DialectOptions } from "../../src/net/driver/dialect-options.js";
 import { Driver } from "../../src/net/driver/driver.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
-import { until } from "../patience.js";
 import { atEnd } from "../support/cleanup.js";
+import { until } from "../support/patience.js";
 import type { Wire } from "../support/sockets.js";
 
 type AnyMessage = Message | ClassicMessage;

@@ -1,6 +1,6 @@
 /** What scenarios with many peers have in common. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { patienceMs } from "../patience.js";
+import { patienceMs } from "../support/patience.js";
 import type { ActorStart, Report, Sayings } from "./actor.js";
 import type { Actors, Played } from "./actors.js";
 import type { Crossings } from "./crossings.js";

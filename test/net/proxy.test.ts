@@ -2,9 +2,9 @@
 import { connect, createServer, type Socket } from "node:net";
 import { expect, test } from "vitest";
 import { startPeer } from "../../src/runtime/create-peer.js";
-import { until } from "../patience.js";
+import { linkedPeers } from "../support/api/loopback.js";
 import { atEnd } from "../support/cleanup.js";
-import { linkedPeers } from "../support/loopback.js";
+import { until } from "../support/patience.js";
 import { freePort, serve } from "../support/ports.js";
 
 const secret = "a secret for this test only";

@@ -4,7 +4,7 @@ import type { PeerTuning } from "../../src/core/config.js";
 import type { Address } from "../../src/core/model/address.js";
 import { createPeer } from "../../src/runtime/create-peer.js";
 import { createSeed, type Seed } from "../../src/runtime/create-seed.js";
-import { patienceMs, until } from "../patience.js";
+import { patienceMs, until } from "../support/patience.js";
 
 /** What honest peers publish, and nobody else. */
 const topic = "honest";

@@ -2,8 +2,8 @@ import { existsSync, readFileSync, rmSync, symlinkSync, truncateSync, writeFileS
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { LogFile } from "../../src/observe/log-file.js";
-import { until } from "../patience.js";
 import { tempFolder } from "../support/cleanup.js";
+import { until } from "../support/patience.js";
 import { askOnce, listenAsPeer, listenAsSeed, startClassicPeer, startSeed } from "../support/sockets.js";
 
 const folder = tempFolder();

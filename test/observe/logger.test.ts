@@ -4,9 +4,9 @@ import { AnswerError, createPeer, type Logger } from "../../src/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { openQueue } from "../../src/queue/index.js";
 import { startPeer } from "../../src/runtime/create-peer.js";
-import { until } from "../patience.js";
+import { startTestPeer } from "../support/api/loopback.js";
 import { closedAtEnd } from "../support/cleanup.js";
-import { startTestPeer } from "../support/loopback.js";
+import { until } from "../support/patience.js";
 
 const listen = { host: "127.0.0.1" };
 

@@ -11,9 +11,9 @@ import type { Peer, PeerId } from "../../src/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { tracePeer } from "../../src/otel/index.js";
 import { openQueue } from "../../src/queue/index.js";
-import { until } from "../patience.js";
+import { linkedPeers, startTestPeer } from "../support/api/loopback.js";
 import { atEnd, killedAtEnd } from "../support/cleanup.js";
-import { linkedPeers, startTestPeer } from "../support/loopback.js";
+import { until } from "../support/patience.js";
 
 const exporter = new InMemorySpanExporter();
 const provider = new NodeTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] });

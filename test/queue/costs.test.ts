@@ -9,7 +9,7 @@ import { blockMax, SortedList } from "../../src/queue/jobs/sorted-list.js";
 import { jobOf } from "../../src/queue/options.js";
 import type { StateRecord } from "../../src/queue/records.js";
 import { Store } from "../../src/queue/replication/store.js";
-import { seededRuns } from "../seeded.js";
+import { seededRuns } from "../support/seeded.js";
 import { numbers, queueWorld } from "./world.js";
 
 seededRuns("a sorted list of several blocks keeps its order through any changes", 3, (randomSeed) => {

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { sample, seededRandom } from "../../src/core/random.js";
 import { RangeSet } from "../../src/queue/jobs/range-set.js";
 import { Store } from "../../src/queue/replication/store.js";
-import { seededRuns } from "../seeded.js";
+import { seededRuns } from "../support/seeded.js";
 
 seededRuns("ranges that are added in any order merge into one", 30, (randomSeed) => {
   const random = seededRandom(randomSeed);

@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import { seededRandom } from "../../src/core/random.js";
 import { Backlog } from "../../src/redis/backlog.js";
-import { seededRuns } from "../seeded.js";
+import { seededRuns } from "../support/seeded.js";
 
 seededRuns("a backlog returns its bytes in order, in little more memory than they need", 3, (randomSeed) => {
   const random = seededRandom(randomSeed);

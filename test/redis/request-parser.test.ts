@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { ProtocolError, RequestParser } from "../../src/redis/resp/request-parser.js";
-import { seededRuns } from "../seeded.js";
+import { seededRuns } from "../support/seeded.js";
 import { Dice } from "./requests.js";
 import { request } from "./wire-client.js";
 

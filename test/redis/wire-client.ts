@@ -3,8 +3,8 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import type { Peer, PeerOptions } from "../../src/index.js";
 import { type RedisOptions, type RedisServer, serveRedis } from "../../src/redis/index.js";
+import { linkedPeers } from "../support/api/loopback.js";
 import { atEnd, closedAtEnd } from "../support/cleanup.js";
-import { linkedPeers } from "../support/loopback.js";
 
 export const secret = "the secret of the tests with Redis clients";
 

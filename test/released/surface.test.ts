@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { currentSurface, reportFile } from "../../build/surface/current.js";
-import { missingFrom, reportOf, type Surface } from "../../build/surface/report.js";
+import { currentSurface, reportFile } from "../../tools/build/surface/current.js";
+import { missingFrom, reportOf, type Surface } from "../../tools/build/surface/report.js";
 
 const surface = currentSurface();
 

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { type CreateSeedOptions, createSeed } from "../../src/runtime/create-seed.js";
 import type { PeerOptions } from "../../src/runtime/peer-options.js";
+import { startTestPeer } from "../support/api/loopback.js";
 import { atEnd, tempFolder } from "../support/cleanup.js";
-import { startTestPeer } from "../support/loopback.js";
 
 const start = (options: PeerOptions) => startTestPeer({ listen: { host: "127.0.0.1" }, ...options });
 

@@ -1,7 +1,7 @@
 /** Responders and workers that compute, on the real event loop. */
 import { expect, test } from "vitest";
 import { deferred } from "../../src/api/scheduling/waiting.js";
-import { linkedPeers } from "../support/loopback.js";
+import { linkedPeers } from "../support/api/loopback.js";
 
 const block = (ms: number) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 

@@ -6,10 +6,10 @@ import { Driver } from "../../src/net/driver/driver.js";
 import { createSeed } from "../../src/runtime/create-seed.js";
 import { environment } from "../../src/runtime/environment.js";
 import { encodeNative, NativeReader, nativePreamble } from "../../src/wire/native.js";
-import { until } from "../patience.js";
 import { helloOf, RegisteringCore } from "../seed/registering-peers.js";
 import { atEnd } from "../support/cleanup.js";
 import { idOf } from "../support/numbered.js";
+import { until } from "../support/patience.js";
 import { freePort } from "../support/ports.js";
 import { askOnce, openWire, startListener, startSeed, type Wire } from "../support/sockets.js";
 

@@ -9,8 +9,8 @@ import { addMetrics, ClassicPeer, createSeed, createTestNetwork, Seed } from "..
 import { createSecret } from "../../src/net/security/secret.js";
 import { tracePeer } from "../../src/otel/index.js";
 import * as sim from "../../src/sim/index.js";
+import { startTestPeer } from "../support/api/loopback.js";
 import { closedAtEnd } from "../support/cleanup.js";
-import { startTestPeer } from "../support/loopback.js";
 
 const host = "127.0.0.1";
 const noop = (): undefined => {};

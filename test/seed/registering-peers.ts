@@ -7,9 +7,9 @@ import { type Address, parseAddress } from "../../src/core/model/address.js";
 import type { Message } from "../../src/core/model/message.js";
 import type { Random } from "../../src/core/random.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
+import { ToyCore } from "../support/core/toy-cores.js";
+import { type Member, World } from "../support/core/world.js";
 import { idOf } from "../support/numbered.js";
-import { ToyCore } from "../support/toy-cores.js";
-import { type Member, World } from "../support/world.js";
 
 export function peerAddress(index: number): Address {
   return parseAddress(`10.2.${Math.floor(index / 200)}.${1 + (index % 200)}:6000`)!;

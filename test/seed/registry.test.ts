@@ -4,7 +4,7 @@ import { type Address, parseAddress } from "../../src/core/model/address.js";
 import { type Contact, type PeerId, parsePeerId } from "../../src/core/model/identity.js";
 import { type Random, seededRandom } from "../../src/core/random.js";
 import { type Outcome, Registry } from "../../src/seed/registry.js";
-import { seededRuns } from "../seeded.js";
+import { seededRuns } from "../support/seeded.js";
 
 const leaseMs = 1_000;
 

@@ -7,8 +7,8 @@ import {
   type Message,
   type Registered,
 } from "../../src/core/model/message.js";
+import { seedAddress } from "../support/core/world.js";
 import { idOf } from "../support/numbered.js";
-import { seedAddress } from "../support/world.js";
 import { helloOf, peerAddress, SeedWorld } from "./registering-peers.js";
 
 const secondMs = 1_000;

@@ -3,9 +3,9 @@ import { nativeVersion } from "../../src/core/links/hello.js";
 import { type Address, parseAddress, splitAddress } from "../../src/core/model/address.js";
 import type { Message, Registered } from "../../src/core/model/message.js";
 import type { AnyMessage } from "../../src/sim/virtual-peer.js";
-import { seededRuns } from "../seeded.js";
+import { seedAddress } from "../support/core/world.js";
 import { idOf } from "../support/numbered.js";
-import { seedAddress } from "../support/world.js";
+import { seededRuns } from "../support/seeded.js";
 import { helloOf, peerAddress, SeedWorld } from "./registering-peers.js";
 
 const secondMs = 1_000;

@@ -2,7 +2,7 @@ import { describe, expect } from "vitest";
 import { seededRandom } from "../../src/core/random.js";
 import { type Endpoint, LinkEnd } from "../../src/sim/link-ends.js";
 import { LinkTable } from "../../src/sim/link-table.js";
-import { seededRuns } from "../seeded.js";
+import { seededRuns } from "../support/seeded.js";
 
 describe("LinkTable", () => {
   seededRuns("finds what a map finds, whatever comes and goes, in the order of each owner's links", 6, (randomSeed) => {

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { seededRuns } from "../seeded.js";
 import { addressOf } from "../support/numbered.js";
+import { seededRuns } from "../support/seeded.js";
 import { nobody, Stage, say } from "./toys.js";
 
 describe("dialing", () => {

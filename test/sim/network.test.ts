@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import type { Effects } from "../../src/core/effects.js";
 import { VirtualNetwork } from "../../src/sim/network.js";
-import { repeatCommand, seededRuns } from "../seeded.js";
 import { addressOf } from "../support/numbered.js";
+import { repeatCommand, seededRuns } from "../support/seeded.js";
 import { Flooder, Stage, say } from "./toys.js";
 
 function flood(randomSeed: number, count: number) {

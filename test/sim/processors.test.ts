@@ -9,8 +9,8 @@ import { chargedSignatures } from "../../src/sim/processors/work.js";
 import { runScenario } from "../../src/sim/scenario/run.js";
 import { at, overload, scenario } from "../../src/sim/scenario/scenario.js";
 import { createTestNetwork } from "../../src/sim/test-network.js";
-import { seededRuns } from "../seeded.js";
 import { addressOf } from "../support/numbered.js";
+import { seededRuns } from "../support/seeded.js";
 
 /** Notes its inputs with their times, and answers "ping". */
 class Recorder implements Core<string> {

@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { StorageEvent } from "../../src/api/maps/shared-maps.js";
 import { readSnapshot } from "../../src/storage/snapshot-format.js";
+import { startTestPeer } from "../support/api/loopback.js";
 import { tempFolder } from "../support/cleanup.js";
-import { startTestPeer } from "../support/loopback.js";
 
 let folder: string;
 let file: string;

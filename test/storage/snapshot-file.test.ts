@@ -2,8 +2,8 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { createPeer } from "../../src/runtime/create-peer.js";
-import { until } from "../patience.js";
 import { tempFolder } from "../support/cleanup.js";
+import { until } from "../support/patience.js";
 
 const folder = tempFolder();
 

@@ -11,8 +11,8 @@ import { type Address, joinAddress } from "../../src/core/model/address.js";
 import { ClassicPeer, type ClassicPeerOptions } from "../../src/runtime/classic-peer.js";
 import { Seed, type SeedOptions } from "../../src/runtime/create-seed.js";
 import type { SeedEvent } from "../../src/seed/seed-core.js";
-import { patienceMs, until } from "../patience.js";
 import { atEnd } from "./cleanup.js";
+import { patienceMs, until } from "./patience.js";
 import { serve } from "./ports.js";
 
 const loopback = "127.0.0.1";

@@ -2,9 +2,9 @@
 import { readFileSync } from "node:fs";
 import { transformSync } from "esbuild";
 import { expect, test } from "vitest";
-import { applyEdits } from "../../checker/edits.js";
-import { plantedBugs } from "../../checker/planted-bugs.js";
-import { swarmBugs } from "../../checker/swarm-bugs.js";
+import { applyEdits } from "../../tools/checker/edits.js";
+import { plantedBugs } from "../../tools/checker/planted-bugs.js";
+import { swarmBugs } from "../../tools/checker/swarm-bugs.js";
 import { silentChanges } from "./silent-changes.js";
 
 test.each([

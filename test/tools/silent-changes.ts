@@ -1,5 +1,5 @@
 /** Bugs that change what peers send or report, but not when. The simulator's own hash misses them. */
-import type { Edit } from "../../checker/edits.js";
+import type { Edit } from "../../tools/checker/edits.js";
 import type { Run } from "../../tools/fingerprint/record.js";
 
 interface SilentChange extends Edit {

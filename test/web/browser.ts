@@ -1,7 +1,7 @@
 /** A browser of this machine, driven without a window. */
 import { existsSync } from "node:fs";
 import { type Browser, chromium, type Page } from "playwright-core";
-import { patienceMs } from "../patience.js";
+import { patienceMs } from "../support/patience.js";
 
 /** Where Debian and others put it. */
 const places = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];

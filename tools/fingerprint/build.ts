@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type Plugin } from "esbuild";
-import { applyEdits, type Edit } from "../../checker/edits.js";
+import { applyEdits, type Edit } from "../checker/edits.js";
 import { simulatorExports } from "./record.js";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));

@@ -1,6 +1,6 @@
 /**
  * The timing model. Three modules make all decisions that depend on load or delay, and other code asks them for a
- * deadline or a permit. `build/timing.grit` enforces that.
+ * deadline or a permit. `tools/build/timing.grit` enforces that.
  */
 import { Admission } from "./admission.js";
 import type { LocalLoad } from "./local-load.js";

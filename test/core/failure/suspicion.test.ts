@@ -8,8 +8,8 @@ import type { Members } from "../../../src/core/model/members.js";
 import type { Accusation, Evidence, PeerRecord } from "../../../src/core/model/record.js";
 import { relaysTag } from "../../../src/core/model/reserved-tags.js";
 import { noSignatures } from "../../../src/core/model/signatures.js";
+import { partIo } from "../../support/component/context.js";
 import { addressOf, idOf } from "../../support/numbered.js";
-import { partIo } from "../part-io.js";
 
 const { refusedGraceMs, silentGraceMs } = peerDefaults.directory;
 

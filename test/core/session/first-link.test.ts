@@ -6,7 +6,7 @@ import { capabilitiesOf } from "../../../src/core/model/capabilities.js";
 import { straightCapability } from "../../../src/core/model/message.js";
 import { OwnEpoch } from "../../../src/core/publish/own-epoch.js";
 import { Publisher } from "../../../src/core/publish/publisher.js";
-import { codeOf, peersOf } from "../../sim/calls/scene.js";
+import { codeOf, peersOf } from "../../api/calls/scene.js";
 import { processOf, sessionsWith } from "./scene.js";
 
 const reader = processOf(2);

@@ -7,8 +7,8 @@ import { noSignatures } from "../../../src/core/model/signatures.js";
 import { Sessions } from "../../../src/core/session/sessions.js";
 import { Timers } from "../../../src/core/timing/timers.js";
 import { OwnTopics } from "../../../src/core/topics/own-topics.js";
+import { partIo } from "../../support/component/context.js";
 import { addressOf, idOf } from "../../support/numbered.js";
-import { partIo } from "../part-io.js";
 
 export const processOf = (number: number) => ({ id: idOf(number), address: addressOf(number), epoch: 1 });
 

@@ -13,9 +13,9 @@ import { noTree, RepairFetcher } from "../../../src/core/history/repair-fetcher.
 import { topicsCapability } from "../../../src/core/model/message.js";
 import { Plumtree } from "../../../src/core/plumtree/plumtree.js";
 import { TopicFeed } from "../../../src/core/topics/topic-feed.js";
+import { partIo } from "../../support/component/context.js";
+import { runUnder } from "../../support/component/loads.js";
 import { addressOf, batch, idOf, neighborOf } from "../../support/numbered.js";
-import { partIo } from "../part-io.js";
-import { runUnder } from "./loads.js";
 
 const neighbor = { ...neighborOf(0, 100), capabilities: topicsCapability };
 const other = neighborOf(1, 101);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { partIo } from "../part-io.js";
+import { partIo } from "../../support/component/context.js";
 
 function scene() {
   const { io, run } = partIo();

@@ -8,11 +8,11 @@ import { relayCapability, sessionCapability, straightCapability } from "../../..
 import { relaysTag } from "../../../src/core/model/reserved-tags.js";
 import { Dialability } from "../../../src/core/nat/dialability.js";
 import { ReverseDials } from "../../../src/core/nat/reverse-dials.js";
+import { partIo } from "../../support/component/context.js";
+import { impose, runUnder } from "../../support/component/loads.js";
+import { PeerWorld } from "../../support/core/peer-world.js";
 import { addressOf, idOf } from "../../support/numbered.js";
-import { PeerWorld } from "../../support/peer-world.js";
-import { partIo } from "../part-io.js";
 import { processOf, sessionsWith } from "../session/scene.js";
-import { impose, runUnder } from "./loads.js";
 
 const self = { contact: processOf(1), epoch: 1, network: "test" };
 const numbers = (count: number) => Array.from({ length: count }, (_, index) => 2 + index);

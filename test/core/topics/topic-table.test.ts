@@ -5,8 +5,8 @@ import { seededRandom } from "../../../src/core/random.js";
 import { advertisedMax, OwnTopics } from "../../../src/core/topics/own-topics.js";
 import { exact, TopicSet } from "../../../src/core/topics/topic-set.js";
 import { TopicTable } from "../../../src/core/topics/topic-table.js";
-import { seededRuns } from "../../seeded.js";
 import { idOf } from "../../support/numbered.js";
+import { seededRuns } from "../../support/seeded.js";
 
 const members = { get: () => ({ epoch: 1, hasLeft: false }), isPresent: () => true } as unknown as Members;
 

@@ -7,7 +7,7 @@
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { patienceMs } from "../../patience.js";
+import { patienceMs } from "../../support/patience.js";
 
 /** What the wires do to what goes over them. */
 export interface Weather {

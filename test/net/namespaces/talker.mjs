@@ -1,4 +1,4 @@
-// A peer or seed of the built package that `nat.test.ts` controls. It talks in every way, and counts what comes.
+// A peer or seed of the built package that `nat.patient.test.ts` controls. It talks in every way, and counts what comes.
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createPeer, createSeed } from "../../../lib/index.js";

@@ -6,9 +6,9 @@ import { afterEach, expect, test, vi } from "vitest";
 import { createPeer, createSeed } from "../../../src/index.js";
 import { readCertificates } from "../../../src/net/security/certificate-files.js";
 import type { TlsOptions } from "../../../src/net/security/security-options.js";
-import { until } from "../../patience.js";
+import { startTestPeer } from "../../support/api/loopback.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { startTestPeer } from "../../support/loopback.js";
+import { until } from "../../support/patience.js";
 import { TestAuthority } from "./test-authority.js";
 
 const folder = tempFolder();

@@ -13,8 +13,8 @@ import { createIdentity, ed25519KeyOf, type Identity, identityOf } from "../../.
 import { Security } from "../../../src/net/security/security.js";
 import type { TlsOptions } from "../../../src/net/security/security-options.js";
 import { encodeNative, nativePreamble } from "../../../src/wire/native.js";
-import { until } from "../../patience.js";
 import { atEnd, tempFolder } from "../../support/cleanup.js";
+import { until } from "../../support/patience.js";
 import { serve } from "../../support/ports.js";
 import { linked, probe, startToy, type ToyOnStage } from "../native-toys.js";
 import { TestAuthority } from "./test-authority.js";

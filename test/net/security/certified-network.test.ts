@@ -9,9 +9,9 @@ import { createPeer, createSeed, type Peer, type PeerOptions } from "../../../sr
 import { fingerprintOf } from "../../../src/net/security/secret.js";
 import type { TlsOptions } from "../../../src/net/security/security-options.js";
 import { startPeer } from "../../../src/runtime/create-peer.js";
-import { patienceMs, until } from "../../patience.js";
+import { countHeard, startTestPeer } from "../../support/api/loopback.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { countHeard, startTestPeer } from "../../support/loopback.js";
+import { patienceMs, until } from "../../support/patience.js";
 import { TestAuthority } from "./test-authority.js";
 
 const folder = tempFolder();

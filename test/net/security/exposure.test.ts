@@ -5,8 +5,8 @@ import { afterEach, expect, test, vi } from "vitest";
 import { createPeer, createSeed, type PeerOptions } from "../../../src/index.js";
 import { likelyIp } from "../../../src/net/addresses/socket-address.js";
 import { createSecret } from "../../../src/net/security/secret.js";
-import { patienceMs } from "../../patience.js";
 import { tempFolder } from "../../support/cleanup.js";
+import { patienceMs } from "../../support/patience.js";
 import { TestAuthority } from "./test-authority.js";
 
 const folder = tempFolder();

@@ -16,8 +16,8 @@ import { isProven, signaturesOf } from "../../../src/net/security/signatures.js"
 import { environment } from "../../../src/runtime/environment.js";
 import { sealedBatch } from "../../../src/wire/native/batch.js";
 import { signedPartOf } from "../../../src/wire/native/signed.js";
-import { until } from "../../patience.js";
-import { startTestPeer } from "../../support/loopback.js";
+import { startTestPeer } from "../../support/api/loopback.js";
+import { until } from "../../support/patience.js";
 import { startToy, type ToyOnStage } from "../native-toys.js";
 
 const secret = createSecret();

@@ -9,8 +9,8 @@ import { createIdentity, idOfKeyBytes } from "../../../src/net/security/keys.js"
 import { authorityName, authorityOf, createSecret } from "../../../src/net/security/secret.js";
 import { trustSecrets } from "../../../src/net/security/secret-trust.js";
 import { Security } from "../../../src/net/security/security.js";
-import { until } from "../../patience.js";
 import { atEnd } from "../../support/cleanup.js";
+import { until } from "../../support/patience.js";
 import { startToy } from "../native-toys.js";
 
 const [ours, theirs] = await Promise.all([authorityOf(createSecret()), authorityOf(createSecret())]);

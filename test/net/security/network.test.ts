@@ -10,9 +10,9 @@ import { securityOf } from "../../../src/net/security/options.js";
 import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
 import { startPeer } from "../../../src/runtime/create-peer.js";
 import { environment } from "../../../src/runtime/environment.js";
-import { until } from "../../patience.js";
+import { countHeard, startTestPeer } from "../../support/api/loopback.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
-import { countHeard, startTestPeer } from "../../support/loopback.js";
+import { until } from "../../support/patience.js";
 import { freePorts, serve } from "../../support/ports.js";
 
 test("only peers with the secret can join, and others learn nothing but the reason", async () => {

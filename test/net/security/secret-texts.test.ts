@@ -14,8 +14,8 @@ import { followTokenFile, readTokenFile, tokenIn } from "../../../src/net/securi
 import { settingsOf } from "../../../src/redis/settings.js";
 import { environment } from "../../../src/runtime/environment.js";
 import { Workshop } from "../../cli/running.js";
-import { until } from "../../patience.js";
 import { closedAtEnd, tempFolder } from "../../support/cleanup.js";
+import { until } from "../../support/patience.js";
 import { TestAuthority } from "./test-authority.js";
 
 const folder = tempFolder();

@@ -1,0 +1,322 @@
+import { describe, expect, test } from "vitest";
+import { bridgeWith, calledFor } from "../../src/classic/bridge.js";
+import { classicForm } from "../../src/classic/texts.js";
+import { type Address, parseAddress } from "../../src/core/model/address.js";
+import { type Batch, NewBatch } from "../../src/core/model/batch.js";
+import { seededRandom } from "../../src/core/random.js";
+import { OriginalSeedCore } from "../support/core/toy-cores.js";
+import { seededRuns } from "../support/seeded.js";
+import { linesOf, MixedWorld } from "./bridge-peers.js";
+import { deliveredTo } from "./classic-peers.js";
+
+const secondMs = 1_000;
+const scale = process.env.HEARSAY_LONG ? 40 : 1;
+
+test.each([
+  ["an unknown Hearsay program", false],
+  ["a native peer, which would ask in return again", true],
+])("a bridge asks in return only if it keeps the link: %s", (_who, isNative) => {
+  const [own, from] = ["10.0.0.1:5000", "10.0.0.2:5000"] as [Address, Address];
+  const dialed: Address[] = [];
+  const nothing = () => {};
+  const dial = (address: Address) => 100 + dialed.push(address);
+  const effects = { dial, send: nothing, end: nothing, close: nothing, notify: nothing } as never;
+  const natives = () => (isNative ? [from] : []);
+  const io = { effects, random: seededRandom(1), hearsayPeers: natives, members: natives, emit: nothing };
+  const bridge = bridgeWith(nothing as never)(own, io);
+  bridge.linkUp(0, 1 as never, from, "classic");
+  bridge.receive(0, 1 as never, { type: "connect-request", from });
+  bridge.linkEnded(0, 1 as never);
+  expect(dialed).toEqual(isNative ? [] : [from]);
+});
+
+describe("messages that cross", () => {
+  seededRuns("every message reaches every peer of either kind exactly once", 50 * scale, (randomSeed) => {
+    const world = new MixedWorld(randomSeed);
+    world.startMix(1 + world.random.below(6), 1 + world.random.below(6), 1_000);
+    expect(
+      world.poll(() => world.components() === 1, 60 * secondMs),
+      world.describe(),
+    ).toBe(true);
+    world.run(15 * secondMs);
+    const lines: string[] = [];
+    const texts: { readonly text: string; readonly by: Address }[] = [];
+    for (let i = 0; i < 20; i++) {
+      const { natives, peers: classics } = world;
+      if (world.random.below(2) === 0) {
+        const by = natives[world.random.below(natives.length)]!;
+        const [envelope] = by.call((core, now) => core.publish(now, `number ${i}`)).messages;
+        lines.push(`news: number ${i}`);
+        texts.push({ text: classicForm(envelope!).text, by: by.address });
+      } else {
+        const by = classics[world.random.below(classics.length)]!;
+        const { text } = by.call((core, now) => core.publish(now, `GOSSIP${i}`));
+        lines.push(`classic: ${text}`);
+        texts.push({ text, by: by.address });
+      }
+      world.run(world.random.below(300));
+    }
+    world.run(10 * secondMs);
+    for (const peer of world.natives) expect(linesOf(peer).sort(), world.describe()).toEqual(lines.sort());
+    for (const peer of world.peers) {
+      const expected = texts.filter(({ by }) => by !== peer.address).map(({ text }) => text);
+      expect(deliveredTo(peer).sort(), world.describe()).toEqual(expected.sort());
+    }
+  });
+
+  seededRuns("… also when packets are lost, and links are made and broken meanwhile", 20 * scale, (randomSeed) => {
+    const world = new MixedWorld(randomSeed, { network: { lossRate: 0.05 } });
+    world.startMix(4, 6, 500);
+    const lines: string[] = [];
+    for (let i = 0; i < 60; i++) {
+      const living = world.aliveNatives;
+      const peer = living[world.random.below(living.length)]!;
+      peer.call((core, now) => core.publish(now, `number ${i}`));
+      const classic = world.alive[world.random.below(world.alive.length)]!;
+      if (classic.core.own !== undefined) {
+        lines.push(classic.call((core, now) => core.publish(now, `GOSSIP${i}`)).text);
+      }
+      if (i === 20) world.natives[0]!.process.crash();
+      if (i === 40) world.peers[0]!.process.crash();
+      world.run(world.random.below(2_000));
+    }
+    world.run(60 * secondMs);
+    for (const peer of world.aliveNatives) expect(new Set(linesOf(peer)).size).toBe(linesOf(peer).length);
+    for (const delivered of world.alive.map(deliveredTo)) expect(new Set(delivered).size).toBe(delivered.length);
+  });
+
+  test("a newcomer does not tell its classic neighbors what was said before its time", () => {
+    const world = new MixedWorld(1);
+    const [peer, classic] = [world.startNative(), world.startPeer()];
+    world.run(10 * secondMs);
+    const [first] = peer.call((core, now) => core.publish(now, "now")).messages;
+    const envelope = first!;
+    const tell = (seq: number, ageMs: number) =>
+      peer.call((core, now) => {
+        core.side.spread(now, new NewBatch({ ...envelope, seq }, [envelope]), ageMs);
+      });
+    world.run(secondMs);
+    tell(2, 15 * secondMs);
+    tell(3, 25 * secondMs);
+    world.run(secondMs);
+    expect(deliveredTo(classic)).toEqual([classicForm(envelope).text, classicForm({ ...envelope, seq: 2 }).text]);
+  });
+});
+
+describe("the links", () => {
+  seededRuns("any mix of both kinds becomes one network, and stays it", 15 * scale, (randomSeed) => {
+    const world = new MixedWorld(randomSeed);
+    const most = randomSeed % 2 === 0 ? 20 : 5;
+    world.startMix(1 + world.random.below(most), 1 + world.random.below(25 - most), 400);
+    expect(
+      world.poll(() => world.components() === 1, 60 * secondMs),
+      world.describe(),
+    ).toBe(true);
+    for (let i = 0; i < 10; i++) {
+      world.run(10 * secondMs);
+      expect(world.components(), world.describe()).toBe(1);
+    }
+  });
+
+  seededRuns("whoever is killed, stopped or cut off, the rest becomes one network again", 40 * scale, (randomSeed) => {
+    const world = new MixedWorld(randomSeed);
+    world.startMix(2 + world.random.below(6), 2 + world.random.below(8), 300);
+    world.run(20 * secondMs);
+    for (let i = 0; i < 8; i++) {
+      const all = [...world.natives, ...world.peers];
+      const { process } = all[world.random.below(all.length)]!;
+      const draw = world.random.below(5);
+      if (draw === 0) process.crash();
+      else if (draw === 1) process.freeze();
+      else if (draw === 2) process.thaw();
+      else if (draw === 3) {
+        const half = all.filter(() => world.random.below(2) === 0).map(({ address }) => address);
+        world.network.partition([half]);
+      } else if (world.random.below(2) === 0) world.startNative();
+      else world.startPeer();
+      world.run(world.random.below(20 * secondMs));
+    }
+    world.network.heal();
+    for (const { process } of [...world.natives, ...world.peers]) process.thaw();
+    expect(
+      world.poll(() => world.components() === 1, 180 * secondMs),
+      world.describe(),
+    ).toBe(true);
+  });
+
+  seededRuns("classic peers that have enough of each other are found all the same", 20 * scale, (randomSeed) => {
+    const world = new MixedWorld(randomSeed);
+    // Lower than all others, and content: nobody there has any need of a Hearsay peer.
+    for (let i = 1; i <= 7; i++) world.startPeer(`10.0.0.${i}:7000`);
+    world.run(30 * secondMs);
+    world.startNatives(2 + world.random.below(8));
+    world.run(20 * secondMs);
+    expect(world.components(), world.describe()).toBe(1);
+  });
+
+  seededRuns("the lowest Hearsay peer has a link to a lower classic one, if there is any", 50 * scale, (randomSeed) => {
+    const world = new MixedWorld(randomSeed);
+    const originals = Array.from({ length: 12 }, (_, i) => parseAddress(`10.${i < 2 ? 0 : 9}.0.${i}:7000`)!);
+    for (const address of originals) world.startListed(address);
+    world.startNatives(3);
+    world.run(20 * secondMs);
+    const [lowest] = world.natives.toSorted((one, other) => (one.address < other.address ? -1 : 1));
+    const neighbors = lowest!.core.side.neighbors();
+    expect(neighbors.some(({ address }) => address < lowest!.address)).toBe(true);
+    for (const { core } of world.natives) expect(core.side.neighbors().length).toBeLessThanOrEqual(3);
+  });
+
+  test("a Hearsay peer called for three classic ones keeps room for a fourth, also with a link down the ladder", () => {
+    const world = new MixedWorld(1);
+    world.startNatives(10);
+    const natives = world.natives.map(({ address }) => address);
+    const [lowest] = natives.toSorted() as [Address];
+    const isCalled = (address: Address) => calledFor(lowest, natives, [address], 2).length > 0;
+    const some = (net: number) => Array.from({ length: 99 }, (_, i) => parseAddress(`10.${net}.0.${i}:7000`)!);
+    const rung = some(0).find((address) => !isCalled(address))!;
+    for (const address of [rung, ...some(9).filter(isCalled).slice(0, 3)]) world.startListed(address);
+    world.run(20 * secondMs);
+    const { side } = world.natives.find(({ address }) => address === lowest)!.core;
+    expect(side.neighbors().map(({ address }) => address)).toContain(rung);
+    const from = parseAddress("10.9.9.9:7000")!;
+    const newcomer = world.startSpeaker(from).core;
+    newcomer.say(lowest, { type: "connect-request", from });
+    world.run(secondMs);
+    expect(newcomer.heard).toContainEqual({ type: "connect-accepted" });
+  });
+
+  test("an original that came first, and waits, is asked by the Hearsay peers that are called to", () => {
+    const world = new MixedWorld(1);
+    const { heard } = world.startListed("10.9.9.9:7000").core;
+    for (let i = 0; i < 10; i++) world.startNative();
+    world.run(20 * secondMs);
+    // The last two that are called know everybody; some were called before others came.
+    const requests = heard.filter(({ type }) => type === "connect-request").length;
+    expect(requests).toBeGreaterThanOrEqual(2);
+    expect(requests).toBeLessThanOrEqual(8);
+    world.natives[0]!.call((core, now) => core.publish(now, "hello"));
+    world.run(secondMs);
+    // From each of them: an original drops all but the first.
+    expect(heard.filter(({ type }) => type === "gossip")).toHaveLength(requests);
+  });
+
+  test("three classic peers among a thousand are not stormed, and are well connected", () => {
+    const world = new MixedWorld(1);
+    const classics = [1, 2, 3].map(() => world.startPeer());
+    for (let i = 0; i < 1_000; i++) {
+      world.startNative(35);
+      if (i % 100 === 0) world.run(secondMs);
+    }
+    const asked = () => {
+      const sum = (address: Address) =>
+        world.natives.reduce((total, { core }) => total + (core.asked.get(address) ?? 0), 0);
+      return classics.map(({ address }) => sum(address));
+    };
+    world.run(20 * secondMs);
+    const atFirst = asked();
+    world.run(300 * secondMs);
+    const later = asked();
+    for (const [index, { core }] of classics.entries()) {
+      expect(atFirst[index]).toBeLessThan(150);
+      // About one a second, from a thousand peers; less with every pause.
+      expect(later[index]! - atFirst[index]!).toBeLessThan(400);
+      expect(core.neighbors().length).toBeGreaterThanOrEqual(2);
+      expect(core.neighbors().length).toBeLessThanOrEqual(9);
+    }
+  });
+
+  test("a peer that dies before its first test is reported to the seeds, within 45 s", () => {
+    const world = new MixedWorld(1);
+    const peer = world.startNative();
+    world.run(13.1 * secondMs);
+    const from = parseAddress("10.9.9.9:7000")!;
+    const young = world.startListed(from);
+    young.call((core) => core.say(peer.address, { type: "connect-request", from }));
+    world.run(secondMs);
+    young.process.crash();
+    for (let i = 0; i < 9; i++) {
+      peer.call((core, now) => core.publish(now, `number ${i}`));
+      world.run(5 * secondMs);
+    }
+    expect(world.seed.core.reported).toEqual([from]);
+    expect(world.seed.core.list).toEqual([peer.address]);
+  });
+
+  test("a peer that is dead is reported to the seeds", () => {
+    const world = new MixedWorld(1);
+    world.startNative();
+    const classic = world.startPeer();
+    world.run(10 * secondMs);
+    classic.process.crash();
+    world.run(45 * secondMs);
+    expect(world.seed.core.reported).toEqual([classic.address]);
+    expect(world.seed.core.list).not.toContain(classic.address);
+  });
+});
+
+describe("where nothing classic is known", () => {
+  /** A batch that throws when somebody looks into it. */
+  const unreadable = new Proxy({} as Batch, {
+    get(_target, field) {
+      throw new Error(`${String(field)} was read`);
+    },
+  });
+
+  test("there is no timer, no connection, and nothing to be put into classic form", () => {
+    const world = new MixedWorld(1);
+    const [one] = [world.startNative(), world.startNative()];
+    const { side } = one.core;
+    world.run(60 * secondMs);
+    expect(side.nextWake).toBe(Number.POSITIVE_INFINITY);
+    one.call((_core, now) => side.spread(now, unreadable, 0));
+    expect(world.network.counters.dials).toBe(1);
+  });
+
+  test("… and again after the last classic peer is gone", () => {
+    const world = new MixedWorld(1);
+    const one = world.startNative();
+    const classic = world.startPeer();
+    world.run(30 * secondMs);
+    expect(() => one.call((core, now) => core.side.spread(now, unreadable, 0))).toThrow("read");
+    classic.process.crash();
+    // It is called again with growing pauses for some minutes, in case that it was cut off only.
+    world.run(900 * secondMs);
+    expect(one.core.side.nextWake).toBe(Number.POSITIVE_INFINITY);
+    one.call((core, now) => core.side.spread(now, unreadable, 0));
+  });
+});
+
+describe("a seed of the classic kind", () => {
+  test("is registered with once, and its list becomes candidates, but for those known as Hearsay peers", () => {
+    const world = new MixedWorld(1);
+    const seed = world.launch("10.1.0.9:5000", (effects) => new OriginalSeedCore(effects));
+    const { list } = seed.core;
+    const peers = [world.startNative(), world.startNative()];
+    const classic = world.startPeer();
+    world.seed.core.list.length = 0;
+    classic.process.crash();
+    const address = parseAddress("10.9.9.9:7000")!;
+    world.startSpeaker(address);
+    list.push(address);
+    for (const { call } of peers) call((core, now) => core.side.registerWith(now, seed.address));
+    for (const { call } of peers) call((core, now) => core.side.registerWith(now, seed.address));
+    world.network.run(60 * secondMs);
+    expect(list.toSorted()).toEqual([address, ...peers.map((peer) => peer.address)].toSorted());
+    for (const { core } of peers) {
+      expect(core.side.neighbors().map((neighbor) => neighbor.address)).toEqual([address]);
+    }
+  });
+});
+
+describe("leaving", () => {
+  test("ends everything: no link, no timer, no answer", () => {
+    const world = new MixedWorld(1);
+    const peer = world.startNative();
+    const classic = world.startPeer();
+    world.run(20 * secondMs);
+    peer.call((core) => core.side.leave());
+    expect(peer.core.nextWake).toBe(Number.POSITIVE_INFINITY);
+    world.network.run(60 * secondMs);
+    expect(classic.core.neighbors()).toEqual([]);
+  });
+});

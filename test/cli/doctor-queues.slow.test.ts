@@ -1,0 +1,25 @@
+/** What `hearsay doctor` says about durable queues. */
+import { expect, test } from "vitest";
+import { openQueue } from "../../src/queue/index.js";
+import { startTestPeer } from "../support/api/loopback.js";
+import { Workshop } from "./running.js";
+
+test("doctor names each queue in trouble with its remedy, and counts the healthy ones", async () => {
+  const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
+  const open = (name: string, more = {}) => openQueue(peer, name, { store: true, copies: 1, ...more });
+  await open("healthy");
+  await open("alone", { copies: 2 });
+  await (await open("full", { maxJobs: 1 })).add("later", { delayMs: 3_600_000 });
+  await (await open("on hold")).pause();
+  await (await open("slip")).add("due");
+  peer.work("slip", () => {});
+  const doctor = new Workshop().run(["doctor", "--json", "--timeout", "30s", "--peer", peer.address]);
+  expect(await doctor.exit()).toBe(1);
+  expect(doctor.events().filter(({ check }) => check === "queues")).toMatchObject([
+    { status: "problem", cause: "missing-copies", text: expect.stringContaining('"alone" has only 1 of the 2') },
+    { status: "warning", cause: "nearly-full", text: expect.stringContaining('"full" is full') },
+    { status: "warning", cause: "paused", remedy: expect.stringContaining("hearsay queue resume 'on hold'") },
+    { status: "problem", cause: "no-worker", remedy: expect.stringContaining("instead of peer.work()") },
+    { status: "ok", text: "1 of 5 queues can accept and run jobs" },
+  ]);
+});

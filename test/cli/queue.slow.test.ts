@@ -1,0 +1,160 @@
+/** `hearsay queue` of the built command line. */
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { openQueue } from "../../src/queue/index.js";
+import { startTestPeer } from "../support/api/loopback.js";
+import { addCompletedJob, addFailedJobs } from "../support/api/queues.js";
+import { until, Workshop } from "./running.js";
+
+async function service() {
+  const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
+  const workshop = new Workshop();
+  const start = (words: string[], input?: string) => workshop.run(["queue", ...words, "--peer", peer.address], input);
+  return {
+    peer,
+    workshop,
+    async run(words: string[], input?: string) {
+      const running = start(words, input);
+      return { code: await running.exit(), stdout: running.stdout(), stderr: running.stderr(), lines: running.events };
+    },
+    async replica(...words: string[]) {
+      const running = start(["replica", ...words, "--copies", "1"]);
+      await until(() => running.stderr().includes("Storing the queue"), "the replica has opened its queue", running);
+      return async (signal: NodeJS.Signals) => {
+        running.child.kill(signal);
+        return { code: await running.exit(), stderr: running.stderr() };
+      };
+    },
+  };
+}
+
+test("jobs are added to a paused queue, listed, and run by priority when it resumes", async () => {
+  const { peer, run } = await service();
+  const queue = await openQueue(peer, "mail", { store: true, copies: 1 });
+  const seen: string[] = [];
+  queue.work((job) => seen.push(`${job.text()} ${job.id}\n`));
+  expect(await run(["pause", "mail"])).toMatchObject({ code: 0, stdout: "" });
+  const plain = await run(["add", "mail", "plain"]);
+  const urgent = await run(["add", "mail", "-", "--priority", "-1"], "urgent");
+  const later = await run(["add", "mail", "--delay", "1h", "--dedupe-key", "k", "--backoff", "5m", "--json"]);
+  expect(later.lines()).toEqual([{ id: await queue.add("", { dedupeKey: "k" }) }]);
+  expect((await run(["list"])).stdout).toMatch(/^ state +waiting .* queue\npaused +2 +1 +0 +0 +\d+s +1 +1 +mail\n$/);
+  expect((await run(["counts", "mail"])).stdout).toContain(`${peer.address}  leader, memory\n`);
+  await run(["resume", "mail"]);
+  await expect.poll(() => seen).toEqual([`urgent ${urgent.stdout}`, `plain ${plain.stdout}`]);
+});
+
+test("failed jobs are printed as text, removed and retried", async () => {
+  const { peer, run } = await service();
+  const odd = "a\x1b[2J\nb";
+  const queue = await openQueue(peer, odd, { store: true, copies: 1 });
+  const ids = await addFailedJobs(queue, [odd, Uint8Array.of(255), "c"], odd);
+  const shown = "a\\x1b[2J\\x0ab";
+  expect((await run(["list"])).stdout).toContain(`  ${shown}\n`);
+  expect((await run(["failed", odd])).stdout).toContain(`1 attempt\n  error:   ${shown}\n  payload: ${shown}\n`);
+  expect((await run(["failed", odd, "--json", "--limit", "2"])).lines()).toMatchObject([
+    { id: ids[0], error: odd, text: odd },
+    { base64: "/w==" },
+  ]);
+  expect(await run(["remove", odd, ids[0]!, "typo"])).toMatchObject({
+    code: 1,
+    stdout: `${ids[0]}\n`,
+    stderr: expect.stringContaining('no job "typo"'),
+  });
+  expect(await run(["retry", odd, "--all-failed"])).toMatchObject({ code: 0, stdout: `${ids[1]}\n${ids[2]}\n` });
+  expect(await queue.counts()).toMatchObject({ waiting: 2, failed: 0 });
+});
+
+test("each mistake has its own message and exit code", async () => {
+  const { run, workshop } = await service();
+  const unknown = await run(["status", "mail"]);
+  expect(unknown.code).toBe(7);
+  expect(readFileSync("docs/operate/troubleshooting.md", "utf8")).toContain(/^error: .*/m.exec(unknown.stderr)![0]);
+  expect(await run(["remove", "mail"])).toMatchObject({ code: 2, stderr: expect.stringContaining("--all-failed") });
+  writeFileSync(join(workshop.folder, "taken"), "");
+  expect(await run(["replica", "mail", "--data-dir", "taken"])).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining("cannot create the data directory"),
+  });
+  const bare = workshop.run(["queue"]);
+  expect([await bare.exit(), bare.stderr()]).toEqual([2, expect.stringContaining("error: missing command;")]);
+});
+
+test("on SIGTERM a replica hands its jobs over, and the last one reports what it cannot save", async () => {
+  const { peer, replica } = await service();
+  const stopFirst = await replica("mail");
+  const queue = await openQueue(peer, "mail");
+  await Promise.all(Array.from({ length: 50 }, () => queue.add("ann")));
+  expect(peer.peers({ where: { isObserver: false } })).toMatchObject([{ isSelf: true }]);
+  const stopSecond = await replica("mail", "--drain-timeout", "1s");
+  await expect.poll(async () => (await queue.status()).replicas).toHaveLength(2);
+  expect(await stopFirst("SIGTERM")).toMatchObject({ code: 0 });
+  expect(await queue.counts()).toMatchObject({ waiting: 50 });
+  expect(await stopSecond("SIGTERM")).toMatchObject({ code: 1, stderr: expect.stringMatching(/error: .*50 /) });
+});
+
+test("a replica with a data directory keeps its jobs across a kill, whatever the queue's name", async () => {
+  const { peer, replica, workshop } = await service();
+  const words = ["é".repeat(100), "../Mail", "--data-dir", "data/queues"];
+  const kill = await replica(...words);
+  const queue = await openQueue(peer, "../Mail");
+  await queue.add("ann");
+  await kill("SIGKILL");
+  const stop = await replica(...words);
+  expect(await queue.counts()).toMatchObject({ waiting: 1 });
+  expect(await stop("SIGTERM")).toMatchObject({ code: 0 });
+  expect(readdirSync(join(workshop.folder, "data/queues"))).toContain("%2e%2e%2f%4dail.queue");
+});
+
+test("dedicated replicas serve a queue while no application is running, and one survives a kill", async () => {
+  const workshop = new Workshop();
+  const first = await workshop.listening(["queue", "replica", "mail"]);
+  const second = await workshop.listening(["queue", "replica", "mail", "--peer", `127.0.0.1:${first.port}`]);
+  await until(() => second.stderr().includes("Storing the queue"), "the replica has opened its queue", second);
+  const run = (...words: string[]) => workshop.run(["queue", ...words, "--peer", `127.0.0.1:${second.port}`]);
+  expect(await run("add", "mail", "ann").exit()).toBe(0);
+  first.child.kill("SIGKILL");
+  const status = run("status", "mail", "--json");
+  expect([await status.exit(), status.events()]).toMatchObject([0, [{ counts: { waiting: 1 }, missingCopies: 1 }]]);
+});
+
+test("a job is shown and removed by its key, and the status has completed jobs and settings", async () => {
+  const { peer, run } = await service();
+  const queue = await openQueue(peer, "mail", { store: true, copies: 1 });
+  const key = "a\x1b[2J";
+  const id = await addCompletedJob(queue, key, "ann", [key]);
+  expect((await run(["show", "mail", key])).stdout).toContain(
+    '  key:      a\\x1b[2J\n  payload:  ann\n  progress: 50\n  result:   "ann"\n  log:      a\\x1b[2J\n',
+  );
+  expect((await run(["show", "mail", id, "--json"])).lines()).toMatchObject([
+    { key, state: "completed", result: "ann", log: [key] },
+  ]);
+  expect((await run(["status", "mail"])).stdout).toMatch(/completed 1\n.*settings +keep the last 10 completed jobs\n/s);
+  expect((await run(["remove", "mail", key])).code).toBe(0);
+  expect(await run(["show", "mail", id])).toMatchObject({
+    code: 1,
+    stdout: "",
+    stderr: expect.stringContaining("has no job"),
+  });
+});
+
+test("more jobs than a page holds are listed, counted and purged, and the schedule keeps its next run", async () => {
+  const { peer, run } = await service();
+  const queue = await openQueue(peer, "mail", { store: true, copies: 1 });
+  const ids = await Promise.all(Array.from({ length: 2_500 }, () => queue.add("ann", { delayMs: 3_600_000 })));
+  await queue.schedule("daily", "run", { everyMs: 86_400_000 });
+  expect((await run(["jobs", "mail", "delayed", "--limit", "2500", "--json"])).lines()).toMatchObject(
+    ids.map((id) => ({ id })),
+  );
+  expect((await run(["schedules", "mail"])).stdout).toMatch(/Z +every 86400s +daily\n$/);
+  expect(await run(["purge", "mail", "all"])).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining("waiting, delayed"),
+  });
+  expect((await run(["purge", "mail", "delayed", "--older-than", "24h"])).stdout).toBe("0\n");
+  expect((await run(["purge", "mail", "delayed", "--json"])).lines()).toEqual([
+    { name: "mail", state: "delayed", removed: 2_500 },
+  ]);
+  expect((await run(["jobs", "mail", "delayed", "--count"])).stdout).toBe("1\n");
+});

@@ -1,0 +1,33 @@
+/** Conventions for which the linter has no rule. */
+import { readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+
+const sources = ["src", "web", "tools/lab"]
+  .flatMap((folder) => readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => join(folder, name)))
+  .filter((path) => /(?<!\.d|\.config)\.tsx?$/.test(path));
+
+/** The overloads of a function share the comment of the first one. An exception for the linter may stand between. */
+function undocumentedExports(code: string): string[] {
+  const declaration =
+    /(\*\/\n)?(?:^\/\/ biome-ignore .*\n)?^export (?:abstract |async )?(?:function\*?|class|interface|type|const|let) (\w+)/gm;
+  const exports = [...code.matchAll(declaration)].map(([, comment, name]) => ({ comment, name: name! }));
+  return exports
+    .filter(({ comment, name }, at) => comment === undefined && name !== exports[at - 1]?.name)
+    .map(({ name }) => name);
+}
+
+test("every export of src/, web/ and tools/lab/ has a doc comment", () => {
+  expect(undocumentedExports("/** Yes. */\nexport const a = 1;\n// No.\nexport class B {}")).toEqual(["B"]);
+  const missing = sources.flatMap((path) =>
+    undocumentedExports(readFileSync(path, "utf8")).map((name) => `${path}: ${name}`),
+  );
+  expect(missing).toEqual([]);
+});
+
+test.each(["package-lock.json", "tools/site/package-lock.json"])(
+  "%s names no registry, so that any mirror serves",
+  (path) => {
+    expect(readFileSync(path, "utf8").match(/"resolved": .*/g)).toBeNull();
+  },
+);

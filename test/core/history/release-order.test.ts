@@ -1,0 +1,22 @@
+import { expect, test } from "vitest";
+import { inReleaseOrder } from "../../../src/core/history/sequencer.js";
+import type { Batch } from "../../../src/core/model/batch.js";
+import type { PeerId } from "../../../src/core/model/identity.js";
+
+function batch(origin: string, epoch: number, seq: number): Batch {
+  return { origin: origin as PeerId, epoch, seq } as Batch;
+}
+
+test("what was repaired late is given in its turn, and lives keep the places of their messages", () => {
+  const arrived = [
+    batch("a", 1, 1),
+    batch("b", 1, 7),
+    batch("a", 1, 4),
+    batch("a", 2, 9),
+    batch("a", 1, 2),
+    batch("b", 1, 6),
+    batch("a", 1, 3),
+  ];
+  const names = inReleaseOrder(arrived).map(({ origin, epoch, seq }) => `${origin}${epoch} ${seq}`);
+  expect(names).toEqual(["a1 1", "b1 6", "a1 2", "a2 9", "a1 3", "b1 7", "a1 4"]);
+});

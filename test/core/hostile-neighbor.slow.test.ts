@@ -1,0 +1,33 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { PeerWorld, type TestPeer } from "../support/core/peer-world.js";
+import { aimed, attack, type Names } from "../wire/aimed-messages.js";
+
+const runs = process.env.HEARSAY_LONG ? 5_000 : 60;
+
+// All that is sent here is written and read: what cannot be written would end the run, and a link between real processes.
+test("whatever a neighbor says, the others go on, and say nothing that cannot be written", {
+  timeout: 3_000_000,
+}, () => {
+  fc.assert(
+    fc.property(attack, fc.nat({ max: 1_000 }), (messages, randomSeed) => {
+      const world = new PeerWorld(randomSeed).grow(2, 500);
+      const [one, other] = world.peers as [TestPeer, TestPeer];
+      const foe = world.startFoe();
+      world.run(500);
+      const names: Names = { victim: { id: one.id, epoch: one.core.self.epoch }, friend: other.id };
+      foe.say(messages.map(([message, choice]) => aimed(message, choice, names)));
+      world.run(2_000);
+      foe.process.crash();
+      const keys = world.peers.map((peer) => {
+        world.publish(peer);
+        // Its number may be a high one: somebody else has spoken in its name.
+        return peer.arrived.at(-1);
+      });
+      const isHeard = () => one.arrived.includes(keys[1]!) && other.arrived.includes(keys[0]!);
+      expect(world.network.runUntil(isHeard, 10_000)).toBe(true);
+      for (const { arrived } of world.peers) expect(new Set(arrived).size).toBe(arrived.length);
+    }),
+    { numRuns: runs },
+  );
+});

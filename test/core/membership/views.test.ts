@@ -1,0 +1,35 @@
+import { expect, test } from "vitest";
+import { peerDefaults } from "../../../src/core/config.js";
+import { Views } from "../../../src/core/membership/views.js";
+import type { Address } from "../../../src/core/model/address.js";
+import { parsePeerId } from "../../../src/core/model/identity.js";
+import { seededRandom } from "../../../src/core/random.js";
+
+/** Which IPs the neighbors have that may give way to a new one. */
+function expendable(ips: readonly string[], ip: string): string {
+  const self = { id: parsePeerId("f".repeat(32))!, address: "10.0.0.2:5000" as Address };
+  const views = new Views(self, peerDefaults.overlay, seededRandom(1));
+  for (const [index, one] of ips.entries()) {
+    const contact = { id: parsePeerId(`${index}`.repeat(32))!, address: "10.0.0.1:5000" as Address };
+    views.addNeighbor({ contact, link: index, epoch: 0, since: 0, ip: one, rttMs: 0 });
+  }
+  return views
+    .expendable(ip)
+    .map((neighbor) => neighbor.ip)
+    .join("");
+}
+
+test.each([
+  // neighbors, the new one, who may give way
+  ["abcde", "x", "abcde"],
+  ["abcdx", "x", "abcdx"],
+  ["abcxx", "x", "xx"],
+  ["abxxx", "x", "xxx"],
+  ["abxxx", "c", "xxx"],
+  ["abxxx", "a", "xxx"],
+  ["aaxxx", "a", "aa"],
+  ["abbxx", "c", "abbxx"],
+  ["xxxxx", "x", "xxxxx"],
+])("of neighbors with the IPs %s, a new one with %s takes the place of one of %s", (ips, ip, expected) => {
+  expect(expendable([...ips], ip)).toBe(expected);
+});

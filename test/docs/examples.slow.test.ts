@@ -1,0 +1,63 @@
+import { execFile } from "node:child_process";
+import { readdirSync } from "node:fs";
+import { promisify } from "node:util";
+import { describe, expect, test } from "vitest";
+import { patienceMs } from "../support/patience.js";
+
+const run = promisify(execFile);
+
+async function runExample(name: string): Promise<string> {
+  const { stdout } = await run(process.execPath, ["--import", "tsx", `examples/${name}.ts`], { timeout: patienceMs });
+  return stdout;
+}
+
+describe("the examples", () => {
+  test("each have a test", () => {
+    const names = readdirSync("examples").sort();
+    expect(names).toEqual([
+      "cache-invalidation.ts",
+      "config-push.ts",
+      "faults.ts",
+      "one-job.ts",
+      "one-loader.ts",
+      "presence.ts",
+      // It runs in several processes: test/environments/example-service.slow.test.ts.
+      "service.ts",
+    ]);
+  });
+
+  test("a write at one server makes the other forget", async () => {
+    expect(await runExample("cache-invalidation")).toBe("before: 3\nafter: 4\n");
+  });
+
+  test("a simulated network is broken on purpose, keeps its promises, and does the same again", async () => {
+    expect(await runExample("faults")).toMatch(
+      /^\d+ messages, \d+ deliveries, 18 peers at the end\nall guarantees held\nthe same again: true\n$/,
+    );
+  });
+
+  test("run a job in one process of several, and go on when that one ends", async () => {
+    expect(await runExample("one-job")).toBe(
+      "the job runs once: true\nits process has ended, and one other runs it: true\n",
+    );
+  });
+
+  test("load each key of a shared cache once", async () => {
+    expect(await runExample("one-loader")).toBe("300 values, 100 loads\n");
+  });
+
+  test("know who is in a room over three servers, and that a server's users have gone with it", async () => {
+    expect(await runExample("presence")).toBe(
+      "in the room: ann, bob, cleo, dan\ndan has gone: ann, bob, cleo\nand a server with cleo: ann, bob\n",
+    );
+  });
+
+  test("push settings to all workers, also to the one that comes late", async () => {
+    expect((await runExample("config-push")).trimEnd().split("\n")).toEqual([
+      "first begins with red",
+      "first runs with green",
+      "late begins with green",
+      "late runs with green",
+    ]);
+  });
+});

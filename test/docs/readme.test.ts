@@ -1,0 +1,164 @@
+/** Installs the package in a new project as the README says, and runs the introductory programs there. */
+import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { once } from "node:events";
+import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { connect } from "node:net";
+import { join } from "node:path";
+import { promisify } from "node:util";
+import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { tempFolder } from "../support/cleanup.js";
+import { patienceMs } from "../support/patience.js";
+import { freePorts } from "../support/ports.js";
+
+const run = promisify(execFile);
+const readme = readFileSync("README.md", "utf8");
+const { scripts, ...manifest } = JSON.parse(readFileSync("package.json", "utf8")) as {
+  scripts: Record<string, string>;
+};
+
+function blocksOf(page: string, language: string): string[] {
+  return [...page.matchAll(/^```(\w+)\n([\s\S]*?)^```$/gm)].flatMap(([, kind, code]) =>
+    kind === language ? code! : [],
+  );
+}
+
+const gettingStarted = readFileSync("docs/start.md", "utf8");
+const redisGuide = readFileSync("docs/guides/migrating-from-redis.md", "utf8");
+const [glance] = blocksOf(readme, "js");
+const [shop] = blocksOf(gettingStarted, "js");
+const [listen, tell] = blocksOf(readFileSync("docs/operate/network.md", "utf8"), "js");
+const [, service] = blocksOf(redisGuide, "js");
+const [calls] = blocksOf(readFileSync("docs/guides/choosing.md", "utf8"), "js");
+
+test("docs/start.md has the same installation commands", () => {
+  expect(blocksOf(gettingStarted, "sh")[0]).toBe(blocksOf(readme, "sh")[0]);
+});
+
+test("the two commands for a fresh machine are the package's scripts", () => {
+  expect(readme).toContain("npm ci && npm start");
+  expect(readme).toContain("npm ci && npm test");
+  expect(scripts.start).toContain(" up");
+  expect(scripts.prepare).toContain("build");
+});
+
+test("the README has no program but the one that runs here", () => {
+  expect(readme.match(/^```(?!sh$)\w+/gm)).toEqual(["```js"]);
+});
+
+describe("in the project that the first lines make", () => {
+  let folder: string;
+  let cwd: string;
+
+  beforeAll(async () => {
+    folder = tempFolder();
+    cwd = join(folder, "demo");
+    // This stands for a clone after `npm ci`. It has no scripts, so that packing does not build it again.
+    const clone = join(folder, "clone");
+    cpSync("lib", join(clone, "lib"), { recursive: true });
+    writeFileSync(join(clone, "package.json"), JSON.stringify(manifest));
+    const lines = blocksOf(readme, "sh")[0]!.replace(/^npm ci && /, "");
+    const env = { ...process.env, npm_config_offline: "true", npm_config_audit: "false" };
+    await run("sh", ["-ec", lines], { cwd: clone, env, timeout: patienceMs });
+  });
+
+  /** Saves the programs, with a free port in place of the reader's. */
+  async function savePrograms(): Promise<number> {
+    const port = (await freePorts(1))[0]!;
+    for (const [name, program] of Object.entries({ glance, shop, listen, tell, calls, service })) {
+      writeFileSync(join(cwd, `${name}.mjs`), program!.replace("7946", String(port)));
+    }
+    return port;
+  }
+
+  function start(name: string, variables: NodeJS.ProcessEnv = {}): { child: ChildProcess; printed: () => string } {
+    const child = spawn(process.execPath, [name], { cwd, env: { ...process.env, ...variables } });
+    onTestFinished(() => void child.kill("SIGKILL"));
+    let printed = "";
+    child.stdout.on("data", (piece) => {
+      printed += String(piece);
+    });
+    return { child, printed: () => printed };
+  }
+
+  async function outputOf(name: string): Promise<string> {
+    return (await run(process.execPath, [name], { cwd, timeout: patienceMs })).stdout;
+  }
+
+  test("the first program, and that with requests and jobs, run alone", async () => {
+    await savePrograms();
+    expect(await outputOf("glance.mjs")).toBe("new order: tea\nreceipt: tea costs 3\n");
+    expect(await outputOf("calls.mjs")).toBe("tea\ntea costs 3\nmail sent to ann\n");
+  });
+
+  async function openShop(variables: NodeJS.ProcessEnv) {
+    const { child, printed } = start("shop.mjs", variables);
+    await expect.poll(printed).toContain("open on port");
+    return {
+      printed,
+      async order(item: string): Promise<string> {
+        return (await fetch(`http://127.0.0.1:${variables.PORT}/${item}`, { method: "POST" })).text();
+      },
+      async stop(): Promise<void> {
+        child.kill("SIGTERM");
+        expect(await once(child, "close")).toEqual([0, null]);
+      },
+    };
+  }
+
+  test("the quick start's shop runs as one process, and prints what the page says", async () => {
+    const port = String(await savePrograms());
+    const { order, printed, stop } = await openShop({ PORT: port });
+    expect(await order("tea")).toBe("tea for 3\n");
+    await expect.poll(printed).toBe(blocksOf(gettingStarted, "text")[0]!.replace("3000", port));
+    await stop();
+  });
+
+  test("three shops take orders during a rolling restart, and send each receipt once", async () => {
+    await savePrograms();
+    const shown = ["3000", "3001", "3002", "7946", "7947", "7948"];
+    const ports = await freePorts(shown.length);
+    const [shared, ...own] = blocksOf(gettingStarted, "sh")
+      .find((block) => block.includes("PORT=3002"))!
+      .replace(/\d{4}/g, (port) => String(ports[shown.indexOf(port)]))
+      .trim()
+      .split("\n")
+      .map((line) => Object.fromEntries([...line.matchAll(/(\w+)=(\S+)/g)].map(([, name, value]) => [name, value])));
+    const shops = await Promise.all(own.map((variables) => openShop({ ...shared, ...variables })));
+    await shops[0]!.order("tea");
+    for (const { printed } of shops) await expect.poll(printed).toContain("ordered: tea for 3\n");
+
+    for (const [index, variables] of own.entries()) {
+      await shops[index]!.stop();
+      expect(await shops[index + 1]!.order(`cake${index}`)).toBe(`cake${index} for 5\n`);
+      shops.push(await openShop({ ...shared, ...variables }));
+    }
+    const receipts = () => shops.flatMap(({ printed }) => printed().match(/(?<=^receipt: )\w+/gm) ?? []).sort();
+    await expect.poll(receipts).toEqual(["cake0", "cake1", "cake2", "tea"]);
+  });
+
+  test("two programs hear each other", async () => {
+    const port = await savePrograms();
+    const { printed } = start("listen.mjs");
+    await expect.poll(() => isListening(port)).toBe(true);
+    expect(await outputOf("tell.mjs")).toBe("alive: 2\n");
+    await expect.poll(printed).toBe("forget user:42\n");
+  });
+
+  test("the service that replaces Redis hears itself and another program, and shuts down gracefully", async () => {
+    const port = await savePrograms();
+    expect(blocksOf(redisGuide, "sh")).toContain("HEARSAY_LISTEN=7946 node service.mjs\n");
+    const { child, printed } = start("service.mjs", { HEARSAY_LISTEN: String(port) });
+    await expect.poll(printed).toBe("forget user:7\n");
+    await outputOf("tell.mjs");
+    await expect.poll(printed).toBe("forget user:7\nforget user:42\n");
+    child.kill("SIGTERM");
+    expect(await once(child, "exit")).toEqual([0, null]);
+  });
+});
+
+function isListening(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(port, "127.0.0.1", () => resolve(true));
+    socket.on("error", () => resolve(false)).on("connect", () => socket.destroy());
+  });
+}

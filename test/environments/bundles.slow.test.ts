@@ -1,0 +1,107 @@
+/** Every entry point inside an application's bundle, which runs without Hearsay's package. */
+import { execFile } from "node:child_process";
+import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { dirname, join, posix, resolve } from "node:path";
+import { promisify } from "node:util";
+import { build as esbuild } from "esbuild";
+import { build as rolldown } from "rolldown";
+import { beforeAll, expect, test } from "vitest";
+import manifest from "../../package.json" with { type: "json" };
+import { tempFolder } from "../support/cleanup.js";
+import { patienceMs } from "../support/patience.js";
+import { hasNoOthers, within } from "./runtimes.js";
+
+const entries = Object.keys(manifest.exports)
+  .filter((name) => name !== "./package.json")
+  .map((name) => posix.join("hearsay", name));
+/** The libraries that adapters are for. Some of them can't be bundled, which is no matter of ours. */
+const external = Object.keys(manifest.peerDependencies);
+
+const body = `
+  const all = { ${entries.map((name, at) => `"${name}": entry${at}`).join(", ")} };
+  async function main() {
+    const { createPeer } = all.hearsay;
+    const first = await createPeer({ listen: { host: "127.0.0.1" }, secret: "a secret for this test only" });
+    const second = await createPeer({ listen: "127.0.0.1", secret: "a secret for this test only", peers: [first.address] });
+    second.answer("greet", () => "hello");
+    const seen = { answer: (await first.request("greet")).text() };
+
+    const admin = await all["hearsay/admin"].serveAdmin(first, { port: 0 });
+    const read = async (path) => (await fetch(new URL(path, admin.url))).text();
+    seen.page = await read("/");
+    seen.script = await read(/src="([^"]+)"/.exec(seen.page)[1]);
+    seen.metrics = await read("/metrics");
+    await admin.close();
+
+    await (await all["hearsay/redis"].serveRedis(first, { port: 0 })).close();
+    all["hearsay/otel"].tracePeer(first);
+    all["hearsay/crossws"].hearsay({ peer: first, channel: "chat" });
+    const { runScenario, scenario } = all["hearsay/sim"];
+    seen.violations = runScenario(scenario({ peers: 2 })).violations;
+    seen.empty = Object.keys(all).filter((name) => !Object.values(all[name]).some((one) => typeof one === "function"));
+    await second.close();
+    await first.close();
+    console.log(JSON.stringify(seen));
+  }
+  main();`;
+
+const programs = {
+  "main.mjs": entries.map((name, at) => `import * as entry${at} from "${name}";\n`).join("") + body,
+  "main.cjs": entries.map((name, at) => `const entry${at} = require("${name}");\n`).join("") + body,
+};
+
+type Bundler = (input: string, file: string, format: "esm" | "cjs") => Promise<unknown>;
+
+const bundlers: Record<string, Bundler> = {
+  esbuild: (input, outfile, format) =>
+    esbuild({ entryPoints: [input], outfile, format, bundle: true, minify: true, platform: "node", external }),
+  rolldown: (input, file, format) =>
+    rolldown({ input, platform: "node", external, logLevel: "silent", output: { file, format, codeSplitting: false } }),
+  async webpack(entry, file, format) {
+    const webpack = createRequire(import.meta.url)(within("webpack"));
+    const module = format === "esm";
+    const stats = await promisify(webpack)({
+      ...{ entry, mode: "production", target: "node20", optimization: { minimize: false } },
+      ...{ externals: external, externalsType: module ? "module" : "commonjs", experiments: { outputModule: module } },
+      output: { path: dirname(file), filename: posix.basename(file), module },
+    });
+    expect(stats.toString("errors-warnings")).toBe("webpack compiled successfully");
+  },
+};
+
+let sources: string;
+beforeAll(() => {
+  sources = tempFolder();
+  const installed = join(sources, "node_modules/hearsay");
+  cpSync("lib", join(installed, "lib"), { recursive: true });
+  symlinkSync(resolve("node_modules/crossws"), join(sources, "node_modules/crossws"));
+  cpSync("package.json", join(installed, "package.json"));
+  for (const [name, text] of Object.entries(programs)) writeFileSync(join(sources, name), text);
+});
+
+test.for([
+  ["esbuild", "main.mjs", "esm"],
+  ["esbuild", "main.mjs", "cjs"],
+  ["esbuild", "main.cjs", "cjs"],
+  ["rolldown", "main.mjs", "esm"],
+  ["rolldown", "main.mjs", "cjs"],
+  ["webpack", "main.mjs", "esm"],
+  ["webpack", "main.cjs", "cjs"],
+] as const)("%s bundles %s as %s, and it runs, with its dashboard", async ([name, input, format], { skip }) => {
+  skip(name === "webpack" && hasNoOthers);
+  const folder = tempFolder();
+  const file = join(folder, format === "esm" ? "server.mjs" : "server.cjs");
+  await bundlers[name]!(join(sources, input), file, format);
+  for (const library of external) {
+    mkdirSync(dirname(join(folder, "node_modules", library)), { recursive: true });
+    symlinkSync(resolve("node_modules", library), join(folder, "node_modules", library));
+  }
+
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, [file], { timeout: patienceMs });
+  const seen = JSON.parse(stdout);
+  expect({ ...seen, stderr }).toMatchObject({ answer: "hello", violations: [], empty: [], stderr: "" });
+  expect(seen.metrics).toContain("hearsay_ready 1");
+  expect(seen.page).toBe(readFileSync("lib/web/index.html", "utf8"));
+  expect(seen.script === readFileSync(join("lib/web", /src="([^"]+)"/.exec(seen.page)![1]!), "utf8")).toBe(true);
+});

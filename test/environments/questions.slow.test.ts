@@ -1,0 +1,52 @@
+/** Questions to several processes, one of which is stopped. */
+import { spawn } from "node:child_process";
+import { setTimeout as sleep } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { createPeer } from "../../src/index.js";
+import { startTestPeer } from "../support/api/loopback.js";
+import { killedAtEnd } from "../support/cleanup.js";
+import { answersOf, program, type Role } from "./programs.js";
+
+test("a stopped process is named when it is found dead, and no question fails for it", async () => {
+  const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
+  const role: Role = { peer: { peers: [peer.address] }, greetings: 1 };
+  const others = Array.from({ length: 9 }, () =>
+    killedAtEnd(spawn(process.execPath, [program, JSON.stringify(role)], { stdio: ["pipe", "pipe", "inherit"] })),
+  );
+  await Promise.all(others.map((child) => answersOf(child)()));
+  await peer.ready({ atLeast: 10 });
+  const first = await peer.ask("pid");
+  expect(first.missing).toEqual([]);
+  expect(first.answers.map((answer) => Number(answer.text())).sort()).toEqual(others.map(({ pid }) => pid!).sort());
+  const [stopped] = others;
+  stopped!.kill("SIGSTOP");
+  const questions = [];
+  for (let i = 0; i < 20; i++) {
+    questions.push(peer.ask("pid"));
+    await sleep(250);
+  }
+  const results = await Promise.all(questions);
+  for (const { answers, missing } of results) {
+    expect(answers).toHaveLength(8);
+    expect(missing.map(({ reason }) => reason)).toEqual(missing.length === 0 ? [] : ["dead"]);
+  }
+  expect(results[0]!.missing).toHaveLength(1);
+  // They have all ended, so it is known to be dead, and is not asked any more.
+  expect((await peer.ask("pid")).missing).toEqual([]);
+  stopped!.kill("SIGCONT");
+});
+
+test("a question is answered by a peer that closes right after", async () => {
+  const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
+  const last = await createPeer({ peers: [peer.address] });
+  await peer.ready();
+  // The goodbye takes another way, and is there sooner.
+  const answer = "x".repeat(1_000_000);
+  last.answer("who", () => {
+    setImmediate(() => last.close());
+    return answer;
+  });
+  const { answers } = await peer.ask("who");
+  expect(answers.map((one) => one.text() === answer)).toEqual([true]);
+  await last.close();
+});

@@ -1,0 +1,39 @@
+/** Dials to a name, with a resolver that answers only when the test says so. */
+import { expect, test, vi } from "vitest";
+import type { Address } from "../../../src/core/model/address.js";
+import { probeAddress, resolveName } from "../../../src/net/diagnostics/address-probe.js";
+import { until } from "../../support/patience.js";
+import { startToy } from "../native-toys.js";
+
+const asked = vi.hoisted(() => [] as { name: string; answer: (error: Error | null, all?: object[]) => void }[]);
+vi.mock("node:dns", async (original) => ({
+  ...(await original<typeof import("node:dns")>()),
+  lookup: (name: string, _options: unknown, answer: () => void) => asked.push({ name, answer }),
+}));
+
+test("dials of all peers share the lookup of a name, and the next dial asks again", async () => {
+  const [one, two, to] = [await startToy(), await startToy(), await startToy()];
+  const dial = (from = one, name = "a.test") =>
+    from.driver.call((core) => core.effects.dial(`${name}:${to.port}` as Address));
+  const givenUp = dial();
+  one.driver.call((core) => core.effects.close(givenUp));
+  const [first, second, other] = [dial(), dial(two), dial(one, "b.test")];
+  one.driver.call((core) => core.effects.meetings!.accept(`a.test:${to.port}` as Address, "0".repeat(32)));
+  expect(asked.map(({ name }) => name)).toEqual(["a.test", "b.test"]);
+
+  asked.shift()!.answer(null, [{ address: "127.0.0.1", family: 4 }]);
+  await until(() => one.core.told.length + two.core.told.length === 2, "both are up");
+  expect([one.core.told, two.core.told]).toEqual([[`up ${first} native`], [`up ${second} native`]]);
+  asked.shift()!.answer(Object.assign(new Error("no answer"), { code: "EAI_AGAIN" }));
+  await until(() => one.core.told.some((word) => word.startsWith(`down ${other}`)), "the dial has failed");
+
+  dial();
+  dial(one, "b.test");
+  expect(asked.splice(0).map(({ name }) => name)).toEqual(["a.test", "b.test"]);
+});
+
+test("probes that time out leave one lookup behind", async () => {
+  for (let round = 0; round < 3; round++) expect(await resolveName("c.test", 1)).toBe("ETIMEDOUT");
+  for (let round = 0; round < 3; round++) await probeAddress("d.test:1" as Address, { timeoutMs: 1 } as never);
+  expect(asked.splice(0).map(({ name }) => name)).toEqual(["c.test", "d.test"]);
+});

@@ -1,0 +1,123 @@
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { beforeEach, expect, test } from "vitest";
+import type { Peer } from "../../src/api/peer.js";
+import type { Address } from "../../src/core/model/address.js";
+import type { PeerRecord, PeerState } from "../../src/core/model/record.js";
+import { startTestPeer } from "../support/api/loopback.js";
+import { tempFolder } from "../support/cleanup.js";
+import { bytesInUse } from "../support/memory.js";
+import { until } from "../support/patience.js";
+import { serve } from "../support/ports.js";
+import { Enemy, strangeId } from "./enemy.js";
+
+const megabyte = 1_048_576;
+
+let folder: string;
+let peers: Peer[];
+beforeEach(() => {
+  folder = tempFolder();
+  peers = [];
+});
+
+/** One more peer. `number`: who it is. */
+async function start(number: number, ip = "127.0.0.1"): Promise<Peer> {
+  const identity = join(folder, `${number}.pem`);
+  const others = peers.map(({ address }) => address);
+  const peer = await startTestPeer({ listen: { host: ip }, identity, peers: others });
+  peers.push(peer);
+  return peer;
+}
+
+async function startFive(): Promise<void> {
+  for (let i = 0; i < 5; i++) await start(i);
+  await until(() => peers.every((peer) => peer.peers().length === 5), "they know each other");
+}
+
+/** What each of the peers knows of one. */
+function viewsOf(id: string): (PeerState | undefined)[] {
+  return peers.map((peer) => peer.peers().find((state) => state.id === id));
+}
+
+test.each([
+  ["the highest numbers that can be written", () => 2 ** 52],
+  ["the highest numbers that are believed", () => Date.now() + 2 ** 45],
+])("the victim of a made-up goodbye with %s is soon alive for all, also after a restart", async (_name, highest) => {
+  await startFive();
+  const [first, victim] = peers as [Peer, Peer];
+  const { id, address } = victim;
+  const enemy = await Enemy.befriend(first.address);
+  const isAlive = () => viewsOf(id).every((state) => state?.status === "alive" && state.address === address);
+  const sayGoodbye = async () => {
+    const number = highest();
+    const record = { id, address, epoch: number, incarnation: number, hasLeft: true, tags: {}, secrets: [] };
+    enemy.say({ type: "news", records: [record], ended: [], accusations: [] });
+    await enemy.isDealtWith();
+    // Time for the lie to reach all.
+    await sleep(200);
+  };
+  await sayGoodbye();
+  await until(isAlive, "it is alive for all", 10_000);
+  peers.splice(1, 1);
+  await victim.close();
+  await sayGoodbye();
+  const again = await start(1);
+  expect(again.id).toBe(id);
+  await until(() => viewsOf(id).every((state) => state?.status === "alive"), "it is back for all", 10_000);
+});
+
+test.each([
+  ["at one address", () => "127.0.0.1", 10],
+  // On Linux all of 127.0.0.0/8 leads to the same place. Each of five peers looks at some of them every second.
+  ["each at another address", (index: number) => `127.1.${index >> 8}.${index & 255}`, 100],
+])("of 20,000 made-up peers, %s, few are believed and few are dialed", async (_where, ipOf, dialsPerSecond) => {
+  await startFive();
+  let dials = 0;
+  const target = createServer((socket) => {
+    dials++;
+    socket.destroy();
+  });
+  const port = await serve(target, "0.0.0.0");
+  const enemy = await Enemy.befriend(peers[0]!.address);
+  const text = "x".repeat(255);
+  const tags = { a: text, b: text, c: text };
+  const before = bytesInUse();
+  const from = performance.now();
+  for (let sent = 0; sent < 20_000; sent += 50) {
+    const epoch = Date.now();
+    const records = Array.from({ length: 50 }, (_, index): PeerRecord => {
+      const address = `${ipOf(sent + index)}:${port}` as Address;
+      return { id: strangeId(), address, epoch, incarnation: epoch, hasLeft: false, tags, secrets: [] };
+    });
+    enemy.say({ type: "news", records, ended: [], accusations: [] });
+  }
+  await enemy.isDealtWith();
+  // Time for the looks that follow.
+  await sleep(3_000);
+  target.close();
+  const seconds = (performance.now() - from) / 1_000;
+  expect(Math.max(...peers.map((peer) => peer.peers().length))).toBeLessThan(820 + 20 * seconds);
+  expect(dials).toBeLessThan(20 + dialsPerSecond * seconds);
+  // Buffers that a first collection finds are let go of a moment later.
+  await until(() => bytesInUse() - before < 12 * megabyte, "what it has cost is free again");
+});
+
+// Elsewhere a machine has but one loopback address.
+test.skipIf(process.platform !== "linux")(
+  "12 requests from one machine: three of five places stay with others",
+  async () => {
+    // Six peers: each has a place for all others.
+    for (let i = 0; i < 6; i++) await start(i, `127.0.0.${11 + i}`);
+    const victim = peers[3]!;
+    await until(() => victim.neighbors().length === 5, "it has five neighbors");
+    const enemies = new Set<string>();
+    // What they say of their addresses does not count.
+    for (let i = 0; i < 12; i++) {
+      const enemy = await Enemy.befriend(victim.address, `127.0.${i + 1}.1:9` as Address, "127.0.0.66");
+      enemies.add(enemy.self.id);
+      const honest = victim.neighbors().filter(({ id }) => !enemies.has(id!));
+      expect(honest.length).toBeGreaterThanOrEqual(3);
+    }
+  },
+);

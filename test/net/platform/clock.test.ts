@@ -1,0 +1,59 @@
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+
+const start = 1_700_000_000_000;
+const hour = 3_600_000;
+/** What the machine's two clocks show. */
+let wall = start;
+let elapsed = 0;
+
+beforeEach(() => {
+  [wall, elapsed] = [start, 0];
+  vi.spyOn(Date, "now").mockImplementation(() => Math.floor(wall));
+  vi.spyOn(performance, "now").mockImplementation(() => elapsed);
+  vi.resetModules();
+});
+afterEach(() => {
+  vi.restoreAllMocks();
+});
+
+/** The process runs for so long. */
+function run(ms: number): void {
+  wall += ms;
+  elapsed += ms;
+}
+
+test("the clock knows how long the machine has slept, also after it was set back", async () => {
+  const { now } = await import("../../../src/net/platform/clock.js");
+  run(1_000.5);
+  expect(now()).toBe(start + 1_000);
+  wall += hour;
+  expect(now()).toBe(start + hour + 1_000);
+  wall -= 2 * hour;
+  run(1_000);
+  expect(now()).toBe(start + hour + 2_000);
+  wall += hour;
+  expect(now()).toBe(start + 2 * hour + 2_000);
+});
+
+test("the clock never goes back, and does not run ahead of the machine's", async () => {
+  const { now } = await import("../../../src/net/platform/clock.js");
+  let last = now();
+  for (let i = 0; i < 10_000; i++) {
+    run(0.3);
+    expect(now()).toBeGreaterThanOrEqual(last);
+    last = now();
+  }
+  expect(last).toBeGreaterThan(wall - 2);
+  expect(last).toBeLessThanOrEqual(wall);
+});
+
+test("a message says when it was published by the machine's clock, also after that was set back", async () => {
+  vi.restoreAllMocks();
+  const { createPeer } = await import("../../../src/runtime/create-peer.js");
+  await using peer = await createPeer({ listen: { host: "127.0.0.1" } });
+  const messages = peer.subscribe("t");
+  const back = Date.now() - hour;
+  vi.spyOn(Date, "now").mockImplementation(() => back);
+  await peer.publish("t", "text", { allowAlone: true });
+  expect((await messages.next()).value?.publishedAt).toBe(back);
+});

@@ -1,0 +1,71 @@
+import { readFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { beforeAll, describe, expect, test } from "vitest";
+import { openQueue } from "../../src/queue/index.js";
+import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
+import { linkedPeers } from "../support/api/loopback.js";
+import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+
+describe.runIf(hasRelease(releases["0.5"]))("with a process of release 0.5", () => {
+  let library: string;
+  beforeAll(async () => {
+    library = await buildRelease(releases["0.5"], tempFolder());
+  });
+
+  async function start() {
+    const [peer] = await linkedPeers(1, { maxPauseMs: 60_000 });
+    const oldPeer = closedAtEnd(
+      await (await import(library)).createPeer({ peers: [peer.address], maxPauseMs: 60_000 }),
+    );
+    const old = await import(join(dirname(library), "queue.js"));
+    const warnings: string[] = [];
+    peer.on("storage", ({ message }) => warnings.push(message));
+    oldPeer.on("storage", () => {});
+    return {
+      warnings,
+      open: (options) => openQueue(peer, "mail", options),
+      openOld: (options) => old.openQueue(oldPeer, "mail", options),
+    };
+  }
+
+  test.each(["leads", "follows"])(
+    "while its replica %s, new features are refused, and work once it has left",
+    async (role) => {
+      const { open, openOld } = await start();
+      const options = { store: true, copies: 1 };
+      const first = await (role === "leads" ? openOld : open)(options);
+      await first.add("plain");
+      const second = await (role === "leads" ? open : openOld)(options);
+      const [old, queue] = role === "leads" ? [first, second] : [second, first];
+      await expect.poll(async () => (await queue.status()).replicas.length).toBe(2);
+      const calls = [
+        () => queue.add("keyed", { key: "k" }),
+        () => queue.configure({ concurrency: 1 }),
+        () => queue.schedule("s", "", { everyMs: 3_600_000 }),
+      ];
+      for (const call of calls) await expect(call()).rejects.toThrow(/runs release 0.5.*upgrade all replicas/);
+      await queue.add("plain");
+      await old.close();
+      await expect.poll(async () => (await queue.status()).replicas.length).toBe(1);
+      for (const call of calls) await call();
+      expect(await queue.counts()).toMatchObject({ waiting: 3, delayed: 1 });
+    },
+  );
+
+  test("its worker runs changed jobs, its replica is reported, and it leaves a newer file alone", async () => {
+    const { open, openOld, warnings } = await start();
+    const file = join(tempFolder(), "mail.queue");
+    const queue = await open({ file, copies: 1 });
+    await queue.add("old", { key: "k", attempts: 1 });
+    await queue.update("k", { payload: "new", priority: 3 });
+    const old = await openOld({ store: true, copies: 1 });
+    old.work((job) => Promise.reject(new Error(job.text())));
+    await expect.poll(async () => (await old.failed().next()).value?.error).toBe("new");
+    await expect.poll(() => warnings.join()).toMatch(/cannot be replicated.*release 0.5/);
+    await old.close();
+    await queue.close();
+    const content = readFileSync(file);
+    await expect(openOld({ file })).rejects.toThrow("it has format 2");
+    expect(readFileSync(file)).toEqual(content);
+  });
+});

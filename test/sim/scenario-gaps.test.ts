@@ -1,7 +1,0 @@
-import { expect, test } from "vitest";
-import { runScenario } from "../../src/sim/scenario/run.js";
-import { regression } from "../support/regressions.js";
-
-test("the gaps of a reader that its publisher rediscovers count no message twice", () => {
-  expect(runScenario(regression("former-reader")).violations).toEqual([]);
-});

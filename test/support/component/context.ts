@@ -1,0 +1,41 @@
+/** The base of component-level tests: a context without a network, which records what one component does. */
+
+import type { ComponentContext } from "../../../src/core/component.js";
+import type { LinkId } from "../../../src/core/effects.js";
+import type { Address } from "../../../src/core/model/address.js";
+import type { Neighbor } from "../../../src/core/model/identity.js";
+import type { Message } from "../../../src/core/model/message.js";
+import { seededRandom } from "../../../src/core/random.js";
+import { createTiming } from "../../../src/core/timing/timing.js";
+
+/** @param emit - receives the component's events */
+export function partIo<Event>(emit: (now: number, event: Event) => void = () => {}) {
+  const sent: [link: LinkId, message: Message][] = [];
+  const dialed: Address[] = [];
+  const closed: LinkId[] = [];
+  const neighbors: Neighbor[] = [];
+  const io: ComponentContext<Event> = {
+    ...createTiming(),
+    random: seededRandom(1),
+    neighbors,
+    dial: (address) => (dialed.push(address) - 1) as LinkId,
+    send: (link, message) => void sent.push([link, message]),
+    close: (link) => void closed.push(link),
+    emit,
+  };
+  return {
+    io,
+    /** Everything that was sent, in order. */
+    sent,
+    dialed,
+    neighbors,
+    closed,
+    /** Lets time pass: runs the component's timers when they are due. */
+    run(until: number, from = 0): void {
+      for (let now = from; io.timers.next <= until; ) {
+        now = Math.max(now, io.timers.next);
+        io.timers.run(now);
+      }
+    },
+  };
+}

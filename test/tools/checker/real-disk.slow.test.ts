@@ -1,0 +1,31 @@
+/** The soak's disk must see the queue's commits, whichever system call makes them durable. */
+import { mkdtemp, open, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { expect, onTestFinished, test } from "vitest";
+import { DiskFile } from "../../../src/queue/replication/file/disk-file.js";
+import { RealDisk, watchSyncs } from "../../../tools/checker/soak/real-disk.js";
+
+test("a commit counts as synced and fails on a full disk, and a plain write is not synced", async () => {
+  const folder = await mkdtemp(join(tmpdir(), "hearsay-disk-"));
+  const path = join(folder, "queue");
+  const [file, disk] = [new DiskFile(path), new RealDisk(path)];
+  await file.open();
+  await file.replace(Readable.from([new Uint8Array(10)]));
+  const plain = await open(path, "a");
+  const { write, sync, datasync } = plain;
+  onTestFinished(async () => {
+    Object.assign(Object.getPrototypeOf(plain), { write, sync, datasync });
+    await Promise.all([plain.close(), file.close()]);
+    await rm(folder, { recursive: true });
+  });
+  let isFull = false;
+  await watchSyncs(path, 0, () => isFull);
+
+  await file.append(new Uint8Array(5));
+  await plain.write(new Uint8Array(3));
+  expect([disk.syncedBytes, disk.content.length]).toEqual([15, 18]);
+  isFull = true;
+  await expect(file.append(new Uint8Array(5))).rejects.toMatchObject({ code: "ENOSPC" });
+});

@@ -1,0 +1,17 @@
+/** Builds the experiments into `dist/lab`. tsx would name every function at run time, which doubles the time of a simulation. */
+import { build } from "rolldown";
+import { isPackage } from "./packages.js";
+
+await build({
+  input: {
+    main: "tools/lab/main.ts",
+    // A thread starts from a file of its own.
+    worker: "tools/lab/worker.ts",
+    // For `npm run bench -- sim`.
+    world: "tools/lab/experiments/world.ts",
+  },
+  platform: "node",
+  // Packages stay in node_modules.
+  external: isPackage,
+  output: { dir: "dist/lab", format: "esm", cleanDir: true },
+});

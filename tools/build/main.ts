@@ -1,0 +1,34 @@
+/**
+ * `npm run build`. It makes `lib/`, which is the package, and `dist/`, which has each module alone for tests and
+ * benchmarks. It needs no shell, so it runs on every system.
+ */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { chmodSync, rmSync } from "node:fs";
+import { fileURLToPath } from "node:url";
+import { build } from "rolldown";
+import { build as buildPage } from "vite";
+import bundles from "../../rolldown.config.js";
+import { compressPages } from "./compress-pages.js";
+import { writeDashboardModule } from "./embed-dashboard.js";
+
+/** Runs the compiler in a process of its own. It prints its errors itself. */
+async function compile(): Promise<boolean> {
+  const tsc = fileURLToPath(new URL("bin/tsc", import.meta.resolve("typescript/package.json")));
+  const compiler = spawn(process.execPath, [tsc, "-p", "tsconfig.build.json"], { stdio: "inherit" });
+  const [code] = await once(compiler, "exit");
+  return code === 0;
+}
+
+for (const folder of ["dist", "lib"]) rmSync(folder, { recursive: true, force: true });
+
+const compiled = compile();
+// One after the other: they append to one file of licences, whose order must not be left to chance.
+for (const configFile of ["web/vite.config.ts", "web/playground.vite.config.ts"]) await buildPage({ configFile });
+await compressPages();
+writeDashboardModule();
+await import("./lab.js");
+// The bundles take their declarations from the compiler.
+if (!(await compiled)) process.exit(1);
+await build(bundles);
+chmodSync("lib/cli/main.js", 0o755);

@@ -1,0 +1,51 @@
+/** Builds the library of a release from Git's history, for tests and benchmarks that run it beside this one. */
+import { execFileSync, spawnSync } from "node:child_process";
+import { existsSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { build } from "rolldown";
+
+/** A release, and its commit. */
+export interface Release {
+  readonly version: string;
+  readonly commit: string;
+}
+
+/** The releases that this version must work with. The commit of 0.3 calls itself 0.2.0. */
+export const releases = {
+  "0.2": { version: "0.2", commit: "3c00bd75a825ce371e2ecb4af17f4c558d3fcffb" },
+  "0.3": { version: "0.3", commit: "d916d63848e3e8e527a187f93e099a5bf24404a5" },
+  "0.4": { version: "0.4", commit: "6429825070831b96403434ce2ac0596f3d81191c" },
+  "0.5": { version: "0.5", commit: "b828f28153a4de5632311b695d65cda1b09a421e" },
+} as const satisfies Record<string, Release>;
+
+/** The newest of the {@link releases}. */
+export const lastRelease: Release = releases["0.5"];
+
+const cwd = fileURLToPath(new URL("../..", import.meta.url));
+
+/** False in a shallow clone, and in a copy without history. */
+export function hasRelease({ commit }: Release): boolean {
+  return spawnSync("git", ["cat-file", "-e", commit], { cwd }).status === 0;
+}
+
+/**
+ * Unpacks and bundles a release in a folder. Takes about a second.
+ *
+ * @returns the path of the module that `import "hearsay"` loads in that release. If it has queues, `queue.js` is next to it
+ * @throws Error if the history lacks the commit
+ */
+export async function buildRelease(release: Release, folder: string): Promise<string> {
+  const { version, commit } = release;
+  if (!hasRelease(release)) {
+    throw new Error(`release ${version} is commit ${commit}, which this clone lacks: run git fetch --unshallow`);
+  }
+  mkdirSync(folder, { recursive: true });
+  const paths = ["src", "package.json", "tsconfig.json"];
+  const archive = execFileSync("git", ["archive", commit, ...paths], { cwd, maxBuffer: 2 ** 30 });
+  execFileSync("tar", ["-x", "-C", folder], { input: archive });
+  const queue = "src/queue/index.ts";
+  const input = { index: "src/index.ts", ...(existsSync(join(folder, queue)) && { queue }) };
+  await build({ cwd: folder, input, platform: "node", output: { dir: "lib" } });
+  return join(folder, "lib/index.js");
+}

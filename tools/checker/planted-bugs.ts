@@ -1,0 +1,271 @@
+/** Bugs that the checker must find from random seeds. Each one reverts a fix, or drops a rule of durable queues. */
+import type { Guarantee } from "../../src/sim/checker/checks/violation.js";
+import type { Call, Plan } from "../../src/sim/checker/plan.js";
+import type { Edit } from "./edits.js";
+import type { Workload } from "./workloads.js";
+
+/** A change to the sources, and the guarantee that it violates. */
+export interface PlantedBug {
+  readonly violates: Guarantee;
+  /** The plans that find it. Default: `peers`. */
+  readonly workload?: Workload;
+  /** What a plan must have to show it. The search skips other plans, which would only cost time. */
+  readonly needs?: (plan: Plan) => boolean;
+  readonly edits: readonly Edit[];
+}
+
+function queueBug(violates: Guarantee, file: string, from: string, to: string): PlantedBug {
+  return { violates, workload: "queues", edits: [{ file: `src/queue/${file}.ts`, from, to }] };
+}
+
+function callsOf({ steps }: Plan): Call[] {
+  return steps.flatMap((step) => (step.do === "calls" ? step.stages.flat() : []));
+}
+
+function hasSchedule(plan: Plan): boolean {
+  return callsOf(plan).some(({ kind }) => kind === "schedule");
+}
+
+/** The bugs, by their names for `--plant`. */
+export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
+  freeze: {
+    violates: "host keeps running",
+    edits: [{ file: "src/core/wiring/join-routes.ts", from: "overlay.fallBackOn(now,", to: "overlay.meet(now," }],
+  },
+  "stalled-queue": {
+    violates: "no idle worker",
+    // Either side prevents it alone, because the other may run 0.4.
+    edits: [
+      {
+        file: "src/api/jobs/job-queue.ts",
+        from: 'worker.peer.id, "job", content',
+        to: 'worker.peer.id, "none", content',
+      },
+      { file: "src/api/jobs/worker-slots.ts", from: "jobs === undefined || mayBeStale", to: "jobs === undefined" },
+    ],
+  },
+  reordering: {
+    violates: "arrival order",
+    edits: [
+      {
+        file: "src/api/scheduling/handler-queue.ts",
+        from: "this.#order.push(call);",
+        to: "this.#order.push(call.mayPass ? Object.assign(call, { sender: undefined }) : call);",
+      },
+    ],
+  },
+  starvation: {
+    violates: "no starvation",
+    edits: [
+      { file: "src/api/scheduling/handler-queue.ts", from: "this.#order.charge(tookMs)", to: "this.#order.charge(0)" },
+    ],
+  },
+  "dropped-send": {
+    violates: "acknowledged means delivered",
+    edits: [
+      {
+        file: "src/api/subscribe/listeners.ts",
+        from: "this.#all) listener.unsubscribe();",
+        to: "this.#all) listener.end();",
+      },
+    ],
+  },
+  "missing-gap": {
+    violates: "no silent loss",
+    edits: [{ file: "src/core/fanout/published-topics.ts", from: "losses.add(topic, tally)", to: "void tally" }],
+  },
+  "leaked-stream": {
+    needs: (plan) =>
+      callsOf(plan).some(({ kind }) => kind === "stream") && plan.steps.some((step) => "relapses" in step),
+    violates: "nothing left over",
+    edits: [
+      {
+        file: "src/api/calls/providers.ts",
+        from: "missing: (reason: NoReplyReason) => this.unanswered(peer, reason)",
+        to: "missing() {}",
+      },
+    ],
+  },
+  "ended-witness": {
+    violates: "failures are noticed",
+    edits: [
+      {
+        file: "src/core/failure/suspicion.ts",
+        from: "accusations.length > 0 && !this",
+        to: "most === goneAccusersMin && accusations.length > 0 && !this",
+      },
+    ],
+  },
+  "short-isolation": {
+    violates: "poison fails alone",
+    edits: [{ file: "src/api/calls/runs.ts", from: "!run.hasBegun && request.credit", to: "request.credit" }],
+  },
+  "starved-stream": {
+    violates: "progress",
+    edits: [
+      { file: "src/core/timing/ack-delay.ts", from: 'if (timing === "prompt") return stalledMs;', to: "return 0;" },
+    ],
+  },
+  "narrow-bystander": {
+    needs: ({ slots }) => slots.some(({ isBystander }) => isBystander),
+    violates: "progress",
+    edits: [
+      {
+        file: "src/core/session/broadcast-sender.ts",
+        from: "this.queue.bytes - this.#unsubscribedBytes",
+        to: "this.queue.bytes",
+      },
+    ],
+  },
+  "starved-loop": {
+    violates: "idle readers lose nothing",
+    edits: [
+      {
+        file: "src/api/subscribe/subscription.ts",
+        from: 'mayPassBacklog: request.overflow !== "error"',
+        to: "mayPassBacklog: false",
+      },
+      { file: "src/api/subscribe/subscription.ts", from: "this.#gate.delayCause(waiting > 0)", to: "undefined" },
+    ],
+  },
+  "slow-last-replica": {
+    needs: ({ seeds, slots }) => seeds > 0 && slots.length > 2,
+    violates: "failures are noticed",
+    edits: [
+      {
+        file: "src/core/failure/connectivity.ts",
+        from: "this.arePeersSilent(now) && now - this.#seedAnsweredAt >= unheardMs",
+        to: "this.arePeersSilent(now)",
+      },
+    ],
+  },
+  "alone-during-pause": {
+    needs: ({ slots }) => slots.length === 2 && slots.some(({ maxPauseMs }) => maxPauseMs !== undefined),
+    violates: "result or stated error",
+    edits: [
+      {
+        file: "src/core/publish/publisher.ts",
+        from: "(request.allowAlone || !this.#sources.hasSilentSuspect())",
+        to: "true",
+      },
+      { file: "src/core/membership/overlay.ts", from: " && !this.#sources.listsOthers?.()", to: "" },
+    ],
+  },
+  "double-stall": {
+    needs: (plan) => callsOf(plan).some(({ computeMs = 0 }) => computeMs >= 2_000),
+    violates: "alive means alive",
+    edits: [
+      { file: "src/api/scheduling/handler-slices.ts", from: "hasBlocked && this.#handlersMs >= sliceMs", to: "false" },
+    ],
+  },
+  "ack-before-replication": queueBug("no job lost", "replication/replication", "await this.commit()", "this.commit()"),
+  "ack-before-sync": queueBug(
+    "no job lost",
+    "replication/file/journal",
+    "await this.#watchdog.append(bytes);",
+    "this.#watchdog.append(bytes).catch((error) => this.#fail(error));",
+  ),
+  "no-handover": queueBug(
+    "drain reports losses",
+    "replication/replica",
+    "async handOver(deadline: number): Promise<void> {",
+    "async handOver(deadline: number): Promise<void> { return;",
+  ),
+  "leader-overwrites": queueBug(
+    "no job lost",
+    "replication/replica-link",
+    "merge.wanted.push(record);",
+    'this.term.write({ ...record, type: "done", last: record.seq, at: 0 });',
+  ),
+  "impatient-last-replica": queueBug("drain reports losses", "replication/handover", "!group.mayBeJoined", "true"),
+  "forgetful-survivor": queueBug(
+    "no job lost",
+    "replication/replica",
+    "membersChanged(hasNewLeader: boolean): void {",
+    `membersChanged(hasNewLeader: boolean): void {
+      const { length } = this.#group.replicas;
+      this.most = Math.max(this.most ?? 0, length);
+      if (this.#group.replicas.some(({ replica }) => replica.isDraining)) this.most = 0;
+      if (length === 1 && this.most > this.#settings.copies) this.most = +!this.copy.apply({ type: "clear" });`,
+  ),
+  "counted-interruption": queueBug(
+    "attempts count",
+    "jobs/worker",
+    'this.#finish(attempt, "returned");',
+    'this.#finish(attempt, "error", "its worker was closed");',
+  ),
+  "repeated-handover": {
+    violates: "each job is sent once",
+    workload: "queues",
+    // An empty replica takes the lead, and fetches the backlog from all others at once.
+    edits: [
+      { file: "src/queue/replication/handover.ts", from: "link.isStaying && !link.isSynced", to: "false" },
+      { file: "src/queue/replication/replication.ts", from: "link.isStaying && link.isNewcomer", to: "false" },
+      { file: "src/queue/replication/replication.ts", from: "this.linkTo(name)?.isAwaited", to: "false" },
+    ],
+  },
+  "doubt-as-failure": queueBug("no job repeated", "jobs/transitions", "detail: doubtfulError", 'detail: "outdated"'),
+  "foreign-file": queueBug(
+    "a file has one owner",
+    "replication/file/journal",
+    "networkBlockOf(network, this.#marker),",
+    "",
+  ),
+  "followed-clock-step": queueBug(
+    "no early start",
+    "replication/queue-clock",
+    "if (stepMs < stepMinMs) return now;",
+    "return now;",
+  ),
+  "no-poison-guard": queueBug("no job lost", "jobs/scheduler", "link.member.name !== reserved", "true"),
+  "unreported-attempts": queueBug("no job repeated", "jobs/worker", 'unsent.push(resultOf(state, "running"));', ";"),
+  "silent-drain": queueBug("drain reports losses", "replication/replica", "unsaved.length === 0 ||", "true ||"),
+  "short-delay": queueBug("no early start", "jobs/admission", "now + record.dueAt", "now + (record.dueAt >> 1)"),
+  "extra-attempt": queueBug("attempts count", "jobs/transitions", "made >= attempts", "made > attempts"),
+  "forgotten-pause": queueBug("commands take effect", "replication/store", "yield pause;", ""),
+  "skipped-run": {
+    ...queueBug(
+      "no run skipped",
+      "schedules/schedules",
+      "nextDueAt(old.timing, old.nextAt, now)",
+      "nextDueAt(old.timing, old.run.seq === 2 ? nextDueAt(old.timing, old.nextAt, now) : old.nextAt, now)",
+    ),
+    needs: hasSchedule,
+  },
+  "doubled-run": {
+    ...queueBug(
+      "no run doubled",
+      "schedules/schedules",
+      "nextDueAt(old.timing, old.nextAt, now)",
+      "old.run.seq === 2 ? old.nextAt : nextDueAt(old.timing, old.nextAt, now)",
+    ),
+    needs: (plan) => hasSchedule(plan) && plan.steps.every((step) => step.do === "calls"),
+  },
+  "exceeded-rate": {
+    ...queueBug("limits hold", "jobs/limits", "window.starts >= limit!.max", "window.starts > limit!.max"),
+    needs: ({ features }) => features?.settings.rateLimit !== undefined,
+  },
+  "exceeded-concurrency": {
+    violates: "limits hold",
+    workload: "queues",
+    needs: ({ features }) => features?.settings.concurrency !== undefined,
+    edits: [
+      { file: "src/queue/jobs/limits.ts", from: "index.running.size >=", to: "index.running.size >" },
+      { file: "src/queue/jobs/scheduler.ts", from: "< concurrency", to: "<= concurrency" },
+    ],
+  },
+  "ignored-key": {
+    ...queueBug(
+      "a key names one job",
+      "jobs/admission",
+      "record.key ? store.find(record.key) : undefined",
+      "undefined",
+    ),
+    needs: (plan) => callsOf(plan).some(({ kind }) => kind === "get"),
+  },
+  "excess-retention": {
+    ...queueBug("retention holds", "jobs/retention", "list.size <= count", "list.size <= count + 1"),
+    needs: ({ features }) => features?.settings.keepCompleted?.count !== undefined,
+  },
+  "orphaned-job": queueBug("queue finishes", "jobs/scheduler", "this.outcomes.fail(job, crash);", ";"),
+};

@@ -1,0 +1,71 @@
+/** The output that `npm run checker` and `npm run soak` share. */
+import { writeFileSync } from "node:fs";
+import type { Violation } from "../../src/sim/checker/checks/violation.js";
+import type { History } from "../../src/sim/checker/history.js";
+import type { Plan } from "../../src/sim/checker/plan.js";
+import type { JobTally } from "../../src/sim/checker/queues/durability.js";
+
+/** The result of one run. A run that has hung has no lines to show. */
+export interface Outcome {
+  readonly violations: readonly (Omit<Violation, "lines"> & { readonly lines: readonly object[] })[];
+  readonly calls: number;
+  /** Without a queue: the number of calls whose failure an outage would have excused. */
+  readonly excusedCalls?: number | undefined;
+  /** The names of the rate limits that it has exhausted. */
+  readonly exhausted: readonly string[];
+  readonly jobs?: JobTally | undefined;
+}
+
+/** Adds up the jobs of runs with a queue. */
+export function sumOfJobs(sum: JobTally | undefined, more: JobTally | undefined): JobTally | undefined {
+  if (sum === undefined || more === undefined) return sum ?? more;
+  const total = { ...sum };
+  for (const name of Object.keys(total) as (keyof JobTally)[]) total[name] += more[name];
+  return total;
+}
+
+/** Prints what became of them. */
+export function printJobs({ accepted, atRisk, excused, reported, repeated }: JobTally): void {
+  const share = (count: number): string => `${count} (${((100 * count) / (accepted || 1)).toFixed(2)}%)`;
+  console.log(`${accepted} jobs were accepted
+    ${share(atRisk)} met faults that could destroy all copies, and ${share(excused)} were lost to them
+    ${share(reported)} were lost, and reported by a drain
+    ${share(repeated)} succeeded more than once`);
+}
+
+/** The calls of all runs, and those whose failure an outage would have excused. */
+export interface CallTally {
+  readonly calls: number;
+  readonly excusedCalls: number;
+}
+
+/** The share of excused calls, from 0 to 1. */
+export function excusedShare({ calls, excusedCalls }: CallTally): number {
+  return excusedCalls / (calls || 1);
+}
+
+/** Prints that share. */
+export function printExcused(tally: CallTally): void {
+  console.log(
+    `${tally.excusedCalls} calls (${(100 * excusedShare(tally)).toFixed(1)}%) met an outage that would excuse an error`,
+  );
+}
+
+/** Prints the first violation of each guarantee. */
+export function printViolations(randomSeed: number, violations: Outcome["violations"]): void {
+  for (const guarantee of new Set(violations.map(({ promise }) => promise))) {
+    const { message, lines } = violations.find(({ promise }) => promise === guarantee)!;
+    console.log(`random seed ${randomSeed} violates "${guarantee}": ${message}`);
+    for (const line of lines) console.log(`    ${JSON.stringify(line)}`);
+  }
+}
+
+/** A plan as JSON, with one step per line. */
+export function formatPlan({ steps, ...rest }: Plan): string {
+  return `${JSON.stringify(rest).slice(0, -1)},"steps":[\n${steps.map((step) => `  ${JSON.stringify(step)}`).join(",\n")}\n]}`;
+}
+
+/** Writes a history as a trace file. */
+export function writeHistory(path: string, { lines }: History): void {
+  writeFileSync(path, lines.map((line) => `${JSON.stringify(line)}\n`).join(""));
+}

@@ -1,0 +1,125 @@
+/** `npm run soak`: runs the checker's plans in real processes, from the packed package. See `docs/internals/checker.md`. */
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { Command, Option } from "commander";
+import { countValue, durationValue } from "../../../src/cli/options/values.js";
+import type { Plan } from "../../../src/sim/checker/plan.js";
+import { drawBasicQueuePlan } from "../../../src/sim/checker/queues/draw-plan.js";
+import { pack } from "../../../test/support/pack.js";
+import { buildRelease, releases } from "../../build/release.js";
+import { bundle } from "../bundle.js";
+import {
+  excusedShare,
+  type Outcome,
+  printExcused,
+  printJobs,
+  printViolations,
+  sumOfJobs,
+  writeHistory,
+} from "../report.js";
+import { type Workload, workloadOption, workloads } from "../workloads.js";
+import { hasQueues, type Programs, runInProcesses } from "./real-cluster.js";
+
+interface Options {
+  readonly workload: Workload;
+  readonly for: number;
+  readonly randomSeed: number;
+  readonly parallel: number;
+  readonly release?: readonly (keyof typeof releases)[];
+  readonly plan?: string;
+  readonly json?: boolean;
+}
+
+/** Larger crash loops would overload a small machine. `npm run bench -- fleet` covers overload. */
+const slotsMax = 7;
+/** Release 0.2 has no requests, jobs or listeners, which the workload needs. */
+const versions = Object.keys(releases).filter((version) => version !== "0.2");
+
+const options = new Command("npm run soak --")
+  .description("Runs random workloads and faults in real processes, and checks each history against the guarantees.")
+  .addOption(
+    new Option("--for <time>", "start no further run after this time")
+      .argParser(durationValue(1_000, 86_400_000))
+      .default(1_200_000, "20m"),
+  )
+  .addOption(workloadOption)
+  .option("--random-seed <number>", "random seed of the first run", countValue(0, 2 ** 31), 1)
+  .option("--parallel <count>", "number of simultaneous runs", countValue(1, 64), 2)
+  .addOption(
+    new Option(
+      "--release <version...>",
+      "every second process runs one of these releases, but one without queues is only their bystander",
+    ).choices(versions),
+  )
+  .option("--plan <file>", "repeat this plan instead of random ones")
+  .option("--json", "print one JSON object per line")
+  .parse()
+  .opts<Options>();
+
+async function install(): Promise<Programs> {
+  const cwd = mkdtempSync(join(tmpdir(), "hearsay-soak-"));
+  process.on("exit", () => rmSync(cwd, { recursive: true, maxRetries: 3 }));
+  const { filename } = await pack("--pack-destination", cwd);
+  writeFileSync(join(cwd, "package.json"), "{}");
+  execFileSync("npm", ["install", "--silent", "--offline", "--legacy-peer-deps", `./${filename}`], { cwd });
+  const script = join(cwd, "process.mjs");
+  await bundle("tools/checker/soak/process.ts", script);
+  const built = (options.release ?? []).map(async (version) => ({
+    version,
+    library: pathToFileURL(await buildRelease(releases[version], join(cwd, version))).href,
+  }));
+  return { script, releases: await Promise.all(built) };
+}
+
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(130));
+const programs = await install();
+const endAt = performance.now() + options.for;
+const total = { runs: 0, failed: 0, calls: 0, excusedCalls: 0, processes: 0 };
+let nextSeed = options.randomSeed;
+let allJobs: Outcome["jobs"];
+
+async function work(): Promise<void> {
+  const hasOlderReplicas = options.workload === "queues" && options.release?.some(hasQueues);
+  const draw = hasOlderReplicas ? drawBasicQueuePlan : workloads[options.workload];
+  while (performance.now() < endAt) {
+    const plan: Plan = options.plan === undefined ? draw(nextSeed++) : JSON.parse(readFileSync(options.plan, "utf8"));
+    if (options.plan === undefined && plan.slots.length > slotsMax) continue;
+    const hasBystander = plan.slots.some(({ isBystander }) => isBystander);
+    const lacksOlderPeer = plan.queue && !hasBystander && options.release?.some(hasQueues) === false;
+    if (options.plan === undefined && lacksOlderPeer) continue;
+    const { randomSeed } = plan;
+    const { violations, history, lastedMs, jobs, excusedCalls = 0 } = await runInProcesses(plan, programs);
+    total.runs++;
+    allJobs = sumOfJobs(allJobs, jobs);
+    total.calls += history.calls.size;
+    total.excusedCalls += excusedCalls;
+    total.processes += history.processes.length;
+    console.error(
+      `random seed ${randomSeed}: ${history.processes.length} processes, ${Math.round(lastedMs / 1_000)} s`,
+    );
+    if (violations.length === 0) continue;
+    total.failed++;
+    // A real run can't be repeated exactly, so its history is the only evidence.
+    const trace = join(mkdtempSync(join(tmpdir(), "hearsay-history-")), `${randomSeed}.ndjson`);
+    writeHistory(trace, history);
+    if (options.json) console.log(JSON.stringify({ event: "failed", randomSeed, violations, trace }));
+    else {
+      printViolations(randomSeed, violations);
+      console.log(`    history: ${trace}`);
+    }
+  }
+}
+
+await Promise.all(Array.from({ length: options.parallel }, work));
+if (allJobs !== undefined && !options.json) printJobs(allJobs);
+if (allJobs === undefined && !options.json) printExcused(total);
+if (options.json)
+  console.log(JSON.stringify({ event: "summary", ...total, excusedShare: excusedShare(total), jobs: allJobs }));
+else
+  console.log(
+    `${total.runs} runs with ${total.processes} processes and ${total.calls} calls: ${total.failed} violated a guarantee`,
+  );
+process.exitCode = total.failed > 0 ? 1 : 0;

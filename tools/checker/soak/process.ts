@@ -1,0 +1,97 @@
+/** One real process of the soak: the checker's application, or a seed. */
+import { syncBuiltinESMExports } from "node:module";
+import os from "node:os";
+import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
+import type { CreateSeedOptions, PeerOptions } from "../../../src/index.js";
+import { App } from "../../../src/sim/checker/app.js";
+import type { Application, Command, Host } from "../../../src/sim/checker/host.js";
+import type { Outage, Plan } from "../../../src/sim/checker/plan.js";
+import { QueueApp } from "../../../src/sim/checker/queues/app.js";
+import { Firewall } from "./firewall.js";
+import { HistoryFile } from "./history-file.js";
+import { watchSyncs } from "./real-disk.js";
+
+/** The argument of this program. `library` is what it imports. */
+export type ProcessSettings = { readonly library: string } & (
+  | { readonly seed: CreateSeedOptions }
+  | {
+      readonly peer: PeerOptions & { readonly listen: { readonly port?: number } };
+      readonly number: number;
+      readonly release: string | undefined;
+      readonly slot: number;
+      readonly plan: Pick<Plan, "slots" | "queue" | "features">;
+      readonly queueFile: string;
+      readonly clockAheadMs: number;
+      readonly hasFirewall: boolean;
+      readonly history: string;
+      readonly startedAt: number;
+    }
+);
+
+/** What the checker sends to this program. */
+export type Instruction =
+  | Command
+  | { readonly do: "outages"; readonly outages: readonly Outage[]; readonly clockAheadMs: number };
+
+const settings: ProcessSettings = JSON.parse(process.argv[2]!);
+const early: Command[] = [];
+const firewall =
+  "peer" in settings && settings.hasFirewall ? new Firewall(settings.slot, settings.plan.slots) : undefined;
+let app: Application | undefined;
+let outages: readonly Outage[] = [];
+let aheadMs = "peer" in settings ? settings.clockAheadMs : 0;
+process.on("message", (told: Instruction) => {
+  if (told.do === "outages") {
+    outages = told.outages;
+    aheadMs = told.clockAheadMs;
+    firewall?.setOutages(outages);
+  } else if (app === undefined) early.push(told);
+  else app.execute(told);
+});
+process.on("disconnect", () => process.exit(1));
+// The library reads the clock when it is loaded.
+const trueNow = Date.now;
+Date.now = () => trueNow() + aheadMs;
+// A process that mounts the volume of another slot is in another container.
+if ("peer" in settings && settings.plan.slots[settings.slot]!.volume !== undefined) {
+  os.hostname = () => `container-${settings.number}`;
+  syncBuiltinESMExports();
+}
+const { createPeer, createSeed, AnswerError }: typeof import("../../../src/index.js") = await import(settings.library);
+
+if ("seed" in settings) {
+  await createSeed(settings.seed);
+  process.send!("listening");
+} else {
+  const { number, plan, queueFile: file } = settings;
+  const slot = plan.slots[settings.slot]!;
+  const history = new HistoryFile(settings.history, settings.startedAt);
+  const host: Host = {
+    number,
+    release: settings.release,
+    AnswerError,
+    record: (entry) => history.append(number, entry),
+    // Node.js reads no socket while timers keep coming due, as they do if several loops compute and sleep for 0 ms.
+    sleep: (forMs) => (forMs === 0 ? nextTurn() : sleep(forMs, undefined, { ref: false })),
+    // Blocks like a computation, but takes no core from the other processes.
+    compute: (forMs) => void Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, forMs),
+    inUse: () => ({}),
+    kill: () => void process.kill(process.pid, "SIGKILL"),
+    // A socket or timer that the peer has left behind keeps the process running, which the checker reports.
+    exit: () => process.channel!.unref(),
+  };
+  // A variable, so that the bundler leaves it to the installed package.
+  const isOlder = settings.release !== undefined && !slot.isBystander;
+  const queueLibrary = plan.queue && (isOlder ? new URL("queue.js", settings.library).href : "hearsay/queue");
+  const queues: typeof import("../../../src/queue/index.js") | undefined = queueLibrary && (await import(queueLibrary));
+  let isOpen = false;
+  const isFull = (): boolean => isOpen && outages.some((one) => one.do === "full-disk" && one.slot === settings.slot);
+  if (slot.store === "file") await watchSyncs(file, slot.syncMs ?? 0, isFull);
+  const peer = await createPeer({ ...settings.peer, ...(await firewall?.start(settings.peer.listen.port ?? 0)) });
+  // Only the queue's disk fills up, not that of the identity file.
+  isOpen = true;
+  app = queues
+    ? new QueueApp(peer, host, slot, { ...plan.queue, features: plan.features, file }, queues)
+    : new App(peer, host, slot);
+  for (const command of early) app.execute(command);
+}

@@ -1,0 +1,85 @@
+/**
+ * A real queue file that can lose power. Its process notes how much of the file each sync has covered, so that the
+ * checker can discard the rest. The queue's own file code runs unchanged.
+ */
+import {
+  appendFileSync,
+  constants,
+  existsSync,
+  fstatSync,
+  readFileSync,
+  type Stats,
+  statSync,
+  writeFileSync,
+} from "node:fs";
+import { type FileHandle, open } from "node:fs/promises";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Disk } from "../../../src/sim/checker/queues/disk.js";
+
+const syncLogOf = (path: string): string => `${path}-syncs`;
+
+/** The inode identifies a file across a rename. */
+function noteSync(path: string, { ino, size }: Stats): void {
+  appendFileSync(syncLogOf(path), `${ino} ${size}\n`);
+}
+
+/** Whether each write is a sync. The kernel is asked, so a queue that forgets the flag loses its writes. */
+function isSynchronous(fd: number): boolean {
+  if (process.platform !== "linux") return false;
+  const [, flags] = /^flags:\s*(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, "utf8"))!;
+  return (Number.parseInt(flags!, 8) & constants.O_DSYNC) !== 0;
+}
+
+/** Slows down and records all syncs of this process. They fail while `isFull` says so. */
+export async function watchSyncs(path: string, syncMs: number, isFull: () => boolean): Promise<void> {
+  const handle = await open(syncLogOf(path), "a");
+  const prototype: FileHandle = Object.getPrototypeOf(handle);
+  await handle.close();
+  const delayed = async <Result>(operation: () => Promise<Result>): Promise<Result> => {
+    if (isFull()) throw Object.assign(new Error("no space left on device"), { code: "ENOSPC" });
+    return (await Promise.all([operation(), sleep(syncMs)]))[0];
+  };
+  const { write } = prototype;
+  prototype.write = async function (this: FileHandle, ...args: unknown[]): Promise<unknown> {
+    const operation = (): Promise<unknown> => Reflect.apply(write, this, args);
+    if (!isSynchronous(this.fd)) return operation();
+    const result = await delayed(operation);
+    noteSync(path, fstatSync(this.fd));
+    return result;
+  } as FileHandle["write"];
+  for (const method of ["sync", "datasync"] as const) {
+    const sync = prototype[method];
+    prototype[method] = async function (this: FileHandle): Promise<void> {
+      const stats = fstatSync(this.fd);
+      await delayed(() => sync.call(this));
+      noteSync(path, stats);
+    };
+  }
+}
+
+/** The checker's side. */
+export class RealDisk implements Disk {
+  readonly path: string;
+
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  get content(): Uint8Array {
+    return new Uint8Array(existsSync(this.path) ? readFileSync(this.path) : []);
+  }
+
+  get syncedBytes(): number {
+    if (!existsSync(this.path)) return 0;
+    const { ino, size } = statSync(this.path);
+    const line = readFileSync(syncLogOf(this.path), "utf8")
+      .split("\n")
+      .findLast((one) => one.startsWith(`${ino} `));
+    return Math.min(size, Number(line?.split(" ")[1] ?? 0));
+  }
+
+  overwrite(content: Uint8Array): void {
+    writeFileSync(this.path, content);
+    noteSync(this.path, statSync(this.path));
+  }
+}

@@ -1,0 +1,19 @@
+/** The choice of plans that `npm run checker` and `npm run soak` share. */
+import { Option } from "commander";
+import { drawPlan } from "../../src/sim/checker/draw-plan.js";
+import type { Plan } from "../../src/sim/checker/plan.js";
+import { drawQueuePlan } from "../../src/sim/checker/queues/draw-plan.js";
+
+/** A value of `--workload`. */
+export type Workload = "peers" | "queues";
+
+/** The generator of each workload's plans. */
+export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
+  peers: drawPlan,
+  queues: drawQueuePlan,
+};
+
+/** `--workload`. */
+export const workloadOption: Option = new Option("--workload <name>", "the methods of a peer, or a durable queue")
+  .choices(Object.keys(workloads))
+  .default("peers");

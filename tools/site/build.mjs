@@ -1,0 +1,77 @@
+/**
+ * Builds the documentation site from docs/, into tools/site/dist. `npm run site -- --base /hearsay/` builds it for a folder of a server.
+ *
+ * VitePress reads from tools/site/pages, where this program puts
+ * - the Markdown of docs/, with its links as the site needs them,
+ * - a page for each other file of the repository that a page links to,
+ * - the reference, made from the types in lib/,
+ * - the playground, as `npm run build` has made it.
+ */
+import { execFileSync } from "node:child_process";
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { basename, dirname, extname, join, relative } from "node:path/posix";
+import { fileURLToPath } from "node:url";
+import { checkSearch } from "./check-search.mjs";
+
+// All paths below are relative, with forward slashes, as in links.
+process.chdir(fileURLToPath(new URL("../..", import.meta.url)));
+const pages = "tools/site/pages";
+for (const built of ["lib/index.d.ts", "lib/playground/index.html"]) {
+  if (!existsSync(built)) throw new Error(`${built} is missing: run npm run build first`);
+}
+rmSync(pages, { recursive: true, force: true });
+
+const files = readdirSync("docs", { recursive: true, withFileTypes: true })
+  .filter((entry) => entry.isFile())
+  .map((entry) => join(entry.parentPath.replaceAll("\\", "/"), entry.name));
+/** Files that need a page. Links add to it while it is read. */
+const wanted = new Set(files);
+for (const path of wanted) {
+  const page = join(pages, placeOf(path));
+  mkdirSync(dirname(page), { recursive: true });
+  if (extname(path) === ".md") writeFileSync(page, withLinks(readFileSync(path, "utf8"), path));
+  else if (!path.startsWith("docs/")) writeFileSync(page, sourcePage(path));
+  else cpSync(path, page);
+}
+// Pages link to this file by its address, so it keeps its name.
+cpSync("docs/internals/protocol-vectors.json", join(pages, "public/internals/protocol-vectors.json"));
+cpSync("lib/playground", join(pages, "public/playground"), {
+  recursive: true,
+  filter: (path) => !path.endsWith(".br"),
+});
+cpSync("web/public/icon.svg", join(pages, "public/icon.svg"));
+
+// Not by way of node_modules/.bin: Windows starts those files only in a shell.
+const run = (program, ...args) =>
+  execFileSync(process.execPath, [join("tools/site/node_modules", program), ...args], { stdio: "inherit" });
+run("typedoc/bin/typedoc", "--options", "tools/site/typedoc.json");
+run("vitepress/bin/vitepress.js", "build", "tools/site", ...process.argv.slice(2));
+await checkSearch();
+
+/** Where the site has a file of the repository. */
+function placeOf(path) {
+  if (path.startsWith("docs/")) return path.slice("docs/".length).replace(/README\.md$/, "index.md");
+  return `source/${path}${extname(path) === ".md" ? "" : ".md"}`;
+}
+
+/** Links to other files of the repository become links between pages. Code stays as it is. */
+function withLinks(markdown, path) {
+  return markdown.replace(/^ *```[\s\S]*?^ *```$|\]\((?!\w+:|#)([^)#]+)/gm, (text, target) => {
+    if (target === undefined) return text;
+    const file = join(dirname(path), target);
+    // VitePress reports a link to a file that is not there.
+    if (!existsSync(file)) return text;
+    wanted.add(file);
+    return `](${relative(dirname(placeOf(path)), placeOf(file))}`;
+  });
+}
+
+function sourcePage(path) {
+  if (statSync(path).isDirectory()) {
+    const list = readdirSync(path).map((name) => `- [${name}](${basename(path)}/${name})\n`);
+    return withLinks(`# ${path}\n\n${list.join("")}`, path);
+  }
+  // Colors for thousands of lines of tests take longer than all pages together.
+  const language = path.startsWith("examples/") ? "ts" : "text";
+  return `---\nsearch: false\n---\n# ${path}\n\n\`\`\`\`${language}\n${readFileSync(path, "utf8")}\`\`\`\`\n`;
+}
