@@ -27,7 +27,7 @@ interface JobGroup extends Pick<WaitingJob, "failedAt" | "isLastAttempt"> {
 /**
  * The waiting jobs of one queue, each in exactly one group. In all methods, `workers` are the topic's living workers.
  *
- * §Specification: docs/internals/protocol/Retrying.md, "a dispatched job".
+ * Specification: docs/internals/scheduling.md, "Retrying a dispatched job".
  */
 export class WaitingJobs {
   #size = 0;

@@ -41,7 +41,7 @@ export interface QueueEntry<Call> {
  * The queued calls of one peer. An entry can be in several queues, so a finished one is only marked, and is removed
  * when it reaches the front. The first entry of each queue is always unfinished.
  *
- * §Specification: docs/internals/protocol/Handler.md, "order".
+ * Specification: docs/internals/scheduling.md, "Handler order".
  */
 export class CallOrder<Call extends OrderedCall> {
   /** All entries, in arrival order. */

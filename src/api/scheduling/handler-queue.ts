@@ -44,7 +44,7 @@ const catchUpMaxMs = 100;
  *
  * The public counters are read for each message, so they have no getters. Others hold a `Readonly<HandlerQueue>`.
  *
- * §Specification: docs/internals/protocol/Handler.md, "order".
+ * Specification: docs/internals/scheduling.md, "Handler order".
  */
 export class HandlerQueue {
   /** The time that all calls have taken so far. */

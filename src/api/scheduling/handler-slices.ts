@@ -32,7 +32,7 @@ const stallMs = 100;
  * tasks, `stepping` through them, or `paused` until the next turn. In virtual time there is no clock, and a slice never
  * ends.
  *
- * §Specification: docs/internals/protocol/Time.md, "slices".
+ * Specification: docs/internals/scheduling.md, "Time slices".
  */
 export class HandlerSlices {
   readonly #host: { readonly runner: PeerRunner | undefined };

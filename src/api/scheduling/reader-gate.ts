@@ -41,7 +41,7 @@ const ioSlicesMax = 4;
  *
  * The gate also tracks whether the loop or other handlers are to blame for a backlog: see {@link delayCause}.
  *
- * §Specification: docs/internals/protocol/Time.md, "slices".
+ * Specification: docs/internals/scheduling.md, "Time slices".
  */
 export class ReaderGate {
   readonly #schedule: Schedule;

@@ -132,7 +132,7 @@ type Reader = Wait<Next>;
  * Implements {@link Subscription}. It is receiving, then ended, when its buffer can still be read. `return`, an abort
  * or an overflow error also discards the buffer. An error is thrown by exactly one call of `next`.
  *
- * §Specification: docs/internals/protocol/Handler.md, "order".
+ * Specification: docs/internals/scheduling.md, "Handler order".
  */
 export class LiveSubscription implements Subscription, TopicReader {
   readonly filter: TopicFilter;

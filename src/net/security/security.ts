@@ -42,7 +42,7 @@ export interface Proof {
 
 /** Why the other side is not trusted. */
 export interface AuthFailure {
-  /** See `../refusals.ts`. */
+  /** See `../connections/refusals.ts`. */
   readonly why: "no-certificate" | "wrong-secret" | "bad-certificate";
   readonly error?: Error;
 }

@@ -1,4 +1,7 @@
-/** `npm run explore`: runs fresh random seeds, and saves each failure as a shrunk plan. See `CONTRIBUTING.md`. */
+/**
+ * `npm run explore`: runs fresh random seeds, and saves each failure as a shrunk plan.
+ * See docs/internals/checker.md, "Exploring fresh seeds".
+ */
 import { randomInt } from "node:crypto";
 import { accessSync, constants, mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
