@@ -1,6 +1,6 @@
 /** Errors of the public API. Each has a code for programs, and a message that says what to do. */
 
-/** Codes of a {@link HearsayError}. */
+/** Why a call failed. Check this `code` of a {@link HearsayError} rather than its message. */
 export type HearsayErrorCode =
   /** The caller's `AbortSignal` has fired. The error's name is `AbortError`, and its `cause` is the signal's reason. */
   | "aborted"
@@ -16,7 +16,7 @@ export type HearsayErrorCode =
   | "busy"
   /** The peer is closed, or was closed during the call. */
   | "closed"
-  /** A question, a job or an answer was not used, because its `expiresInMs` was over. */
+  /** A request, a job or an answer was discarded, because its `expiresInMs` had elapsed. */
   | "expired"
   /** The responder or worker has thrown an error, or its answer could not be delivered. */
   | "failed"

@@ -719,7 +719,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /** Counts since the start. All are 0 if this peer is closed. */
   counters<Values extends PeerCounterValues>(): NoInfer<Values>;
-  // Repeated on purpose, as for `owner`: a test double written for release 0.4 may return undefined counters.
+  // A test double written for release 0.4 may return undefined counters. Repeating the overload lets it compile,
+  // because the compiler ignores type parameters when it compares overloaded methods.
   counters<Values extends PeerCounterValues>(): NoInfer<Values>;
   counters(): PeerCounters {
     if (this.#isClosed) return { delivered: 0, published: 0, duplicates: 0, gaps: 0, dials: 0, checks: 0, repairs: 0 };
@@ -729,7 +730,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /**
    * Leaves the network. Before that, it waits until running responders have finished, and until answers and messages are
    * acknowledged. The peer stays usable while responders run, but starts none for other peers: these get `left`.
-   * Subscriptions end after the messages in their buffers, and open promises of `publish` reject with `closed`. Further
+   * Subscriptions end after the messages in their buffers, and pending `publish` calls reject with `closed`. Further
    * calls return the same promise. Shared maps are flushed, and the event `storage` names the writes that are lost.
    *
    * @throws HearsayError `bad-option` as a rejection. The peer then stays open

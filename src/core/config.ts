@@ -31,9 +31,9 @@ export interface HistoryConfig {
 
 /** Limits for the message numbers that a peer remembers. */
 export interface HistoryLimits {
-  /** Holes remembered for one run of an origin's process, at most 255. The lowest is given up for the newest. */
+  /** Ranges of missing messages tracked per publisher process, at most 255. Beyond it, the lowest counts as lost. */
   readonly holesMax: number;
-  /** Origins whose numbers are remembered. The one silent for longest is forgotten, and is new when it returns. */
+  /** Publishers whose sequence numbers are tracked. The least recently active is evicted, and is new if it returns. */
   readonly originsMax: number;
 }
 

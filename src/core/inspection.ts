@@ -34,7 +34,7 @@ export interface TreeState {
   readonly activeAt: number | undefined;
 }
 
-/** What is remembered of one run of an origin's process. A snapshot. */
+/** A snapshot of what the history holds for one publisher process. */
 export interface EpochState {
   readonly origin: PeerId;
   /** When that process started, in milliseconds since 1970. */

@@ -212,7 +212,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#components.catchUp.isDone;
   }
 
-  /** Whether this peer skips retained messages and cannot yet tell them from new ones. False by `caught-up`. */
+  /**
+   * True while a peer with `history: "none"` has yet to learn which messages predate its join. It becomes false no
+   * later than the `caught-up` event.
+   */
   get isSkippingHistory(): boolean {
     return this.#components.gaps.isSkippingBacklog;
   }

@@ -165,7 +165,7 @@ export interface PeerSelf extends Partial<PeerProfile> {
   readonly epoch: number;
   /** The network's name: at most 255 bytes of UTF-8. */
   readonly network: string;
-  /** How it signs its statements. Default: it does not sign, and believes all others. */
+  /** How it signs its statements. Default: it does not sign, and verifies no signatures. */
   readonly signatures?: Signatures;
   /** Whether it asks other peers if they can dial it. Default: false, it takes that for granted. */
   readonly testsAddress?: boolean;

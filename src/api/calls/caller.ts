@@ -82,7 +82,7 @@ export class Caller {
     return this.#sources.open.current.size;
   }
 
-  /** Returns a predicate that becomes true once all currently open calls have finished. */
+  /** Returns a predicate that becomes true once all currently pending calls have finished. */
   barrier(): () => boolean {
     const { open } = this.#sources;
     const numbers = [...open.current.keys()];

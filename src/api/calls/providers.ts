@@ -15,14 +15,14 @@ import { type Control, contentOf } from "./control.js";
 import { FailureAccrual } from "./failure-accrual.js";
 import { ResponderLoad } from "./responder-load.js";
 
-/** How long the first calls wait at most for other peers' offers. */
+/** How long the first calls wait at most to learn of other peers' responders and workers. */
 const startMaxMs = 1_000;
 /** Delay before a lost cancellation is repeated. Some failures are immediate, and would cause a busy loop. */
 const cancelAgainMs = 100;
 /** Bounds the caches, because an application may use a topic per user. */
 const topicsMax = 1_000;
 
-/** What a process offers. */
+/** The responders and workers that a process advertises. */
 export type Offers = Pick<TopicSet, "match">;
 
 /** One process that is alive or suspect. */
@@ -32,7 +32,7 @@ export class Provider {
   readonly failures = new FailureAccrual();
   /** Undefined until they are known. */
   offers: Offers | undefined;
-  /** Polls its offers while the network has older peers, which don't replicate the topic table. */
+  /** Polls for its responders and workers while the network has older peers, which don't replicate the topic table. */
   watch: OfferWatch | undefined;
   /** Topics that it has refused while it {@link isLegacy}. */
   readonly refused = new Set<string>();
@@ -95,10 +95,12 @@ interface ProviderSources extends CallContext {
 }
 
 /**
- * A cache of all providers, including this peer, which {@link prepare} rebuilds from the directory and the topic table.
+ * A cache of the peers that may take requests or jobs, including this one. {@link prepare} rebuilds it from the
+ * directory and the topic table.
  *
- * It is `unused` until the first call, `joining` until the directory is known, `starting` until the offers are fresh,
- * and then `running`. Calls are routed only while it is running. A `Provider` never outlives its process.
+ * It is `unused` until the first call, `joining` until the directory is known, `starting` until the responders and
+ * workers are up to date, and then `running`. Calls are routed only while it is running. A `Provider` never outlives
+ * its process.
  *
  * Specification: docs/internals/protocol/calls.md, "Routing".
  */
@@ -128,7 +130,7 @@ export class Providers {
     });
   }
 
-  /** Whether the offers of some living peer are still unknown or out of date. */
+  /** Whether the responders and workers of some live peer are still unknown or out of date. */
   get isAwaiting(): boolean {
     const { table } = this.#sources;
     if (!table.knowsPeers) return true;
@@ -151,7 +153,7 @@ export class Providers {
     return this.#phase === "running";
   }
 
-  /** Marks the offers as stale, and with `isOfPeers` the list of peers too. Safe to call during a core input. */
+  /** Marks the cached topics as stale, and with `isOfPeers` the peers too. Safe to call during a core input. */
   invalidate(isOfPeers = false): void {
     if (this.#stale !== "peers") this.#stale = isOfPeers ? "peers" : "offers";
     if (this.#phase === "unused") return;
@@ -178,7 +180,7 @@ export class Providers {
 
   /**
    * A call or cancellation has ended without a reply. After an outage, the process may still be running calls that have
-   * failed here. So once it is back, all but the open calls are canceled, repeatedly until it confirms. Safe to call
+   * failed here. So once it is back, all but pending calls are canceled, repeatedly until it confirms. Safe to call
    * during a core input.
    */
   unanswered({ id, epoch }: NativePeerState, reason: NoReplyReason): void {
@@ -210,8 +212,8 @@ export class Providers {
   }
 
   /**
-   * Polls the network for recent offers. At the callback they have arrived, or {@link isAwaiting} is true until they
-   * do.
+   * Polls the network for new responders and workers. When `end` is called, they are either known, or {@link
+   * isAwaiting} is true until they are.
    */
   check(end: () => void): void {
     const { schedule } = this.#sources;
@@ -259,7 +261,7 @@ export class Providers {
     if (this.#phase === "starting" && this.#isFresh && !(table.isMixed && this.isAwaiting)) this.#phase = "running";
   }
 
-  /** The first calls wait for the latest offers, so that they don't all go to the peer that was quickest. */
+  /** The first calls would all go to whichever peer advertised first, so they wait to hear from the others. */
   #start(): void {
     const { schedule } = this.#sources;
     this.#phase = "starting";

@@ -53,7 +53,7 @@ export class Request extends Call<Answer | AnswerStream> {
   #refusals = 0;
   /** Why the last attempt has failed, if that says more than `no-responder`. */
   #error: HearsayError | undefined;
-  /** State of the poll for recent offers, which must finish before the request fails with `no-responder`. */
+  /** A new responder may not be known here yet, so the network is polled before failing with `no-responder`. */
   #check: "due" | "running" | "done" = "due";
   /** Set after a handshake has taken too long. The request then prefers responders that are already connected. */
   #needsLink = false;

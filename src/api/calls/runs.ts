@@ -131,7 +131,7 @@ export class Runs {
     return [...this.#runs].filter(({ handler }) => handler.awaitOnDrain === false).length;
   }
 
-  /** The topic of the handler of each run that has begun. */
+  /** The handler's topic for each request or job that the application is handling. */
   topics(): string[] {
     return [...this.#runs.values()].flatMap(({ handler, hasBegun }) =>
       handler.kind === "internal" || !hasBegun ? [] : handler.topic,

@@ -75,7 +75,7 @@ export interface TopicsOptions extends SurveyOptions {
   readonly limit?: number | undefined;
 }
 
-/** Options of `Peer.findPeers`. */
+/** Selects the peers that `Peer.findPeers` looks for, by the topics that they handle and an optional filter. */
 export interface FindOptions extends Abilities, SurveyOptions {
   /** Only peers that match this filter, as in `Peer.peers`. Default: all. */
   readonly where?: PeersWhere | undefined;

@@ -59,8 +59,8 @@ export interface MissingAnswer {
    * Why there is no answer:
    *
    * - `dead`, `left`: the peer has died or left.
-   * - `timeout`: it is alive, but did not answer in time; or the question or the answer has expired.
-   * - `no-handler`: it does not answer questions on this topic.
+   * - `timeout`: it is alive, but did not answer in time; or the request or the answer has expired.
+   * - `no-handler`: it does not answer requests on this topic.
    * - `failed`: its responder threw an error, its answer could not be delivered, too many messages already waited for
    *   it, it is overloaded, or this peer was closed.
    */

@@ -24,7 +24,7 @@ const sliceMaxMs = 50;
  * also block without computing, so they get half of that turn's time at most.
  */
 const slowTurnMs = 200;
-/** Only a blocking handler makes a slice this long. The sockets then need more than one turn to catch up. */
+/** If handlers block for this long, one event loop turn cannot read all waiting input, so they pause for longer. */
 const stallMs = 100;
 
 /**
@@ -79,7 +79,7 @@ export class HandlerSlices {
     if (isUnlimited && this.#state === "paused") this.#stepSoon(false);
   }
 
-  /** Marks the start and the end of a task's calls. They go on in microtasks, so the event loop does not turn. */
+  /** Marks the start and the end of a task's handler calls, which run in microtasks and so block the event loop. */
   setCalling(isCalling: boolean): void {
     this.#isCalling = isCalling;
   }
@@ -153,8 +153,8 @@ export class HandlerSlices {
       return false;
     }
     if (this.#handlersMs < untimedMs) return false;
-    // A long handler is charged to the slice that it starts, or a second one would follow and double the stall. Callers
-    // outside of the queue are not charged, because they may just have been idle since the last check.
+    // If a long handler were followed by a fresh slice, a second one could run and double the stall. So its time counts
+    // against the new slice. This applies only to queued handlers: other callers may just have been idle.
     const hasBlocked = this.#isCalling || this.#state === "stepping";
     const usedMs = hasBlocked && this.#handlersMs >= sliceMs ? this.#handlersMs : 0;
     this.#beginSlice(now, usedMs);

@@ -6,7 +6,7 @@ import type { Schedule } from "../scheduling/schedule.js";
 /** See `Peer.onDrain`. The signal fires when the peer has closed, so that nothing waits for the hook any more. */
 export type DrainHook = (signal: AbortSignal) => unknown;
 
-/** One of the {@link DrainTasks}. It must be the same object for as long as the task is open. */
+/** One of the {@link DrainTasks}. It must be the same object until the task finishes. */
 export interface DrainTask {
   /** What the log calls it. */
   readonly name: string;
@@ -19,7 +19,7 @@ type WithBacklog = Added<{
 
 /** See `Peer.onDrain`. Work that a drain waits for up to its timeout, but that never fails it. */
 export interface DrainTasks extends WithBacklog {
-  /** The tasks that are open now. */
+  /** The tasks that have not finished yet. */
   tasks(): Iterable<DrainTask>;
   /** Is called in the async context of any code that begins to wait for the drain. A task that does so should end. */
   onAwait?(): void;
@@ -83,7 +83,7 @@ export class DrainHooks {
     return this.#askAll(this.#counting, ({ count }) => count()).reduce((sum, count) => sum + count, 0);
   }
 
-  /** The open tasks of all sources. */
+  /** The unfinished tasks of all sources. */
   get tasks(): DrainTask[] {
     return this.#askAll(this.#sources, ({ source }) => [...source.tasks()]).flat();
   }

@@ -3,7 +3,7 @@
 import type { PeerServices } from "../peer-services.js";
 import type { DrainTask } from "./drain-hooks.js";
 
-/** Thousands of tasks may be open, and a line of the log must stay readable. */
+/** Thousands of tasks may be unfinished, so a log line names only this many. */
 const namesMax = 5;
 
 /** The names of tasks, each with its number if there are several. */

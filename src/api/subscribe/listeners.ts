@@ -100,7 +100,7 @@ export class Listeners {
   readonly #all = new Set<LiveListener>();
   #queued = 0;
   #pending = 0;
-  /** The part of the open promises that a drain does not wait for. */
+  /** How many of the pending handler promises a drain does not wait for. */
   #unawaited = 0;
 
   constructor(sources: ListenerSources, index: SubscriptionIndex) {
@@ -113,7 +113,7 @@ export class Listeners {
     return this.#queued + this.pending;
   }
 
-  /** Calls whose promise is open, and that a drain waits for. */
+  /** The number of unfinished async handler calls that a drain waits for. */
   get pending(): number {
     return this.#pending - this.#unawaited;
   }

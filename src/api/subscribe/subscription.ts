@@ -64,7 +64,7 @@ export interface SubscribeOptions {
  * first read. `break` ends it, and so does the end of an `await using` block. When the peer is closed, the loop ends
  * after the messages in the buffer.
  *
- * Several open calls of `next` get one message each, in their order.
+ * Several pending calls of `next` get one message each, in their order.
  */
 export interface Subscription<Value = unknown>
   extends AsyncIterableIterator<ReceivedMessage<Value>, undefined, void>,

@@ -95,7 +95,7 @@ export class AntiEntropy {
   readonly #neighbors = new Map<Neighbor, NeighborState>();
   readonly #passedOver = new Set<SetName>();
 
-  /** @param intervalMs - time between comparisons, ±25 %; four times as long while nothing differs */
+  /** @param intervalMs - time between anti-entropy rounds, ±25 %; four times as long while nothing differs */
   constructor(
     intervalMs: number,
     sets: Readonly<Record<SetName, ReplicatedSet>>,
@@ -107,7 +107,7 @@ export class AntiEntropy {
     this.#timer = io.timers.add("compare-with-neighbor", (now) => this.timeout(now));
   }
 
-  /** Adds a neighbor. `goesFirst`: whether this side starts the comparison. */
+  /** Adds a neighbor. `goesFirst`: whether this side starts the exchange of digests. */
   neighborUp(now: number, neighbor: Neighbor, goesFirst: boolean): void {
     this.#neighbors.set(neighbor, { answersLeft: answersMax, sentAllAt: new Map(), last: undefined, lastAt: 0 });
     this.markActive(now);
@@ -120,7 +120,7 @@ export class AntiEntropy {
     if (this.#neighbors.size === 0) this.#timer.clear();
   }
 
-  /** Something has changed here, or is different elsewhere. After a quiet time the next comparison comes sooner. */
+  /** Data has changed here, or differs at a neighbor. If rounds had slowed down while idle, the next comes sooner. */
   markActive(now: number): void {
     if (this.#idleDetector.markActive(now) && this.#neighbors.size > 0) this.#timer.setBy(this.#nextTurn(now));
   }

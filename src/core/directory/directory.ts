@@ -253,7 +253,7 @@ export class Directory implements ReplicatedSet {
     const { id } = record;
     if (id === this.own.id) {
       if (!isNewer(record, this.own)) return;
-      // Even a forged record needs a refutation: peers without a secret believe it.
+      // Even a forged record needs a refutation: peers without a secret accept it.
       if (this.#isAuthentic(record) && !record.hasLeft) this.#rivalAddress = record.address;
       this.#own.onNewerRecord(now, record);
       return;

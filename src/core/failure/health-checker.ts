@@ -172,7 +172,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const testMs = untestedFactor * this.#config.checkTimeoutMs;
     const until = this.io.delays.deadline(undefined, now, testMs);
     this.#sources.untested.add(id, until, now + testMs);
-    // This peer also counts as untested while it joins, however long its process has been running.
+    // This peer may not have detected its NAT while it joins, however long its process has been running.
     if (!this.#sources.isDirectoryKnown()) this.#sources.untested.add(this.self.contact.id, until);
   }
 

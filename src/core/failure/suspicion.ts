@@ -51,7 +51,7 @@ export interface SuspicionSources {
   isDirectoryKnown(): boolean;
 }
 
-/** The open case against one peer. */
+/** The accusations and deadlines of one suspect, called its *case*. */
 interface Case {
   readonly incarnation: number;
   readonly since: number;
@@ -90,7 +90,7 @@ const silentAccusersMin = 3;
 export const suspicionMaxMs = 30_000;
 /** Pause before this peer checks a suspect that has too few accusers, and between such checks. */
 const checkAfterMs = 1_000;
-/** A suspect that has heard its accusation has usually refuted by then. */
+/** Delay before unconfirmed accusations are gossiped again. A suspect that got them has usually refuted by then. */
 const repeatAfterMs = 4_000;
 /** A random extra pause, which grows by this much per peer, so that they don't all dial the suspect at once. */
 const checkSpacingMs = 5;
@@ -98,9 +98,12 @@ const checkSpacingMs = 5;
 const refutationTrips = 4;
 /** Turns of this event loop that a refutation takes: one to pass the accusation on, and one to read the answer. */
 const goneTurns = 2;
-/** Event loop turns for a refutation of silence. The suspect and each hop to it may stall like this process. */
+/**
+ * How many event loop turns a peer accused of silence gets to refute. It and every peer on the path may be as slow as
+ * this process, so allow one turn per hop in each direction.
+ */
 const silentTurns = 2 * refutationTrips;
-/** The longest time to refute after other accusations turned out to be wrong. */
+/** Upper limit for a suspect's grace period, when it is extended because recent accusations proved false. */
 const doubtMaxMs = 6_000;
 /** When all peers are silent, each one is still suspect for this long, so that it misses several checks. */
 const lastSuspicionMinMs = 10_000;
@@ -317,7 +320,7 @@ export class Suspicion {
     return accusations;
   }
 
-  /** Starts the time to refute if there are enough accusers. */
+  /** Starts the suspect's grace period if there are enough accusers. */
   #schedule(now: number, one: Case): void {
     if (this.#isAgreed(now, one.accusations)) {
       one.agreedAt = now;
@@ -427,7 +430,7 @@ export class Suspicion {
 
   /** Whether a peer behind NAT has no relay left. That explains its silence, and a relay may be restarting. */
   #hasLostRelays(subject: PeerId): boolean {
-    // A directory of neighbors may not list the relays.
+    // A directory that holds only this peer's neighbors may not list the relays.
     if (this.#config.directory !== "full") return false;
     const { members } = this.#sources;
     const relays = relaysOf(members.get(subject));

@@ -8,7 +8,7 @@ const rememberedMax = 4_096;
 
 /** The peers that have not had time to test their address. */
 export class UntestedPeers {
-  /** When each peer stops counting as untested. Oldest first. */
+  /** When each peer's grace period for detecting a NAT ends. Oldest first. */
   readonly #times = new Map<PeerId, { readonly until: number; readonly unloadedUntil: number }>();
 
   /** @param unloadedUntil - like `until`, without the allowance for load */
@@ -16,7 +16,7 @@ export class UntestedPeers {
     lruSet(this.#times, id, { until, unloadedUntil }, rememberedMax);
   }
 
-  /** When a peer stops counting as untested. */
+  /** When a new peer's grace period for detecting a NAT ends. `longAgo` if it has none. */
   until(id: PeerId): number {
     return this.#times.get(id)?.until ?? longAgo;
   }

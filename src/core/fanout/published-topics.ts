@@ -15,7 +15,7 @@ import type { Sessions } from "../session/sessions.js";
 const topicsMax = 1_024;
 
 interface PublishedTopic extends Tally {
-  /** The sessions that deliver or count the messages of this topic. */
+  /** The sessions that are sent this topic's messages or, while their process is absent, count them as lost. */
   readers: readonly Session[];
   /** The sessions that were readers of this topic earlier. */
   formerReaders?: WeakSet<Session>;

@@ -1,9 +1,10 @@
 /**
- * Decides whether messages that a publisher has skipped (`published-topics.ts`) are a loss for this process.
+ * A publisher skips a peer whose subscription it has not heard of yet, and reports that later (`published-topics.ts`).
+ * This file decides whether the subscriber must treat those messages as lost.
  *
- * They are if the subscription predates a message, and the publisher was unreachable at some time since. Otherwise the
- * message was published just before `ready()` resolved, when delivery is not yet guaranteed. Reports contain ages, so
- * clocks need not agree. A delayed report makes messages seem newer, which never hides a loss.
+ * A message is lost if the subscription predates it, and the publisher was unreachable at some time since. Otherwise it
+ * was published just before `ready()` resolved, when delivery is not yet guaranteed. Reports contain ages, so clocks
+ * need not agree. A delayed report makes messages seem newer, which never hides a loss.
  */
 import type { PeerId } from "../model/identity.js";
 import type { Gap } from "../peer-events.js";

@@ -29,7 +29,7 @@ export interface SyncWait {
 /**
  * Before a graceful shutdown, fetches the messages that neighbors have and this peer has not delivered yet.
  *
- * It is done once the drain poll has ended, every neighbor has sent its inventory, and all listed messages are settled.
+ * It is done once the drain poll has ended, every neighbor has sent its inventory, and no listed message is awaited.
  *
  * Specification: docs/internals/protocol/topics.md#polls
  */

@@ -62,7 +62,7 @@ interface Hole {
 
 /** Answers of neighbors are valid for this long. Then the neighbors are asked again. */
 const replyValidMs = 5_000;
-/** Limit for epochs with settled numbers. Beyond it, a loss may be reported twice. */
+/** Limit for the epochs whose reported losses are remembered. Beyond it, a loss may be reported twice. */
 const settledMax = 20_000;
 
 /**
@@ -84,7 +84,7 @@ export class Gaps {
   readonly #io: ComponentContext<GapsEvent>;
   readonly #timer: Timer;
   readonly #holes = new Map<EpochView, Hole>();
-  /** By epoch: numbers that were not given up, but need no further `gap` event. */
+  /** By epoch: sequence numbers that are still delivered if they arrive, but need no further `gap` event. */
   readonly #settled = new Map<string, Ranges>();
 
   constructor(
@@ -103,7 +103,7 @@ export class Gaps {
     this.#timer = io.timers.add("give-up-holes", (now) => this.timeout(now));
   }
 
-  /** Asks neighbors about holes, and gives up those that are due. */
+  /** Asks neighbors about missing messages, and declares the overdue ones lost. */
   timeout(now: number): void {
     for (const log of this.#holes.keys()) {
       if (log.seen.isWhole || this.#history.epoch(log.origin, log.epoch) !== log) this.#holes.delete(log);
@@ -129,11 +129,11 @@ export class Gaps {
     }
   }
 
-  /** Numbers of an epoch that may still come. */
+  /** The sequence numbers of an epoch that may still arrive. */
   expected(id: EpochId): Ranges {
     const offered = this.#fetch.known(id.origin, id.epoch);
-    // A running publisher may still fill its holes. Higher numbers are excluded: if they expired, nothing would end the
-    // wait for them.
+    // A live publisher may still deliver messages that are missing below the highest one received. Don't expect any
+    // above it unless a neighbor offers them: if they expired, the wait for them would never end.
     return this.#isRunning(id) ? union(offered, holesOf(this.#history.seen(id.origin, id.epoch))) : offered;
   }
 
@@ -219,7 +219,7 @@ export class Gaps {
     this.#io.emit(now, { type: "skipped", origin, epoch });
   }
 
-  /** Gives up lost messages. @returns the neighbors that must still tell what they have */
+  /** Declares overdue messages lost. @returns the neighbors that have yet to send their inventory */
   #checkHoles(now: number, log: EpochView): readonly Neighbor[] {
     const { holeAfterMs } = this.#config.reconcile;
     // Under overload, batches on different paths overtake each other by seconds.
@@ -254,7 +254,7 @@ export class Gaps {
     return this.#io.neighbors.filter((neighbor) => !hole.replied.has(neighbor));
   }
 
-  /** Gives up these numbers of an epoch, and emits the events. */
+  /** Stops waiting for these sequence numbers, so that later messages can be delivered, and reports the loss. */
   giveUp(now: number, { origin, epoch }: EpochId, holes: Ranges): void {
     for (let i = 0; i < holes.length; i += 2) {
       const first = holes[i]!;
@@ -267,7 +267,7 @@ export class Gaps {
     }
   }
 
-  /** Emits the events for numbers that were given up. */
+  /** Emits `gap` and `skipped` for messages that were declared lost. */
   emitSkipped(now: number, gap: Gap): void {
     const { origin, epoch, first, last } = gap;
     if (!this.isSkippingBacklog || first !== 1) this.#emitUnsettled(now, gap, [first, last]);

@@ -31,7 +31,7 @@ const rangesHeldMax = 100_000;
 /** Stands for "no tree". Such batches are announced to all neighbors, and sent to those that ask. */
 export const noTree = "f".repeat(32) as PeerId;
 
-/** Batches of one epoch (one run of an origin's process) that a neighbor has and this peer lacks. */
+/** Batches of one publisher process that a neighbor has and this peer lacks. */
 interface Source {
   readonly neighbor: Neighbor;
   seqs: Ranges;

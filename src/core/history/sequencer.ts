@@ -59,7 +59,10 @@ export class Sequencer {
   /** Whether a hole is being given up to free capacity. If so, the limits are checked again afterward. */
   #isEnforcingLimits = false;
 
-  /** @param timers - without them, messages are released all at once, and recent holes get no higher limit */
+  /**
+   * @param timers - used to deliver a backlog in slices. Without them, it is delivered all at once, and a full reorder
+   * buffer skips missing messages without a grace period
+   */
   constructor(config: HistoryConfig, history: History, owner: SequencerOwner, timers?: Timers) {
     this.#timer = timers?.add("release-slice", (now) => this.timeout(now));
     this.#config = config;

@@ -4,7 +4,10 @@ import type { PeerId } from "../model/identity.js";
 import type { Hello, Message } from "../model/message.js";
 import type { PooledConnection } from "./connection.js";
 
-/** Receives the events of the connection pool. Except for {@link requestReverseDial}, none interrupts a component. */
+/**
+ * Receives the events of the connection pool. Only {@link requestReverseDial} is reentrant: no other event is delivered
+ * while a component is calling the pool.
+ */
 export interface LinkOwner extends Required<Pick<Core<Message>, "linkDown" | "receive" | "congested">> {
   linkUp(now: number, link: LinkId, remote: Address): void;
   /** Something has arrived on the connection that carries this link, on whichever channel. */
@@ -22,7 +25,8 @@ export interface LinkOwner extends Required<Pick<Core<Message>, "linkDown" | "re
   /** Whether a connection to this process should stay without any channel. */
   isWanted(hello: Hello): boolean;
   /**
-   * Whether an undialable process may be in a declared pause. Its relays could not reconnect, so they keep the link.
+   * Whether a process behind NAT may be stalled within its `maxPauseMs`. Its relays could not dial it again, so they
+   * keep the connection.
    */
   mayPauseBehindNat(hello: Hello): boolean;
 }

@@ -23,7 +23,7 @@ export class EntryIndex {
   readonly #buckets: Buckets = new Map();
   /** Digests salted with the key. Otherwise two keys with the same writer and time would have the same one. */
   readonly digests = new EntryDigests(this.#buckets, ({ word }, hash) => saltedDigest(hash, word));
-  /** The digests as release 0.2 computes them. It knows no rosters. */
+  /** The digests as release 0.2 computes them, without the lists of live keys (`roster.ts`). */
   readonly unsalted = new EntryDigests(this.#buckets, ({ entry }, hash) =>
     entry.map === rosterMap ? undefined : hash,
   );

@@ -34,7 +34,7 @@ export class StoredEntry {
 /** The fields that say which key an entry belongs to. */
 export type EntryName = Pick<Entry, "kind" | "map" | "key" | "origin">;
 
-/** The map of rosters: see `roster.ts`. No map of an application has an empty name. */
+/** The internal map for lists of live presence keys (`roster.ts`). An application's map cannot have an empty name. */
 export const rosterMap = "";
 
 /** Size of an entry on the wire without its map, key and value. */

@@ -12,7 +12,7 @@ import { isDeletedByRoster } from "./roster.js";
 /** One process, and its presence entries. */
 export interface Owner extends EpochId {
   readonly entries: Set<StoredEntry>;
-  /** Its rosters, by id prefix: see `roster.ts`. */
+  /** Its lists of live presence keys, by id prefix: see `roster.ts`. */
   readonly rosters: Map<string, Entry>;
   tombstones: number;
   isPresent: boolean;
@@ -69,7 +69,7 @@ export class Owners {
     return this.#sources.members.get(origin)?.epoch === epoch;
   }
 
-  /** Whether an entry's owner has left or restarted, or has deleted the entry through a roster. */
+  /** Whether an entry's owner has left or restarted, or has deleted the entry by omitting it from its live keys. */
   isOver(entry: Entry): boolean {
     const owner = this.of(entry);
     return this.#hasEnded(entry) || (owner !== undefined && isDeletedByRoster(entry, owner.rosters));

@@ -19,7 +19,7 @@ import type { Arrival } from "./verification-queue.js";
 
 /** A value to set for all peers, or `undefined` to delete the key. */
 export interface EntryRequest extends Pick<Entry, "kind" | "map" | "key" | "value"> {
-  /** Every other value of the key wins, at whatever time it was set. */
+  /** Whether the value is only a default: it loses to any regular write of the key, even an older one. */
   readonly isDefault?: boolean | undefined;
 }
 
@@ -40,7 +40,10 @@ export interface ReplicaSources extends EpochId, Pick<OwnerSources, "members" | 
 
 /** Time of a default value, so that all others are newer. */
 const defaultTime = 1;
-/** Several peers may write the last allowed values at once. So others' values are taken up to twice the limits. */
+/**
+ * Concurrent writers can each stay within the limits, and exceed them together. Rejecting their entries would make
+ * replicas diverge, so remote entries are accepted up to this multiple of the limits.
+ */
 const othersFactor = 2;
 
 /**
@@ -57,7 +60,7 @@ export class Replica {
   readonly #sources: ReplicaSources;
   #unsigned: StoredEntry[] = [];
   #defersSigning = false;
-  /** The latest time of this process's presence entries, and that of its last roster. */
+  /** The timestamps of this process's latest presence entry, and of its latest list of live keys (`roster.ts`). */
   #presenceTime = 0;
   #rosterTime = 0;
 
@@ -70,7 +73,7 @@ export class Replica {
     );
   }
 
-  /** A write of the application. @returns the limit that refuses it, if one does */
+  /** Applies a write by the application. @returns the limit that it would exceed, if it is rejected */
   set(now: number, request: EntryRequest): StoreLimit | undefined {
     const { kind, map, key, value } = request;
     const stored = this.store.get({ kind, map, key, origin: this.#sources.origin });
@@ -85,7 +88,7 @@ export class Replica {
     return limit;
   }
 
-  /** Adds an entry from this peer's file. No age and no limit keeps it out. */
+  /** Adds an entry from this peer's file, regardless of its age and of the store's limits. */
   restore(now: number, saved: Entry): void {
     const stored = this.store.get(saved);
     if (stored !== undefined) {
@@ -164,8 +167,8 @@ export class Replica {
   }
 
   /**
-   * Replaces this process's tombstones with rosters, if they number at least `tombstonesMin` and an eighth of its
-   * entries.
+   * Replaces this process's tombstones with lists of its live keys (`roster.ts`), if the tombstones number at least
+   * `tombstonesMin` and an eighth of its entries.
    */
   compact(now: number, tombstonesMin: number): void {
     const own = this.owners.of(this.#sources);
@@ -256,7 +259,7 @@ export class Replica {
     const owner = entry.kind === "presence" ? this.owners.of(entry) : undefined;
     const counts = stays && entry.value !== undefined && entry.map !== rosterMap && owner?.isPresent !== false;
     const next = counts ? entry : undefined;
-    // The same value under another signature is no change.
+    // A value whose signature alone differs does not count as changed.
     const isSame = next === shown || (next?.time === shown?.time && haveSameValue(next!, shown!));
     if (!isSame) this.#sources.showing(stored, next, owner?.peer);
     stored.shown = next;
@@ -267,8 +270,8 @@ export class Replica {
   }
 
   /**
-   * Whether a presence entry with this peer's id misleads a peer of release 0.2, which reads no rosters and compares
-   * only times. It was untracked, or an earlier process wrote it with a clock that was ahead.
+   * Whether a 0.2 peer would keep showing this obsolete presence entry of ours, because it only compares timestamps.
+   * Either the key was deleted, or an earlier process wrote it with a clock that was ahead.
    */
   #isGhost(entry: Entry, stored: StoredEntry | undefined): boolean {
     if (entry.map === rosterMap) return false;

@@ -51,7 +51,7 @@ export interface MapsWatcher extends Pick<ReplicaSources, "showing"> {
 const holdMs = 20;
 /** How often outdated entries are removed. */
 const tidyMs = 60_000;
-/** This many tombstones of presence are replaced by rosters at once, without waiting for `tidy`. */
+/** This many presence tombstones trigger compaction (`roster.ts`) at once, without waiting for `tidy`. */
 const manyTombstones = 10_000;
 /** Release 0.2 needs tombstones. For this long after a link to such a peer, far more of them are kept. */
 const legacyMemoryMs = 3_600_000;
@@ -320,7 +320,7 @@ export class ReplicatedMaps implements ReplicatedSet {
 
   #onEntry(now: number, stream: ReplicationStream, arrival: Arrival): void {
     const { entry } = arrival;
-    // A neighbor that reads rosters needs no new tombstone for what this process has untracked.
+    // A neighbor that reads our lists of live keys infers deletions from them, so it needs no new tombstone.
     const isOwn = entry.kind === "presence" && entry.origin === this.#id && this.replica.owners.isKnown(entry);
     if (isOwn && !stream.isLegacy && this.replica.owners.isOver(entry)) return;
     const stored = this.replica.store.get(entry);
@@ -365,7 +365,7 @@ export class ReplicatedMaps implements ReplicatedSet {
       const isWriter = neighbor.contact.id === entry.origin && neighbor.epoch === entry.epoch;
       if (arrival?.isNews === false || neighbor === arrival?.from || isWriter) continue;
       stream.add(stored, cause === "write");
-      // A roster stands in for tombstones that a flush waits for.
+      // A flush may be waiting for tombstones that were compacted. The list of live keys takes their place.
       if (cause === "write" && entry.map === rosterMap) this.flushes.extend(stream);
     }
     if (this.#streams.size > 0) this.#sendTimer.setBy(Math.max(now, this.#sentAt + holdMs));

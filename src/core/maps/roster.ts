@@ -1,9 +1,10 @@
 /**
- * Rosters replace the tombstones of presence. A roster is an entry in which a process lists the keys that it tracks,
- * with 32 bits for each. Its own key is a prefix of ids, so that a long list can be split.
+ * Keeping a tombstone for every deleted presence key would take unbounded memory. So a process replaces its tombstones
+ * with a *roster*: an entry that lists a 32-bit hash of each key that it still has. A roster's own key is a prefix of
+ * entry ids, so that a long list can be split.
  *
- * The invariant: an entry under that prefix that is not later than the roster, and not listed in it, was untracked. The
- * owner signs a roster like any entry. So every peer can drop such entries, however long it was away.
+ * Invariant: an entry under that prefix that is neither newer than the roster nor listed in it was deleted. The owner
+ * signs a roster like any entry, so every peer can drop such entries, however long it was disconnected.
  */
 
 import { wordOfText } from "../anti-entropy/digest-index.js";
@@ -15,12 +16,12 @@ const markBytes = 4;
 const marksMax = valueMaxBytes / markBytes;
 const prefixDigitsMax = 3;
 
-/** Whether one of its owner's rosters, given by prefix, makes an entry obsolete. */
+/** Whether the owner's lists of live keys (`rosters`, by id prefix) show that an entry is obsolete. */
 export function isDeletedByRoster(entry: Entry, rosters: ReadonlyMap<string, Entry>): boolean {
   if (rosters.size === 0) return false;
   const isRoster = entry.map === rosterMap;
   const path = isRoster ? entry.key : prefixOf(wordOfText(nameOf(entry), 1), prefixDigitsMax);
-  // A roster is itself superseded by a later one with a shorter prefix.
+  // A list of live keys can be obsolete too: a newer list with a shorter prefix covers all of its keys.
   for (let digits = isRoster ? path.length - 1 : path.length; digits >= 0; digits--) {
     const roster = rosters.get(path.slice(0, digits));
     if (roster?.value === undefined || roster.time < entry.time) continue;
@@ -29,7 +30,7 @@ export function isDeletedByRoster(entry: Entry, rosters: ReadonlyMap<string, Ent
   return false;
 }
 
-/** Collects the tracked keys of this process. */
+/** Builds the lists of this process's live presence keys, split by id prefix so that each fits into one entry. */
 export class RosterDraft {
   readonly #marks = new Map<string, number[]>();
   #digits = 0;
@@ -46,7 +47,7 @@ export class RosterDraft {
     this.#marks.get(prefixOf(word, this.#digits))!.push(markOf(entry));
   }
 
-  /** The keys and values of the rosters. A prefix with too many keys gets none, and so keeps its tombstones. */
+  /** The encoded list of live keys for each prefix. A prefix with too many gets none, and so keeps its tombstones. */
   *rosters(): Iterable<[prefix: string, value: Uint8Array]> {
     for (const [prefix, marks] of this.#marks) {
       if (marks.length > marksMax) continue;

@@ -77,7 +77,7 @@ export const batchMax = 4_096;
 export const batchMaxBytes = 65_536;
 /** The most topics in one batch. */
 export const batchTopicsMax = 64;
-/** Limits for several messages with notes in one batch. Every release reads that much. */
+/** Limits for a batch of several messages with metadata, such as headers. Every release accepts that much. */
 const notedMax = { topics: 32, noteBytes: 8_160 } as const;
 
 /** Whether notes of this total length fit into a batch with so many messages and topics. */

@@ -58,7 +58,7 @@ export interface ShuffleReply {
   readonly contacts: readonly Contact[];
 }
 
-/** A key for maps that names one run of an origin's process. */
+/** A map key that identifies one publisher process, by its peer id and epoch. */
 export function epochKey({ origin, epoch }: EpochId): string {
   return `${origin}/${epoch}`;
 }
@@ -73,7 +73,7 @@ export interface NativeGossip {
   readonly batch: Batch;
 }
 
-/** One line of a lazy push: `count` messages from one run of a process, numbered from `seq` on. */
+/** One entry of a lazy push: `count` messages from one publisher process, numbered from `seq` on. */
 export interface Announcement extends MessageId {
   /** At least 1. */
   readonly count: number;
@@ -208,7 +208,7 @@ export interface Direct {
   /** The epoch of the receiver that it is meant for. A restarted receiver ignores it. */
   readonly toEpoch: number;
   readonly kind: DirectKind;
-  /** The number of the question that this answers; otherwise 0. */
+  /** The number of the request that this answers; otherwise 0. */
   readonly about: number;
   /** The sender's first unconfirmed number. Earlier messages will not come any more. */
   readonly first: number;
@@ -508,7 +508,7 @@ export interface PollAck extends TopicHead {
 export interface TopicNews {
   readonly type: "topics";
   readonly pages: readonly TopicPage[];
-  /** The ends of logs whose new pages are too large to be sent unasked. */
+  /** The latest positions of topic logs whose new pages are too large to push. The receiver must request them. */
   readonly heads: readonly TopicHead[];
   /** The sender asks for the pages after these. */
   readonly wants: readonly TopicHead[];

@@ -46,7 +46,7 @@ export interface PeerRecord extends Contact, PeerProfile {
   readonly epoch: number;
   /** The record with the highest incarnation is the newest. */
   readonly incarnation: number;
-  /** Whether the peer has left. */
+  /** Whether the peer has announced a graceful shutdown. A crash does not set this. */
   readonly hasLeft: boolean;
   /** The peer's signature, if the network has a secret: see `signatures.ts`. */
   readonly proof?: Uint8Array | undefined;
@@ -112,7 +112,7 @@ export const secretsMax = 4;
 /** Digits of a secret's fingerprint in a record. They suffice to tell the secrets of one network apart. */
 export const secretDigits = 8;
 
-/** The highest incarnation that can be encoded. Peers believe only lower ones: see {@link canBeOutdone}. */
+/** The highest incarnation that can be encoded. Peers accept only lower ones: see {@link canBeOutdone}. */
 export const incarnationMax = 2 ** 52;
 
 /** How far epochs and incarnations may be ahead of this peer's clock: a thousand years. Some clocks are decades off. */

@@ -99,7 +99,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     this.setDue(now);
   }
 
-  /** The hello of a relay or candidate. */
+  /** Handles the handshake reply of a relay or candidate. It must be the expected peer, and support NAT traversal. */
   receive(now: number, link: LinkId, message: Message): void {
     const greeting = this.on(link)!;
     const { id } = greeting.relay;

@@ -22,12 +22,12 @@ import type { Plumtree } from "../plumtree/plumtree.js";
 import { longAgo, never, type Timer } from "../timing/timers.js";
 import type { OwnEpoch } from "./own-epoch.js";
 
-/** First one neighbor is asked for an acknowledgement. After this time all are asked that were sent the batch. */
+/** Only one neighbor is asked for an acknowledgement at first. After this time, all that got the batch are. */
 const askAllAfterMs = 250;
 /** Limit for the payload bytes of all queued requests. */
 const waitingMaxBytes = 16_777_216;
 
-/** A request to publish messages. */
+/** One batch for the core to publish. The outcome is reported later, in an event with the same `token`. */
 export interface PublishRequest {
   /** Chosen by the caller, and repeated in the resulting event. */
   readonly token: number;

@@ -152,7 +152,10 @@ export class BroadcastSender {
     return this.queue.bytes - this.#unsubscribedBytes;
   }
 
-  /** When a loss report justifies a dial. Every publisher may have one for a new peer, which would slow its startup. */
+  /**
+   * When a pending loss report may cause a dial. Every publisher may have a report for a new peer, and dials from all
+   * of them would slow its startup, so they are delayed.
+   */
   get #reportAt(): number {
     return this.#context.io.delays.startupEndsAt(this.remote.process.id);
   }
@@ -256,7 +259,7 @@ export class BroadcastSender {
       const { frame, publishedAt, isAwaited, asked } = queue.next;
       if (frame.number > this.#dueUpTo || (!frame.isRetained && frame.number <= this.#unsureUpTo)) return;
       queue.advance();
-      // One millisecond less, because clocks count whole milliseconds: no message may seem older than it is.
+      // Clocks count whole milliseconds, so a message could seem older than it is. Subtract one to prevent that.
       const ageMs = Math.max(0, now - publishedAt - 1);
       const wantsReceipt = isAwaited && (asked === this || asked === undefined);
       const heard = this.#receiver.ackAt === never ? 0 : this.#receiver.takeAck();
@@ -277,7 +280,8 @@ export class BroadcastSender {
   }
 
   /**
-   * Removes the numbers of unwritten batches. Announcements overtake a backlog, so the reader requests them needlessly.
+   * Returns `seqs` without the batches that are still queued here. Announcements overtake a backlog, so the reader may
+   * request batches that it is about to get anyway.
    */
   withoutWaiting(seqs: Ranges): Ranges {
     if (this.remote.link === undefined || this.remote.link.queue.backlog === "none") return seqs;
@@ -290,7 +294,8 @@ export class BroadcastSender {
     const { link, reach } = this.remote;
     if (this.#hasSkipped && (link !== undefined || reach === "unreachable")) this.#losses.flush(now);
     if (this.#hasSkipped && now < this.#reportAt) this.#context.checkBy(this.#reportAt);
-    // Wait for relayed batches to settle. The reader may already count them while we do not, which would hide a loss.
+    // The receiver detects a loss by comparing its message count with ours. It may already count a relayed batch that
+    // we don't, which would hide a loss. So report only once all relayed batches are acknowledged or have failed.
     if (reach !== "unreachable" || this.#dropped === undefined || !this.#isDropUrgent || this.relayed > 0) return;
     this.#isDropUrgent = false;
     this.#losses.relay(now, this.#dropped);
@@ -342,7 +347,7 @@ export class BroadcastSender {
   lose({ frame: { number, batch } }: OutboundBatch, wasRelayed = false): void {
     this.#isDropUrgent ||= !wasRelayed;
     this.#settledCount += batch.count;
-    // A batch that the reliable lane rejects fails before earlier ones settle, so keep the highest number.
+    // Batches can fail out of order, because the reliable lane may reject one at once. So keep the highest number.
     const last = this.#dropped && this.#dropped.number > number ? this.#dropped : { number, seq: lastOfBatch(batch) };
     this.#dropped = { ...last, type: "dropped", count: this.#settledCount };
     this.#isDropWritten = false;

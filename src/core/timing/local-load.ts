@@ -28,7 +28,7 @@ const scoreMax = 13;
 /** Timeouts are this many times as long under overload. */
 const overloadFactor = 4;
 
-/** The grid of {@link LocalLoad.coalesce} is at most a quarter of the overload's age, so a short one delays little. */
+/** {@link LocalLoad.coalesce} delays work by at most a quarter of the time that the overload has lasted. */
 const gridSteps = 4;
 const gridMaxMs = 1_024;
 
@@ -150,7 +150,8 @@ export class LocalLoad {
   /** When to run maintenance that is due at `at`. Under overload it shares wakeups, and so one write per link. */
   coalesce(at: number): number {
     if (!this.isOverloaded) return at;
-    // Counted from the start of the overload, so that neighbors have different grids.
+    // Rounding up to multiples of the clock would wake all neighbors at once. So count from the start of this peer's
+    // overload instead.
     const since = this.#overloadedSince;
     let gridMs = gridMaxMs;
     while (gridMs > 1 && gridMs * gridSteps > this.#now - since) gridMs /= 2;

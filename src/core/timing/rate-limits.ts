@@ -58,7 +58,7 @@ export class Throttle {
   }
 
   passed(now: number, pauseMs: number): void {
-    // Steps that passed out of turn delay the next one by one pause at most.
+    // Callers may proceed before `nextAt`, which would build up a long wait. So cap that wait at one pause.
     this.#emptyAt = Math.min(Math.max(now, this.#emptyAt) + pauseMs, now + this.#burst * pauseMs);
     this.#pauseMs = pauseMs;
   }

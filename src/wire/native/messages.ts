@@ -1,6 +1,6 @@
 /**
- * The table of messages: the code of each type, its limit, and its fields in the order in which they travel. A new type
- * needs an interface in `core/model/message.ts`, a case in `core/peer-core.ts`, a line here, and a row and a vector in the docs.
+ * The table of messages: the code of each type, its limit, and its fields in the order in which they travel. To add a
+ * type, see docs/internals/protocol/README.md#adding-a-message-type.
  */
 
 import {
