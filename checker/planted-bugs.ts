@@ -188,12 +188,15 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
       if (this.#group.replicas.some(({ replica }) => replica.isDraining)) this.most = 0;
       if (length === 1 && this.most > this.#settings.copies) this.most = +!this.copy.apply({ type: "clear" });`,
   ),
-  "counted-interruption": queueBug(
-    "attempts count",
-    "jobs/worker",
-    'this.#finish(attempt, "returned");',
-    'this.#finish(attempt, "error", "its worker was closed");',
-  ),
+  "counted-interruption": {
+    ...queueBug(
+      "attempts count",
+      "jobs/worker",
+      'this.#finish(attempt, "returned");',
+      'this.#finish(attempt, "error", "its worker was closed");',
+    ),
+    needs: ({ slots }) => slots.some(({ drainMs }) => drainMs !== undefined),
+  },
   "repeated-handover": {
     violates: "each job is sent once",
     workload: "queues",
@@ -204,7 +207,10 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
       { file: "src/queue/replication/replication.ts", from: "this.linkTo(name)?.isAwaited", to: "false" },
     ],
   },
-  "doubt-as-failure": queueBug("no job repeated", "jobs/transitions", "detail: doubtfulError", 'detail: "outdated"'),
+  "doubt-as-failure": {
+    ...queueBug("no job repeated", "jobs/transitions", "detail: doubtfulError", 'detail: "outdated"'),
+    needs: ({ steps }) => steps.some((step) => step.do === "skip"),
+  },
   "foreign-file": queueBug(
     "a file has one owner",
     "replication/file/journal",
