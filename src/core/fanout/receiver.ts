@@ -6,7 +6,7 @@ import { queuedBytesOf } from "../session/broadcast-receiver.js";
 import type { Session, SessionContext } from "../session/session.js";
 import type { SessionTable } from "../session/session-table.js";
 import type { FanoutSubject } from "../session/subject.js";
-import { never, type Timer } from "../timing/timers.js";
+import { longAgo, type Timer } from "../timing/timers.js";
 import { type FanoutEvent, relayEventOf } from "./events.js";
 import type { InterestRounds } from "./interest-rounds.js";
 import type { FanoutSources } from "./route-selector.js";
@@ -58,7 +58,7 @@ export class FanoutReceiver {
   }
 
   /** Whether a message is still expected directly from its publisher, so that fetching it would create a duplicate. */
-  isComing(now: number, { origin, epoch, seq }: MessageId, knownSince = -never): boolean {
+  isComing(now: number, { origin, epoch, seq }: MessageId, knownSince = longAgo): boolean {
     const session = this.#table.find(origin, epoch);
     if (session?.link === undefined || !session.isPresent) return false;
     const { retainedSeq, retainedAt } = session.broadcastIn;
@@ -70,7 +70,7 @@ export class FanoutReceiver {
     const { self, members, links, topics, ownInterest } = this.#context;
     const { self: sender, epoch } = connection.hello;
     const origin = sender.id;
-    // Without a secret, anybody can greet in this peer's name.
+    // Without a secret, anyone can send a hello with this peer's own ID.
     if (this.#hasLeft || origin === self.contact.id) return;
     const isEarly = frame.type === "straight" && members.get(origin) === undefined;
     if ((isEarly || this.#early.size > 0) && this.#buffer(connection, frame, isEarly)) return;
@@ -82,7 +82,7 @@ export class FanoutReceiver {
     switch (frame.type) {
       case "straight": {
         const { batch, ageMs, forward } = frame;
-        // The link proves only who has sent the batch.
+        // The signature is not verified here, so a batch from another origin could be a forgery.
         if (batch.origin !== origin || batch.epoch !== epoch) links.cut(connection.link);
         else if (broadcastIn.receive(now, frame)) {
           if (frame.isRetained) {
