@@ -93,7 +93,7 @@ export function classicTimestamp(now: number, sequence = 0): string {
   return `${seconds}.${String(now % 1000).padStart(3, "0")}${String(sequence % 1000).padStart(3, "0")}`;
 }
 
-/** An IP as a field of a colon-separated text. IPv6 is in brackets, because its colons are no field separators. */
+/** An IP as a field of a colon-separated text. IPv6 is in brackets, or its colons would split the field. */
 export function ipField(ip: string): string {
   return ip.includes(":") ? `[${ip}]` : ip;
 }
@@ -111,7 +111,10 @@ export interface ClassicPeerConfig {
   readonly retryMinMs: number;
   /** The longest pause before a failed search is repeated. */
   readonly retryMaxMs: number;
-  /** Limit for the Message List. The oldest messages are dropped first. A flood takes seconds, so 10,000 are enough. */
+  /**
+   * Limit for messages remembered to detect duplicates. The oldest messages are dropped first. A flood takes seconds,
+   * so 10,000 are enough.
+   */
   readonly seenMax: number;
   /** GOSSIP messages that the peer generates itself, from its first link on. The original generates 10. 0 for none. */
   readonly messages: number;
@@ -155,8 +158,8 @@ export interface ClassicSide extends Core<ClassicMessage> {
    */
   spread(now: number, batch: Batch, ageMs: number): void;
   /**
-   * A seed has named these classic peers. Call this after each answer of a seed, even with an empty list. The Hearsay
-   * peers of the same answer must be known before. Both decide which classic peers this one links to.
+   * A seed has named these classic peers. Call this after each answer of a seed, even with an empty list. Pass the
+   * answer's Hearsay peers to the overlay first, because both lists decide which classic peers this one links to.
    */
   know(now: number, addresses: readonly Address[]): void;
   /** A peer or seed has answered in Hearsay's own protocol. A classic link or registration with it ends. */

@@ -23,9 +23,9 @@ export interface HistoryConfig {
   readonly retainedMaxBytes: number;
   /** How long a message is retained after it entered the network, ±1 %. */
   readonly retainedMaxAgeMs: number;
-  /** Limit for messages that came too early and wait for their turn. Above it, the oldest hole is given up. */
+  /** Limit for messages buffered out of order. Above it, the oldest range of missing messages counts as lost. */
   readonly reorderMax: number;
-  /** Size limit for the messages that wait for their turn. */
+  /** Size limit for the messages that are buffered out of order. */
   readonly reorderMaxBytes: number;
 }
 
@@ -65,13 +65,13 @@ export interface DirectoryConfig {
   readonly checkTimeoutMs: number;
   /**
    * Time between two checks of a random peer, ±25 %. They find deaths that no neighbor has seen. The time is four times
-   * as long after 30 s without changes, and among more than 13 peers. There, only one in four may dial. A peer that
-   * witnesses a death runs a few checks at a faster rate.
+   * as long after 30 s without changes, and among more than 13 peers. In such networks, only one check in four may open
+   * a connection. A peer that witnesses a death runs a few checks at a faster rate.
    */
   readonly sweepIntervalMs: number;
   /**
-   * Time to refute for a peer that is accused of refusing connections. News must reach the peer and return within this
-   * time. Up to four times as long if neighbors are far away.
+   * Time to refute for a peer that is accused of refusing connections. The accusation must reach the peer, and its
+   * refutation return, within this time. Up to four times as long if neighbors are far away.
    */
   readonly refusedGraceMs: number;
   /**
@@ -106,7 +106,7 @@ export interface LinkConfig {
 
 /** How messages spread. */
 export interface BroadcastConfig {
-  /** Announcements go out when this many messages wait, ±25 % from peer to peer. */
+  /** Message ids are announced to neighbors once this many are queued, ±25 % from peer to peer. */
   readonly ihaveBatchCount: number;
   /**
    * Publishers use direct fan-out in networks of up to this many peers. Broadcast trees reach unconnected peers, and
@@ -156,7 +156,7 @@ export const peerDefaults: PeerConfig = {
   },
   /** For networks with latencies of some ten milliseconds. */
   broadcast: { ihaveBatchCount: 15, straightPeersMax: 256 },
-  /** Ten minutes of up to 100,000 messages. The numbers of 20,000 origins take some 10 MB more. */
+  /** Ten minutes of up to 100,000 messages. Sequence numbers of 20,000 publishers take some 10 MB more. */
   history: {
     retainedMax: 100_000,
     retainedPerOriginMax: 10_000,
@@ -201,7 +201,7 @@ export const peerDefaults: PeerConfig = {
 };
 
 /**
- * The defaults with some changes. Retired tunables are checked, and set their successors or nothing.
+ * The defaults with some changes. Retired tunables are validated. Renamed ones still apply, and the rest are ignored.
  *
  * @throws RangeError for an unknown setting, or an impossible value
  */

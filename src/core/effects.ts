@@ -18,7 +18,7 @@ export type LinkId = number;
 /** The protocol of a link: Hearsay's own, or the classic texts. The side that dials chooses it. */
 export type Dialect = "native" | "classic";
 
-/** The step in which a driver reports the bytes of complete messages. */
+/** While complete messages arrive, the driver calls {@link Core.receiving} once per this many bytes. */
 export const progressBytes = 16_384;
 
 /** Why a link ended or could not be made, if the core did not close it. */
@@ -70,9 +70,9 @@ export interface Effects<Message, Event> {
    * measure that only while bulk data moves.
    */
   stalledMs?(): number;
-  /** Without these, two peers that can't be dialed get no link to each other. */
+  /** Relayed connections. If the driver lacks them, two peers behind NAT can't connect to each other. */
   readonly meetings?: MeetingEffects | undefined;
-  /** Without these, bulk data waits in the driver, where no frame overtakes it. */
+  /** Frame fragmentation. If the driver lacks it, bulk data queues in the driver and blocks all later frames. */
   readonly fragments?: FragmentEffects<Message> | undefined;
 }
 
@@ -84,11 +84,11 @@ export interface FragmentEffects<Message> {
   send(link: LinkId, message: Message, from: number, to: number): void;
   /** Asks for an ack of all that was sent so far. */
   requestAck(link: LinkId): void;
-  /** Reports how long a frame has waited for the uplink. To the simulator, a network with a backlog is not calm. */
+  /** Reports how long a frame has waited for the uplink. The simulator uses this to detect a backlog. */
   waited?(forMs: number): void;
 }
 
-/** Connections through a relay, which joins the two that come with the same name: 32 hex digits. */
+/** Relayed connections, or *meetings*: two peers dial a relay with the same 32 hex digits, and it proxies them. */
 export interface MeetingEffects {
   /** Like {@link Effects.dial}, to the peer that accepts this meeting. */
   dial(relay: Address, name: string): LinkId;
@@ -112,7 +112,7 @@ export interface Core<Message> {
   receive(now: number, link: LinkId, message: Message): void;
   /** See {@link FragmentEffects}. Releases up to 0.5 send no `timing`. */
   fragmentAcked?(now: number, link: LinkId, timing?: AckTiming): void;
-  /** Bytes have arrived that complete no message, or another {@link progressBytes}. A fast link skips reports. */
+  /** Reports read progress: part of a message, or another {@link progressBytes}. A fast link skips some reports. */
   receiving?(now: number, link: LinkId): void;
   /**
    * The bytes that wait on a link have exceeded the driver's limit (true), or have fallen far enough below it (false).

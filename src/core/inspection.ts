@@ -76,8 +76,8 @@ export class Inspection {
   }
 
   /**
-   * Whether this peer sends its messages to every peer itself, as far as it knows the others. Very large batches and a
-   * full uplink take trees even then.
+   * Whether this peer publishes by direct fan-out to all peers that it knows. Even then, it uses a broadcast tree for
+   * very large batches and when its uplink is saturated.
    */
   get sendsStraight(): boolean {
     const { fanout, overlay, isDirectoryKnown } = this.#components;

@@ -57,7 +57,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#components.self;
   }
 
-  /** A snapshot. */
+  /** A snapshot of the counters since this peer started. */
   get counters(): Required<PeerCounters> {
     const { counters, links, healthChecker } = this.#components;
     return { ...counters, dials: links.dialCount, checks: healthChecker.checkCount };
@@ -149,7 +149,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#router.drain(now);
   }
 
-  /** Refuses the direct messages whose topic fails this test, or an earlier one. Needs no `wake` afterwards. */
+  /** Adds a topic filter for incoming direct messages, which must pass all filters. Does not change `nextWake`. */
   admitMessages(admits: (topic: string) => boolean): void {
     this.#components.sessions.admitMessages(admits);
   }
@@ -166,18 +166,18 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   /**
-   * What this peer subscribes to, and its last batches. The methods that take the time are inputs, but emit nothing.
+   * Direct fan-out, to change subscriptions and drain batches. Methods with `now` may set timers, but emit no events.
    */
   get fanout(): Pick<DirectFanout, "subscribed" | "unsubscribed" | "propagateInterest" | "drain"> {
     return this.#components.fanout;
   }
 
-  /** The topic table. The methods that take the time are inputs, but emit nothing. */
+  /** The topic table. Methods that take `now` may change `nextWake`, but emit no events. */
   get topics(): Topics {
     return this.#components.topics;
   }
 
-  /** The timeouts of the API. Setting one is an input, but emits nothing. */
+  /** The timeouts of the API. Setting one may change `nextWake`, but emits no events. */
   get alarms(): Pick<Alarms, "set" | "clear"> {
     return this.#components.alarms;
   }
@@ -200,7 +200,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#router.drain(now);
   }
 
-  /** The input that `workLater` asks for. */
+  /** Runs one time slice of the shared maps' background jobs. The driver calls this after `workLater`. */
   work(now: number): void {
     this.#beginInput(now);
     this.#components.maps.work(now);
@@ -225,7 +225,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#components.isDirectoryKnown;
   }
 
-  /** See `Admission.permits`. */
+  /** Whether the current load allows this kind of work. See `Admission.permits`. */
   permits(work: SheddableWork): boolean {
     return this.#components.timing.admission.permits(work);
   }
@@ -252,7 +252,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return neighbors.some(({ contact }) => contact.id === id) && timing.delays.hasLongQueues;
   }
 
-  /** Whether any peer still reads bulk data of this one. */
+  /** Whether a bulk transfer from this peer to any other has recently made progress. */
   isUploading(now: number): boolean {
     return now - this.#components.links.progressAt < transferPauseMs;
   }

@@ -24,7 +24,7 @@ export interface NeighborState {
   readonly isCongested: boolean;
 }
 
-/** Messages that no peer within reach has any more. Reported once, in their place. */
+/** Messages that no peer within reach has any more. Reported once, where they would have been delivered. */
 export interface Gap {
   readonly origin: PeerId;
   /** The origin's epoch: when its process started, in milliseconds since 1970. */
@@ -54,8 +54,8 @@ export type DirectFailure = "gone" | "busy" | "timeout" | "left";
 
 /**
  * Why a request has no reply. `dead`, `left`: the peer that was asked has died or left. `timeout`: it did not answer in
- * time. `busy`: too many messages wait for it. `closed`: this peer has left. `recalled`: it drains or has left, and has
- * certainly not received the request.
+ * time. `busy`: too many messages wait for it. `closed`: this peer has left. `recalled`: the peer that was asked is
+ * draining or has left, and has certainly not received the request.
  */
 export type UnansweredReason = "dead" | "left" | "timeout" | "busy" | "closed" | "recalled";
 
@@ -167,7 +167,7 @@ export interface PeerSelf extends Partial<PeerProfile> {
   readonly network: string;
   /** How it signs its statements. Default: it does not sign, and verifies no signatures. */
   readonly signatures?: Signatures;
-  /** Whether it asks other peers if they can dial it. Default: false, it takes that for granted. */
+  /** Whether it asks other peers if they can dial it. Default: false, it assumes that they can. */
   readonly testsAddress?: boolean;
 }
 

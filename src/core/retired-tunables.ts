@@ -122,7 +122,7 @@ export const retiredOfSeed = {
   classicSampleMax: 32,
 };
 
-/** Retired tunables of a peer that set a successor. */
+/** Tunables of a peer that were renamed. Setting the old name sets the new one. */
 export const renamedTunables = [
   { from: ["links", "deafMaxMs"], to: ["links", "unresponsiveMaxMs"] },
   { from: ["directory", "deafProbationMs"], to: ["directory", "flapDampingMs"] },

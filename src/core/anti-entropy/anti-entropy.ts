@@ -31,12 +31,12 @@ export interface ReplicatedSet {
   digestsFor(neighbor: Neighbor): DigestSource | undefined;
   /** Asks a neighbor for everything that it has. @returns false if that neighbor can't be asked */
   askForAll?(neighbor: Neighbor): boolean;
-  /** Whether an id that only the neighbor has is known here, and has ended: then there is no need to ask for it. */
+  /** Whether an id is missing from the local digest only because it has expired here, and so need not be fetched. */
   isOver?(id: PeerId): boolean;
   /**
    * Sends a neighbor everything that is known of these ids.
    *
-   * @param isAll - whether these are all ids
+   * @param isAll - whether `ids` is the whole set
    * @returns roughly how many bytes that takes
    */
   tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number;
@@ -65,12 +65,12 @@ interface NeighborState {
  * so every second one is ignored.
  */
 const youngMs = 3_000;
-/** Answers to one neighbor in one interval. Each `answerBytes` of an answer count as another one. */
+/** Answers to one neighbor in one interval. A large one counts once more for every `answerBytes`. */
 const answersMax = 64;
 const answerBytes = 65_536;
 /** A neighbor that has less than this share of the ids gets everything. */
 const fewShare = 0.25;
-/** A neighbor does not get everything again for this long: it may never want most of it. */
+/** A neighbor that discards most of a set would get all of it in every round, so full transfers are this far apart. */
 const sentAllMs = 10_000;
 /** A prefix with at most this many ids is compared id by id. */
 const fewIds = 8;
@@ -91,7 +91,7 @@ export class AntiEntropy {
   readonly #io: ComponentContext<AntiEntropyEvent>;
   readonly #timer: Timer;
   readonly #idleDetector = new IdleDetector();
-  /** The neighbor that was compared with last is at the end. */
+  /** In round-robin order: a neighbor moves to the end after its turn. */
   readonly #neighbors = new Map<Neighbor, NeighborState>();
   readonly #passedOver = new Set<SetName>();
 
@@ -198,8 +198,8 @@ export class AntiEntropy {
       state.last = { lower, upper };
       state.lastAt = now;
     }
-    // A neighbor that has nothing gets an answer even if there is nothing to send: it may wait to know that it has
-    // everything.
+    // A neighbor that has nothing gets an answer even if there is nothing to send: its initial sync may be waiting for
+    // that answer.
     if (count === 0 || count < digests.count * fewShare) {
       if (wasSentAll(now, state, set)) return;
       if (digests.count > 0) state.sentAllAt.set(set, now);

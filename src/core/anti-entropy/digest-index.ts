@@ -68,7 +68,7 @@ export class DigestIndex {
     return this.#entries.keys();
   }
 
-  /** The ids that begin with each of these prefixes, all of one length. One with more than `most` is left out. */
+  /** The ids that begin with each of these prefixes, all of one length. Omits prefixes with over `most` ids. */
   under(prefixes: readonly string[], most = Number.POSITIVE_INFINITY): Map<string, PeerId[]> {
     const found = new Map<string, PeerId[]>(prefixes.map((prefix) => [prefix, []]));
     const digits = prefixes[0]?.length ?? 0;
@@ -118,7 +118,7 @@ export function idOfText(text: string): PeerId {
   return id as PeerId;
 }
 
-/** Word 1 to 4 of {@link idOfText}, as a signed number. */
+/** One of the four 32-bit words of {@link idOfText}, as a signed integer. `number` is 1 to 4. */
 export function wordOfText(text: string, number: number): number {
   const factor = number % 2 === 1 ? lowerFactor : upperFactor;
   let word = number;

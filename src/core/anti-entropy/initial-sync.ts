@@ -1,9 +1,9 @@
 /**
  * Decides when everything has arrived at a new peer: the directory, the retained messages, or the shared maps.
  *
- * Usually a neighbor that has everything vouches for its answer. If all peers are new, none can, and termination
- * detection takes over: each newcomer tells its neighbors its distance from the nearest peer that still waits for
- * something. If there is no such peer, the distances grow with each exchange, up to a limit.
+ * Usually a full reply from a neighbor that is already synced is enough. If all peers are new, none is synced, and
+ * termination detection takes over. Each newcomer tells its neighbors its *distance*: the hops to the nearest peer that
+ * still waits for something. If there is no such peer, the distances grow with each exchange, up to a limit.
  *
  * The wait for a silent neighbor ends with its link, never with a timer.
  */
@@ -22,7 +22,7 @@ export const searchMaxMs = 10_000;
 /** The parameters of one kind of initial sync. */
 export interface SyncRules {
   readonly timer: TimerName;
-  /** The distance at the start, and the one at which no peer waits any more. */
+  /** Bounds for the hop count to the nearest peer that awaits data. Reaching the maximum means that there is none. */
   readonly distanceMin: number;
   readonly distanceMax: number;
   /** After the first link, the distance starts to grow when the neighbor search ends, but within these bounds. */
@@ -122,8 +122,8 @@ export abstract class InitialSync<Request = unknown> {
   }
 
   /**
-   * A neighbor that has not reported yet holds the distance, but does not reset it. Otherwise no sync would end under
-   * churn.
+   * One hop more than the lowest distance that a neighbor reports. If each new neighbor reset the count, no sync would
+   * end under churn, so a neighbor that has not reported yet only keeps it from growing.
    */
   #nextDistance(): number {
     const { distanceMax } = this.#rules;

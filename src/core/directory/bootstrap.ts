@@ -20,7 +20,8 @@ const youngMs = 5_000;
 export type JoinEvent = { readonly type: "join-ended"; readonly isAlone: boolean };
 
 /**
- * The initial sync of the directory. It must learn of a neighbor before that one gets its first probe.
+ * The initial sync of the directory. Call `neighborUp` before the neighbor is first probed, because the first ack is
+ * taken as the end of its reply.
  *
  * {@link InitialSync} describes the states.
  *
@@ -32,7 +33,8 @@ export class DirectoryBootstrap extends InitialSync {
 
   /** @param searchingSince - when the oldest open dial for a neighbor began; `Infinity` if there is none */
   constructor(searchingSince: () => number, io: ComponentContext<JoinEvent>) {
-    // Peers that start together often meet each other first. So dials from before the first answer must end too.
+    // Peers that start together often meet each other first, so the first reply may hold only part of the directory.
+    // Also wait for the dials that began before that reply.
     super(rules, io.timers, () => searchingSince() <= this.#firstAnswerAt);
     this.#io = io;
   }

@@ -35,7 +35,7 @@ export type DirectoryEvent =
       readonly hasRestarted: boolean;
       readonly before: PeerRecord | undefined;
     }
-  /** Another process has used this peer's id at that address. It may be a predecessor. */
+  /** Another process has used this peer's id at that address. It may be this peer before a restart. */
   | { readonly type: "own-id-seen"; readonly address: Address }
   /** Another peer says that this one does not answer. */
   | { readonly type: "accused-by"; readonly accuser: PeerRecord }
@@ -59,7 +59,7 @@ const outdatedAfterMs = 300_000;
  * Specification: docs/internals/protocol/directory.md, "Records".
  */
 export class Directory implements ReplicatedSet {
-  /** The entries. Outside, only the verdicts of failure detection change them. */
+  /** The entries. Other components only read them, except to record a verdict of failure detection. */
   readonly table: DirectoryTable;
   readonly gossip: DirectoryGossip;
   readonly partitions: Partitions;
@@ -88,7 +88,7 @@ export class Directory implements ReplicatedSet {
     this.#hasFullDirectory = config.directory.directory === "full";
     this.#own = new OwnRecord(self, io.timers, (now, record) => {
       this.#publishOwn(now, record, "refutation");
-      // The backoff of refutations also limits these dials.
+      // This event dials the address to look for a duplicate. Emitting it here limits that to one dial per refutation.
       if (this.#rivalAddress !== undefined) io.emit(now, { type: "own-id-seen", address: this.#rivalAddress });
       this.#rivalAddress = undefined;
     });

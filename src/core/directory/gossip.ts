@@ -23,11 +23,14 @@ interface Rumor<Item> {
 
 /** Size limit for a message of news. The wire allows 65,536 bytes. */
 const messageMaxBytes = 32_768;
-/** `newsHoldMs` is the pause in a network of this size. */
+/** The batching delay scales with the number of peers, and equals `newsHoldMs` at this many. */
 const holdPeers = 32;
 /** Caps the batching delay: a refutation must cross the network within its grace period, even if each hop delays it. */
 const holdFactorMax = 4;
-/** Sends without delay after a quiet time. A death needs two accusations, and a join needs a record and its topics. */
+/**
+ * Flushes that skip the batching delay after an idle period. One event needs several: a death takes two accusations,
+ * and a join takes a record and its topics.
+ */
 const burst = 3;
 /** A larger burst for refutations and reports of gone processes, because a rollout uses up the ordinary one. */
 const urgentBurst = 2 * burst;
@@ -59,8 +62,8 @@ export class DirectoryGossip {
   }
 
   /**
-   * The pause between two sends while news keeps coming. Every peer passes every piece of news on, so the pause grows
-   * with the network: all together then send about as many frames as a small one. A busy peer collects more, too.
+   * The batching delay while changes keep coming. Every peer forwards every change, so a large network would send far
+   * more frames. The delay therefore grows with the number of peers, and with local load.
    */
   get holdMs(): number {
     const size = this.#table.present / holdPeers;
@@ -83,7 +86,7 @@ export class DirectoryGossip {
   /** Passes an accusation on to all neighbors but `from`. `all` are the known accusations of its subject. */
   spreadAccusation(now: number, accusation: Accusation, from?: Neighbor, all: readonly Accusation[] = []): void {
     const key = `${accusation.subject}${accusation.accuser}`;
-    // A killed process has many accusers. Flooding each accusation would delay the two that decide the case.
+    // A killed process has many accusers. Flooding each accusation would delay the two that suffice for a verdict.
     const at = isSurplus(accusation, all)
       ? now + this.holdMs
       : this.#throttle.nextAt(now, saysGone(accusation) ? urgentBurst : burst);
@@ -106,7 +109,7 @@ export class DirectoryGossip {
     }
   }
 
-  /** Sends what is known of these peers, except those that ended long ago. @returns the bytes, as full messages */
+  /** Sends what is known of these peers, except expired tombstones. @returns an upper bound for the bytes sent */
   sendEntries(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
     const records: PeerRecord[] = [];
     const ended: Ended[] = [];

@@ -43,8 +43,8 @@ export class OwnRecord {
   }
 
   /**
-   * This peer is accused in its current incarnation. Accusations with a lower one are outdated. Those with a higher one
-   * have no effect without such a record, which {@link onNewerRecord} handles.
+   * Schedules the refutation of an accusation against the current incarnation. An accusation against a higher one
+   * counts only together with a record of that incarnation, which {@link onNewerRecord} refutes.
    */
   onAccused(now: number): void {
     this.#scheduleRefutation(now, this.record.incarnation, pauseMinMs);
@@ -52,8 +52,8 @@ export class OwnRecord {
 
   /** Others know a record of this peer that is newer than its own. */
   onNewerRecord(now: number, record: PeerRecord): void {
-    // A single such record dates from before a restart, when the clock was ahead: the first refutation settles it. More
-    // of them come from another process with this identity.
+    // One newer record may be left from before a restart, if the clock was ahead. Repeated ones come from another
+    // process with this identity. The two would refute each other forever, so back off.
     const isSoon = now - this.#refutedAt < 4 * this.#pauseMs;
     this.#pauseMs = isSoon ? Math.min(pauseMaxMs, this.#pauseMs * 1.5) : pauseMinMs;
     this.#scheduleRefutation(now, record.incarnation, this.#pauseMs);

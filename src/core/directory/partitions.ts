@@ -19,17 +19,17 @@ import type { DirectoryTable } from "./table.js";
 /** A peer belongs to another part of the network. This peer must link to it. */
 export type PartitionEvent = { readonly type: "partition-found"; readonly contact: Contact };
 
-/** Interval of the pulse, and of the check for the lowest id. Four times as long while nothing changes. */
+/** How often the peer with the lowest id renews its record to expose partitions. Four times as long while idle. */
 const pulseMs = 10_000;
-/** After a recent change, a difference means nothing: the news may still be on its way. */
+/** Digest mismatches are ignored for this long after a change, because gossip about it may still be in flight. */
 const freshMs = 3_000;
-/** Differences in a row, with random peers, that reveal another part. */
+/** This many digest mismatches in a row, with random peers, indicate a partition. */
 const differencesNeeded = 3;
-/** News of a new peer takes at most this long, with a wide margin. After that, an unknown peer is a stranger. */
+/** Time for gossip about a new peer to arrive. If only a seed knows the peer after that, a partition is assumed. */
 const newMs = 5_000;
-/** The dials to one stranger are spread over this time. After the first success the others are needless. */
+/** One link heals a partition, so peers spread their dials over this time, and the later ones can be skipped. */
 const spreadMs = 10_000;
-/** Peers that dial each stranger, on average. */
+/** How many peers, on average, dial a peer that a seed lists but the directory lacks. */
 const callersWanted = 3;
 const strangersMax = 64;
 
@@ -67,7 +67,7 @@ export class Partitions {
     return this.hasLowestId;
   }
 
-  /** Most peers find a lower id after a few entries. */
+  /** Whether this peer has the lowest id of all present peers. The scan usually ends after a few entries. */
   get hasLowestId(): boolean {
     for (const { id } of this.#table.records()) if (id < this.#ownId && this.#table.isPresent(id)) return false;
     return true;
@@ -91,7 +91,10 @@ export class Partitions {
     return this.#differences > 0;
   }
 
-  /** A seed has named these peers. Only a few peers dial each stranger. The ids decide which ones. */
+  /**
+   * A seed has named these peers. Those that the directory lacks may be across a partition. So that not everyone dials
+   * them, a hash of both ids selects a few peers to do it.
+   */
   onSeedContacts(now: number, contacts: readonly Contact[]): void {
     for (const contact of contacts) {
       if (this.#table.isPresent(contact.id) || this.#strangers.size >= strangersMax) continue;
@@ -101,7 +104,7 @@ export class Partitions {
     }
   }
 
-  /** Links to the next stranger that the directory still lacks. */
+  /** Asks for a link to the next peer that a seed has listed and the directory still lacks. */
   dialStranger(now: number): void {
     for (const [id, contact] of this.#strangers) {
       this.#strangers.delete(id);

@@ -43,7 +43,7 @@ export const endedMinAgeMs = 600_000;
 const endedMostAgeMs = 86_400_000;
 /** Tombstones are kept this much longer than they are replicated. Clock skew and gossip delays are far smaller. */
 const keptOutMs = 60_000;
-/** All peers forget ended peers at multiples of this time, so their directories stay equal. */
+/** Tombstones expire at multiples of this time, so that all peers drop them together and their digests stay equal. */
 const lookMs = 10_000;
 
 /**
@@ -76,7 +76,7 @@ export class DirectoryTable implements Members {
   readonly #unconfirmed = new Map<PeerId, PeerRecord>();
   #cursor = this.#records.values();
 
-  /** @param retainedMaxAgeMs - how long messages are kept: newcomers must know the publishers of these */
+  /** @param retainedMaxAgeMs - how long messages are kept: newcomers need their publishers' records */
   constructor(config: DirectoryConfig, timers: Timers, changed: Changed, retainedMaxAgeMs = 0) {
     this.#config = config;
     this.endedMaxAgeMs = Math.max(endedMinAgeMs, Math.min(endedMostAgeMs, retainedMaxAgeMs));
@@ -286,7 +286,7 @@ export class DirectoryTable implements Members {
   #reportPut(now: number, known: PeerRecord | undefined, before: PeerStatus | undefined, record: PeerRecord): void {
     const wasPresent = before === "alive" || before === "suspect";
     const isNewProcess = known === undefined || known.epoch !== record.epoch;
-    // The peer has restarted. Its earlier process is gone, even if nobody noticed, and even if the new one has left too.
+    // The peer has restarted. Its earlier process is gone, even if nobody noticed or the new one has left too.
     if (isNewProcess && wasPresent) this.#changed(now, "dead", known!);
     if (record.hasLeft) {
       if (wasPresent && !isNewProcess) this.#changed(now, "leave", record);

@@ -40,7 +40,7 @@ interface Probation {
 
 /** The last death of a peer, and what was learned since. */
 interface Death {
-  /** Number of deaths, this one included. See {@link againMs}. */
+  /** Number of deaths in a row that were at most {@link againMs} apart, this one included. */
   readonly count: number;
   readonly at: number;
   /** Whether the peer was unresponsive at this death or an earlier one. */
@@ -120,7 +120,7 @@ export class FlapDamping {
     if (isInTime) probation.score = Math.min(needed, probation.score + 1);
     else this.onProbeMissed(now, neighbor);
     if (probation.score < needed) this.#keepalive.probeNow(now, neighbor);
-    // The score is high enough. Keepalive's usual probes suffice for the rest of the time.
+    // The score is high enough. Keepalive's usual probes suffice for the rest of the probation.
     else if (now - probation.wellSince >= this.#probationMs(death)) {
       this.#probations.delete(neighbor);
       this.#io.emit(now, { type: "readmitted", neighbor, record });

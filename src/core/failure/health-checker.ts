@@ -82,11 +82,11 @@ const dialsMax = 3;
 /** The minimum timeout of a check, in round trips. A dial takes four, and a reverse dial three times as many. */
 const checkTrips = 6;
 const callFactor = 3;
-/** Limit for remembered sightings, and for remembered addresses. */
+/** Size limit for the caches of successful checks and of dialed addresses. */
 const sightingsMax = 4_096;
 /** A peer gets this many times `checkTimeoutMs` to find out that its address can't be dialed, and to say so. */
 const untestedFactor = 3;
-/** The pause after a hang-up is this share of `checkTimeoutMs`. */
+/** If a connection closes before the hello, the redial waits for this fraction of `checkTimeoutMs`. */
 const hangUpShare = 1 / 8;
 const indirectProbesMax = 3;
 /**
@@ -99,7 +99,7 @@ const hurriedMax = 40;
 const turnsPerDial = 4;
 /** Factor for the sweep's interval while it runs faster. */
 const hurryShare = 1 / 8;
-/** Timeout factor for a check that no missed probe precedes. It lasts as long as both together: 1.8 s by default. */
+/** Timeout factor for a check that no missed probe precedes, to make up for the probe's time: 1.8 s by default. */
 const unprobedFactor = 1.5;
 /** Without any sign of trouble, a check of the sweep waits this many times as long. A busy peer is slow to accept. */
 const routineFactor = 4;
@@ -172,7 +172,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const testMs = untestedFactor * this.#config.checkTimeoutMs;
     const until = this.io.delays.deadline(undefined, now, testMs);
     this.#sources.untested.add(id, until, now + testMs);
-    // This peer may not have detected its NAT while it joins, however long its process has been running.
+    // While this peer is joining, it may not have detected its own NAT either, so extend its grace period too.
     if (!this.#sources.isDirectoryKnown()) this.#sources.untested.add(this.self.contact.id, until);
   }
 
@@ -215,10 +215,10 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   }
 
   /**
-   * Checks a peer that others find silent, or to which a dial has timed out, as soon as admission permits.
+   * Checks a peer that others find silent, or to which a dial has timed out, as soon as the rate limit permits.
    *
-   * @param how - `indirect`: whether neighbors are asked to check it too if this check fails. `notBefore`: a later
-   * start
+   * @param how - `indirect`: whether neighbors are asked to check it too if this check fails. `notBefore`: the earliest
+   * start time
    */
   probe(
     now: number,
@@ -345,7 +345,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const progressAt = Math.max(check.progressAt, links.lastProgressWith(record.id));
     const isLinked = links.isPooledTo(record.id);
     const trips = checkTrips * (isUndialable(record) && !isLinked ? callFactor : 1);
-    // The kernel accepts connections even for a slow process, so the peer's delays count only once connected.
+    // The kernel accepts connections even for a slow process, so allow for the peer's slowness only once connected.
     const slowPeer = this.isConnected(check) ? record.id : undefined;
     // Handshakes get a much longer timeout under load, which would delay the detection of a frozen peer. So it applies
     // only if the peer has been heard meanwhile, or a slow handshake is the only evidence against it.
@@ -450,9 +450,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     if (epoch === record.epoch) suspicion.onCheckPassed(now, record);
   }
 
-  /**
-   * Turns a failed link into evidence. Rejected credentials and invalid frames are none, because something answered.
-   */
+  /** Turns a failed link into evidence. Rejected credentials and invalid frames don't count: something answered. */
   protected failed(now: number, check: Check, reason: DownReason): void {
     if (check.state === "asked") return;
     if (reason === "refused") {
@@ -472,8 +470,8 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     const current = members.get(id);
     if (current?.address !== address || current.epoch !== epoch) return;
     if (isRoutine && this.#defersUntested(now, record, evidence)) return;
-    // Every peer verifies a reported refusal. If each then accused too, all would gossip, sweep and report to the
-    // seeds.
+    // Every peer verifies a reported refusal. If each then accused too, all would gossip, run extra checks and report
+    // to the seeds. So once there is a quorum, only its former neighbors add accusations.
     if (!check.isFirstHand && suspicion.isReportedGone(id)) return;
     // Without a neighbor no gossip comes, so only the sweep can find further deaths.
     const isGone = evidence === "refused" || (isUnreachable && isUndialable(current));
@@ -487,7 +485,8 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
     if (evidence !== "silent") this.#accuse(now, current, evidence, isUrgent);
     else if (suspicion.damping.mayAccuse(now) && (mayBePaused || !keepalive.isIsolated)) {
       const neighbor = this.#neighbor(id);
-      // A frozen process is silent and not unresponsive: its machine still accepts connections.
+      // A frozen process must count only as `silent`. Its kernel still accepts connections, so a dial that never
+      // connects is what marks a peer as `unresponsive`.
       const isUndialed = maxPauseMsOf(current) > 0 ? !mayBePaused : wasActive && state === "dialing";
       const isUnresponsive = isUndialed || (neighbor !== undefined && keepalive.isUnresponsive(now, neighbor));
       if (isUnresponsive) this.#accuse(now, current, "unresponsive", isUrgent);

@@ -57,7 +57,7 @@ interface Case {
   readonly since: number;
   /** How long the accused may stall. Until then, silence alone decides nothing. */
   readonly maxPauseMs: number;
-  /** Whether the accused had only just appeared when the case was opened, and this peer had not. */
+  /** Whether the accused, unlike this peer, was too new to have tested for NAT when it was first accused. */
   readonly isUntested: boolean;
   /** One per accuser. */
   readonly accusations: Accusation[];
@@ -67,7 +67,7 @@ interface Case {
   firstAgreedAt: number;
   /** When this peer checks the accused itself. */
   checkAt: number;
-  /** When it passes the accusations on a second time, if they are still too few. */
+  /** When this peer gossips the accusations a second time, if they still lack a quorum. */
   repeatAt: number;
   /** When enough accusers first said that the process is gone. */
   goneAt: number;
@@ -111,7 +111,7 @@ const lastSuspicionMinMs = 10_000;
 const unheardFactor = 4;
 /** Accusers remembered per case. A decision needs no more. */
 export const accusersMax = 8;
-/** Limit for open cases. Above it, accusations of further peers are ignored. */
+/** Limit for simultaneous suspects. Above it, accusations of further peers are ignored. */
 const casesMax = 100_000;
 
 /**
@@ -178,7 +178,8 @@ export class Suspicion {
   }
 
   /**
-   * Whether a suspect stays listed only because this peer is cut off, which can last for minutes. True without a case.
+   * Whether a suspect stays listed only because this peer is cut off, which can last for minutes. Also true for a peer
+   * that is not suspect.
    */
   isVerdictDelayed(now: number, id: PeerId): boolean {
     const one = this.#cases.get(id);
@@ -239,8 +240,8 @@ export class Suspicion {
     for (const [id, one] of this.#cases) {
       const record = this.#sources.members.get(id);
       if (this.connectivity.isCutOff(now)) one.hearingSince = now;
-      // Moving data extends the deadline, but only up to a limit. Otherwise a peer that never refutes could stay
-      // forever.
+      // A refutation may be queued behind bulk data, so a transfer extends the deadline, but only up to a limit.
+      // Otherwise a peer that never refutes could stay forever.
       if (now - one.since < unheardFactor * suspicionMaxMs)
         one.progressAt = Math.max(one.progressAt, this.#sources.links.lastProgressWith(id));
       const deadline = this.#deadlineOf(now, one);
@@ -311,7 +312,7 @@ export class Suspicion {
     const own = accusations.findIndex((other) => other.accuser === accuser);
     if (own < 0 && accusations.length < accusersMax) accusations.push(accusation);
     else {
-      // Stronger evidence replaces weaker even in a full case, as when a frozen process is killed.
+      // Stronger evidence replaces weaker even when the list is full, as when a frozen process is killed.
       const index = own >= 0 ? own : accusations.findIndex((other) => outweighs(accusation, other));
       if (index < 0 || !outweighs(accusation, accusations[index]!)) return undefined;
       accusations[index] = accusation;
@@ -476,7 +477,7 @@ export class Suspicion {
       if (place === address || accusations.some(({ accuser }) => accuser === id)) continue;
       const its = this.#cases.get(id);
       if (its?.isUntested || its?.accusations.some(isOwnFinding)) continue;
-      // All peers appear new to one that has just started.
+      // Wait for an established peer. If this peer has just started, all look new to it, so it waits for any.
       if (now >= untested.until(id) || now < untested.until(ownId)) return true;
       hasNewcomer = true;
     }
@@ -484,7 +485,7 @@ export class Suspicion {
   }
 }
 
-/** The accusations that a pause does not explain. */
+/** The accusations that count at once. If the suspect has declared that it may pause, silence does not. */
 function decisive({ accusations, maxPauseMs }: Case): readonly Accusation[] {
   return maxPauseMs === 0 ? accusations : accusations.filter(({ evidence }) => evidence !== "silent");
 }

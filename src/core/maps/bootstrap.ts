@@ -35,7 +35,7 @@ export interface MapBootstrapSources {
 interface Source {
   /** The number of entries that it offers. */
   count: number;
-  /** The largest copy that was requested, and whether it is still under way. */
+  /** The scope of the last copy requested from this neighbor: its own writes, or all entries. */
   asked: "own" | "all";
   isCopying: boolean;
   /** Whether the neighbor had all entries when it was asked for them. */
@@ -121,7 +121,10 @@ export class MapBootstrap extends InitialSync<Source> {
     this.#maps.ended(now);
   }
 
-  /** Copies a neighbor that is new too, but has more, for example from its file. Others wait for that. */
+  /**
+   * Copies a neighbor that is new too, but has more, for example from its file. Meanwhile this peer reports the minimum
+   * distance, so that other newcomers don't finish their sync without those entries.
+   */
   #catchUp(): void {
     const countMin = Math.max(this.#maps.count(), this.#aheadCount) * largerFactor;
     for (const [neighbor, source] of this.sources) {

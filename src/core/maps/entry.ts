@@ -20,7 +20,7 @@ export class StoredEntry {
   shown: Entry | undefined = undefined;
   /** The application's object for `shown`. The core only clears it. */
   view: unknown = undefined;
-  /** One bit for each neighbor that the entry waits for, by slot. */
+  /** Bit mask of the neighbors, by `Neighbor.slot`, whose send queues hold this entry. */
   queuedSlots = 0;
   isRestored = false;
   isRemoved = false;
@@ -39,7 +39,9 @@ export const rosterMap = "";
 
 /** Size of an entry on the wire without its map, key and value. */
 const overheadBytes = 150;
-/** Size limit for a page of entries. The wire allows 65,536 bytes, which leaves room for one entry above it. */
+/**
+ * Size limit for a page of entries. The wire allows 65,536 bytes, which leaves room for the last entry to overshoot.
+ */
 export const pageMaxBytes = 32_768;
 
 /** The unique name of an entry. No map name contains U+0000, so names can't collide. */

@@ -18,7 +18,7 @@ export interface FlushSources {
   readonly timer: Timer;
   readonly load: LocalLoad;
   streams(): Iterable<ReplicationStream>;
-  /** Whether a neighbor stays, and so keeps what it confirms. An observer may leave at any moment. */
+  /** Whether this neighbor's ack counts as confirmation. An observer's does not, as it may leave at any moment. */
   keeps(stream: ReplicationStream): boolean;
   /** Whether another peer is there to keep the writes. Undefined while this peer is still looking for one. */
   hasKeeper(): boolean | undefined;

@@ -20,7 +20,7 @@ export interface Owner extends EpochId {
   peer: PeerState | undefined;
   /** Since when the directory has no record of this process; undefined if it has one. */
   unknownSince: number | undefined;
-  /** Whether its entries must be looked at again. */
+  /** Whether its entries need another pass, to show, hide or remove them. */
   isStale: boolean;
 }
 
@@ -55,7 +55,7 @@ export class Owners {
     this.#scheduler = scheduler;
   }
 
-  /** Whether all entries that will be shown are shown: no record is missing, and no review is under way. */
+  /** Whether the visible entries are up to date: every owner's record has arrived, and no update is under way. */
   get isSettled(): boolean {
     return this.#reviewed.size === 0 && this.#all().every(({ unknownSince }) => unknownSince === undefined);
   }
@@ -85,13 +85,13 @@ export class Owners {
     this.#reviewLater(now, owner);
   }
 
-  /** Undoes {@link add}. `successor`: the entry that takes the place. */
+  /** Undoes {@link add}. `successor`: the entry that replaces the removed one, if any. */
   remove(stored: StoredEntry, successor?: Entry): void {
     const { entry } = stored;
     const owner = this.of(entry)!;
     if (entry.value === undefined) owner.tombstones--;
     if (entry.map === rosterMap) owner.rosters.delete(entry.key);
-    // The key keeps its position, so that a review ends even while keys change all the time.
+    // Re-adding a key would move it to the end of the set, so under constant writes `#reviewAll` would never finish.
     if (successor?.epoch === entry.epoch) return;
     owner.entries.delete(stored);
     if (owner.entries.size > 0) return;

@@ -104,7 +104,10 @@ export class Replica {
     restored.isRestored = true;
   }
 
-  /** Repeats a write of this process with a later time, if `older` would win because a clock was ahead. */
+  /**
+   * An `older` entry from a file may have a later timestamp, if the clock was ahead. It would then override this
+   * process's write of the same key, so that write is reissued with a still later time.
+   */
   outdo(now: number, older: Entry): void {
     const stored = this.store.get(older);
     if (stored === undefined || stored.isRestored || !this.#isOwn(stored.entry)) return;
@@ -136,7 +139,10 @@ export class Replica {
     } else this.#put(now, entry, stored, proof, arrival);
   }
 
-  /** Signs an entry if it is unsigned. With `mustBeValid`, it removes one with a wrong signature. @returns the cost */
+  /**
+   * Signs an entry if it is unsigned. With `mustBeValid`, also verifies an unchecked entry, and removes it if that
+   * fails. Returns the CPU cost, for the scheduler.
+   */
   prove(stored: StoredEntry, mustBeValid: boolean): number {
     const { signatures } = this.#sources;
     const { entry, proof } = stored;
@@ -151,7 +157,7 @@ export class Replica {
     return costs.sign;
   }
 
-  /** While a file is read, signing in advance would only delay `ready`. */
+  /** Pauses or resumes background signing, which would delay `ready` while a map's file is being read. */
   deferSigning(now: number, defers: boolean): void {
     this.#defersSigning = defers;
     if (this.#unsigned.length > 0) this.#sources.scheduler.start(now, this.#sources.signatures, () => this.#signAll());

@@ -41,7 +41,7 @@ export interface MapsSources extends Pick<ReplicaSources, "members" | "peer" | "
   readonly workLater?: (() => void) | undefined;
 }
 
-/** The application's side of the maps. It is called within inputs, so it must not give the core another one. */
+/** The application's side of the maps. The core calls it synchronously, so it must not feed the core an input. */
 export interface MapsWatcher extends Pick<ReplicaSources, "showing"> {
   /** {@link ReplicatedMaps.isReady} may have become true for some map. */
   progressed(): void;
@@ -58,7 +58,7 @@ const legacyMemoryMs = 3_600_000;
 const legacyTombstonesMax = 100_000;
 /** Anti-entropy pauses above this many unverified entries, because it would mostly fetch those again. */
 const arrivalsBusyMin = 256;
-/** Limit for the work on each neighbor's last changes, when this peer leaves. */
+/** CPU limit per neighbor, in the scheduler's cost units, for sending queued changes at shutdown. */
 const lastCostMax = 8_000;
 
 /**
@@ -86,7 +86,7 @@ export class ReplicatedMaps implements ReplicatedSet {
   readonly #unverified = new VerificationQueue();
   readonly #bootstrap: MapBootstrap;
   readonly #legacyCopies = new Map<Neighbor, LegacyCopy>();
-  /** Copies that wait until the files are read. */
+  /** Neighbors' requests for a copy, postponed until the persisted maps have been read from disk. */
   readonly #postponed = new Map<ReplicationStream, CopyRequest["scope"]>();
   #filesUnread = 0;
   #sentAt = longAgo;
@@ -130,7 +130,7 @@ export class ReplicatedMaps implements ReplicatedSet {
     return this.replica.store.size;
   }
 
-  /** Like {@link isKnown}, for one map. If its entries still wait for their check, they go first from now on. */
+  /** Like {@link isKnown}, for one map. Also moves that map to the front of the signature verification queue. */
   isReady(kind: Entry["kind"], map: string): boolean {
     if (this.isKnown) return true;
     if (this.#unverified.prioritize(kind, map) || !this.#bootstrap.isDone) return false;
@@ -249,7 +249,7 @@ export class ReplicatedMaps implements ReplicatedSet {
     this.#checkSynced(now);
   }
 
-  /** Does one slice of the long work. */
+  /** Runs one time slice of the background jobs, such as signing, verifying and sending entries. */
   work(now: number): void {
     this.#scheduler.work(now);
     this.#checkSynced(now);

@@ -26,14 +26,17 @@ const entryMinBytes = 768;
 const readingMs = 1_000;
 const copyReadingMs = 5_000;
 
-/** The entries of a copy. Undefined stands for one that was looked at and left out. */
+/** The entries of a copy. Yields undefined for a skipped entry, so that a long scan can still be time-sliced. */
 export type CopySource = Iterator<StoredEntry | Entry | undefined, void, void>;
 
 /** What a stream needs from the maps. */
 export interface StreamSources {
   readonly scheduler: WorkScheduler;
   send(link: Neighbor["link"], message: Message): void;
-  /** Signs an entry if it is unsigned. With `mustBeValid`, it removes one with a wrong signature. @returns the cost */
+  /**
+   * Signs an entry if it is unsigned. With `mustBeValid`, also verifies an unchecked entry, and removes it if that
+   * fails. Returns the CPU cost, for the scheduler.
+   */
   prove(stored: StoredEntry, mustBeValid: boolean): number;
   /** This peer's writes that no other peer has confirmed. */
   readonly unconfirmed: ReadonlySet<StoredEntry>;
@@ -58,7 +61,10 @@ interface Mark {
 export class ReplicationStream {
   readonly #writable: Writable<ReplicationStream> = this;
   readonly neighbor: Neighbor;
-  /** Whether the neighbor runs release 0.2: it knows no copies and no rosters, and hangs up at a wrong signature. */
+  /**
+   * Whether the neighbor runs release 0.2, which lacks `copy` frames and lists of live keys (`roster.ts`), and
+   * disconnects on an invalid signature.
+   */
   readonly isLegacy: boolean;
   /** The position after this peer's last write. */
   readonly writtenPosition: number = 0;
@@ -135,7 +141,7 @@ export class ReplicationStream {
     this.send(now);
   }
 
-  /** Starts to send what waits. */
+  /** Starts sending the queued changes and any pending copy, unless that is already under way. */
   send(now: number): void {
     if (this.#job !== undefined || (this.#waiting.size === 0 && this.#copy === undefined)) return;
     const job = this.#sendAll();
@@ -143,7 +149,7 @@ export class ReplicationStream {
     this.#sources.scheduler.start(now, job, () => job);
   }
 
-  /** Sends waiting changes at once, because this peer leaves. It stops at this cost. */
+  /** Sends queued changes without flow control, because this peer leaves. `costMax` limits the CPU spent. */
   sendLast(costMax: number): void {
     this.#copy = undefined;
     this.#windowBytes = Number.POSITIVE_INFINITY;
@@ -178,7 +184,7 @@ export class ReplicationStream {
     return count;
   }
 
-  /** The link is gone. Another neighbor may get its slot. */
+  /** Stops the stream when its link is gone. Clears its bit in all queued entries, as the next neighbor reuses it. */
   end(): void {
     this.#isEnded = true;
     for (const stored of this.#waiting.takeAll()) this.skip(stored);

@@ -1,5 +1,6 @@
 /**
- * Deleted keys that no roster covers: those of `latest` maps, and those that peers of release 0.2 have untracked.
+ * Tombstones that no list of live keys (`roster.ts`) replaces: those of `latest` maps, and presence keys that peers of
+ * release 0.2 have deleted.
  *
  * The invariant: the newest 10,000 tombstones stay, whatever any clock says. Further ones stay for a week, up to a
  * million. Peers with the same tombstones drop the same ones, and do not take them again.
@@ -55,7 +56,7 @@ export class Tombstones {
     }
     times.sort();
     this.#newestFrom = times.at(-keptMin)!;
-    // Tombstones from a clock that is far ahead must not keep out today's.
+    // Tombstones from a fast clock could push the cutoff into the future, rejecting new deletions. So cap it at now.
     this.#capacityFrom = Math.min(times.at(-keptMax) ?? 0, clockMs);
     for (const stored of this.#all) {
       if (this.isOver(clockMs, stored.entry.time)) remove(stored);

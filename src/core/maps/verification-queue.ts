@@ -54,7 +54,7 @@ export class VerificationQueue {
     this.#tally(queue, arrival, 1);
   }
 
-  /** Whether early entries of a map wait. If so, that map goes first from now on. */
+  /** Whether a map has unverified entries from the initial sync. If so, they get priority from now on. */
   prioritize(kind: Entry["kind"], map: string): boolean {
     const queue = this.#queues.get(`${kind} ${map}`);
     if (queue === undefined || queue.early === 0) return false;

@@ -26,7 +26,7 @@ export class DuplicateIdentity {
   isProvenBy(hello: Hello): boolean {
     const { contact, epoch, network } = this.#self;
     if (hello.self.id !== contact.id || hello.network !== network || isWildcard(hello.self.address)) return false;
-    // Workers of a cluster may start in the same millisecond. The IP proves nothing: it may just have changed.
+    // Cluster workers may have the same start time, so compare ports too. Ignore the IP: ours may just have changed.
     return hello.epoch !== epoch || splitAddress(hello.self.address).port !== splitAddress(contact.address).port;
   }
 

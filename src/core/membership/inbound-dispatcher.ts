@@ -7,7 +7,7 @@ import type { NeighborSearch } from "./neighbor-search.js";
 import { dialUnlessLinked, ipOf, type OverlayContext } from "./overlay-context.js";
 import type { Shuffler } from "./shuffler.js";
 
-/** The steps in which two peers agree to become neighbors. The overlay takes them, because it owns the active view. */
+/** The steps in which two peers agree to become neighbors. The overlay implements them, as it owns the active view. */
 export interface NeighborNegotiation {
   /** A peer that was dialed as a possible neighbor has said hello. */
   onCandidate(now: number, handshake: Handshake, contact: Contact): void;
@@ -142,14 +142,13 @@ export class InboundDispatcher {
       handshakes.close(handshake);
       // The other side is alive, but may no longer be in the passive view.
       this.#search.meet(now, [...message.contacts, contact]);
-      // The contact was a random one, and its distance is known now. If it is much nearer than a neighbor, it replaces
-      // that one.
+      // The shuffle has measured this contact's round trip. If a neighbor's is much longer, the contact replaces it.
       if (views.replacedBy(now, ipOf(handshake), handshake.rttMs) !== undefined)
         dialUnlessLinked(now, this.#context, "near", contact);
       return true;
     }
     if (message.type === "shuffle-reply") {
-      // A full peer names other contacts before it refuses the neighbor request.
+      // A peer without a free slot suggests other contacts before it refuses the neighbor request.
       for (const other of message.contacts) views.remember(other);
       return true;
     }

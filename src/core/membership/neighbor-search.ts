@@ -8,7 +8,7 @@ import type { Shuffler } from "./shuffler.js";
 
 /** Simultaneous dials in search of neighbors. With two, a dial that hangs does not stop the search. */
 const searchesMax = 2;
-/** The search pauses after this many refusals: most likely all peers are full. */
+/** The search pauses after this many refusals: most likely no peer has a free neighbor slot. */
 const refusalsMax = 4;
 /** The pause after the first search without success, ±50 %. Doubles each time. */
 const retryMinMs = 500;
@@ -50,7 +50,7 @@ export class NeighborSearch {
   readonly #timer: Timer;
   readonly #failedDials = new TokenBucket(failedDialsPerSecond, failedDialsBurst);
   readonly #spareDials = new TokenBucket(spareDialsPerSecond, spareDialsBurst);
-  /** The peer for which a neighbor is about to drop this one. It has a free slot, so it is asked first. */
+  /** The newcomer that takes this peer's place at a neighbor. It should have free slots, so it is dialed first. */
   #successor: Contact | undefined;
   /** Refusals in the current search. */
   #refusals = 0;
@@ -96,7 +96,8 @@ export class NeighborSearch {
   }
 
   /**
-   * Takes contacts, and asks them if this peer lacks neighbors. If it has few, new ones end the pause between searches.
+   * Adds contacts to the passive view, and dials them if neighbors are missing. With fewer than half of the neighbors,
+   * a new contact also cancels the backoff.
    */
   meet(now: number, contacts: readonly Contact[]): void {
     const { views } = this.#context;
@@ -144,7 +145,7 @@ export class NeighborSearch {
       const isSpare = count > 0 && count + searches === neighborsMax - 1 && next !== successor && sources.isLarge?.();
       if (next !== successor && this.#hasEnoughUnderLoad(count + searches)) break;
       if (isSpare && (!io.admission.permits("optional") || !this.#spareDials.take(now, 1))) break;
-      // In a mass start, all peers dial the same configured addresses. Spare those once a neighbor can name others.
+      // In a mass start, all peers dial the same configured addresses. Skip those once a neighbor can name others.
       if (typeof next === "string" && count > 0 && handshakes.isSearchSlow(now)) break;
       const address = typeof next === "string" ? next : next.address;
       const id = typeof next !== "string" && sources.isUndialable?.(next.id) ? next.id : undefined;

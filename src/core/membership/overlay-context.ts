@@ -44,7 +44,7 @@ export type OverlayEvent =
   | { readonly type: "seed-found"; readonly address: Address }
   /** The peer at this address belongs to another network. */
   | { readonly type: "mismatched"; readonly address: Address; readonly theirs: string }
-  /** A peer that is not a neighbor sent a direct message. From now on its link is for these. */
+  /** A peer that is not a neighbor sent a direct message. The session layer takes over its link. */
   | {
       readonly type: "direct-link-opened";
       readonly link: LinkId;

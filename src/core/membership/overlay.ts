@@ -60,7 +60,7 @@ export class Overlay {
   readonly #search: NeighborSearch;
   readonly #inbound: InboundDispatcher;
   readonly #evictions = new TokenBucket(evictionsPerSecond, evictionsBurst);
-  /** The last neighbor, if it has dropped this peer and no other has been found since. */
+  /** The neighbor whose eviction of this peer left it without any. Cleared when a new neighbor is found. */
   #evictor: Contact | undefined;
   /** The active view. Copy it before any call that may change it. */
   readonly neighbors: readonly Neighbor[];
@@ -107,7 +107,7 @@ export class Overlay {
   }
 
   neighborOn(link: LinkId): Neighbor | undefined {
-    // This runs for each frame, so it calls nothing.
+    // This runs for every frame, so it uses a plain loop to avoid the callback of `find`.
     const { neighbors } = this;
     for (let i = 0; i < neighbors.length; i++) if (neighbors[i]!.link === link) return neighbors[i];
     return undefined;
@@ -160,7 +160,8 @@ export class Overlay {
 
   /**
    * Reports that this peer is alone, once all contacts and seeds were asked. A paused peer fails every dial, so a
-   * search without success says nothing while a peer is still listed. Failure detection decides about that one.
+   * search without success says nothing while a peer is still listed. Failure detection must declare that peer dead
+   * first.
    */
   checkAlone(now: number): void {
     const hasProspects = this.neighbors.length > 0 || this.passive.length > 0 || Number.isFinite(this.searchingSince);
@@ -181,7 +182,7 @@ export class Overlay {
     this.#io.emit(now, { type: "joined", alone: this.#isAlone });
   }
 
-  /** Makes a contact a neighbor, even if both sides are full: it leads to another part of the network. */
+  /** Makes a contact a neighbor, even if both sides must evict one, for example to heal a partition. */
   forceNeighbor(now: number, { id, address }: Contact): void {
     if (this.#isRunning) dialUnlessLinked(now, this.#context, "call", { id, address });
   }
@@ -286,7 +287,7 @@ export class Overlay {
   /** Asks the other side to become a neighbor, if one is still needed. */
   #request(now: number, handshake: Handshake, contact: Contact): void {
     const { purpose } = handshake;
-    // `answered` checks whether the peer was unknown, so it must run before `remember`.
+    // `onAnswered` checks whether the peer was unknown, so it must run before `remember`.
     const isUrgent = purpose === "call" || (purpose === "recall" && this.#reconnect.onAnswered(handshake));
     this.#views.remember(contact);
     const isAsked = this.#handshakes.searches(contact.id).some(({ state }) => state === "asked");
@@ -382,7 +383,7 @@ export class Overlay {
     const candidates = sample(this.#io.random, expendable, expendable.length);
     const uses = candidates.map((candidate) => this.#sources.usesOf(now, candidate));
     const dropped = this.#replacedBy(now, newcomer) ?? candidates[uses.indexOf(Math.min(...uses))]!;
-    // The newcomer has free slots. If the dropped neighbor links to it, nobody has to search, and nobody is refused.
+    // The evicted neighbor would have to search for a free slot. The newcomer has some, so refer it there.
     const { id, address } = newcomer.contact!;
     if (newcomer.purpose === "accepted")
       this.#io.send(dropped.link, { type: "shuffle-reply", contacts: [{ id, address }] });
@@ -430,7 +431,7 @@ export class Overlay {
     if (reason === "mismatched" || reason === "self" || reason === "seed") {
       this.#reconnect.forget({ address });
       this.#views.forgetAddress(address);
-      // Only if nothing but the address was known: a seed may also have taken the port of a peer that is gone.
+      // A seed may have taken the port of a peer that is gone, so use it only if no specific peer was expected here.
       if (reason === "seed" && contact === undefined) {
         this.#io.emit(now, { type: "seed-found", address });
         return;

@@ -22,7 +22,7 @@ const targetsMax = 32;
 const pauseShare = 1 / 5;
 /** The shortest pause between two dials of an address. */
 const pauseMinMs = 1_000;
-/** The longest pause between two dials of an address. Several peers of each part dial, so they meet much sooner. */
+/** The longest pause between two dials of an address. Many peers redial, so a partition heals much sooner. */
 const pauseMaxMs = 480_000;
 /**
  * Redial interval, per known peer, for a start address whose peer has ended. Most peers have the same start addresses,
@@ -49,7 +49,7 @@ interface Target {
   readonly since: number;
   dialAt: number;
   dials: number;
-  /** Whether it is a start address whose peer has ended. */
+  /** Whether it is a configured address whose peer has died or left. */
   isVacated?: boolean;
 }
 
@@ -123,9 +123,9 @@ export class Reconnect {
     const { lost, dials, isVacated } = target;
     const isCutOff =
       lost === undefined || (isVacated && (lost.contact.id !== contact!.id || lost.epoch !== epoch))
-        ? // Without full directories nearly all peers are unknown. Thousands of them must not link to the same three.
+        ? // Without a full directory most peers are unknown, so assume a partition only if an earlier dial failed.
           (dials > 1 || this.#sources.hasFullDirectory) && !this.isKnown(({ id }) => id === contact!.id)
-        : // A restarted process has joined by itself.
+        : // Only the same process indicates a partition. A restarted one rejoins by itself.
           lost.contact.id === contact!.id && lost.epoch === epoch;
     if (!isCutOff) this.#targets.delete(address);
     return isCutOff;
@@ -148,7 +148,7 @@ export class Reconnect {
       if (now - since > forgetMs || ((lost === undefined || isVacated) && this.isKnown(isSuccessor))) {
         this.#targets.delete(address);
       } else if (lost === undefined && !isVacated && isJoinSlow) {
-        // The record of the peer there is most likely on its way.
+        // Under load, the peer at this address is probably unknown only because its record is late. Postpone the dial.
         target.dialAt = now + jittered(this.#io.random, settledMs);
       } else if (this.#handshakes.all.every((one) => one.address !== address)) {
         if (this.#handshakes.dial(now, "recall", lost?.contact ?? address)) target.dials++;

@@ -19,7 +19,7 @@ import { backoffMs } from "../timing/backoff.js";
 import { never } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 
-/** Seeds kept of a longer list, chosen at random. */
+/** Limit for seeds. From a longer list, this many are chosen at random. */
 const seedsMax = 64;
 /** Simultaneous links to seeds. */
 const linksMax = 4;
@@ -50,7 +50,7 @@ export type RegistrationEvent =
   | { readonly type: "seed-failed"; readonly seed: Address; readonly failure: string; readonly retryInMs: number }
   /** The seed belongs to another network. `seed-failed` follows. */
   | { readonly type: "mismatched"; readonly address: Address; readonly theirs: string }
-  /** Another process has used this peer's id at that address. It may be a predecessor. */
+  /** Another process has used this peer's id at that address. It may be this peer before a restart. */
   | { readonly type: "own-id-seen"; readonly address: Address }
   /** The seed speaks only the classic dialect. */
   | { readonly type: "classic-seed"; readonly seed: Address }
@@ -67,7 +67,7 @@ interface Seed {
   /** How many times in a row the last result has repeated. Decides the next pause. */
   repeats: number;
   askAt: number;
-  /** Whether the seed has ever said hello. Then it is not a classic one, but may be slow at times. */
+  /** Whether the seed has ever said hello. If so, later silence means that it is slow or down, not classic. */
   isNative: boolean;
 }
 

@@ -47,7 +47,10 @@ export class Shuffler {
     this.#timer.clear();
   }
 
-  /** After mass failures, a peer whose contacts are all dead must be found by others. So this tries every contact. */
+  /**
+   * After a mass failure, a peer whose contacts are all dead stays isolated until it is dialed. To find such peers,
+   * this shuffles with every contact in quick succession.
+   */
   shuffleWithAll(now: number): void {
     const { views, io } = this.#context;
     this.#toShuffle = views.withOusted();

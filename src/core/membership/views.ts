@@ -58,7 +58,7 @@ export class Views {
   /** The contacts that were last evicted from the passive view. */
   readonly #ousted: Contact[] = [];
 
-  /** @param isUndialable - such peers may share their private addresses */
+  /** @param isUndialable - whether a peer is behind NAT, and so may have the same private address as another */
   constructor(self: Contact, config: OverlayConfig, random: Random, isUndialable = (_id: PeerId) => false) {
     this.#isUndialable = isUndialable;
     this.#self = self;
@@ -147,7 +147,7 @@ export class Views {
   }
 
   /**
-   * Remembers the contacts that may lead somewhere new in this search. Each address counts once, because a crash loop
+   * Remembers the contacts that this search has not seen or tried yet. Each address counts once, because a crash loop
    * leaves many ids at one address.
    *
    * @returns whether there was such a contact
@@ -207,8 +207,8 @@ export class Views {
   }
 
   /**
-   * The passive view, and the last contacts that were evicted from it. Their replacements may have died together with
-   * the peer that sent them.
+   * The passive view, plus the contacts last evicted from it. After a mass failure those may be the only live ones,
+   * because the contacts that replaced them may have died together with the peer that sent them.
    */
   withOusted(): Contact[] {
     return [...new Set([...this.#passive, ...this.#ousted])];

@@ -65,7 +65,9 @@ export interface Batch extends BatchHead {
    * after the current input. A hold that is never released leaves the memory to the garbage collector.
    */
   hold?(): void;
-  /** Ends one hold. A new batch has one, which ends when the history drops the batch. */
+  /**
+   * Releases a reference taken by {@link hold}. A new batch starts with one, which the history releases on eviction.
+   */
   release?(): void;
 }
 
@@ -80,7 +82,7 @@ export const batchTopicsMax = 64;
 /** Limits for a batch of several messages with metadata, such as headers. Every release accepts that much. */
 const notedMax = { topics: 32, noteBytes: 8_160 } as const;
 
-/** Whether notes of this total length fit into a batch with so many messages and topics. */
+/** Whether per-message metadata (notes) of this total length fits into a batch with so many messages and topics. */
 export function hasRoomForNotes(count: number, topics: number, noteBytes: number): boolean {
   return noteBytes === 0 || (topics <= notedMax.topics && noteBytes + count <= notedMax.noteBytes);
 }

@@ -30,7 +30,7 @@ export interface Capabilities {
   readonly natTraversal: boolean;
   /** The topic table, and the forwarding of direct batches. A peer whose directory has only neighbors lacks it too. */
   readonly topicTable: boolean;
-  /** The reliable lane outside of channels, slices, fragment acks and note fields. */
+  /** Direct messages without opening a channel, payload slicing, fragment acks, and message metadata as a field. */
   readonly sessions: boolean;
   /** Acks that state how long the receiver has delayed them. */
   readonly timedAcks: boolean;

@@ -96,7 +96,7 @@ export interface Beacon {
   readonly distance: number;
 }
 
-/** Tells how near the sender is to the roots of trees. A receiver with a longer way may switch to the sender's way. */
+/** Advertises the sender's distance to tree roots. A receiver with a longer path may make the sender its parent. */
 export interface Beacons {
   readonly type: "beacons";
   readonly beacons: readonly Beacon[];
@@ -161,7 +161,7 @@ export interface Watermark extends EpochId {
 /** The latest watermarks for a new neighbor, and later those that have changed. */
 export interface WatermarkList {
   readonly type: "watermarks";
-  /** How far back the sender's knowledge reaches, with what it has inherited from earlier peers. */
+  /** How far back the sender's watermarks reach, including those that it learned from older peers. */
   readonly knownForMs: number;
   readonly isCaughtUp: boolean;
   readonly marks: readonly Watermark[];
@@ -186,7 +186,7 @@ export interface Want extends EpochId {
 /** A batch that was requested. */
 export interface Repair {
   readonly type: "repair";
-  /** How long ago the batch entered the network, as far as the sender knows. A late batch is not kept for longer. */
+  /** How long ago the batch entered the network, as far as the sender knows. Retention counts from that time. */
   readonly ageMs: number;
   /** Hops so far, this one included. */
   readonly round: number;
@@ -269,9 +269,9 @@ export interface Straight {
 
 /** Asks the receiver of a fan-out batch to forward it to those of the listed peers that are its neighbors. */
 export interface Forward {
-  /** The tree on which it goes on. */
+  /** The root of the broadcast tree on which to forward the batch. */
   readonly tree: PeerId;
-  /** Those peers, each as a 32-bit hash of its id and epoch. */
+  /** The peers that the publisher does not reach directly, each as a 32-bit hash of its id and epoch. */
   readonly to: readonly number[];
 }
 
@@ -302,9 +302,9 @@ export const interestPageMax = 120;
 export interface Dropped {
   readonly type: "dropped";
   readonly number: number;
-  /** All unretained messages for the receiver up to there. Those that have not come are lost. */
+  /** Total of unretained messages meant for the receiver up to batch `number`. Any that have not arrived are lost. */
   readonly count: number;
-  /** The sequence number of the last of them. */
+  /** The sequence number of the last of those unretained messages. */
   readonly seq: number;
 }
 
@@ -432,7 +432,7 @@ export interface Unregister {
   readonly type: "unregister";
 }
 
-/** A peer that is dead or has left, and how long ago. So all peers forget it at the same time. */
+/** A peer that is dead or has left, and how long ago, so that all peers forget it at the same time. */
 export interface Ended {
   readonly record: PeerRecord;
   readonly agoMs: number;
@@ -492,7 +492,7 @@ export const pollKinds = ["read", "write", "drain"] as const;
 /** One of {@link pollKinds}. */
 export type PollKind = (typeof pollKinds)[number];
 
-/** Asks all peers for an ack. Each passes it on to its neighbors. The head is the end of the poller's log. */
+/** Asks all peers for an ack. Each passes it on to its neighbors. It carries the poller's latest log position. */
 export interface Poll extends TopicHead {
   /** 48 random bits. */
   readonly nonce: number;
@@ -661,11 +661,14 @@ export type Message =
 
 /** The capability bit of a seed. A seed takes registrations, and never is a neighbor. */
 export const seedCapability = 1;
-/** The capability bit of a peer that knows copies and rosters, and whose entry digests depend on the key. */
+/**
+ * The capability bit of a peer that understands {@link Copy} and lists of live keys (`maps/roster.ts`), and whose entry
+ * digests depend on the key.
+ */
 export const copiesCapability = 2;
 /** The capability bit of a peer that understands {@link Channel} and {@link StraightMessage}. */
 export const straightCapability = 16;
-/** The capability bit of a peer that understands {@link RelayMessage}, and hosts meetings. */
+/** The capability bit of a peer that understands {@link RelayMessage}, and can proxy connections. */
 export const relayCapability = 64;
 /** The bit in the hello of a peer that can't be dialed. Seeds name other peers first. */
 export const undialableBit = 128;

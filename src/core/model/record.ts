@@ -119,7 +119,7 @@ export const incarnationMax = 2 ** 52;
 const aheadMaxMs = 2 ** 45;
 
 /**
- * Whether a peer can still exceed this epoch or incarnation of its own. If not, the number is false, and is ignored.
+ * Whether an epoch or incarnation is low enough for its peer to refute with a higher one. If not, it is ignored.
  *
  * The limit moves with the clock. With a fixed limit, an attacker could claim the highest valid number, and the peer
  * could never refute it. With this limit, the next number is valid a millisecond later.

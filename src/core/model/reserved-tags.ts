@@ -39,7 +39,7 @@ export function withRelays(tags: Tags, relays: readonly Address[] | undefined): 
 }
 
 /**
- * A guess at the local network of an address: the first 24 bits of IPv4, or 64 of IPv6. A name is a site of its own.
+ * A guess at the local network of an address: the first 24 bits of IPv4, or 64 of IPv6. A host name is returned as is.
  */
 export function siteOf(address: Address): string {
   const { ip } = splitAddress(address);

@@ -8,7 +8,7 @@ import type { Batch } from "./batch.js";
 import type { Direct, Entry, TopicPage } from "./message.js";
 import type { Accusation, PeerRecord } from "./record.js";
 
-/** What others pass on in a peer's name. */
+/** Data that other peers forward on behalf of its author, and that therefore needs a signature. */
 export type Statement = PeerRecord | Accusation | Batch | Direct | Entry | TopicPage;
 
 /**

@@ -4,7 +4,7 @@
  * The answer depends on who tries: a peer behind the same NAT gets through. So neighbors at several *sites* (subnets)
  * are asked, and any peer that accuses this one. One failure is enough to use relays, which does no harm if it was bad
  * luck. The application is told after the second. The peer that failed, the *witness*, is asked again from time to
- * time. If it is gone, another peer takes its place, so a peer is not undialable for the sake of a former member.
+ * time. If it is gone, another peer takes its place, or this peer would count as undialable forever.
  */
 
 import type { ComponentContext } from "../component.js";
@@ -33,7 +33,7 @@ export type DialabilityEvent =
 /** What the reachability tests read from other components. */
 export interface DialabilitySources extends Pick<RequestedDialsSources, "links"> {
   readonly members: Pick<Members, "get" | "isPresent">;
-  /** A relay of this peer, to replace a witness that is gone. */
+  /** A relay of this peer, to run the retests if the peer whose test failed is gone. */
   anyRelay(): Contact | undefined;
 }
 
@@ -43,7 +43,7 @@ interface Test extends Exchange {
 
 /** The limit for a dial to the tester, and then for its report. */
 const timeoutMs = 3_000;
-/** Sites whose neighbors are asked. Each test costs both sides a handshake. */
+/** Limit for the subnets from which a neighbor is asked to test. Each test costs both sides a handshake. */
 const sitesMax = 3;
 const retestMinMs = 5_000;
 const retestMaxMs = 300_000;
@@ -60,7 +60,9 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
   readonly #sources: DialabilitySources;
   readonly #sites = new Set<string>();
   readonly #extraTests = new TokenBucket(0.1, 2);
-  /** Undefined while this peer counts as dialable. */
+  /**
+   * The peer that runs the retests, at first the one whose test failed. Undefined while this peer counts as dialable.
+   */
   #witness: Contact | undefined;
   /** Tests since the first failure, and the failures among them that were not this peer's own fault. */
   #retests = 0;
@@ -132,7 +134,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
       this.#witness = undefined;
       this.setDue(never);
       this.#retests = this.#failures = 0;
-      // A replacement witness may have passed where the first one failed. So test each site again at its next neighbor.
+      // This tester may have replaced the one that failed, in another subnet. So let new neighbors retest each subnet.
       this.#sites.clear();
       this.io.emit(now, { type: "dial-test-passed" });
     }
@@ -160,8 +162,8 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
   }
 
   /**
-   * A witness that can't be dialed itself gives way to a relay: it may be behind the same NAT, and many NATs do not
-   * forward a port for those inside.
+   * Chooses the peer for the next retest. A tester that can't be dialed itself may share this peer's NAT, and many NATs
+   * do not forward ports for connections from inside. So a relay replaces such a tester.
    */
   #nextWitness(witness: Contact): Contact {
     const { members, anyRelay } = this.#sources;
@@ -177,7 +179,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
     return this.io.neighbors.flatMap((one) => (capabilitiesOf(one).natTraversal ? [one.contact] : []));
   }
 
-  /** Whether a test by this peer would be useful. One on the same machine always gets through. */
+  /** Whether a test by the given peer would be useful. A peer on the same machine always gets through. */
   #needsTest({ id, address }: Contact): boolean {
     if (!this.#isOn || this.#witness !== undefined || isUndialable(this.#sources.members.get(id))) return false;
     const { ip } = splitAddress(address);

@@ -19,7 +19,7 @@ export function mayPauseBehindNat(members: Members, { self: { id }, epoch }: Hel
 /**
  * Whether the sender of a hello uses the peer at `address` as a relay.
  *
- * @param members - undefined without a full directory. Then every sender that can't be dialed is assumed to
+ * @param members - undefined without a full directory. Then every sender that can't be dialed counts as a user
  */
 export function usesRelay(
   members: Members | undefined,

@@ -70,7 +70,10 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     return this.#relays.values().next().value;
   }
 
-  /** Starts using relays. The witness and the neighbors are connected already, so they can be announced at once. */
+  /**
+   * Starts using relays. `witness` (the peer whose test dial failed) and the neighbors are connected already, so they
+   * can be announced at once.
+   */
   start(now: number, witness: Contact): void {
     for (const contact of [witness, ...this.#capableNeighbors()]) {
       if (this.#relays.size < relaysMax && this.#isEligible(contact)) this.#relays.set(contact.id, contact);
@@ -87,7 +90,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     this.setDue(never);
   }
 
-  /** Rechecks the relays now if this peer is one of them. Its connection has ended, or its record has changed. */
+  /** Rechecks the relays now if `id` is one of them. Called when its connection ends or its record changes. */
   recheck(now: number, id: PeerId): void {
     if (this.#relays.has(id)) this.setDue(Math.min(this.dueAt, now));
   }
@@ -161,13 +164,13 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     return [...new Map(all.filter((one) => isNew(one) && this.#isEligible(one)).map((one) => [one.id, one])).values()];
   }
 
-  /** Sorts peers at this peer's site last: they are probably behind the same NAT, and may not know it yet. */
+  /** Sorts peers in this peer's subnet last: they are probably behind the same NAT, and may not know it yet. */
   #othersFirst(contacts: Contact[]): Contact[] {
     const own = siteOf(this.self.contact.address);
     return contacts.sort((a, b) => Number(siteOf(a.address) === own) - Number(siteOf(b.address) === own));
   }
 
-  /** Without any relay, the last ones stay in the record: most likely this peer is cut off, and they will be back. */
+  /** Publishes changed relays. If all have failed, this peer is probably the one cut off, so the old list stays. */
   #announce(now: number): void {
     const relays = [...this.#relays.values()].map(({ address }) => address);
     if (this.#announced !== undefined && (relays.length === 0 || relays.join() === this.#announced)) return;

@@ -146,7 +146,10 @@ export class RequestedDials extends PendingExchanges<RequestedDial> {
   }
 }
 
-/** Loopback and link-local addresses mean something else on each machine. Only a peer that is there may name them. */
+/**
+ * Whether a peer may request a dial to this address. Loopback and link-local addresses could reach private services
+ * here, so they are allowed only if the request comes from loopback, or from that link-local address.
+ */
 function mayName({ remote }: PooledConnection, address: Address): boolean {
   const [from, to] = [splitAddress(remote).ip, splitAddress(address).ip];
   if (isLoopback(to) || isWildcard(address)) return isLoopback(from);

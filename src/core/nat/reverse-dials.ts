@@ -4,8 +4,8 @@
  * If this peer can't be dialed either, both dial that relay for a *meeting*, and the relay joins the two connections.
  * It passes only bytes on, so encryption and identities hold from end to end.
  *
- * The peer's own address is tried too, because what one member can't dial, others often can. It goes first if it looks
- * near, or would spare a meeting, or if all relays have failed. Otherwise it follows the first relay.
+ * The peer's own address is tried too, because what one member can't dial, others often can. It goes first if it is in
+ * the same subnet, or would avoid proxying, or if all relays have failed. Otherwise it follows the first relay.
  *
  * The components that wait for the link know nothing of this. If no relay has a link to the peer, their dials are
  * `refused`: a living peer would have opened a new one at once.
@@ -60,7 +60,7 @@ const askTimeoutMs = 3_000;
 const dialTrips = 4;
 /** The second round gives a peer whose links broke the time to open new ones. */
 const roundsMax = 2;
-/** The time for a hello from a near peer's own address, or from a relay, before the next way is tried too. */
+/** How long a dial to the target or to a relay runs alone, before the next route is tried in parallel. */
 const headStartMs = 100;
 const addressesMax = 1_024;
 
@@ -119,7 +119,8 @@ export class ReverseDials extends PendingExchanges<Ask> {
       this.fail(now, ask, "garbage");
       return;
     }
-    // If the target does not connect back, this peer may be behind NAT without knowing it. So switch to a meeting.
+    // If the target does not connect back, this peer may be behind NAT without knowing it. So have the relay proxy the
+    // connection.
     const plainMax = this.#sources.isUntested() ? 1 : relaysMax;
     const meeting = links.isUndialable || ask.search.asks > plainMax ? this.#newMeeting() : undefined;
     links.sendOnConnection(standing, this.#callTo(ask.search.id, meeting));
@@ -232,8 +233,8 @@ export class ReverseDials extends PendingExchanges<Ask> {
   }
 
   /**
-   * Whether to hold back a parallel request. If many are late, the cause is load, and each costs a relay two
-   * connections.
+   * Whether to postpone asking another relay in parallel. Each request costs a relay two connections, which makes
+   * things worse if replies are late because of load. So these hedged requests are rate-limited.
    */
   #mustWait(now: number, search: Search): boolean {
     const isOpen = (ask: Ask): boolean => ask.search === search && ask.isRelay && !this.#unhealthy.has(ask.address);
@@ -277,7 +278,10 @@ export class ReverseDials extends PendingExchanges<Ask> {
     return { type: "call", to, from: { ...this.self.contact }, meeting };
   }
 
-  /** A random meeting name. It includes part of the id, because peers may have been given the same random seed. */
+  /**
+   * A random name by which a relay pairs two connections. It includes part of the id, because peers may have been given
+   * the same random seed.
+   */
   #newMeeting(): string {
     const word = () => this.io.random.below(0x1_0000_0000).toString(16).padStart(8, "0");
     return this.self.contact.id.slice(0, 8) + word() + word() + word();

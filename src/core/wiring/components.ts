@@ -59,7 +59,7 @@ export interface PeerEffects extends Effects<Message | ClassicMessage, PeerEvent
    * Called for each new batch, in order of arrival. Own batches are included.
    *
    * @param round - hops from its origin to this peer
-   * @param arrivedAt - when it entered the network, by this peer's clock. Never earlier than it did
+   * @param arrivedAt - when it entered the network, by this peer's clock. The estimate may be late, never early
    */
   arrived(batch: Batch, round: number, arrivedAt: number): void;
   /** Called for the same batch when all earlier messages of its origin were delivered or given up. */
@@ -98,7 +98,10 @@ export type ComponentEvent =
   | FanoutEvent
   | RepairSenderEvent
   | WatermarksEvent
-  /** Publishers have sent the batches that they held back. As an event, `end` runs after those are in the history. */
+  /**
+   * Publishers have sent the batches that they held back. `end` must not run before those are in the history, so it is
+   * queued as an event behind theirs.
+   */
   | { readonly type: "held-collected"; readonly end: (now: number) => void };
 
 /** The component event of one type. */

@@ -71,7 +71,7 @@ export class FailureRoutes {
   onReadmitted(now: number, event: EventOf<"readmitted">): void {
     const { directory, antiEntropy } = this.#components;
     directory.accept(now, event.record, event.neighbor);
-    // While it counted as dead, it could not revive other peers. Fetch those records again.
+    // While this neighbor counted as dead, its records that revive other peers were ignored. Fetch them again.
     antiEntropy.compare(event.neighbor);
   }
 }

@@ -74,7 +74,7 @@ export class NeighborRoutes {
     relays.neighborUp(now, neighbor);
   }
 
-  /** Keepalive and the directory may forget the neighbor when they are told, so each is read before that. */
+  /** `neighborDown` may erase the neighbor's state in keepalive and the directory, so that state is read first. */
   onDown(now: number, { neighbor, how, reason }: EventOf<"neighbor-down">): void {
     const { neighbors, keepalive, directoryBootstrap, plumtree, fanout, repairSender, watermarks } = this.#components;
     const { antiEntropy, catchUp, topics, maps, effects, publisher, directory } = this.#components;
