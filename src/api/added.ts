@@ -14,7 +14,7 @@ export type Added<Members> = {
 // biome-ignore lint/suspicious/noConfusingVoidType: see above.
 type NoValue = { readonly is: true } & { readonly is: false } & void;
 
-/** Added to the type of a method's callback, it lets a test double declare the narrower callback of its release. */
+/** Intersected with a callback's type, so that a test double with an older, narrower callback still compiles. */
 export interface Bivariant {
   readonly length: number;
 }

@@ -47,12 +47,12 @@ export class CoreEventSink {
     this.#services = services;
   }
 
-  /** A batch has arrived for the first time. Earlier ones of its publisher may be missing. */
+  /** Delivers a new batch to `order: "any"` subscribers, even if earlier batches of its publisher are missing. */
   arrived(batch: Batch, arrivedAt: number): void {
     if (this.#services.inAnyOrder.all.size > 0 && !isPart(batch)) this.#services.inAnyOrder.deliver(batch, arrivedAt);
   }
 
-  /** A batch is next in the order of its publisher. */
+  /** Delivers a batch to ordered subscribers, once its publisher's earlier batches are delivered or reported lost. */
   ordered(batch: Batch, arrivedAt: number): void {
     if (isPart(batch)) this.#onPart(batch, arrivedAt, false);
     else this.#services.inOrder.deliver(batch, arrivedAt);
@@ -75,7 +75,7 @@ export class CoreEventSink {
     else if (event.type !== "state-known") this.#onApplicationEvent(event);
   }
 
-  /** Calls and followers react to a change of membership before the listeners get its event. */
+  /** Updates call routing and `Peer.follow` first, so that listeners of a membership event see the new state. */
   #onApplicationEvent(event: ApplicationEvent): void {
     if (event.type === "dead" && event.peer.id !== undefined) {
       this.#services.caller.providers.died(event.peer.id, event.peer.epoch);
@@ -108,7 +108,7 @@ export class CoreEventSink {
         index.deliver(batch, Number.POSITIVE_INFINITY, true);
   }
 
-  /** Parts are collected also if nobody reads their topic: a subscription may begin before the last one. */
+  /** Buffers a part of a multipart message even without a subscriber, as one may appear before the last part. */
   #onPart(part: Batch, arrivedAt: number, isDirect: boolean): void {
     const whole = this.#services.parts.take(part, arrivedAt, isDirect);
     if (!this.#isSweeping) this.#services.schedule.soon(() => this.#sweepParts());

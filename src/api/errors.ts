@@ -6,7 +6,7 @@ export type HearsayErrorCode =
   | "aborted"
   /** There is no other peer to send to. */
   | "alone"
-  /** An option or another argument is impossible, and the message names it. */
+  /** An option or another argument is invalid. The error message names it. */
   | "bad-option"
   /** The payload is neither bytes nor text, the value can't be JSON, or the bytes are not valid text or JSON. */
   | "bad-payload"
@@ -62,7 +62,7 @@ export interface ErrorDetail {
   readonly data?: unknown;
 }
 
-/** In the global registry, so that another copy of the package recognizes the error. */
+/** A process may load two copies of this package. `Symbol.for` lets each recognize the other's errors. */
 const detailKey = Symbol.for("hearsay.detail");
 /** The same limit as for headers, because both travel in a message's note. */
 const detailMaxBytes = 8_192;
@@ -107,14 +107,14 @@ export function detailOf(error: unknown): ErrorDetail | undefined {
   return (error as { [detailKey]?: ErrorDetail } | undefined)?.[detailKey];
 }
 
-/** The same error with the stack of the code that runs now, and of the functions that await it. */
+/** Copies a `HearsayError`, to give it the current async stack trace. Other errors are returned unchanged. */
 export function withCurrentStack(error: unknown): unknown {
   if (!(error instanceof HearsayError)) return error;
   const { code, message, detail } = error;
   return new HearsayError(code, message, "cause" in error ? { cause: error.cause, detail } : { detail });
 }
 
-/** How many callers have got a copy of an error. A batch has one error for all of its messages. */
+/** How often each error has been copied. All `publish` calls of a failed batch are rejected with the same error. */
 const copies = new WeakMap<HearsayError, number>();
 /**
  * Capturing a stack for each message of a rejected burst would block the event loop, so later callers share one error.
@@ -122,8 +122,9 @@ const copies = new WeakMap<HearsayError, number>();
 const copiesMax = 128;
 
 /**
- * Resolve a promise with this, and it rejects with an error whose stack names the functions that await it. V8 finds
- * these only from within a microtask that leads to the promise. A call that succeeds pays nothing for that.
+ * An error that is created in a network callback has no application code in its stack. Resolving a promise with this
+ * thenable rejects it with a copy that lists the awaiting functions. The copy is made in a microtask that is chained to
+ * the promise, because only there can V8 build an async stack trace. Successful calls capture no stack.
  */
 export function rejectionWithCaller(error: unknown): PromiseLike<never> {
   const then = (resolve: () => void, reject: (error: unknown) => void): void => {

@@ -11,10 +11,10 @@ import type { Bytes } from "./messages/payload.js";
 import type { PeerServices } from "./peer-services.js";
 import type { Schedule } from "./scheduling/schedule.js";
 
-/** The property of a peer that has its hooks. In the global registry, because a module may be in another bundle. */
+/** The key of a peer's `ExtensionHooks`. It uses `Symbol.for`, because an extension may be bundled separately. */
 export const extensionKey: unique symbol = Symbol.for("hearsay.extension");
 
-/** The hooks of one peer. They are not public. */
+/** The internal API that one peer exposes to extensions. */
 export class ExtensionHooks {
   readonly maxPayloadBytes: number;
   /** Whether the peer was given seeds or peers to join through. */

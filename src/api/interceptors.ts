@@ -44,7 +44,7 @@ export class Interceptors {
     };
   }
 
-  /** Calls `send`, with the headers that the interceptors want. What it throws becomes a rejection. */
+  /** Calls `send` through the interceptors, which may change its headers. Synchronous errors become rejections. */
   sending<Options extends NoteOptions, Result>(
     kind: OutgoingCall["kind"],
     topic: string,

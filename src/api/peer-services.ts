@@ -58,7 +58,7 @@ export class PeerServices {
   caller!: Caller;
   /** Prints a warning. The runtime replaces this default. */
   warn: (message: string) => void = () => {};
-  /** Tells the logger what a long wait is for. Unlike a warning, it is not printed if there is no logger. */
+  /** Logs what a slow operation, such as a drain, is waiting for. Unlike `warn`, it is silent without a logger. */
   reportStall: (message: string) => void = () => {};
   /** Called when keys may have new owners. The core calls it, so it must not call the core. */
   onMembersChange: () => void = () => {};
@@ -134,7 +134,9 @@ export class PeerServices {
     });
   }
 
-  /** The core has ended. Open promises are rejected. Subscriptions and listeners still get what came before. */
+  /**
+   * Rejects pending calls after the core has stopped. Messages and events that are already queued are still delivered.
+   */
   end(): void {
     this.schedule.end(() => {
       this.publications.end();

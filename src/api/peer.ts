@@ -1,4 +1,4 @@
-// The types use `Symbol.asyncDispose`, which not every compiler of a user loads by itself.
+// The types use `Symbol.asyncDispose`, which a user's `lib` setting may not include.
 /// <reference lib="esnext.disposable" preserve="true" />
 /** A running peer, as applications see it. It is the same over real sockets and in the virtual network. */
 
@@ -125,7 +125,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /** Set by `close` when the responders have finished. Until then, they may still use this peer. */
   #refusesCalls = false;
 
-  /** For code that runs cores; see {@link PeerServices}. Applications call `createPeer`. */
+  /** For the network driver and the simulator; see {@link PeerServices}. Applications call `createPeer`. */
   constructor(traits: PeerTraits, runner: PeerRunner, services: PeerServices) {
     this.id = traits.id;
     this.network = traits.network;
@@ -180,9 +180,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * Puts a message into a queue, and resolves when it is in there: at once, or when less than 16 MiB wait before it.
-   * So a loop that awaits each call runs as fast as the network allows. The queue publishes the message with
-   * `allowAlone`, or sends it to the peer `to`. A message that fails later causes the event `unsent`.
+   * Adds a message to the send buffer, with backpressure: it resolves once less than 16 MiB are ahead of the message.
+   * So a loop that awaits each call runs as fast as the network allows. The message is published with `allowAlone`, or
+   * sent to the peer `to`. If it fails later, the peer emits `unsent`.
    *
    * @throws HearsayError as a rejection: `busy` if 256 MiB already wait; `bad-topic`, `bad-payload`, `too-large`,
    *   `bad-option`, `aborted`, `closed`
@@ -277,7 +277,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
       if (first instanceof AnswerStream) yield* first.read(options.timeoutMs ?? defaultTimeoutMs);
       else yield first;
     } finally {
-      // An interceptor may drop a stream that it has begun, for example at a timeout of its own.
+      // An interceptor may abandon a stream, as on its own timeout. Cancel it, or the responder would keep it open.
       for (const one of begun)
         one.then(
           (first) => first instanceof AnswerStream && first.stop(),
@@ -310,7 +310,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /**
    * Does the jobs that peers {@link dispatch} on a topic.
    *
-   * @returns a function that ends it. Jobs that run are still finished
+   * @returns a function that removes the worker. Running jobs still finish
    * @throws HearsayError `bad-topic`; `bad-option`, also if this peer already has a worker for the topic; `closed`
    */
   work<Topic extends TopicOf<Topics>>(
@@ -425,7 +425,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /**
    * Wraps all calls that send something, and all handlers of `listen`, `answer` and `work`. `hearsay/otel` uses this.
    *
-   * @returns a function that ends it
+   * @returns a function that removes the interceptor
    */
   intercept(interceptor: Interceptor): () => void {
     // An interceptor may keep its state in fields. Only a function can be a misspelled hook.
@@ -458,7 +458,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /**
    * Calls the listener with the owner of a key: now, and at each change. See {@link owner}.
    *
-   * @returns a function that ends it
+   * @returns a function that removes the listener
    * @throws HearsayError `bad-option`, `closed`
    */
   follow(
@@ -477,7 +477,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    *
    * @param responder - gets the request, and returns the answer, a promise of it, or an async iterable of its chunks.
    *   If it throws an error, the asking peer gets the error's message; of an `AnswerError` also its code and data
-   * @returns a function that ends it
+   * @returns a function that removes the responder
    * @throws HearsayError `bad-topic`; `bad-option` if this peer already has a responder for the topic; `closed`
    */
   answer<Name extends TopicOrPattern<Topics>>(
@@ -550,7 +550,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * listeners. The next call does not wait for a promise that the handler returns.
    *
    * @param topics - one or several. `config/*` means all topics that begin with `config/`
-   * @returns a function that ends it
+   * @returns a function that removes the listener
    * @throws HearsayError `bad-topic`, `bad-option`, `closed`
    */
   listen<Name extends TopicOrPattern<Topics>>(
@@ -680,9 +680,9 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   }
 
   /**
-   * Waits until this peer has all messages that the network remembered when it joined. If you subscribe then,
-   * `buffered` is the number of these messages, and all later ones are new. Without other peers, there is nothing to
-   * wait for. Listeners that want these messages have been called with them.
+   * Waits until this peer has all messages that the network retained when it joined. If you subscribe then, `buffered`
+   * is the number of these messages, and all later ones are new. Listeners with `history: "retained"` have been called
+   * with them by then. Without other peers, there is nothing to wait for.
    *
    * @throws HearsayError as a rejection: `aborted`; `closed` if the peer is closed first
    */
@@ -751,8 +751,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    * fails. It also waits for this peer's own requests and jobs, and for the handlers of `listen`. Until then the peer
    * stays usable. Further calls return the same promise.
    *
-   * @throws HearsayError as a rejection: `timeout` if work was unfinished at the limit. The peer is closed all the
-   *   same. `bad-option`, and then it stays open
+   * @throws HearsayError as a rejection: `timeout` if work was still unfinished, in which case the peer is closed
+   *   anyway; `bad-option`, in which case it stays open
    */
   drain(options: DrainOptions = {}): Promise<void> {
     try {

@@ -5,10 +5,10 @@ import type { Address } from "../core/model/address.js";
 import type { Entry } from "../core/model/message.js";
 import type { PeerCore } from "../core/peer-core.js";
 
-/** A core without the inputs that only its driver may give. */
+/** The core's methods that the API may call. Startup, socket and timer inputs are reserved for the driver. */
 export type PeerRequests = Omit<PeerCore, keyof Core<never> | "start" | "work">;
 
-/** A shared map, as its file sees it. Deleted keys have entries too. */
+/** The access to a shared map that a {@link Snapshot} needs to save and load it. Entries include tombstones. */
 export interface SavedMap {
   readonly name: string;
   get(key: string): Entry | undefined;
@@ -39,32 +39,35 @@ export interface Snapshot {
 /** The append-only files of a virtual network, by path. */
 export type VirtualLogs = Map<string, { chunks: Uint8Array[]; isOpen: boolean }>;
 
-/** A running core. */
+/** The API's handle on a running core, and on the clocks, event loop and files of its process. */
 export interface PeerRunner {
   /** Reports a mistake in the use of the API. Default: a process warning. */
   readonly warn?: (message: string) => void;
   /** Address that other peers use to reach this one. */
   readonly address: Address;
-  /** Runs an input on the core, now. `clockMs`: time of the machine's clock, which may be set back. */
+  /**
+   * Calls the core synchronously. Such a call is a *core input*, and must not be nested in another, as the core is not
+   * reentrant. `clockMs` is the wall clock, which, unlike `now`, may jump backwards.
+   */
   call<T>(input: (core: PeerRequests, now: number, clockMs: number) => T): T;
   /**
-   * Calls back when the code that runs now has returned or awaits. Under load it waits a little longer, so that batches
-   * grow. `unconfirmed`: the earlier batches that wait for their acknowledgement.
+   * Calls back when the current code has returned or awaits. Under load it waits a little longer, so that batches grow.
+   * `unacked` is the number of earlier batches that are not acknowledged yet.
    */
   soon(callback: () => void, unacked?: number): void;
   /**
-   * Waits until the condition is true, for `limitMs` at most: a peer that leaves wants to finish its work.
+   * Waits until the condition is true, for at most `limitMs`. Used to finish pending work during shutdown.
    *
    * @returns the milliseconds that it has waited
    */
   settle(isSettled: () => boolean, limitMs: number): Promise<number>;
   /** Runs a listener or responder outside of the `AsyncLocalStorage` context of whoever has called the peer. */
   readonly isolated: (code: () => void) => void;
-  /** Resolves when other work of the process has had its turn. */
+  /** Yields to the event loop, and resolves in its next turn. */
   nextTurn(): Promise<void>;
   /** Resolves when the sockets have caught up, after handlers have blocked them for this long. Default: after a turn. */
   readonly readBreak?: (blockedMs: number) => Promise<void>;
-  /** Says that handlers wait for microtasks, so virtual time must not pass yet. */
+  /** Keeps the simulator from advancing virtual time while handlers still have pending microtasks. */
   readonly markActive?: () => void;
   /** A monotonic clock that also moves while code computes. Virtual time has none. */
   readonly monotonicMs?: () => number;

@@ -10,7 +10,7 @@ export const pausedDispatcherMs = 60_000;
 /** A caller can return and die again. Checking this often notices the return, which restarts its grace period. */
 const checkIntervalMs = 5_000;
 
-/** What the check needs from the runs. */
+/** The part of `Runs` that lists and aborts unfinished inbound calls. */
 export interface CheckedRuns {
   requests(): InboundCall[];
   abort(process: string): void;
@@ -33,7 +33,7 @@ export class AbsentCallers {
     this.#runs = runs;
   }
 
-  /** Starts checking, until no run is left. Must not be called during a core input. */
+  /** Checks periodically until no handler is running. Must not be called during a core input. */
   watch(): void {
     if (this.#isWatching || this.#schedule.isEnded) return;
     this.#isWatching = true;

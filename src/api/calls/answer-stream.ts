@@ -43,7 +43,7 @@ export class AnswerStream {
   /** Release 0.3 sends one chunk per request, so this many are requested ahead. 0 for later releases. */
   readonly #pullsAhead: number;
   #windowBytes: number;
-  /** Positions in the stream. */
+  /** Byte offsets in the stream: read by the application, received, and granted to the responder as credit. */
   #readUpTo = 0;
   #receivedUpTo = 0;
   #grantedUpTo = 0;
@@ -51,7 +51,7 @@ export class AnswerStream {
   #end: "end" | { readonly error: unknown } | undefined;
   #wake: (() => void) | undefined;
 
-  /** Begins with the reply to the request itself. */
+  /** `payload` and `note` are the responder's first reply, which holds the first chunk or ends an empty stream. */
   constructor(request: CallRequest, sources: CallSources, peer: NativePeerState, payload: Bytes, note: Note) {
     this.#request = request;
     this.#sources = sources;

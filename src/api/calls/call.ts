@@ -37,7 +37,7 @@ export interface CallRequest extends Omit<Content, "note"> {
   readonly signal: AbortSignal | undefined;
 }
 
-/** How long a caller waits, unless it says otherwise. */
+/** The timeout of a request that does not set `timeoutMs`. */
 export const defaultTimeoutMs = 30_000;
 
 /** Adds the caller's timeout to a note. A timeout within 1 % of the default is omitted, to keep requests small. */
@@ -110,7 +110,10 @@ export abstract class Call<Result> implements ReplyHandler {
     return this.provider?.peer.id === id;
   }
 
-  /** Rejects the promise. Canceling a request in flight calls the core, so during a core input there must be none. */
+  /**
+   * Rejects the promise, and cancels any request in flight. Canceling calls the core, which is not reentrant, so during
+   * a core input this is safe only if no request is in flight.
+   */
   fail(error: unknown): void {
     if (this.isSettled) return;
     const { provider } = this;

@@ -1,16 +1,16 @@
 /**
- * The calling side of a peer: checks the arguments of `request` and `dispatch`, and holds what is open.
+ * The calling side of a peer: validates the arguments of `request` and `dispatch`, and tracks pending calls.
  *
  * The path of a request:
  * 1. A `Request` chooses a responder among the `Providers`, which read the topic table.
- * 2. `Unicast` gives it to the reliable lane of that process's session. The lane takes its link or a
- *    neighbor: `core/session/remote-process.ts` says which. The request arrives once.
- * 3. There the `Server` finds the handler, and `Runs` calls it when the `RunQueue` has reached it.
+ * 2. `Unicast` sends it on the reliable lane of the responder's session, directly or relayed by a neighbor (see
+ *    `core/session/remote-process.ts`). Retransmissions are deduplicated.
+ * 3. At the responder, `Server` finds the handler, and `Runs` calls it when the request leaves the `RunQueue`.
  * 4. The reply comes back on the same session, and settles the promise. If it begins a stream, an `AnswerStream` grants
  *    the credit for further chunks.
  *
- * It goes back to step 1 if it has certainly not started: the responder refuses it, or leaves before it is fully sent.
- * At a timeout or an abort, a `cancel` follows it, and fires the handler's signal.
+ * A request returns to step 1 if it has certainly not started: the responder refuses it, or leaves before it is fully
+ * sent. After a timeout or an abort, the caller sends a `cancel`, which fires the handler's signal.
  *
  * A job differs in step 1: it waits in a `JobQueue` until the `WorkerSlots` of some peer give a credit. After an error
  * or the death of that worker, its `DispatchedJob` queues it again.
@@ -39,7 +39,7 @@ import { Request } from "./requester.js";
 const attemptsDefault = 5;
 /** Limit for the unfinished jobs of one peer. */
 export const jobsMax = 100_000;
-/** Limit for their payloads and headers. */
+/** Limit for the total size of the payloads and headers of unfinished jobs. */
 export const jobsMaxBytes = 268_435_456;
 
 type Payload = Uint8Array | string;
@@ -140,7 +140,7 @@ export class Caller {
     return new DispatchedJob(Object.assign(call, { attempts, backoff, bytes }), this.#sources, queues).promise;
   }
 
-  /** The core has ended. */
+  /** Rejects all pending calls with `closed`, after the core has stopped. */
   end(): void {
     const error = closedError();
     for (const call of [...this.#sources.open.current.values()]) call.fail(error);

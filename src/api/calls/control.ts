@@ -11,8 +11,8 @@ export const streamEnded = "its stream has ended";
 /** The payload of a request on {@link controlTopic}. */
 export type Control =
   /**
-   * A long poll, used only with older peers. Answered with an {@link OfferList} once its version differs from this one.
-   * With `isFirst`, release 0.3 also cancels all of its earlier calls.
+   * A long poll, used only with older peers. Answered with an {@link OfferList} once the list's version is not
+   * `version`. With `isFirst`, which release 0.3 sends, it also cancels all of the sender's earlier calls.
    */
   | { readonly type: "offers"; readonly version: number; readonly isFirst: boolean }
   /** A dispatcher reports how many jobs are waiting. Answered only if the worker drops that demand. */
@@ -39,7 +39,7 @@ export interface Credit {
   readonly isIsolated: boolean;
 }
 
-/** What a peer does with topics. All that is given must be true. */
+/** Selects peers by the topics that they handle. A peer must meet all of the given conditions. */
 export interface Abilities {
   /** It has a subscription or listener that gets messages on this topic. */
   readonly subscribes?: string | undefined;
@@ -49,7 +49,7 @@ export interface Abilities {
   readonly works?: string | undefined;
 }
 
-/** The requests and jobs that a peer takes. */
+/** The responders and workers that a peer advertises. */
 export interface OfferList {
   /** Increases with each change, starting at 1. */
   readonly version: number;

@@ -1,6 +1,6 @@
 /**
- * Notices a responder that keeps failing. It answers at once, and so would always look the least busy. As with
- * Finagle's failure accrual and Envoy's outlier detection, it is ejected for a time, and then gets one probe.
+ * A responder that fails fast always looks the least busy, and would attract the most requests. So, as with Finagle's
+ * failure accrual and Envoy's outlier detection, it is ejected for a time, and then gets one probe request.
  */
 
 import { lruSet } from "../../core/collections/lru.js";
@@ -11,7 +11,7 @@ import { isWantedTopic } from "../topics/topic.js";
 const failuresMax = 5;
 /** A success cancels only part of a failure, so a responder that fails more than one request in five is ejected too. */
 const forgivenBySuccess = 0.25;
-/** A probe costs one failed request, so the pauses can be short. */
+/** Bounds for the duration of an ejection. It can be short, because probing too early fails only one request. */
 const ejectionMinMs = 1_000;
 const ejectionMaxMs = 8_000;
 /** Limit for the responders of one peer whose failures are remembered. */

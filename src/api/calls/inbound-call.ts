@@ -101,7 +101,7 @@ export class InboundCall extends ReceivedMessage implements Job {
     return this.#note?.timeoutMs;
   }
 
-  /** The kind of a job's credit. Undefined if a dispatcher of release 0.3 has pushed it. */
+  /** `credited` or `isolated` for a job. Undefined if its dispatcher runs release 0.3, which has no credits. */
   get credit(): string | undefined {
     return this.#note?.state;
   }
@@ -133,7 +133,7 @@ export class InboundCall extends ReceivedMessage implements Job {
     return this.#controller !== undefined && this.#reason !== undefined;
   }
 
-  /** Whether a handler has thrown this because one of the signals has fired. */
+  /** Whether `error` only reports that `signal` or `drainSignal` has fired, and so is not a bug in the handler. */
   isAbort(error: unknown): boolean {
     if (!this.isAborted && this.#drainController?.signal.aborted !== true) return false;
     return error === this.#reason || (error as Partial<Error> | undefined)?.name === "AbortError";

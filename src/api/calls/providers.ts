@@ -30,7 +30,7 @@ export class Provider {
   peer: NativePeerState;
   readonly load = new ResponderLoad();
   readonly failures = new FailureAccrual();
-  /** Undefined until they are known. */
+  /** The process's advertised responders and workers. Undefined until this peer has learned them. */
   offers: Offers | undefined;
   /** Polls for its responders and workers while the network has older peers, which don't replicate the topic table. */
   watch: OfferWatch | undefined;
@@ -68,7 +68,7 @@ export class Provider {
     this.#turn = turn;
   }
 
-  /** It has rejected a `demand` as an unknown request. */
+  /** Records that the worker has rejected a `demand` request as unknown, and so does not support credits. */
   onCreditsUnsupported(): void {
     this.#hasNoCredits = true;
   }
@@ -107,7 +107,7 @@ interface ProviderSources extends CallContext {
 export class Providers {
   readonly #sources: ProviderSources;
   readonly #byId = new Map<PeerId, Provider>();
-  /** The epochs of the processes that may still work on calls that have ended here. */
+  /** Processes that may still be running calls that this peer has given up on, as epochs by peer id. */
   readonly #abandoned = new Map<PeerId, number>();
   /** Dead providers whose offer watches must still be ended, which is not allowed during a core input. */
   readonly #replaced: Provider[] = [];
@@ -117,7 +117,7 @@ export class Providers {
   };
   readonly #advanceSoon: () => void;
   #phase: "unused" | "joining" | "starting" | "running" = "unused";
-  /** What has changed since the list was made. */
+  /** Which part of the cache {@link prepare} must rebuild. `peers` includes `offers`. */
   #stale: "nothing" | "offers" | "peers" = "peers";
   #isFresh = false;
   #lastTurn = 0;
@@ -141,7 +141,7 @@ export class Providers {
     return false;
   }
 
-  /** Brings the list up to date. @returns whether calls can be placed */
+  /** Refreshes the cache if it is stale. @returns whether enough is known to route calls */
   prepare(): boolean {
     if (this.#phase === "unused") this.#phase = "joining";
     // Call the runner even if the cache seems current. After a long stall, that runs the timers that invalidate it.
@@ -161,7 +161,7 @@ export class Providers {
     if (isWaiting() || table.isMixed || (isOfPeers && this.#abandoned.size > 0)) this.#advanceSoon();
   }
 
-  /** A process counts as dead. If it comes back, it is a new provider. The core calls this. */
+  /** Removes a process that was declared dead. If it returns, it gets a new `Provider`. Safe during a core input. */
   died(id: PeerId, epoch: number): void {
     const provider = this.#byId.get(id);
     if (provider?.peer.epoch !== epoch) return;
@@ -205,15 +205,15 @@ export class Providers {
     return this.#byTopic.works.get(topic) ?? this.#find("works", topic, (one) => one.concurrency(topic) > 0);
   }
 
-  /** A provider has no responder for a topic. */
+  /** Records a `no-handler` reply. A legacy peer does not advertise its topics, so only its refusals reveal them. */
   refused({ isLegacy, refused }: Provider, topic: string): void {
     if (refused.size >= topicsMax) refused.clear();
     if (isLegacy) refused.add(topic);
   }
 
   /**
-   * Polls the network for new responders and workers. When `end` is called, they are either known, or {@link
-   * isAwaiting} is true until they are.
+   * Polls the network for new responders and workers, and then calls `end`. If some have yet to be received by then,
+   * {@link isAwaiting} stays true until they arrive.
    */
   check(end: () => void): void {
     const { schedule } = this.#sources;

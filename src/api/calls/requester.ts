@@ -51,7 +51,7 @@ export class Request extends Call<Answer | AnswerStream> {
   /** Responders that have refused this request, or died while they had it. */
   #tried: Provider[] | undefined;
   #refusals = 0;
-  /** Why the last attempt has failed, if that says more than `no-responder`. */
+  /** The error to report if no other responder is found. Undefined means `no-responder`. */
   #error: HearsayError | undefined;
   /** A new responder may not be known here yet, so the network is polled before failing with `no-responder`. */
   #check: "due" | "running" | "done" = "due";
@@ -68,7 +68,7 @@ export class Request extends Call<Answer | AnswerStream> {
     this.place(now);
   }
 
-  /** Sends it if a responder is known. Otherwise it waits or fails. */
+  /** Sends the request to a responder. If none is known, polls the network for one before failing. */
   place(now: number = this.sources.schedule.now): void {
     if (this.isSettled) return;
     const { providers, parked } = this.sources;
@@ -151,7 +151,7 @@ export class Request extends Call<Answer | AnswerStream> {
     else this.sources.parked.delete(this);
   }
 
-  /** A request that still waits for its link moves to a responder that has one, like gRPC's transparent retry. */
+  /** Reroutes a request that is stuck behind a handshake to a connected responder, like gRPC's transparent retry. */
   #watchHandshake(provider: Provider, waits = 1): void {
     const { schedule, providers } = this.sources;
     if (providers.responders(this.request.topic).length < 2 || provider.isLegacy || this.#isLinked(provider)) return;
@@ -204,7 +204,8 @@ export class Request extends Call<Answer | AnswerStream> {
     if (choices.length < 2) return choices[0];
     choices = preferred(choices, ({ refused }) => refused.size === 0 || !refused.has(topic));
     if (key !== undefined) {
-      // A suspect keeps its keys, as with `owner`.
+      // Suspected peers are not filtered out here, so that a brief stall does not move keys. `Peer.owner` does the
+      // same.
       const peers = choices.map(({ peer }) => peer);
       return choices[peers.indexOf(ownerOf(key, peers)!)];
     }

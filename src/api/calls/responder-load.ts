@@ -21,7 +21,10 @@ export class ResponderLoad {
     return this.#isRejecting;
   }
 
-  /** How long a new request would wait if they ran one at a time. Silence counts too, as the responder may be frozen. */
+  /**
+   * Estimates a new request's queueing delay, assuming that requests run one at a time. The responder may have frozen
+   * since its last reply, so the time without a reply is a lower bound for the time per request.
+   */
   expectedWaitMs(clockMs: number, rttMs: number): number {
     if (this.#inFlight === 0) return 0;
     return this.#inFlight * Math.max(1, this.#lastLatencyMs - rttMs, clockMs - this.#progressAt - rttMs);

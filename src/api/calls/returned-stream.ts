@@ -1,4 +1,4 @@
-/** The streams that handlers return. Nobody else holds them, so they are ended here, and their errors handled. */
+/** Wraps the streams that handlers return. The peer owns them, so it must close them and handle their errors. */
 import type { Returned } from "./inbound-call.js";
 
 /** An async iterable, a stream of Node.js, or a web stream. */

@@ -1,13 +1,13 @@
 /**
- * Calls responders and workers at their places in the `HandlerQueue`, and sheds those that would be too late.
- * It measures how long handlers block, and so knows how long a new call would wait.
+ * Runs responders and workers in `HandlerQueue` order, and sheds requests that would time out while queued. The
+ * queueing delay is estimated from how long each handler has blocked the event loop before.
  */
 import type { QueuedCall } from "../scheduling/handler-queue.js";
 import type { Schedule } from "../scheduling/schedule.js";
 
 /** A wait of up to about one slice is normal, and never causes load shedding. */
 const negligibleWaitMs = 10;
-/** An async handler may compute only after its first `await`s. The next one begins this many microtasks later. */
+/** Microtasks to wait after starting an async handler, so that work after its first `await`s is measured too. */
 const microtasksBetween = 4;
 /**
  * Waiting between handlers costs one socket write per reply, so handlers that average less than this start in groups.
@@ -34,7 +34,7 @@ const meanSpanMs = 500;
 
 /** How long one handler blocks the event loop. */
 export class HandlerCost {
-  /** Its tasks in the queue. */
+  /** Number of queued tasks for this handler. */
   waiting = 0;
   #sumMs = 0;
   /** Starts above 0 to dampen the first call, which is often slow because it loads and compiles code. */
@@ -59,7 +59,7 @@ export class HandlerCost {
 export interface Task {
   readonly cost: HandlerCost;
   readonly bytes: number;
-  /** How long its caller waits. Undefined: it is never refused. */
+  /** The caller's timeout. If undefined, the task is exempt from load shedding. */
   readonly timeoutMs: number | undefined;
   /** @returns `async` if it goes on in microtasks; `skipped` if no handler was called */
   begin(): "done" | "async" | "skipped";
@@ -88,7 +88,7 @@ export class RunQueue {
   #bytes = 0;
   /** The expected wait of a new task: the sum of the mean costs of all waiting ones. */
   #waitMs = 0;
-  /** When a task first found others waiting for a slice. Undefined again once the queue is empty. */
+  /** When tasks began to pile up because a time slice ran out. Reset when the queue empties. */
   #backlogSince: number | undefined;
 
   constructor(schedule: Schedule) {

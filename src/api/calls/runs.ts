@@ -19,7 +19,7 @@ import { HandlerCost, type QueuedTask, RunQueue, type Task } from "./run-queue.j
 export interface Handler {
   /** The topic or pattern that it was registered for. */
   readonly topic: string;
-  /** `internal`: a responder of Hearsay itself. It is not counted, traced or offered, and does not wait. */
+  /** `internal` is for Hearsay's own responders. They are not counted, traced or advertised, and skip the queue. */
   readonly kind: "answer" | "work" | "internal";
   readonly handle: QuestionHandler | Worker;
   readonly cost: HandlerCost;
@@ -50,7 +50,7 @@ class Run {
   replyTo: InboundCall;
   queued: QueuedTask | undefined;
   stream: ReturnedStream | undefined;
-  /** Resolves when the stream has used its earlier credits. */
+  /** Resolves when the chunks for all earlier credits are sent. Each new credit is chained to it, to keep order. */
   turn: Promise<void> | undefined;
   /** The stream offset: the size of all chunks so far, of which `unackedBytes` are unacknowledged. */
   position = 0;
@@ -175,7 +175,7 @@ export class Runs {
     else run.turn = run.turn.then(() => this.#push(run, credit, upTo));
   }
 
-  /** Replies to `question` with the outcome of a job, when there is one. Refuses it if the job is unknown. */
+  /** Answers a `result` request with a job's outcome, now or when the job ends. Refuses it if the job is unknown. */
   result(request: InboundCall, call: number): void {
     const key = keyOf(request, call);
     const run = this.#byCall.get(key);
@@ -315,7 +315,7 @@ export class Runs {
     this.#finish(run, { kind: "answer", payload, note: writeNote(state ? { ...note, state } : note) });
   }
 
-  /** Sends a reply after which a job gets no further attempt. */
+  /** Sends a final reply. A job's reply is also cached, in case the dispatcher misses it and asks again. */
   #finish(run: Run, reply: SentReply): void {
     const { handler, key, replyTo } = run;
     if (handler.kind === "work" && key !== undefined) this.#results.add(key, reply);
@@ -396,7 +396,7 @@ export class Runs {
     this.#sources.unicast.reply(run.request, "answer", whole, writeNote(chunks[0]?.note));
   }
 
-  /** @throws HearsayError if it can't be sent */
+  /** Validates and copies a handler's result. @throws HearsayError if the result can't be sent */
   #checked(result: Returned): ValidatedReply {
     if (result === undefined || result === null) return { payload: noBytes, note: undefined };
     const isReply = typeof result === "object" && "payload" in result;
@@ -414,7 +414,7 @@ export class Runs {
     else this.#reply(to, this.#failure(textOf(error), { detail }));
   }
 
-  /** Tells the application of a bug, once for each run. */
+  /** Emits `handler-error`, at most once per run. Aborts and `AnswerError`s are expected, and are not reported. */
   #report(run: Run, error: unknown): void {
     const { request, handler } = run;
     const { kind } = handler;
@@ -432,7 +432,7 @@ export class Runs {
     return { kind: "failure", payload, note: writeNote(note) };
   }
 
-  /** @param run - the run that has begun, and whose outcome this is */
+  /** @param run - if it is an isolated job, its isolation lasts until this reply is acknowledged or lost */
   #reply(to: InboundCall, { kind, payload, note }: SentReply, run?: Run): void {
     const { unicast, schedule } = this.#sources;
     if (run?.request.credit !== "isolated") unicast.reply(to, kind, payload, note);

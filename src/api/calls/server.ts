@@ -95,7 +95,7 @@ export class Server {
     );
   }
 
-  /** After {@link withdraw}: whether all callers know of that, and their earlier calls have come. */
+  /** Whether all callers have acknowledged {@link withdraw}, so that none of their calls is still in transit. */
   get isWithdrawalKnown(): boolean {
     return !this.#isPolling && this.#offers.areKnown((id) => this.#sources.table.needsDirectQuery(id));
   }
@@ -151,7 +151,7 @@ export class Server {
     const { table, schedule } = this.#sources;
     this.#phase = phase;
     if (schedule.isEnded) return;
-    // Later, because a listener of the signal may call `drain` or `close`, which have yet to store their promises.
+    // A `drainSignal` listener may reenter `drain` or `close` before they have stored their promise, so fire it later.
     schedule.soon(() => this.runs.drain());
     if (!table.own.withdraw()) return;
     for (const worker of this.#workers.values()) worker.dismiss((process) => !process.includes(this.#sources.id));

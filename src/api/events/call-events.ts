@@ -16,9 +16,7 @@ export interface HandlerErrorEvent {
   readonly message: string;
 }
 
-/**
- * This peer's jobs have waited for five seconds, and their topic has no worker. Not repeated until one has appeared.
- */
+/** Jobs of this peer have waited five seconds on a topic without workers. Emitted once, until a worker appears. */
 export interface NoWorkerEvent {
   readonly type: "no-worker";
   readonly topic: string;

@@ -1,9 +1,8 @@
 /**
  * Typed events, delivered in the order in which they happened.
  *
- * Listeners run after the core has finished its work. So a listener may call the peer: that call is a new input, never
- * one inside another. An error in a listener becomes an unhandled rejection, which Node.js reports, and the other
- * listeners still run.
+ * The core is not reentrant, so listeners run only after it has returned, and may safely call the peer. An error in a
+ * listener becomes an unhandled rejection, which Node.js reports, and the other listeners still run.
  */
 
 import { Queue } from "../../core/collections/queue.js";
@@ -54,7 +53,7 @@ export class Emitter<Events extends object> {
   #isHeld = false;
   #isEnded = false;
 
-  /** @param calls - where the calls of listeners wait. Default: a queue of its own, without slices */
+  /** @param calls - the queue that runs the listeners. Default: a private queue without time slicing */
   constructor(calls: Pick<HandlerQueue, "push"> = new HandlerQueue(new HandlerSlices({ runner: undefined }))) {
     this.#calls = calls;
   }
@@ -116,7 +115,7 @@ export class Emitter<Events extends object> {
     this.#schedule();
   }
 
-  /** Ends the events. Earlier ones are still delivered. */
+  /** Ignores all further events. Those already emitted are still delivered. */
   end(): void {
     if (this.#isEnded) return;
     this.#isEnded = true;

@@ -3,7 +3,7 @@
 /** Why a queue does not run its jobs, or soon will not accept more. */
 export type QueueTroubleCause = "missing-copies" | "no-worker" | "nearly-full" | "paused";
 
-/** A queue that this peer has open has been in trouble for eight seconds, or has been out of it for as long. */
+/** A queue that this peer has open has had a problem for eight seconds, or has been free of it for eight seconds. */
 export interface QueueTroubleEvent {
   readonly type: "queue-trouble";
   /** Name of the queue. */

@@ -23,7 +23,7 @@ const noWorkers: readonly Provider[] = [];
 export interface DispatchArguments extends CallRequest {
   readonly attempts: number;
   readonly backoff: Backoff;
-  /** What it counts toward the limit for unfinished jobs. */
+  /** The size of the payload and headers, which counts toward `jobsMaxBytes`. */
   readonly bytes: number;
 }
 
@@ -48,15 +48,15 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   failedAt: readonly Provider[] = noWorkers;
   declare protected readonly request: DispatchArguments;
   readonly #queues: JobQueues;
-  /** The queue that it is in, or that has sent it. */
+  /** The queue in which the job is waiting, or from which it was last sent. */
   #queue: JobQueue;
   /** The attempts that a worker may have begun. */
   #attempts = 0;
   /** Attempts that don't count toward the limit, because another job may have crashed the worker. */
   #excused = 0;
-  /** Attempts whose worker died while it could run other jobs too. They count until some worker survives this job. */
+  /** Attempts that ended in a crash that another job may have caused. Excused once a worker survives this job. */
   #sharedDeaths = 0;
-  /** The workers that were declared dead while they had it. */
+  /** The workers that were declared dead while this job was in flight there. */
   #lostAt = noWorkers;
   /** Tokens of the pending requests for the results of earlier attempts, by worker. */
   #resultRequests: Map<Provider, number> | undefined;
@@ -140,7 +140,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     });
   }
 
-  /** A worker that was taken for dead is back. It may have the result of this job. */
+  /** Asks a worker that was wrongly declared dead for this job's result, if the job was in flight there. */
   workerReturned(worker: Provider): void {
     const { id, epoch } = worker.peer;
     const hadIt = this.#lostAt.some(({ peer }) => peer.id === id && peer.epoch === epoch);
@@ -160,7 +160,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
 
   protected ended(worker: Provider | undefined): void {
     const { schedule, unicast, providers } = this.sources;
-    // The worker may still run it, so the slot is not free.
+    // The worker may still be running the job, so its slot must not be reused yet.
     if (worker !== undefined) this.#queue.released(worker, "lost");
     this.#leaveQueue();
     this.#stopExpiry?.();
@@ -192,7 +192,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     this.#sharedDeaths = 0;
   }
 
-  /** Asks for the result of an earlier attempt. No further one begins meanwhile, and the first result counts. */
+  /** Asks a worker for an earlier attempt's result. No new attempt starts meanwhile, and the first result wins. */
   #recoverResult(worker: Provider): void {
     const { unicast, schedule } = this.sources;
     this.#resultRequests ??= new Map();

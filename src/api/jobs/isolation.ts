@@ -6,7 +6,10 @@
 import type { InboundCall } from "../calls/inbound-call.js";
 import type { Schedule } from "../scheduling/schedule.js";
 
-/** How long slots stay empty before an isolated job, and again while it runs. Bounded, as jobs may run for hours. */
+/**
+ * How long new jobs are held back before an isolated job, and again while it runs. Jobs may run for hours, so without
+ * this timeout one of them could block all others.
+ */
 const isolationMaxMs = 10_000;
 
 /** Makes one worker grant its free slots again. The function also serves as that worker's identity. */
@@ -54,7 +57,8 @@ export class Isolation {
   }
 
   /**
-   * Reserves the peer for a job of this dispatcher. If that fails, slots stay empty until {@link withdraw}.
+   * Reserves the peer for this dispatcher's isolated job. Returns false if it must first wait for other jobs to finish.
+   * No new credits are then granted, until {@link withdraw} or a timeout.
    *
    * @param since - when slots began to stay empty for this job
    */
@@ -64,7 +68,7 @@ export class Isolation {
     return this.#current !== undefined;
   }
 
-  /** Slots no longer stay empty for this worker, unless it reserves again before the others wake. */
+  /** Cancels this worker's pending reservation, and wakes the workers that it has kept from granting credits. */
   withdraw(wake: Wake): void {
     if (this.#next?.wake !== wake) return;
     this.#next = undefined;
@@ -72,7 +76,7 @@ export class Isolation {
     this.#wakeAll();
   }
 
-  /** Whether a job may come in. A credit that a paused dispatcher uses late must not break an isolation. */
+  /** Whether to accept a job. A paused dispatcher may use an old credit while another job must be running alone. */
   admits({ credit, process }: InboundCall): boolean {
     const current = this.#current;
     if (credit === "isolated") return current?.dispatcher === process && current.job === undefined;

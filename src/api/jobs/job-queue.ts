@@ -91,7 +91,7 @@ export class JobQueue {
     this.#watchForWorkers();
   }
 
-  /** Sends up to `count` jobs to a process. @returns the demand that it has from now on */
+  /** Sends up to `count` jobs to the worker that granted a credit. @returns the demand that remains registered there */
   credit(from: { readonly origin: string; readonly epoch: number }, count: number): number {
     const { now } = this.#sources.schedule;
     const workers = this.#workers();
@@ -137,7 +137,7 @@ export class JobQueue {
     return providers.prepare() ? providers.workers(this.#topic).filter(({ peer }) => peer.status === "alive") : [];
   }
 
-  /** The number of credits that these workers should give at once. */
+  /** The total demand at workers that are not full, which is how many slots they are expected to grant promptly. */
   #expected(workers: readonly Provider[]): number {
     return workers.reduce((sum, worker) => {
       const state = this.#states.get(worker);
@@ -146,7 +146,8 @@ export class JobQueue {
   }
 
   /**
-   * Spreads the demand for `jobs` over workers. Each full worker multiplies it, to find a free one in few round trips.
+   * Spreads the demand for `jobs` over workers. Trying busy workers one by one would take many round trips, so each
+   * full or paused worker raises the total demand by another `jobs`.
    */
   #spread(jobs: number, workers: readonly Provider[]): void {
     const { providers, random } = this.#sources;

@@ -1,18 +1,19 @@
 /**
- * When a job may go back to a worker where it has failed, although there are workers that it has not tried.
+ * Decides when a job may be retried on a worker where it has failed, although untried workers exist.
  *
- * Those may be busy for hours, so it can't wait for them. But a broken worker always has a free slot, and would use up
- * the attempts of a whole backlog. So each such retry is the probe of a half-open circuit breaker: the next one follows
- * a success at once, and a failure with exponential backoff.
+ * The untried workers may be busy for hours, so the job can't wait for them indefinitely. But a broken worker always
+ * has a free slot, and would use up the attempts of a whole backlog. So each such retry is the probe of a half-open
+ * circuit breaker: the next retry is allowed at once after a success, and with exponential backoff after a failure.
  */
 import { backoffMs } from "../../core/timing/backoff.js";
 
 /** How long a retry waits for an untried worker. That is many round trips, so a free one always gets it. */
 const preferenceMs = 1_000;
-/** A failed last attempt fails the job, so it waits until the untried workers have taken no job for this long. */
+/** A failed last attempt is final, so it goes back to the same worker only if untried workers take no job this long. */
 const lastPreferenceMs = 30_000;
 /**
- * Caps the backoff. If a healthy worker's jobs are shorter, a broken worker wastes at most about one attempt per job.
+ * Caps the backoff between probes. As long as jobs take less time than this, a broken worker wastes at most about one
+ * attempt for each job that a healthy worker finishes.
  */
 const probeIntervalMaxMs = 600_000;
 
@@ -45,14 +46,14 @@ export class RetryBreaker {
     this.#isProbing = true;
   }
 
-  /** The worker has finished a job. */
+  /** Closes the breaker, because a job has succeeded on the worker. */
   succeeded(): void {
     this.#failedProbes = 0;
     this.#probedAt = undefined;
     this.#isProbing = false;
   }
 
-  /** Its handler has thrown. */
+  /** Records an error of the worker's handler. Only a failed probe increases the backoff. */
   failed(): void {
     if (this.#isProbing) this.#failedProbes++;
     this.#isProbing = false;

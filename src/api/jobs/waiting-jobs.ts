@@ -10,9 +10,9 @@ export interface WaitingJob {
   /** The workers whose handlers have thrown an error for it. */
   readonly failedAt: readonly Provider[];
   readonly isLastAttempt: boolean;
-  /** Its index in its heap; -1 if it does not wait. */
+  /** The job's index in its group's heap, or -1 if it is not queued. */
   place: number;
-  /** Removes it from the queue, and sends it. */
+  /** Removes the job from the queue, and sends it to the worker. */
   sendTo(worker: Provider): void;
 }
 
@@ -78,7 +78,7 @@ export class WaitingJobs {
     ]);
   }
 
-  /** When a further worker may get one of the jobs; Infinity if time changes nothing. */
+  /** The next time at which a retry becomes eligible for a worker where it has failed. Infinity if there is none. */
   nextChangeAt(now: number, workers: readonly Provider[]): number {
     let next = Number.POSITIVE_INFINITY;
     for (const group of this.#groups.values()) {

@@ -48,15 +48,15 @@ export interface Demand {
 interface QueuedDemand {
   demand: Demand;
   jobs: number;
-  /** Slots of its unsettled credits. */
+  /** Slots granted to the dispatcher by credits that it has not answered yet. */
   credited: number;
-  /** Number of its credits that are overdue. It gets no others meanwhile. */
+  /** Number of credits unanswered after {@link creditHoldMs}. While there are any, this demand gets no new credit. */
   overdue: number;
   /** The round of its next turn. A credit for n slots costs it n rounds, as in fair queuing. */
   round: number;
   /** Whether its dispatcher has yet to hear from this worker. */
   isNew: boolean;
-  /** Since when slots stay empty for its isolated job. */
+  /** When the peer began to hold back other jobs, so that this demand's isolated job can run alone. */
   emptyingSince: number | undefined;
 }
 
@@ -86,7 +86,7 @@ export class WorkerSlots implements Handler {
    * Dispatchers whose late job was returned. Their next credit never becomes overdue, or the job could bounce forever.
    */
   readonly #slow = new Set<string>();
-  /** Slots that credits hold. */
+  /** Number of slots reserved by outstanding credits. */
   #held = 0;
   #round = 0;
 
@@ -105,7 +105,7 @@ export class WorkerSlots implements Handler {
     this.#grantAfterTurn = schedule.once(this.#grantSoon, (run) => schedule.runner.nextTurn().then(run));
   }
 
-  /** Slots that neither a job nor a credit has. */
+  /** Number of slots that are neither taken by a job nor reserved by a credit. */
   get free(): number {
     return this.concurrency - this.#running - this.#waiting.size - this.#held;
   }
@@ -119,7 +119,8 @@ export class WorkerSlots implements Handler {
   }
 
   /**
-   * Frees a job's slot. A dispatcher on release 0.3 would reuse it, so that one is told `full` if others are waiting.
+   * Frees a job's slot. A dispatcher on release 0.3 would reuse the slot without a credit and starve the others, so it
+   * is told `full` if any demand is waiting.
    */
   ended(job: InboundCall): "full" | undefined {
     if (!this.#waiting.delete(job)) this.#countRunning(-1);
@@ -139,12 +140,12 @@ export class WorkerSlots implements Handler {
     return job.credit === undefined ? "full" : undefined;
   }
 
-  /** The next job may crash this process, so it must not start while the reply to an isolated one is on its way. */
+  /** Ends an isolation once the job's reply is settled. Any earlier, the next job could crash and lose that reply. */
   settled(job: InboundCall): void {
     this.#isolation.end(job);
   }
 
-  /** Replaces the earlier demand of that dispatcher, and keeps its place. Without jobs, it ends that demand. */
+  /** Adds or updates a dispatcher's demand, which keeps its queue position. A demand for 0 jobs is removed. */
   register(demand: Demand): void {
     const key = keyOf(demand);
     const { jobs } = demand;
@@ -178,7 +179,8 @@ export class WorkerSlots implements Handler {
   }
 
   /**
-   * Returns a job that still has no slot after a while. The running jobs may take hours, while another worker is idle.
+   * Sends a job back to its dispatcher if no slot frees up in time. Otherwise it could wait here for hours while
+   * another worker is idle.
    */
   #returnLater(job: InboundCall, refuse: () => void): void {
     this.#schedule.after(lateJobMaxMs, () => {

@@ -43,7 +43,7 @@ export class Changes<Value> implements AsyncIterableIterator<Change<Value>, unde
     });
   }
 
-  /** Adds a change. `place`: identifies the entry, because presence may have one key at several peers. */
+  /** Queues a change. Changes are merged by `entry`, because several peers can have the same presence key. */
   add(entry: object, change: Change<Value>, sender: string, bytes: number): void {
     this.#gated.push({ entry, change });
     this.#gate.add(sender, bytes);

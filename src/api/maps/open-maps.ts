@@ -7,7 +7,7 @@ import type { SharedValue } from "./values.js";
 
 type Reader = Changes<SharedValue>;
 
-/** Maps by name. One that the application no longer holds is freed. */
+/** A weak cache of maps by name, so that a map can be garbage-collected when the application drops it. */
 export class OpenMaps<View extends object> {
   readonly #make: (name: string) => View;
   readonly #views = new Map<string, WeakRef<View>>();

@@ -79,7 +79,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
   readonly #readyChecks = new Set<() => void>();
   readonly #schedule: Schedule;
   readonly #report: (event: StorageEvent) => void;
-  /** For reading. Changes go through `PeerRunner.call`. */
+  /** The core's maps, for direct reads only. Writes must go through `PeerRunner.call`. */
   #state!: PeerRequests["maps"];
   #refusesWrites = false;
 
@@ -137,7 +137,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
     // Presence writes stay allowed while closing. Applications untrack their clients then, and nothing can be lost.
     if (this.#schedule.isEnded || (this.#refusesWrites && kind === "latest")) throw closedError();
     checkTopic(key, "key");
-    // A value may stay for years, so it must not keep a shared block of memory alive.
+    // A small copy shares a pooled buffer, which a long-lived value would keep in memory. `slice` detaches the value.
     const value = payload === undefined ? undefined : payload === "" ? noBytes : this.#copies.copy(payload).slice();
     const limit = this.#schedule.runner.call((core, now) => core.setEntry(now, { kind, map, key, value, isDefault }));
     if (limit !== undefined) throw new HearsayError("busy", refusals[limit]);
@@ -182,7 +182,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
     });
   }
 
-  /** See {@link MapsWatcher}. */
+  /** Updates the cached value and notifies `changes()` readers when an entry's visible value changes. */
   showing(stored: StoredEntry, next: Entry | undefined, peer: PeerState | undefined): void {
     const { kind, map, key } = stored.entry;
     const readers = this.#open[kind].readersOf(map);
@@ -195,20 +195,20 @@ export class SharedMaps implements MapSource, MapsWatcher {
     for (const reader of readers) reader.add(stored, { map, key, value, before }, origin, next?.value?.length ?? 0);
   }
 
-  /** See {@link MapsWatcher}. */
+  /** Rechecks the pending `ready()` calls after a sync or a file load has made progress. */
   progressed(): void {
     for (const check of this.#readyChecks) check();
   }
 
-  /** The core has a new or changed entry. */
+  /** Schedules a new or changed entry to be saved, if its map has a file. */
   changed({ kind, map, key }: Entry): void {
     if (kind === "latest") this.#persisted.get(map)?.snapshot.changed(key);
   }
 
   /**
-   * Hands the last writes over and saves the files, before the peer leaves. Reports what is lost.
+   * Replicates the last writes and saves the files before the peer leaves. Emits `storage` for writes that are lost.
    *
-   * @param settle - waits until its condition is true. Its result says whether the time was too short for that
+   * @param settle - waits until `isDone` returns true, and resolves with whether it timed out
    */
   async close(settle: (isDone: () => boolean) => Promise<boolean>): Promise<void> {
     const { runner } = this.#schedule;
@@ -247,7 +247,7 @@ export class SharedMaps implements MapSource, MapsWatcher {
     return this.#state.size > 0 || this.#persisted.size > 0;
   }
 
-  /** The core has ended. */
+  /** Stops writing files and ends all change iterators, after the core has stopped. */
   end(): void {
     for (const { snapshot } of this.#persisted.values()) snapshot.stop();
     for (const maps of Object.values(this.#open)) maps.end();

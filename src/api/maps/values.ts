@@ -3,10 +3,15 @@ import type { Entry } from "../../core/model/message.js";
 import type { PeerState } from "../../core/model/record.js";
 import { type Bytes, copyOf, readJson, readText, WithPayload } from "../messages/payload.js";
 
-/** Not a private field, which could not be read through the proxy of a reactive store. */
+/**
+ * The key of a value's bytes. Reactive stores wrap values in proxies, through which a `#private` field is unreadable.
+ */
 const held: unique symbol = Symbol("bytes");
 
-/** Most values are read only as text, so the copy is made on demand. An own property stays in `{ ...value }`. */
+/**
+ * Copies `payload` lazily, because most values are read only as text. The getter is defined on each instance, since `{
+ * ...value }` would skip a getter on the prototype.
+ */
 const payloadProperty: PropertyDescriptor = {
   enumerable: true,
   get(this: SharedValue): Bytes {

@@ -17,7 +17,7 @@ import type { Present, SharedValue } from "./values.js";
 
 type Kind = Entry["kind"];
 
-/** What a map needs from its peer. The map itself holds nothing, so an unused one costs nothing. */
+/** The storage behind a map. Map objects are stateless views, so unused ones can be garbage-collected. */
 export interface MapSource {
   /** Where warnings go. Default: the process. */
   readonly warn?: ((message: string) => void) | undefined;
@@ -99,7 +99,7 @@ export class Latest extends SharedMap<SharedValue> {
   }
 
   /**
-   * Writes a value for all peers. {@link flush} waits until it is safe.
+   * Writes a value for all peers. {@link flush} waits until it is replicated, and saved if the map has a file.
    *
    * @param key - 1 to 255 bytes of UTF-8
    * @param payload - bytes, which are copied, or text. For other values, use `json`. At most 16 KiB

@@ -1,4 +1,4 @@
-/** The listeners of `Peer.follow`. A change of members costs one pass over them, with one reading of the directory. */
+/** The listeners of `Peer.follow`. After a membership change, all of them are rechecked in one pass. */
 import type { PeerId } from "../../core/model/identity.js";
 import type { PeerState } from "../../core/model/record.js";
 import type { Schedule } from "../scheduling/schedule.js";

@@ -44,7 +44,7 @@ const dialects: readonly Dialect[] = ["native", "classic"];
 /**
  * Makes a function that tells whether a peer is wanted.
  *
- * @throws HearsayError `bad-option` for an unknown filter or an impossible value. An empty list would hide the mistake
+ * @throws HearsayError `bad-option` for an unknown filter or an invalid value, which would silently match no peer
  */
 export function isWanted(where: PeersWhere | undefined): (peer: PeerState) => boolean {
   if (where === undefined) return () => true;

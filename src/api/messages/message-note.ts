@@ -12,7 +12,7 @@ export type MessageHeaders = Readonly<Record<string, string>>;
 export interface NoteOptions {
   /** At most 8 KiB as JSON, where a character outside ASCII takes six bytes. Undefined values are left out. */
   readonly headers?: Readonly<Record<string, string | undefined>> | undefined;
-  /** After this time no application gets it any more. The receiver compares with its own clock. Default: no limit. */
+  /** The time to live. An expired message is not delivered, judged by the receiver's clock. Default: no limit. */
   readonly expiresInMs?: number | undefined;
 }
 

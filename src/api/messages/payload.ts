@@ -175,7 +175,7 @@ export function readJson<T>(payload: Uint8Array): T {
   }
 }
 
-/** Accepts bytes of another realm, too: a test runner's sandbox may have its own `Uint8Array`, but Node's `Buffer`. */
+/** Test runners' sandboxes have their own `Uint8Array`, so `instanceof` alone would reject a Node.js `Buffer` there. */
 function isBytes(value: unknown): value is Uint8Array {
   return value instanceof Uint8Array || Object.prototype.toString.call(value) === "[object Uint8Array]";
 }

@@ -55,7 +55,7 @@ export class ReceivedMessage<Value = unknown> extends WithPayload<Value> {
   declare readonly payload: Bytes;
   /** Empty if the sender has set none. */
   declare readonly headers: MessageHeaders;
-  /** The end of its `expiresInMs`, in milliseconds since 1970, by the sender's clock. */
+  /** When the message expires, in milliseconds since 1970, by the sender's clock. See `expiresInMs`. */
   declare readonly expiresAt: number | undefined;
   /** The number of parts in which it has travelled: see `inParts`. Otherwise 1. */
   declare readonly partCount: number;

@@ -7,11 +7,11 @@ const searchedMaxBytes = 1_048_576;
 const words = /[\p{L}\p{N}]{3,}/gu;
 /** What `JSON.parse` quotes in Node.js and Deno, and in Bun. The excerpt may begin or end inside a word. */
 const parserExcerpt = /(?:Unexpected token |").{0,200}(?= is not valid JSON)|(?<=JSON Parse error: ).*/s;
-/** Field names belong to the schema, and an error is of little use without them. */
+/** Matches JSON keys, which are not redacted: they belong to the schema, and errors are of little use without them. */
 const fieldNames = /"[a-z_]+"\s*:/gi;
 /**
- * The vocabulary of errors. A payload with prose, such as an email, has many of these words by chance. They reveal
- * next to nothing, and without them an error is useless or says the opposite.
+ * Common words in error messages, which are never redacted. A payload with prose, such as an email, contains many of
+ * them by chance. They reveal next to nothing, and removing a word like "not" would invert an error's meaning.
  */
 const keptWords: ReadonlySet<string> = new Set(
   `not cannot could the and for with from was has null undefined error failed invalid unknown unexpected missing found
@@ -32,7 +32,8 @@ const endpoint = [
   `(?:${label}\\.)+(?:com|org|net|io|dev|cloud|local|internal|test)`,
 ].join("|");
 /**
- * Matches endpoints, error codes and HTTP statuses. Each is checked as a whole, as its words recur in other addresses.
+ * Matches endpoints, error codes and HTTP statuses as whole units. Checked word by word, they would be redacted
+ * whenever the payload has an unrelated address with the same domain or numbers.
  */
 const diagnosis = `(?<![\\w.-])(?:(${endpoint})(?::\\d{1,5})?|${networkCode}|(?:HTTP|status(?: code)?) [1-5]\\d\\d)(?![\\p{L}\\p{N}_@-])`;
 const diagnosesAndWords = new RegExp(`(${diagnosis})|${words.source}`, "gu");

@@ -1,13 +1,13 @@
 /** Warnings for code that has no logger to write to. */
 
-/** A program that starts many peers with the same settings gets one warning. */
+/** The warnings emitted so far, so that many peers with the same settings do not repeat them. */
 const emitted = new Set<string>();
 
 /** Emits a process warning, unless the same message was emitted before. */
 export function warnOnce(message: string, type: string, code: string): void {
   if (emitted.has(message)) return;
   emitted.add(message);
-  // The simulator also runs in browsers.
+  // `process` may not exist, because the simulator also runs in browsers.
   const runtime = (globalThis as { process?: { emitWarning?(message: string, type: string, code: string): void } })
     .process;
   if (runtime?.emitWarning === undefined) console.warn(message);

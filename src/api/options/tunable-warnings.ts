@@ -3,7 +3,7 @@ import { type PeerConfig, type PeerTuning, peerConfig } from "../../core/config.
 import { renamedTunables, retiredOfPeer } from "../../core/retired-tunables.js";
 import { warnOnce } from "./process-warning.js";
 
-/** {@link peerConfig} for the settings of a user: with one warning for all retired tunables among them. */
+/** Like {@link peerConfig}, but also emits one deprecation warning that lists the retired tunables in `tuning`. */
 export function userConfig(tuning: PeerTuning = {}): PeerConfig {
   const config = peerConfig(tuning);
   // Spreading drops the non-enumerable retired sections of `peerDefaults`, so passing the defaults causes no warning.

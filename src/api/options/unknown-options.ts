@@ -1,4 +1,4 @@
-/** Warns of unknown options in calls that can't reject them, because a release accepted them. */
+/** Warns of unknown options where throwing would break programs, because earlier releases ignored such options. */
 import { warnOnce } from "./process-warning.js";
 
 /** All option names of a type. The compiler keeps such a table complete. */
@@ -12,7 +12,7 @@ const reportedTo = new WeakMap<Warn, Set<string>>();
 const warnProcess: Warn = (message) => warnOnce(message, "HearsayWarning", "HEARSAY_UNKNOWN_OPTION");
 
 /**
- * Warns once for each call and unknown option. New calls use `checkNames`, which throws.
+ * Warns once per method and unknown option. Methods that are new to the API use `checkNames`, which throws.
  *
  * @param options - only plain objects are checked: a method that is used as a callback gets indexes, arrays and events
  * @param warn - the destination. Default: a process warning

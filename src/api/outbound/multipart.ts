@@ -1,8 +1,8 @@
 /**
- * Large messages travel in parts, each in a batch of its own. A part's note has its number.
+ * Large messages are split into parts, each in a batch of its own. A part's index is in its metadata (`Note`).
  *
- * A part's payload begins with two bytes that say the same: flags and a number. The adapters of release 0.2 see no
- * notes, and join the parts by these.
+ * Adapters on release 0.2 can't read that metadata. So that they can still reassemble the message, each payload also
+ * begins with two bytes: flags for the first and last part, and the index.
  */
 
 import { lruSet } from "../../core/collections/lru.js";
@@ -53,7 +53,7 @@ export function isPart({ notes }: Batch): boolean {
 /** A message whose parts have all come. */
 export interface AssembledMessage {
   readonly topic: string;
-  /** When its first part came to the network. */
+  /** When the first part was published, as estimated on this peer's clock. */
   readonly arrivedAt: number;
   /** Makes a batch of it, which copies all its bytes. */
   toBatch(): Batch;
@@ -78,7 +78,7 @@ interface PartialMessage {
  */
 export class MultipartAssembler {
   readonly #partials = new Map<string, PartialMessage>();
-  /** The number of the first part of each message that was given up. */
+  /** The sequence number of each abandoned message's first part, for reporting a `gap` if the rest arrives later. */
   readonly #abandoned = new Map<string, number>();
   readonly #lost: (gap: Gap) => void;
   #bytes = 0;

@@ -58,7 +58,7 @@ export class Publications {
   readonly #pending = new Map<number, PendingBatch>();
   /** The batch that takes new messages. */
   #open: PendingBatch | undefined;
-  /** A retained batch that stays open while the network is overloaded. Unretained ones pass it. */
+  /** A retained batch that is held back, and keeps growing, during overload. Unretained batches may overtake it. */
   #paced: PendingBatch | undefined;
   #lastToken = 0;
   readonly #counts: TopicCounts;
@@ -75,9 +75,9 @@ export class Publications {
   }
 
   /**
-   * Adds a message to the open batch. The publication gets the core's answer, `closed`, or an error of the runner.
+   * Adds a message to the open batch. `publication` is settled when that batch is acknowledged or fails.
    *
-   * @param content - must not change any more
+   * @param content - is not copied, so the caller must not modify it afterwards
    */
   add(content: Content, options: BatchOptions, publication: Publication): void {
     let batch = (options.retain ? this.#paced : undefined) ?? this.#open;
@@ -110,9 +110,7 @@ export class Publications {
     if (this.#open !== undefined) this.#send(this.#open);
   }
 
-  /**
-   * @param mayWait - whether to hold a retained batch back while the core asks for a pause, which is then checked again
-   */
+  /** @param mayWait - whether a retained batch may be delayed until `PeerCore.publishPauseMs` returns 0 */
   #send(batch: PendingBatch, mayWait = false): void {
     if (this.#open === batch) this.#open = undefined;
     else this.#paced = undefined;
@@ -138,7 +136,7 @@ export class Publications {
     else for (const { topic, payload } of contents) this.#counts.published(topic, 1, payload.length);
   }
 
-  /** The batch no longer counts as pending. @returns a function that resolves its promises */
+  /** Removes a published batch from the pending ones. @returns a function that resolves its `publish` promises */
   published({ token, batch, neighbors }: Extract<PeerEvent, { type: "published" }>): () => undefined {
     const publications = this.#take(token);
     return () => {

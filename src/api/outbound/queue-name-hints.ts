@@ -33,7 +33,7 @@ export class QueueNameHints {
     this.#sources = sources;
   }
 
-  /** Warns once if only a queue has this name, so that nobody gets the messages. */
+  /** Schedules a warning for the case that the topic has no subscriber, but a durable queue has the same name. */
   enqueued(topic: string): void {
     if (this.#unchecked.size === 0) this.#sources.schedule.after(checkDelayMs, () => this.#checkEnqueued());
     if (this.#unchecked.size < topicsMax) this.#unchecked.add(topic);

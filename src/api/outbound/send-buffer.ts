@@ -1,8 +1,8 @@
 /**
- * The queue in front of `publish` and `send`, for one destination. The core holds only some megabytes, and gives up on
- * a message after some seconds. This buffer feeds it only as fast as it sends, so a burst or large message waits here.
+ * The queue in front of `publish` and `send`, for one destination. The core buffers only a few megabytes, and times
+ * messages out within seconds. So bursts and large messages wait here, and are passed on as earlier ones are settled.
  *
- * For a reader that is frozen, the lanes of its session fill up to the limits in `core/session/lane.ts`. In front of them:
+ * If a receiver stalls, its session first fills up to the limits in `core/session/lane.ts`. Further data waits here:
  *
  * | what | waits in | until |
  * |---|---|---|
@@ -182,7 +182,8 @@ export class SendBuffer {
   }
 
   /**
-   * Adds a message without a limit, which is up to the caller. `begin` creates a burst if the last one can't take it.
+   * Adds a message without checking {@link costMax}, so the caller must bound memory itself. `begin` creates a new
+   * burst unless the buffer ends with one that has capacity.
    */
   addToBurst(parts: Content[], begin: () => Burst): void {
     let burst = this.#messages.at(this.#messages.size - 1);

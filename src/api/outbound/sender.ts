@@ -2,11 +2,11 @@
  * Turns the calls `publish`, `send` and `enqueue` into messages, and keeps them in the order of the calls. A message
  * that can't go at once waits in the `SendBuffer` of its destination. From there:
  *
- * - **To all.** `Publications` collects a batch, and the core's `Publisher` numbers and signs it. It then takes the
- *   drop-oldest lane of each reader's session, or a tree: `core/fanout/direct-fanout.ts` says which. At a reader, the
- *   `Sequencer` puts retained batches in order, and the `CoreEventSink` finds the subscriptions.
- * - **To one.** `Unicast` gives it to the reliable lane of that peer's session, which takes its link or a neighbor:
- *   `core/session/remote-process.ts` says which. It arrives in order, and goes directly to the `CoreEventSink`.
+ * - **To all.** `Publications` collects a batch, and the core's `Publisher` numbers and signs it. The batch is sent by
+ *   direct fan-out or over the broadcast tree (see `core/fanout/direct-fanout.ts`). At each receiver, the `Sequencer`
+ *   puts retained batches in order, and the `CoreEventSink` finds the subscriptions.
+ * - **To one.** `Unicast` sends the message on the reliable lane of that peer's session, directly or relayed by a
+ *   neighbor (see `core/session/remote-process.ts`). It arrives in order, and goes straight to the `CoreEventSink`.
  *
  * The first ack settles the promise. `calls/caller.ts` describes the path of requests and jobs.
  */
@@ -43,7 +43,7 @@ export interface UnsentEvent {
   /** The receiver. Undefined for a published message. */
   readonly to: string | undefined;
   readonly count: number;
-  /** The error of the first of them. */
+  /** The error of the first message that failed. */
   readonly error: HearsayError;
   /** A human-readable summary. */
   readonly message: string;
@@ -60,8 +60,9 @@ export interface SenderSources {
 type Payload = Uint8Array | string;
 
 /**
- * An option of `Peer.enqueue` for the Redis port, which limits itself: one transaction may have a million messages. They
- * are never refused, and those of a {@link Burst} share the result of its last one. Their other options must be equal.
+ * An internal option of `Peer.enqueue` for the Redis port. One transaction may publish a million messages, and the port
+ * applies its own backpressure, so these messages are never rejected as `busy`. All messages of a {@link Burst} share
+ * the result of the last one, and must have the same options.
  */
 export const inBursts: unique symbol = Symbol.for("hearsay.inBursts");
 
@@ -163,7 +164,7 @@ export class Sender {
     });
   }
 
-  /** The core has ended. */
+  /** Fails all buffered messages with `closed`, after the core has stopped. */
   end(): void {
     const error = closedError();
     for (const buffer of this.#buffers) buffer.end(error);

@@ -35,7 +35,7 @@ export class Answer<Value = unknown> extends WithPayload<Value> {
   readonly payload: Bytes;
   /** Empty if the responder has set none. */
   declare readonly headers: MessageHeaders;
-  /** The end of its `expiresInMs`, in milliseconds since 1970, by the responder's clock. */
+  /** When the answer expires, in milliseconds since 1970, by the responder's clock. See `expiresInMs`. */
   declare readonly expiresAt: number | undefined;
 
   static {
@@ -89,7 +89,7 @@ export interface ReplyHandler {
    * Whether the request can be rerouted. It then gets `no-handler` if the peer drains or leaves before receiving it.
    */
   readonly isMovable?: boolean;
-  /** The `QueuedCall.group` of a plain answer. */
+  /** Lets successful, non-streamed replies be delivered back to back: see `QueuedCall.group`. */
   readonly group?: object | undefined;
   /**
    * Whether replies to this control request reach the application. Only then are they ordered in the `HandlerQueue`.
@@ -120,7 +120,7 @@ interface ReplyOptions extends Pick<ReliableMessages, "isBulk"> {
   readonly wait?: Wait<undefined> | false;
 }
 
-/** Tracks a reply for which no local promise exists. If it is lost at shutdown, `drain` reports that instead. */
+/** Tracks the delivery of a reply. No promise can report its loss, so `drain` counts those lost at shutdown. */
 export class AnswerWait implements Wait<undefined> {
   readonly resolve: () => void;
   readonly reject: () => void;
@@ -161,7 +161,7 @@ export class Unicast {
     return this.#sending.size;
   }
 
-  /** Sends a message to one peer. The wait ends when that peer has it. */
+  /** Sends a message to one peer. `wait` is resolved when that peer acknowledges it. */
   send(to: PeerId, content: Content, wait: Wait<undefined>): void {
     const token = ++this.#lastToken;
     this.#sending.set(token, wait);
@@ -238,7 +238,7 @@ export class Unicast {
 
   /** Sends a reply. If it can't be delivered, the core reports a failure to the caller. */
   reply(question: InboundCall, kind: DirectKind, payload: Uint8Array, note?: string, options?: ReplyOptions): void {
-    // No reply is needed after the end, because the caller learns that this peer has left or died.
+    // After shutdown no reply is needed, because the caller learns that this peer has left or died.
     if (this.#schedule.isEnded) return;
     const { origin: to, epoch, address, seq: about, topic } = question;
     const token = ++this.#lastToken;

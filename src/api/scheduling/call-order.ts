@@ -18,12 +18,16 @@ export interface OrderedCall {
   /** The id of the peer that has caused it. A call without one waits for all earlier calls, unless it may pass. */
   readonly sender?: string | undefined;
   /**
-   * Whether it may overtake other senders' calls. These don't count as backlog, so whoever queues them must limit them.
+   * Whether the call may overtake those of other senders. Such a call does not count toward `backlogMax`, so the code
+   * that queues it must enforce its own limit.
    */
   readonly mayPass?: boolean;
   /** Whether it becomes a passing call once the queue has a backlog. Requires a sender. */
   readonly mayPassBacklog?: boolean;
-  /** Calls of one group take equally many microtasks to reach the application, so they stay in order without a wait. */
+  /**
+   * The queue normally waits some microtasks after a call, so that the next one can't reach the application first.
+   * Calls with the same `group` take equally many microtasks, so they stay in order without that wait.
+   */
   readonly group?: object | undefined;
 }
 
@@ -109,7 +113,7 @@ export class CallOrder<Call extends OrderedCall> {
     else this.#awaitingBacklog.push(entry);
   }
 
-  /** The slice has ended, so the calls that are left are a backlog. */
+  /** Records that calls are left at the end of a time slice. Those with `mayPassBacklog` may now overtake others. */
   markBacklog(): void {
     if (this.size === 0) return;
     this.#hasBacklog = true;

@@ -1,13 +1,13 @@
 /**
- * Lets the event loop turn in a loop that awaits calls of the API. Many calls settle without I/O: when the peer is
+ * Keeps a loop that awaits API calls from starving the event loop. Many calls settle without I/O: when the peer is
  * alone or closed, addresses itself, or rejects an argument. Such a loop would run in microtasks forever.
  *
- * The time between calls counts towards the handlers' slice. When that is over, a call still does its work at once,
- * but its promise settles only after the next turn.
+ * The time between calls counts toward the handlers' time slice. Once the slice is used up, a call still does its work
+ * at once, but its promise settles only after the next turn of the event loop.
  */
 import type { HandlerSlices } from "./handler-slices.js";
 
-/** A check of the slice may cost a `setImmediate`, which single calls should rarely pay. */
+/** Checking the time slice may cost a `setImmediate`, so it is done only once per this many calls. */
 const callsPerCheck = 4;
 
 /**

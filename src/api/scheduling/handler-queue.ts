@@ -15,13 +15,14 @@ export interface QueuedCall extends OrderedCall {
   run(): number | undefined;
   /** Called after the microtasks that {@link run} asked for. @returns how many more to wait */
   settle?(): number | undefined;
-  /** Called with the time that it has taken, which {@link HandlerQueue.usedMs} then includes. */
+  /** Receives the duration of this call, after it has been added to {@link HandlerQueue.usedMs}. */
   charge?(tookMs: number): void;
 }
 
 /**
- * Code that awaits a promise runs within this many microtasks, also through generators, interceptors and some async
- * functions of its own. No runtime tells when the microtask queue is empty, and a turn per reply would cost too much.
+ * Microtasks to wait after settling a promise, so that the awaiting code runs before the next call. This is an estimate
+ * that allows for generators, interceptors and a few nested async functions. No runtime reports when its microtask
+ * queue is empty, and an event loop turn per reply would be too slow.
  */
 export const resumeMicrotasks = 32;
 /**
@@ -59,7 +60,7 @@ export class HandlerQueue {
   #bytes = 0;
   #isScheduled = false;
   #isCalling = false;
-  /** Until then, the peer reads input that a slice has delayed. Undefined once that time has passed. */
+  /** Until this time, incoming data is assumed to have waited in its socket for slow handlers. Undefined afterwards. */
   #caughtUpAt: number | undefined;
 
   constructor(slices: HandlerSlices) {

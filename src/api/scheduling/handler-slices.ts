@@ -1,9 +1,9 @@
 /**
- * Time slices for the application's code. Handlers that are called back to back block the event loop, and the peer
- * then answers no probe. So after `sliceMs` without a turn of the event loop, the next handler waits for one.
+ * Time slices for the application's code. Handlers that run back to back block the event loop, so the peer can't answer
+ * liveness probes. After `sliceMs`, the next handler therefore waits until the event loop has turned.
  *
- * Only `setImmediate` can tell that the loop has turned, and a single message should not pay for one. So the time in
- * handlers is summed up first, and the slice begins when that sum is large enough to matter.
+ * Detecting a turn takes a `setImmediate`, which is too costly for each message. So a slice is started only once
+ * handlers have accumulated `untimedMs` of running time.
  */
 import { Queue } from "../../core/collections/queue.js";
 import type { PeerRunner } from "../runner.js";
@@ -63,7 +63,7 @@ export class HandlerSlices {
     return this.#host.runner?.monotonicMs !== undefined;
   }
 
-  /** Reads the clock. */
+  /** Monotonic time in milliseconds. Always 0 in virtual time. */
   get now(): number {
     return this.#host.runner?.monotonicMs?.() ?? 0;
   }

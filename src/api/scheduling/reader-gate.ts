@@ -1,6 +1,7 @@
 /**
- * Puts an async iterator into the order of the `HandlerQueue`. Its items become readable at their place in that queue,
- * which then waits while the application's loop keeps coming back for more. A loop that awaits I/O holds up nobody.
+ * Delivers an async iterator's items in order with all other handler calls. An item becomes readable when the
+ * `HandlerQueue` reaches it, and the queue then waits while the application's `for await` loop keeps calling `next`. If
+ * the loop awaits I/O, the queue moves on.
  */
 import { type QueuedCall, resumeMicrotasks } from "./handler-queue.js";
 import { sliceMs } from "./handler-slices.js";
@@ -8,11 +9,9 @@ import type { Schedule } from "./schedule.js";
 
 /** What a gate needs from its iterator. */
 export interface GatedReader {
-  /** Whether its items may pass the backlog of other senders. They then become readable out of their order. */
+  /** Whether items may overtake other senders' queued calls during a backlog. Each sender's own order is kept. */
   readonly mayPassBacklog?: boolean;
-  /**
-   * Makes `count` more items readable, which is all that it has stored for this burst: see {@link ReaderGate.burstOf}.
-   */
+  /** Makes the `count` items readable that the iterator has buffered for this burst: see {@link ReaderGate.burstOf}. */
   open(count: number, burst: number): void;
   /** Whether a call of `next` waits, although there is an item to read. */
   canWake(): boolean;
@@ -29,10 +28,10 @@ interface Burst extends QueuedCall {
   isOpen: boolean;
 }
 
-/** A burst counts as backlog until all of it is read, so it must be small compared with the limits for that. */
+/** A burst counts as backlog until it is fully read, so it must be small compared with `backlogMax`. */
 const burstMax = { items: 1_024, bytes: 1_048_576 } as const;
 
-/** Quick I/O takes a few turns of the event loop. A loop that stays away for more slices is slow by itself. */
+/** Fast I/O takes a few event loop turns. A reader that needs more slices than this for one item counts as slow. */
 const ioSlicesMax = 4;
 
 /**
@@ -46,14 +45,14 @@ const ioSlicesMax = 4;
 export class ReaderGate {
   readonly #schedule: Schedule;
   readonly #reader: GatedReader;
-  /** The newest burst, until it runs. */
+  /** The newest burst, to which items can be appended until the queue runs it. */
   #growing: Burst | undefined;
   #nextNumber = 0;
   #openBursts = 0;
   #closedBursts = 0;
   /** `HandlerQueue.begun` when the loop last ran or began to wait. A higher value means that other calls ran since. */
   #begunBefore = 0;
-  /** How long the queue still waits for the next call of `next`. */
+  /** How many more microtasks the queue waits for the application to call `next` again. */
   #microtasksLeft = 0;
   /** Whether the loop has come back from I/O to readable items, and has not read all of them since. */
   #isLagging = false;
@@ -115,7 +114,7 @@ export class ReaderGate {
     queue.addBacklog(1, bytes);
   }
 
-  /** The application gets an item. */
+  /** Records that the application has taken an item, and makes the queue wait briefly for its next read. */
   markRead(): void {
     this.#microtasksLeft = resumeMicrotasks;
     this.#readInSlice = this.#schedule.queue.fullSlices;
@@ -143,7 +142,7 @@ export class ReaderGate {
     this.#reader.wake();
   };
 
-  /** The lead is limited to one slice either way, so that only the recent past counts. */
+  /** Updates `#othersLeadMs` after this reader has run. It is clamped to one slice, so that only recent load counts. */
   readonly #charge = (tookMs: number): void => {
     const { usedMs } = this.#schedule.queue;
     const leadMs = Math.min(sliceMs, this.#othersLeadMs + usedMs - tookMs - this.#chargedAtMs);
@@ -151,7 +150,9 @@ export class ReaderGate {
     this.#chargedAtMs = usedMs;
   };
 
-  /** A burst without a sender has no items. It wakes the loop for those that are readable already. */
+  /**
+   * Queues a burst. Without a sender it has no items, and only wakes the reader for items that are already readable.
+   */
   #push(sender: string | undefined, isOpen: boolean): Burst {
     const burst: Burst = {
       number: this.#nextNumber++,

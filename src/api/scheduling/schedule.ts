@@ -38,7 +38,7 @@ export class Schedule {
     void Promise.resolve().then(() => this.isEnded || code());
   }
 
-  /** Wraps the resolver of a promise for the core to call, so that virtual time waits for the code that it resumes. */
+  /** Wraps a resolver that the core calls. Otherwise virtual time could advance before the awaiting code has run. */
   resuming<Value = void>(resolve: (value: Value) => void): (value: Value) => void {
     return (value) => {
       this.slices.markActive();

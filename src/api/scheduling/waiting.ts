@@ -1,7 +1,7 @@
-/** Promises that other code settles, and waits that a signal ends. */
+/** Helpers for deferred promises, and for promises that an `AbortSignal` cancels. */
 import { abortError, rejectionWithCaller } from "../errors.js";
 
-/** The two ways to end a wait. Only the first call counts. */
+/** The functions that settle a promise. Only the first call has an effect. */
 export interface Wait<Value> {
   readonly resolve: (value: Value) => void;
   readonly reject: (error: unknown) => void;

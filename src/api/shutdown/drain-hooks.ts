@@ -8,7 +8,7 @@ export type DrainHook = (signal: AbortSignal) => unknown;
 
 /** One of the {@link DrainTasks}. It must be the same object until the task finishes. */
 export interface DrainTask {
-  /** What the log calls it. */
+  /** The task's name in log messages. */
   readonly name: string;
 }
 
@@ -21,7 +21,10 @@ type WithBacklog = Added<{
 export interface DrainTasks extends WithBacklog {
   /** The tasks that have not finished yet. */
   tasks(): Iterable<DrainTask>;
-  /** Is called in the async context of any code that begins to wait for the drain. A task that does so should end. */
+  /**
+   * Called in the async context of any code that starts awaiting the drain. If that code is one of the tasks, stop
+   * listing it, or the task and the drain wait for each other until the timeout.
+   */
   onAwait?(): void;
 }
 
@@ -142,7 +145,7 @@ export class DrainHooks {
     return () => void this.#closeHooks.delete(guarded);
   }
 
-  /** An entry that throws is dropped, and fails the drain as a hook does. */
+  /** Calls `ask` for each entry. If that throws, the entry is removed, and the error later rejects the drain. */
   #askAll<One, Result>(entries: Set<One>, ask: (entry: One) => Result): Result[] {
     const results: Result[] = [];
     for (const entry of entries) {

@@ -1,4 +1,4 @@
-/** Says in words what a drain is waiting for. */
+/** Formats the work that a drain is waiting for, for log messages. */
 
 import type { PeerServices } from "../peer-services.js";
 import type { DrainTask } from "./drain-hooks.js";
@@ -6,7 +6,7 @@ import type { DrainTask } from "./drain-hooks.js";
 /** Thousands of tasks may be unfinished, so a log line names only this many. */
 const namesMax = 5;
 
-/** The names of tasks, each with its number if there are several. */
+/** Lists the names of tasks, with a count for each name that occurs more than once. */
 export function describeTasks(tasks: readonly DrainTask[]): string {
   const counts = new Map<string, number>();
   for (const { name } of tasks) counts.set(name, (counts.get(name) ?? 0) + 1);
@@ -15,7 +15,7 @@ export function describeTasks(tasks: readonly DrainTask[]): string {
   return names.slice(0, namesMax).join(", ") + rest;
 }
 
-/** All the work that is open in a peer. If there is none, the peer is waiting for others. */
+/** Lists a peer's unfinished work. If there is none, the drain can only be waiting for acknowledgements. */
 export function describeOpenWork({ server, caller, listeners, drainHooks, directBacklog }: PeerServices): string {
   const counts = {
     "responders and workers": server.running - server.runs.unawaited,

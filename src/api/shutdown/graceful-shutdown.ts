@@ -71,7 +71,7 @@ export class GracefulShutdown {
     await this.#finishStep(() => areCalled() && calls() + listeners.pending === 0, hasTasks);
     await this.#finishBacklog(() => drainHooks.backlog);
     if (callersMs > 0) await this.#waitUntil(() => server.isWithdrawalKnown, callersMs, callersMs);
-    // A task may be waiting for a reply that comes to its adapter's listener.
+    // A task may need a reply that arrives at a listener with `awaitOnDrain: false`, so keep admitting those topics.
     this.#admitMessages((topic) => hasTasks() && listeners.isUnawaited(topic));
     await this.#finishBacklog(() => this.#services.directBacklog);
     const running = (): number => (schedule.isEnded ? 0 : calls() + listeners.running);
@@ -79,7 +79,7 @@ export class GracefulShutdown {
     let unfinished = schedule.isEnded ? 0 : running() + Number(isCutOff);
     if (hasTasks()) {
       await this.#waitUntil(() => !hasTasks() && running() === 0, Number.POSITIVE_INFINITY);
-      // A task that is abandoned may be in the middle of a call, which must not fail the drain either.
+      // Unfinished tasks only cause a warning. Running calls may belong to them, so recount only if no task is left.
       if (!hasTasks()) unfinished = Math.max(unfinished, running());
       else if (!schedule.isEnded) {
         this.#services.warn(`drain has given up after ${limitMs} ms on ${describeTasks(drainHooks.tasks)}`);
@@ -101,7 +101,7 @@ export class GracefulShutdown {
       server.withdraw("closing");
       const awaited = (): number => server.running - (drainHooks.phase === "finished" ? server.runs.unawaited : 0);
       if (awaited() > 0) await this.#waitUntil(() => awaited() === 0, stepTimeoutMs);
-      // A responder that has started the drain may be about to answer.
+      // A responder with `awaitOnDrain: false` may itself have started the drain. Give it time to send its reply.
       if (drainHooks.phase === "finished" && server.runs.unawaited > 0) {
         await this.#waitUntil(() => server.running === 0, stepTimeoutMs, stepTimeoutMs);
       }
@@ -112,7 +112,7 @@ export class GracefulShutdown {
       // A simulated crash may have ended the core during the waits above, and then nothing can be sent.
       if (!this.#services.schedule.isEnded) {
         publications.flush();
-        // Map flushes have their own timeout.
+        // No default timeout is needed here, because a map flush times out by itself.
         if (maps.isUsed) await maps.close((isDone) => this.#waitUntil(isDone, Number.POSITIVE_INFINITY));
         if (this.#unacked > 0) await this.#flushMessages();
         // Deliver the replies that have already arrived, or their calls would be rejected with `closed`.
@@ -212,7 +212,9 @@ export class GracefulShutdown {
     return sender.waiting + publications.size + unicast.unacked + fanout;
   }
 
-  /** Lets listeners get the messages and events that wait for a slice. These also come after the core has ended. */
+  /**
+   * Waits until queued messages and events have reached their listeners. This also works after the core has stopped.
+   */
   async #finishListeners(): Promise<void> {
     const { queue, slices } = this.#services.schedule;
     // In virtual time the queue empties within microtasks, while a timed wait would hang if nobody advances the clock.

@@ -1,4 +1,4 @@
-/** A promise that tells its maker who waits for it. */
+/** A promise that reports when it is awaited. It lets a drain detect tasks that are waiting for the drain itself. */
 
 /**
  * Makes a promise that settles like `source`, and calls `onAwait` whenever code begins to wait for its fulfillment,

@@ -25,8 +25,8 @@ export type MessageHandler<Value = unknown> = (message: ReceivedMessage<Value>, 
 /** How a message has come to a listener. */
 export interface Delivery {
   /**
-   * It was published no later than this, by `Peer.now`, whatever the publisher's clock says. For a message that was
-   * held up, that is long ago. Infinity if it is not known: for direct messages, and those of `history`.
+   * The latest time at which the message can have been published, by `Peer.now` instead of the publisher's clock. For a
+   * delayed message, this is well before its delivery. Infinity if unknown: for direct and replayed messages.
    */
   readonly publishedBy: number;
 }
@@ -79,7 +79,7 @@ export interface ListenerSources {
 
 /** The state of one listener. */
 interface LiveListener extends Reader {
-  /** Open promises of its handler. */
+  /** Number of promises returned by the handler that have not settled. */
   pending: number;
   /** Which messages it accepts. A drain narrows this to `direct`, and possibly to `none`: see `Listeners.admits`. */
   takes: "all" | "direct" | "none";
@@ -183,7 +183,7 @@ export class Listeners {
     });
   }
 
-  /** The present listeners take no further published messages. Those that have come are still handled. */
+  /** Stops all current listeners from receiving published messages. Those already queued are still delivered. */
   unsubscribe(): void {
     for (const listener of this.#all) listener.unsubscribe();
   }

@@ -1,8 +1,8 @@
 /**
- * Messages that wait for a subscriber: first those from history, then a limited number of new ones. A new message is
- * gated until its burst has its turn in the handler queue, and readable from then on.
+ * Buffers a subscriber's unread messages: first replayed ones, then a limited number of new ones. To keep order with
+ * other handlers, a new message is *gated* (unreadable) until the handler queue reaches it: see `ReaderGate`.
  *
- * Messages from history don't count, because they need little memory: the history holds their batches anyway.
+ * Replayed messages don't count toward the limits, because the peer retains their batches in memory anyway.
  */
 
 import { Queue } from "../../core/collections/queue.js";
@@ -30,7 +30,10 @@ export interface BufferLimits {
   readonly overflow: Overflow;
 }
 
-/** Time slicing stops at `backlogMax`, but only after the current input. Twice that limit covers the overshoot. */
+/**
+ * Caps the messages that are exempt from a buffer's limits. Backpressure starts at `backlogMax`, but only after the
+ * current core input, so the backlog can overshoot. Twice that limit leaves enough headroom.
+ */
 const exemptMax = { bufferMax: 2 * backlogMax.count, bufferMaxBytes: 2 * backlogMax.bytes } as const;
 
 /**
@@ -92,7 +95,7 @@ export class MessageBuffer {
     return this.#lost > 0 && this.#limits.overflow === "error";
   }
 
-  /** How many messages are left to finish, up to the last direct one. `begun`: those that were read, but not finished. */
+  /** Counts unfinished messages up to the last direct message. `begun` is the number read but still being handled. */
   directBacklog(begun: number): number {
     if (this.#gatedDirects > 0) return this.size + begun;
     return Math.max(0, this.#replayCount + this.#readable.size + begun - this.#sinceDirect);

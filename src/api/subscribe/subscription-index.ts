@@ -10,7 +10,7 @@ export interface Reader {
   /** Messages that wait for the application, and those that were lost because it was too slow. */
   readonly buffered: number;
   readonly dropped: number;
-  /** Takes a message that came to the network at `arrivedAt`. */
+  /** Receives a message. `arrivedAt` estimates when it was published, on this peer's clock. */
   take(message: ReceivedMessage, arrivedAt: number): void;
   end(): void;
 }
@@ -67,7 +67,7 @@ export class SubscriptionIndex {
     return this.#readersOf(topic).some((reader) => !adminReaders.has(reader));
   }
 
-  /** Delivers the messages of a batch. `arrivedAt`: when the batch came to the network, by this peer's clock. */
+  /** Delivers the messages of a batch. `arrivedAt` estimates when it was published, on this peer's clock. */
   deliver(batch: Batch, arrivedAt: number, isDirect = false): void {
     if (this.all.size === 0) return;
     const { topics } = batch;
@@ -78,7 +78,7 @@ export class SubscriptionIndex {
       batch.release?.();
       return;
     }
-    // Each subscriber gets a copy of its own.
+    // Payloads are mutable, so each subscriber gets its own copy.
     const copies: ReceivedMessage[][] = [];
     while (copies.length < readers.length) copies.push(messagesOf(batch, isDirect));
     for (let i = 0; i < batch.count; i++) {

@@ -1,4 +1,4 @@
-// The types use `Symbol.asyncDispose`, which not every compiler of a user loads by itself.
+// The types use `Symbol.asyncDispose`, which a user's `lib` setting may not include.
 /// <reference lib="esnext.disposable" preserve="true" />
 /**
  * A subscription: messages as an async iterator.
@@ -42,7 +42,7 @@ export interface SubscribeOptions {
   readonly history?: "retained" | "none" | undefined;
   /**
    * Messages that may wait for the subscriber, from 1 to `Infinity`. Default: 32,768. Use more than `reorderMax`,
-   * because that many can become free at once. Messages from history don't count.
+   * because that many can be released at once when a missing message arrives. Replayed messages don't count.
    */
   readonly bufferMax?: number | undefined;
   /** Payload bytes that may wait for the subscriber. Default: 32 MiB. One message is always accepted. */
@@ -100,7 +100,7 @@ export interface SubscriptionRequest extends BufferLimits {
   readonly filter: TopicFilter;
   readonly order: "origin" | "any";
   readonly signal: AbortSignal | undefined;
-  /** Messages that came to the network earlier are not wanted. Milliseconds since 1970, by the peer's clock. */
+  /** Messages published before this time are skipped. Milliseconds since 1970, by this peer's clock. */
   readonly since: number;
   readonly interest: ReaderInterest;
 }
@@ -141,7 +141,7 @@ export class LiveSubscription implements Subscription, TopicReader {
   readonly #buffer: MessageBuffer;
   readonly #readers: Reader[] = [];
   readonly #gate: ReaderGate;
-  /** Whether a loop reads it. Only then does a call of `next` mark the end of the previous message. */
+  /** Whether a `for await` loop is reading. Only then does `next` imply that the previous message has been handled. */
   #isIterated = false;
   #stopListening: (() => void) | undefined;
   #unreportedLosses = 0;
@@ -189,7 +189,7 @@ export class LiveSubscription implements Subscription, TopicReader {
     return this.#isIterated ? this.#buffer.directBacklog(inBody) : 0;
   }
 
-  /** Takes a message that came to the network at `arrivedAt`. */
+  /** Buffers a message. `arrivedAt` estimates when it was published, on this peer's clock. */
   take(message: ReceivedMessage, arrivedAt: number): void {
     if (arrivedAt < this.request.since || isExpired(message, this.#sources.schedule.clockMs)) return;
     const buffer = this.#buffer;
@@ -260,7 +260,7 @@ export class LiveSubscription implements Subscription, TopicReader {
     return this.#sources.schedule.pacing.paceUnordered(promise);
   }
 
-  /** One event reports all losses of a burst. */
+  /** Accumulates dropped messages until the next microtask, so that a burst causes only one `overflow` event. */
   #countLosses(lost: number): void {
     if (this.#unreportedLosses === 0) void Promise.resolve().then(() => this.#reportLosses());
     this.#unreportedLosses += lost;
@@ -271,7 +271,7 @@ export class LiveSubscription implements Subscription, TopicReader {
     this.#unreportedLosses = 0;
   }
 
-  /** The oldest message that has not expired, if its turn has come. */
+  /** Takes the oldest readable message, and discards expired ones on the way. */
   #read(): ReceivedMessage | undefined {
     while (this.#buffer.hasReadable) {
       const message = this.#buffer.shift();
@@ -291,7 +291,7 @@ export class LiveSubscription implements Subscription, TopicReader {
     this.#finishIfEmpty();
   }
 
-  /** Tells the waiting calls of `next` if no message will come for them. */
+  /** Settles pending `next` calls if the buffer is empty, and the subscription has ended or overflowed. */
   #finishIfEmpty(): void {
     if (this.#readers.length === 0 || this.#buffer.size > 0) return;
     if (this.#buffer.isBroken && !this.#isDiscarded) this.#fail(this.#overflowError());

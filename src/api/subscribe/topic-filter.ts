@@ -5,7 +5,7 @@ import { globPrefix } from "./glob.js";
 import { GlobIndex } from "./glob-index.js";
 
 /**
- * How a name stands for topics:
+ * How a subscribed name is matched against topics:
  *
  * - `prefix`: a `*` at the end stands for any text, as in `config/*`.
  * - `glob`: the patterns of Redis, with `*`, `?`, `[a-z]` and `\` anywhere, as in `user:*:updated`.
@@ -16,7 +16,7 @@ export type TopicMatch = "prefix" | "glob" | "exact";
 /** The values of {@link TopicMatch}. */
 export const topicMatches: readonly TopicMatch[] = ["prefix", "glob", "exact"];
 
-/** Some names, and the topics that they stand for. */
+/** Matches topics against a list of exact names, prefixes or globs. */
 export class TopicFilter {
   readonly names: readonly string[];
   /** A matching topic is one of `topics`, begins with one of `prefixes`, or matches one of `globs`. */
@@ -26,7 +26,7 @@ export class TopicFilter {
   /** Whether {@link interests} match exactly the filter's topics, and not a superset. */
   readonly isExact: boolean;
   readonly #prefixLengths: readonly number[];
-  /** Made on demand: only messages from history are compared here, and new ones in `SubscriptionIndex`. */
+  /** Built lazily, because most filters never need it: live messages are matched by `SubscriptionIndex`. */
   #globIndex: GlobIndex<true> | undefined;
 
   /** @throws HearsayError `bad-topic` */

@@ -20,18 +20,18 @@ export interface PeerTopics {
 }
 
 type Missing = {
-  /** The peers that have not answered. A peer always sets it, as a property that is not enumerable. */
+  /** The peers that have not answered. Not enumerable. Only a test double may leave it undefined. */
   readonly missing?: readonly MissingAnswer[];
 };
 
-/** `Missing` as it is if `IsSet` is `any`, and otherwise as a member that is read without `undefined`. */
+/** With `IsSet = any`, reading `missing` may give `undefined`. With `true`, it is always defined. */
 type WithMissing<IsSet> = {
   readonly [Name in keyof Missing]: 0 extends 1 & IsSet ? Missing[Name] : Added<Missing>[Name];
 };
 
 /**
- * Code for release 0.4 assigns a survey, whose `missing` may be undefined, to a variable that holds a result. Code for
- * 0.5 reads `missing` of a result without a check. No two structures allow both. But the compiler compares two
+ * Code for release 0.4 assigns a `TopicsSurvey`, whose `missing` may be undefined, to a `TopicsResult`. Code for 0.5
+ * reads a result's `missing` without a check. Structural typing can't allow both. But the compiler compares two
  * instances of one interface by their type arguments alone, and `any` matches `true`.
  */
 interface Survey<in out IsSet> extends Array<PeerTopics>, WithMissing<IsSet> {}
@@ -107,7 +107,7 @@ export function mayAnswer(
   });
 }
 
-/** `likely`: an entry matches that may stand for more topics than its peer uses. */
+/** Whether a peer handles a topic. `likely`: the matching table entry is approximate, and may be a false positive. */
 type Verdict = "yes" | "no" | "likely" | "unknown";
 
 function verdictOf(topics: TopicSet | undefined, abilities: Abilities): Verdict {

@@ -44,7 +44,7 @@ const topicsMax = 1_000;
 export class TopicCounts {
   readonly #counts = new Map<string, Counts>();
 
-  /** The totals of a topic, to be changed. With too many topics, the half with the fewest calls is forgotten. */
+  /** Returns a topic's mutable counters. At {@link topicsMax} topics, the less used half is evicted. */
   of(topic: string): Counts {
     const known = this.#counts.get(topic);
     if (known !== undefined) return known;

@@ -50,9 +50,10 @@ export type PayloadAnd<Value, Options> =
     : [payload: PayloadOf<Value>, options?: Options | undefined];
 
 /**
- * The value of the messages that a name stands for. A pattern stands for unknown ones.
+ * The type of the messages on a topic, or `unknown` for a pattern.
  *
- * `Topics` is tested first: the compiler defers a condition on a generic name, and then accepts no value for it.
+ * The compiler defers a condition on a generic `Name`, and then accepts no value for the type. Testing `Topics` first
+ * avoids that for peers without typed topics.
  */
 export type ReadValue<Topics, Name> = unknown extends Topics
   ? unknown
@@ -60,7 +61,7 @@ export type ReadValue<Topics, Name> = unknown extends Topics
     ? ValueOf<Topics[Name]>
     : unknown;
 
-/** The value of the answers that a name stands for. */
+/** The type of the answers on a topic, or `unknown` for a pattern. */
 export type AnsweredValue<Topics, Name> = unknown extends Topics
   ? unknown
   : Name extends keyof Topics
