@@ -3,9 +3,9 @@ import type { Writable } from "../writable.js";
 /**
  * A map whose entries come and go thousands of times a second.
  *
- * V8 gives a `Map` a new table whenever deleted entries have filled the old one, and the old table points to the new.
- * So once one table is in the old generation, all later ones and their dead entries survive each young collection. That
- * took a tenth of the time of a request. A new `Map` ends the chain.
+ * V8 gives a `Map` a new hash table whenever deleted entries have filled the old one, and the old table points to the
+ * new. Once one table is in the old generation, all later ones therefore survive every minor garbage collection, which
+ * cost a tenth of each request's time. Periodically copying the entries to a new `Map` breaks the chain.
  */
 export class BusyMap<Key, Value> {
   readonly #writable: Writable<BusyMap<Key, Value>> = this;

@@ -3,7 +3,9 @@ import type { Writable } from "../writable.js";
 
 /** Capacities are powers of two, so that an index wraps with a mask. */
 const capacityMin = 4;
-/** A ring up to this size is kept, so that steady traffic allocates nothing. A larger one shrinks after its burst. */
+/**
+ * A buffer up to this capacity never shrinks, so steady traffic allocates nothing. Larger ones shrink as they empty.
+ */
 const keptCapacity = 1_024;
 
 /** Items in the order in which they were pushed. */

@@ -108,7 +108,8 @@ export class SequenceRanges {
   /** The lowest and the highest number; 0 for an empty set. */
   readonly first: number = 0;
   readonly last: number = 0;
-  // Peers keep thousands of these sets, most of them with one range. Arrays for these would take most of the memory.
+  // Peers keep thousands of these sets, and most have a single range. To save memory, those use only
+  // `first` and `last`.
   /** All ranges, if there are several; otherwise undefined. */
   #bounds: number[] | undefined = undefined;
 

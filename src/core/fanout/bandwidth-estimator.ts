@@ -3,11 +3,9 @@ import type { OutboundBatch } from "../session/broadcast-sender.js";
 /** The uplink counts as full if an ack takes this long while this many bytes are queued. */
 const lateAckMs = 500;
 const lateAckMinBytes = 524_288;
-/**
- * Below this throughput the uplink is the bottleneck. Above it, CPU is more likely, and trees would use more of that.
- */
+/** Throughput below this points to a full uplink. Above it, the bottleneck is probably CPU, and trees need more CPU. */
 const lowBytesPerMs = 2_500;
-/** The shortest period for measuring throughput, because a publisher that was blocked reads all its acks at once. */
+/** A publisher that was blocked reads all its acks at once, so throughput is measured over at least this long. */
 const measureMs = 250;
 /** Longer than most round trips, so an unacknowledged batch of this age must have waited in a queue. */
 const standingQueueMs = 250;
@@ -17,7 +15,7 @@ const fallbackMaxMs = 300_000;
 
 /** With more unacknowledged bytes than this, batches use a tree, unless acks have shown that the uplink is faster. */
 const trustedMinBytes = 4_194_304;
-/** A prompt ack raises that limit to this multiple of the bytes that were in flight. */
+/** A prompt ack raises the limit on unacknowledged bytes to this multiple of the bytes that were in flight. */
 const trustFactor = 4;
 
 /**

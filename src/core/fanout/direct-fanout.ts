@@ -90,7 +90,7 @@ export class DirectFanout {
 
   // Publishing
 
-  /** Sends a retained batch to all peers. @returns how many they are, or undefined if a tree must carry the batch */
+  /** Sends a retained batch to all peers. @returns their number, or undefined if a tree must carry the batch */
   publish(now: number, batch: Batch, isAwaited: boolean): number | undefined {
     const route = this.routes.select(now, batch);
     if (route === undefined) {
@@ -104,7 +104,7 @@ export class DirectFanout {
     return receivers.length + forward.to.length;
   }
 
-  /** Sends a batch to its subscribers. @returns how many they are, counting peers whose subscriptions are unknown */
+  /** Sends a batch to its subscribers. @returns their number, including peers whose subscriptions are unknown */
   publishUnretained(now: number, batch: Batch, isAwaited: boolean): number {
     if (!this.#hasUsedTable) {
       this.#hasUsedTable = true;

@@ -113,7 +113,9 @@ export class InterestRounds {
     );
   }
 
-  /** All rounds of one turn share the next version. */
+  /**
+   * Starts a round that awaits acks of the next interest version. Rounds begun before it is sent share that version.
+   */
   #begin(now: number, sessions: readonly Session[], deadline: number, end: Round["end"]): void {
     const { ownInterest, checkBy } = this.#sessions.context;
     if (sessions.every(({ reach }) => reach === "legacy")) end(now);

@@ -1,9 +1,9 @@
 /**
  * The topics on which this process has published unretained messages.
  *
- * A session counts what a known subscriber loses. But a subscription may be unknown here: its process was frozen or cut
- * off when this one started, or has subscribed during a partition. So each new subscriber is told what was published
- * before it was known. Only it can tell whether that is a loss: see `subscription-times.ts`.
+ * A session counts the messages that a known subscriber misses. But we may not know of a subscription yet, because its
+ * process was frozen or partitioned from us. So each newly discovered subscriber is told what was published before we
+ * knew of it. Only the subscriber can tell whether it should have received that: see `subscription-times.ts`.
  */
 
 import { type Batch, unretainedSeqMin } from "../model/batch.js";
@@ -11,7 +11,7 @@ import type { Tally } from "../session/loss-reporter.js";
 import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
 
-/** At this many topics, the older half is merged into one tally. */
+/** Bounds memory: at this many topics, the older half is merged into one record without topic names. */
 const topicsMax = 1_024;
 
 interface PublishedTopic extends Tally {

@@ -175,7 +175,7 @@ export class FanoutReceiver {
     }
   }
 
-  /** Buffers a frame that is early, or that follows an early one. @returns whether it was buffered */
+  /** Buffers a frame until its publisher's directory record arrives, if necessary. @returns whether it was buffered */
   #buffer(connection: PooledConnection, frame: StraightMessage, isEarly: boolean): boolean {
     const early = this.#early.get(connection);
     if (early === undefined && !isEarly) return false;

@@ -20,7 +20,7 @@ export interface FanoutRoute {
 /** What direct fan-out needs from the other components. */
 export interface FanoutSources {
   readonly sessions: Sessions;
-  /** The tree for a batch of this peer. */
+  /** Chooses the broadcast tree for a batch that this peer publishes. @returns the tree's root */
   chooseTree(now: number): PeerId;
   isDirectoryKnown(): boolean;
 }
@@ -84,7 +84,7 @@ export class RouteSelector {
     return true;
   }
 
-  /** A suspect is no reason to use a tree: if it is frozen, it would delay all of its descendants. */
+  /** Whether only a tree can reach this process. Suspects don't count: a frozen one would delay its whole subtree. */
   #needsTree(session: Session): boolean {
     if (session.reach !== "unreachable") return session.reach === "legacy";
     return (session.supportsFanout || session.dials > firstDialsMax) && !session.isSuspect;

@@ -44,7 +44,9 @@ export class FanoutSender {
   readonly #checkTimer: Timer;
   /** Awaited batches for which only one reader has been asked so far, oldest first. */
   readonly #awaited = new Set<OutboundBatch>();
-  /** Readers with a large backlog, and when it began. Earlier silence does not count, because they could delay acks. */
+  /**
+   * When each reader's large backlog began. Silence before then is ignored, because the reader could delay its acks.
+   */
   readonly #behind = new Map<BroadcastSender, number>();
   #lastNumber = 0;
   /** The reader that sent the last awaited ack, and so is likely to respond quickly. */

@@ -37,7 +37,7 @@ export class SubscriptionTimes {
     if (known !== undefined && --known.count === 0) this.#patterns.delete(pattern);
   }
 
-  /** A peer has joined or returned, after this one had joined. */
+  /** Another peer has joined or returned since our own join. */
   appeared(now: number, id: PeerId): void {
     if (this.#patterns.size > 0) this.#appearedAt.set(id, now);
   }

@@ -17,16 +17,16 @@ export interface LostTouch extends EpochId {
 /** How far back a neighbor's watermarks reached when it connected. */
 interface Knowledge {
   readonly since: number;
-  /** False for a joining peer. Its short memory is no evidence of a loss while we still have other witnesses. */
+  /** False for a neighbor that is still joining. Its short history implies a loss only if we have no other witness. */
   readonly isCaughtUp: boolean;
 }
 
 interface Watched {
   /** When we sent our last handshake frame. The neighbor's first watermarks were sent after that. */
   readonly greetedAt: number;
-  /** When the last probe was sent that the neighbor has answered. */
+  /** The send time of the last probe that the neighbor answered. */
   confirmedAt: number;
-  /** Undefined before its first list. */
+  /** Undefined until the neighbor's first `watermarks` frame. */
   knowledge: Knowledge | undefined;
 }
 
@@ -36,7 +36,7 @@ const wholePast: Knowledge = { since: Number.NEGATIVE_INFINITY, isCaughtUp: true
 /**
  * Tracks the last neighbor that went silent, and whether any other neighbor can account for the time since.
  *
- * That loss is either cleared, by news of the process or by a witness, or reported once.
+ * The suspected loss is cleared by news of that process or by a witness. Otherwise it is reported once.
  *
  * Specification: docs/internals/protocol/anti-entropy.md#losses-of-unknown-size
  */
@@ -44,7 +44,7 @@ export class Absence {
   readonly #config: LinkConfig;
   readonly #watched = new Map<Neighbor, Watched>();
   #lost: LostTouch | undefined;
-  /** When this peer last noticed a loss. */
+  /** When this peer last lost a neighbor that had gone silent. */
   #noticedAt = 0;
   /** Whether this peer lost touch with its last witness, and no neighbor has answered since. */
   #isCutOff = false;
@@ -80,7 +80,7 @@ export class Absence {
   /**
    * A neighbor has sent watermarks. Only its first list counts: later ones repeat what this peer has told it.
    *
-   * @param ownSince - since when this peer knows what was published
+   * @param ownSince - how far back this peer's own watermarks reach
    */
   onWatermarks(neighbor: Neighbor, { knownForMs, isCaughtUp }: WatermarkList, ownSince: number): void {
     const watched = this.#watched.get(neighbor);
@@ -92,8 +92,8 @@ export class Absence {
   }
 
   /**
-   * The neighbors whose last answer is older than another neighbor's knowledge. They must be probed: if one fell silent
-   * now, the other would not count as its witness, although this peer was in touch with both.
+   * The neighbors that last answered a probe before another neighbor's watermarks begin. If one went silent now, the
+   * time in between would have no witness, and could be reported as a false gap. So they must be probed again.
    */
   unwitnessed(): Neighbor[] {
     let since = Number.NEGATIVE_INFINITY;
@@ -104,7 +104,7 @@ export class Absence {
   /**
    * A neighbor has answered the probe that was sent at `askedAt`.
    *
-   * @returns the process whose last messages nobody knows; once
+   * @returns a lost process whose last messages no neighbor can account for. Each loss is returned only once
    */
   confirmed(neighbor: Neighbor, askedAt: number): LostTouch | undefined {
     const watched = this.#watched.get(neighbor);

@@ -18,7 +18,7 @@ import type { HistorySources } from "./gaps.js";
 import type { Inventory } from "./inventory.js";
 import type { Sequencer } from "./sequencer.js";
 
-/** Eight hops span 10,000 peers. */
+/** The search for a peer with history is limited to eight hops, which span a network of 10,000 peers. */
 const rules: SyncRules = { timer: "check-catch-up", distanceMin: 0, distanceMax: 8, searchMinMs: 0, searchMaxMs };
 /** Without progress, neighbors are asked again after this time. A multiple of `checkMs`. */
 const askMs = 1_000;
@@ -68,7 +68,7 @@ export class CatchUp extends InitialSync {
     this.#io = io;
   }
 
-  /** A peer is also alone for a moment when all its links break. It keeps waiting for messages that may still come. */
+  /** Ends catch-up because no peer is left. The outage may be brief, so keep waiting if messages are still expected. */
   override alone(now: number): void {
     if (this.isDone || [...this.#targets.values()].some((target) => this.#sources.gaps.expected(target).length > 0))
       return;
@@ -100,9 +100,7 @@ export class CatchUp extends InitialSync {
     return true;
   }
 
-  /**
-   * A new batch has arrived. Only this counts as progress, so a gap in one epoch cannot prolong the wait for another.
-   */
+  /** Resets the stall timeout if the batch was awaited. Other traffic must not prolong the wait for a lost message. */
   arrived(id: MessageId): void {
     if (id.seq <= (this.#targets.get(epochKey(id))?.last ?? 0)) this.#stalledMs = 0;
   }

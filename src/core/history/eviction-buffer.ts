@@ -47,7 +47,7 @@ export class EvictionBuffer<Retained extends WithBatch> {
     this.#maxBytes = maxBytes;
   }
 
-  /** When to call {@link expire}. Later than necessary, so that many batches go at once. */
+  /** When to call {@link expire}. It is deliberately late, so that one wake-up removes many batches. */
   get dueAt(): number {
     return (this.#queue.first?.droppedAt ?? Number.POSITIVE_INFINITY) + 1.5 * evictionGraceMs;
   }
@@ -65,7 +65,7 @@ export class EvictionBuffer<Retained extends WithBatch> {
     while (this.#bytes > this.#maxBytes) this.#dropOldest();
   }
 
-  /** The numbers to offer to a neighbor that started at this time. One that started after the eviction gets none. */
+  /** The sequence numbers to offer to a neighbor. There are none if its process started after the last eviction. */
   seqs(epoch: object, startedAt: number): Ranges {
     const its = this.#epochs.get(epoch);
     return its === undefined || its.droppedAt < startedAt ? noRanges : its.seqs.bounds;

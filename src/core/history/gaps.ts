@@ -1,15 +1,15 @@
 /**
  * Decides that a message will never arrive, so that the messages after it can be delivered.
  *
- * Only holes are given up: missing numbers below one that has arrived. So a neighbor that claims to have a billion more
- * messages can't make this peer skip them. When a hole is a second old, all neighbors are asked what they have.
+ * Only holes are skipped: missing sequence numbers below one that has arrived. So a false claim of a billion more
+ * messages cannot make this peer skip them. When a hole is a second old, all neighbors are asked what they have.
  * - **Gone**: all have answered, one has seen the message, and none keeps it. The message is given up at once.
  * - **Lost**: nothing has moved for `holeAfterMs` (30 s). That time begins anew whenever a part of the hole arrives, or
  *   bulk data from a peer that should have it.
  * - **Overflow**: an epoch has too many holes, or too many messages wait. The lowest hole is given up at once. If the
  *   history must forget an epoch, all its holes are given up.
  *
- * Missing numbers above all that has arrived are only reported: see {@link Gaps.report}.
+ * Missing numbers above the highest one received are reported, but never skipped: see {@link Gaps.report}.
  *
  * A lying neighbor can make a message count as gone although distant peers still have it.
  */
@@ -28,11 +28,11 @@ import type { RepairFetcher } from "./repair-fetcher.js";
 
 /** Events about messages that will never arrive. */
 export type GapsEvent =
-  /** Messages were given up. */
+  /** Messages were declared lost. */
   | { readonly type: "gap"; readonly gap: Gap }
   /**
-   * Numbers of an epoch were given up, with or without a `gap` event. The messages after them can be delivered: up to
-   * `frontier` if it is given, because the events of higher holes may still follow.
+   * Missing messages were skipped, with or without a `gap` event, so later ones can be delivered. If `frontier` is set,
+   * delivery must stop there, because the `gap` events for higher holes have to come first.
    */
   | { readonly type: "skipped"; readonly origin: PeerId; readonly epoch: number; readonly frontier?: number };
 
@@ -56,7 +56,7 @@ interface Hole {
   askedAt: number;
   /** Neighbors that have answered. */
   readonly replied: Set<Neighbor>;
-  /** Numbers that a neighbor has seen and does not keep. */
+  /** Sequence numbers that a neighbor has seen but no longer retains. */
   gone: Ranges;
 }
 
@@ -169,7 +169,7 @@ export class Gaps {
     if (this.#settled.size > settledMax) this.#settled.delete(this.#settled.keys().next().value!);
   }
 
-  /** A message has arrived. If it counted as lost, that claim was wrong, and must not hide later losses. */
+  /** A message has arrived. If it was reported lost, undo that from here on, or real losses would go unreported. */
   arrived(id: MessageId): void {
     if (this.#settled.size === 0) return;
     const settled = this.settled(id);
@@ -259,7 +259,8 @@ export class Gaps {
     for (let i = 0; i < holes.length; i += 2) {
       const first = holes[i]!;
       const last = holes[i + 1]!;
-      // A suppressed loss may stay silent only if no earlier message gets delivered, so wait for the lower holes first.
+      // If a lower hole is filled later, this range becomes a gap between delivered messages and needs a `gap` event
+      // after all. So do not skip it silently until the lower holes are resolved.
       const isLowest = first <= this.#history.frontier(origin, epoch) + 1;
       if (!isLowest && intersect([first, last], this.settled({ origin, epoch })).length > 0) continue;
       this.#history.skip(now, origin, epoch, [first, last]);

@@ -45,7 +45,7 @@ export type EpochView = Readonly<Pick<EpochLog, "origin" | "epoch" | "heardAt" |
 class EpochLog {
   readonly origin: PeerId;
   readonly epoch: number;
-  /** Numbers that were seen or given up. The bounds change: copy them to keep them. */
+  /** The sequence numbers received or declared lost. `bounds` is mutated in place, so copy it before storing it. */
   readonly seen = new SequenceRanges();
   /** The sequence numbers of the retained messages. */
   readonly kept = new SequenceRanges();
@@ -76,20 +76,20 @@ interface Kept extends Retained {
   readonly number: number;
 }
 
-/** Called for each batch that is no longer kept. `isLast`: no later batch of its epoch is kept. */
+/** Called for each batch that leaves the history. `isLast`: no later batch of its epoch is retained. */
 export type Dropped = (now: number, retained: Retained, isLast: boolean) => void;
 
 /** A hole is investigated only after this time, because messages can arrive out of order. */
 export const holeCheckMs = 1_000;
-/** Limit for the epochs of one origin. All of them must fit into one message. */
+/** Limit for the epochs of one origin, because its inventory must fit into one frame. */
 const epochsMax = 250;
 /** Limit for the average number of epochs per origin. Only attackers reach it. */
 const meanEpochsMax = 8;
 /** Limit for epochs of which only the last number is remembered. */
 const endedMax = 20_000;
-/** All ranges of kept numbers in one epoch must fit into one message. The lowest range is dropped first. */
+/** Limit for an epoch's ranges of retained messages, which must fit into one frame. The lowest is dropped first. */
 const keptRangesMax = 250;
-/** Steps of the retention time. They begin at the same moments everywhere, so all peers drop messages together. */
+/** Expiry is rounded to this many clock-aligned steps per retention period, so all peers drop a message together. */
 const ageSteps = 128;
 
 /** The memory of a retained batch in addition to its payloads. */
@@ -129,12 +129,12 @@ export class History {
   readonly #holeTimer: Timer;
   /** All kept batches, in order of arrival. */
   readonly #kept = new Set<Kept>();
-  /** An iterator at the oldest kept batch. A new one would have to pass all entries that were deleted recently. */
+  /** The eviction cursor. It is reused, because a new Set iterator must first skip all recently deleted entries. */
   #oldest = this.#kept.values();
   readonly #stepMs: number;
   #recent: EpochLog | undefined;
   #epochCount = 0;
-  /** The parts of `size` and `bytes` that spared batches take. */
+  /** The parts of `size` and `bytes` used by batches that are exempt from eviction: see `#spare`. */
   #sparedSize = 0;
   #sparedBytes = 0;
   readonly #lost: (now: number, gap: Gap) => void;
@@ -187,8 +187,8 @@ export class History {
 
   /** The numbers that a neighbor can fetch: the kept ones, and those in the {@link EvictionBuffer}. */
   offered(origin: PeerId, epoch: number, neighbor: Pick<Neighbor, "since" | "epoch">): Ranges {
-    // A burst can break the link, so use the start of the neighbor's process rather than that of its current link. The
-    // minimum guards against a clock that is ahead.
+    // Evicted batches are offered only to neighbors that were running at the time. A burst can force a reconnect, so
+    // use the start of the process (`epoch`) rather than of the link, unless the neighbor's clock is ahead.
     const startedAt = Math.min(neighbor.since, neighbor.epoch);
     const log = this.#find(origin, epoch);
     return log === undefined ? [] : union(log.kept.bounds, this.#evicted.seqs(log, startedAt)).slice(-2 * rangesMax);
@@ -255,7 +255,7 @@ export class History {
     return true;
   }
 
-  /** Gives up numbers of an epoch: they count as seen. Emits nothing. The cost depends on the number of ranges only. */
+  /** Marks missing sequence numbers as seen, without a `gap` event. The cost depends only on the number of ranges. */
   skip(now: number, origin: PeerId, epoch: number, bounds: Ranges): void {
     if (bounds.length === 0) return;
     const known = this.#find(origin, epoch);
@@ -290,7 +290,7 @@ export class History {
   }
 
   /**
-   * The kept batches, in order of arrival. Each gets a hold, so the caller may keep them.
+   * The retained batches in order of arrival. Their reference counts are raised, so the caller may keep them.
    *
    * @param topic - only batches with this topic. `config/*`: with one that begins with `config/`. Default: all
    */
@@ -397,7 +397,7 @@ export class History {
     if (this.#recent === log) this.#recent = undefined;
   }
 
-  /** Called after all other changes, because the callback reads the history. */
+  /** Reports the holes of forgotten epochs. Call this last, because the callback reads the history. */
   #reportLost(now: number): void {
     if (this.#gaps.length > 0) for (const gap of this.#gaps.splice(0)) this.#lost(now, gap);
   }
@@ -455,8 +455,8 @@ export class History {
   }
 
   /**
-   * Lets the last batch of an epoch stay in a full history. Without it, a neighbor that missed the end of that epoch
-   * would see no hole, and report no gap. Only their bytes are limited, to half of `retainedMaxBytes`.
+   * Exempts an epoch's last batch from eviction. Without it, a neighbor that missed the end of the epoch would see no
+   * hole, and report no gap. Exempt batches ignore the count limit, but may use only half of `retainedMaxBytes`.
    *
    * @returns whether the batch stays
    */
@@ -503,12 +503,12 @@ export class History {
   }
 }
 
-/** The gap for these numbers. */
+/** Describes the loss of all messages from `first` to `last`, inclusive. */
 export function gapOf(origin: PeerId, epoch: number, first: number, last: number): Gap {
   return { origin, epoch, first, last, count: last - first + 1 };
 }
 
-/** The index of the first batch that begins with this number or a higher one. Mostly that is the end. */
+/** The index of the first batch that starts at or after `seq`. The common case, past the end, is checked first. */
 function placeOf(batches: readonly Kept[], seq: number): number {
   const { length } = batches;
   if (length === 0 || batches[length - 1]!.batch.seq < seq) return length;

@@ -1,6 +1,6 @@
 /**
- * Tells neighbors which messages this peer has seen and keeps, and reads the same from them. So this peer learns what
- * to fetch, and what nobody has any more.
+ * An inventory lists the messages that a peer has seen, and those that it still retains. Neighbors exchange inventories
+ * to learn what they can fetch, and what is no longer available.
  */
 
 import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
@@ -14,7 +14,7 @@ import type { GapsEvent, HistorySources } from "./gaps.js";
 import type { History } from "./history.js";
 import { noTree } from "./repair-fetcher.js";
 
-/** A message that a neighbor has may still arrive by itself for this long. Then this peer asks for it. */
+/** A message that a neighbor lists may already be in flight to us, so wait this long before requesting it. */
 const waitMs = 300;
 /** On a link younger than this, missing messages are most likely old ones. They are fetched without a wait. */
 const youngMs = 3_000;
@@ -77,7 +77,7 @@ export class Inventory implements ReplicatedSet {
     return sentBytes;
   }
 
-  /** Tells a neighbor what this peer has of those origins that have published. */
+  /** Sends a neighbor the inventory of these origins, omitting those with no known messages. */
   offer(now: number, neighbor: Neighbor, origins: readonly PeerId[]): void {
     const publishers = origins.filter((id) => this.#sources.history.epochsOf(id).length > 0);
     this.tell(now, neighbor, publishers, false);
@@ -120,7 +120,7 @@ function inventoryOf(origin: PeerId, history: History, neighbor: Neighbor): Epoc
   const items: EpochInventory[] = [];
   let bytes = 0;
   for (const { epoch, seen } of history.epochsOf(origin)) {
-    // Copied, because the originals change.
+    // The history mutates `bounds` in place, so the frame needs a copy.
     const item = { origin, epoch, seen: seen.bounds.slice(), kept: history.offered(origin, epoch, neighbor) };
     bytes += bytesOf(item);
     if (bytes > messageMaxBytes) break;

@@ -23,7 +23,7 @@ const waitMaxMs = 2_000;
 const retryMs = 400;
 /** Upper limit for {@link retryMs} when batches come late. */
 const retryMaxMs = 5_000;
-/** A neighbor that sends other requested batches meanwhile may take this many times as long. */
+/** While data keeps arriving from a neighbor, its request timeout is extended up to this factor. */
 const extensionsMax = 10;
 /** Limit for remembered ranges. Anti-entropy rediscovers whatever is left out. */
 const rangesHeldMax = 100_000;
@@ -43,7 +43,7 @@ interface Source {
   askedAt: number | undefined;
   /** Whether the neighbor has skipped them. It does so if its uplink is full and another peer can supply them. */
   isSkipped?: boolean;
-  /** Whether a draining peer waits for them, so that their tree is not waited for. */
+  /** Whether a draining peer needs these batches, so that they are requested without waiting for the tree. */
   isUrgent?: boolean;
 }
 
@@ -146,7 +146,7 @@ export class RepairFetcher {
   }
 
   /**
-   * A neighbor has these numbers of an epoch. This peer has seen none of them.
+   * Records that a neighbor can supply these sequence numbers, all of which are missing here.
    *
    * @param tree - the tree that should deliver them; {@link noTree} for none
    * @param forMs - how long to wait before asking for them
@@ -168,7 +168,7 @@ export class RepairFetcher {
     this.#timer.setBy(forMs === 0 ? dueAt : this.#timing.load.coalesce(dueAt));
   }
 
-  /** The history has taken a batch from a neighbor. @returns what was known of the batch */
+  /** Records a new batch from a neighbor. @returns who had offered it and on which tree, if anyone had */
   arrived(now: number, from: Neighbor, { origin, epoch, seq }: Batch): Expected | undefined {
     if (this.#missing.size === 0) return undefined;
     const missing = this.#missing.get(epochKey({ origin, epoch }));
@@ -233,7 +233,7 @@ export class RepairFetcher {
     this.#lose(now, missing, (source) => source.neighbor === neighbor && intersect(source.seqs, kept).length === 0);
   }
 
-  /** Some sources will send nothing more. */
+  /** Removes the matching sources. If one had a request in flight, the remaining sources are asked at once. */
   #lose(now: number, missing: Missing, isLost: (source: Source) => boolean): void {
     const wasAsked = missing.sources.some((source) => source.askedAt !== undefined && isLost(source));
     this.#keep(missing, (source) => !isLost(source));
@@ -257,7 +257,7 @@ export class RepairFetcher {
     return requests;
   }
 
-  /** Gives up on neighbors whose time is over, and asks others. Those with the fewest open requests come first. */
+  /** Drops timed-out requests and creates those that are due, preferring neighbors with the fewest in flight. */
   #requestDue(now: number, missing: Missing, requests: Request[]): void {
     const { origin, epoch } = missing;
     const answerMs = Math.min(
@@ -284,7 +284,7 @@ export class RepairFetcher {
       open = union(open, seqs);
       openUntil = Math.min(openUntil, dueAt);
     }
-    // Queues may have grown since the announcement.
+    // The tree's backlog may have grown since the announcement, so extend the wait for batches not yet requested.
     const { backlogMs } = this;
     for (const source of missing.sources) {
       const mayWait = source.askedAt === undefined && source.dueAt > source.knownSince && !source.isUrgent;
@@ -298,7 +298,7 @@ export class RepairFetcher {
       source.dueAt = openUntil;
       if (seqs.length === 0) continue;
       if (tree === noTree && this.#isComing({ origin, epoch, seq: seqs[0]! }, knownSince)) continue;
-      // Others are asked for the rest. This neighbor may be asked for it later.
+      // Keep the numbers left out of this request as a separate source, so that this neighbor can supply them later.
       const rest = subtract(source.seqs, seqs);
       if (rest.length > 0) missing.sources.push({ ...source, seqs: rest });
       this.#rangesHeld += (seqs.length + rest.length - source.seqs.length) / 2;

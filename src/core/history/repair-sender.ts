@@ -19,15 +19,15 @@ import type { History, Retained } from "./history.js";
 export type RepairSenderEvent =
   /** A neighbor was sent a batch that it had asked for. */
   | { readonly type: "served"; readonly neighbor: Neighbor; readonly batch: Batch }
-  /** Many bytes are in flight to a neighbor. It must be probed, and {@link RepairSender.confirmed} told of the ack. */
+  /** Half of a neighbor's window is in use. Probe it, and pass the ack to {@link RepairSender.confirmed}. */
   | { readonly type: "unconfirmed"; readonly neighbor: Neighbor };
 
 type ServedLinks = Pick<ConnectionPool, "backlogOn" | "isSpareCopy">;
 
 interface Requester {
-  /** What to send, by epoch. Only kept messages are added, which limits the size. */
+  /** The requested sequence numbers by epoch. Only messages that we have are added, which bounds the size. */
   readonly wants: Map<string, Want>;
-  /** Numbers sent since the neighbor last confirmed everything, by epoch. It may ask again for those in flight. */
+  /** Sequence numbers sent since the window was last empty, by epoch. Repeated requests for them are ignored. */
   readonly sent: Map<string, Ranges>;
   /** Limit for the bytes in flight to this neighbor. */
   windowBytes: number;
@@ -35,13 +35,13 @@ interface Requester {
   quickestMs: number;
   /** Bytes that the neighbor has not confirmed. */
   openBytes: number;
-  /** The same bytes, by the time when they were sent. */
+  /** `openBytes` broken down by send time, so that a probe's ack can release what was sent before that probe. */
   open: { at: number; bytes: number }[];
 }
 
 /** Limit for the bytes sent to all neighbors within one millisecond. */
 const sentMaxBytes = 262_144;
-/** Verifying a signature counts as this many bytes toward that limit. */
+/** Verifying a signature costs CPU, so it counts as this many bytes toward {@link sentMaxBytes}. */
 const checkBytes = 16_384;
 /** Bytes sent to one neighbor before the next one has its turn. */
 const turnBytes = 32_768;
@@ -77,7 +77,7 @@ export class RepairSender {
   readonly #history: History;
   readonly #io: ComponentContext<RepairSenderEvent>;
   readonly #timer: Timer;
-  /** The neighbor that was served last comes last. */
+  /** In round-robin order: a neighbor moves to the end when it is served. */
   readonly #requesters = new Map<Neighbor, Requester>();
   readonly #signatures: Signatures;
   readonly #links: ServedLinks | undefined;
@@ -178,7 +178,7 @@ export class RepairSender {
     }
   }
 
-  /** Data has left on a neighbor's link. */
+  /** Resumes the repairs to a neighbor if progress on its link has freed capacity. */
   progressed(now: number, neighbor: Neighbor): void {
     const requester = this.#requesters.get(neighbor);
     if (requester !== undefined && requester.wants.size > 0 && this.#hasCapacity(neighbor, requester))
@@ -207,7 +207,7 @@ export class RepairSender {
       const isWanted = retained !== undefined && retained.batch.seq <= last;
       left = subtract(left, [seq, isWanted ? lastOfBatch(retained.batch) : last]);
       if (!isWanted) continue;
-      // The neighbor gets it from another peer, or asks again.
+      // On a full uplink, skip a batch that another neighbor is about to forward. If that fails, we are asked again.
       if (this.#links?.isSpareCopy(neighbor.link, retained.batch))
         spare = union(spare, [seq, lastOfBatch(retained.batch)]);
       else if (this.#isGenuine(now, retained)) bytes += this.#send(now, neighbor, requester, retained);
@@ -254,6 +254,6 @@ export function repairOf(
   now: number,
   { batch, round, arrivedAt }: Pick<Retained, "batch" | "round" | "arrivedAt">,
 ): Repair {
-  // One millisecond less, because clocks count whole milliseconds: no message may seem older than it is.
+  // Clocks count whole milliseconds, so a message could seem older than it is. Subtract one to prevent that.
   return { type: "repair", ageMs: Math.max(0, now - arrivedAt - 1), round: round + 1, batch };
 }

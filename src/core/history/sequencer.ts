@@ -18,7 +18,7 @@ import type { History, Retained } from "./history.js";
 export interface SequencerOwner {
   /** Delivers the next batch in order. */
   ordered(batch: Batch, arrivedAt: number): void;
-  /** Too many messages wait. The owner must give up this hole, and then call {@link Sequencer.skipped}. */
+  /** The reorder buffer is full. The owner must declare this hole lost, and then call {@link Sequencer.skipped}. */
   giveUp(now: number, publisher: EpochId, hole: Ranges): void;
 }
 
@@ -70,7 +70,7 @@ export class Sequencer {
     this.#owner = owner;
   }
 
-  /** The history has just taken this batch. `arrivedAt`: when the batch entered the network. */
+  /** Delivers or buffers a batch that was just added to the history. `arrivedAt`: when it entered the network. */
   arrived(now: number, batch: Batch, arrivedAt = now): void {
     const { origin, epoch, seq } = batch;
     const waiting = this.size === 0 ? undefined : this.#waiting.get(epochKey({ origin, epoch }));
@@ -85,7 +85,7 @@ export class Sequencer {
     }
   }
 
-  /** Numbers of an epoch were given up, and the gap was reported. Messages above `frontier` go on waiting. */
+  /** Missing messages were declared lost. Delivers the batches that waited behind them, up to `frontier`. */
   skipped(origin: PeerId, epoch: number, frontier = this.#history.frontier(origin, epoch)): void {
     const waiting = this.size === 0 ? undefined : this.#waiting.get(epochKey({ origin, epoch }));
     if (waiting === undefined) return;

@@ -7,9 +7,9 @@ const pageMax = 512;
 
 /** Items by topic. An item may have several topics. */
 export class TopicIndex<Item extends object> {
-  /** A topic with one item has no set: there may be a topic for each message. */
+  /** Every message may have its own topic, so a single item is stored without a Set to save memory. */
   readonly #items = new Map<string, Item | Set<Item>>();
-  /** All topics in order. Made for the first prefix, because most applications never use one. */
+  /** All topics, sorted. Built on the first prefix lookup, which most applications never make. */
   #sorted: SortedStrings | undefined;
 
   add(topics: readonly string[], item: Item): void {
@@ -51,7 +51,7 @@ export class TopicIndex<Item extends object> {
   }
 }
 
-/** A sorted set in pages, so that a change moves few elements. Only the sole page can be empty. */
+/** A sorted set, split into pages so that a change moves few elements. A page is empty only if the whole set is. */
 class SortedStrings {
   readonly #pages: string[][] = [[]];
 

@@ -1,11 +1,11 @@
 /**
- * Finds losses that leave no hole: a publisher's last messages, which all others dropped while this peer was away.
+ * If a publisher's last messages expire while this peer is disconnected, no later message reveals the loss.
  *
- * The watermark of an epoch is its highest number that some history has dropped. Watermarks do not expire, and all
- * peers pass them on, so they outlive both the publisher and those that had its messages. A new neighbor gets the
- * latest 1,024. A peer that missed an older one has missed these as well, so it gets gaps after any absence.
+ * Watermarks reveal it. An epoch's watermark is the highest sequence number that some peer has dropped from its
+ * history. Watermarks are gossiped and never expire, so they outlive the publisher and its receivers. A new neighbor
+ * gets only the latest 1,024, but a peer that missed an older one has missed these too, and so still reports a gap.
  *
- * Watermarks have no signature. So they only cause reports: their numbers do not count as seen.
+ * Watermarks are unsigned and could be forged, so they only cause `gap` events, and never mark messages as seen.
  */
 
 import { lastOf } from "../collections/ranges.js";
@@ -30,7 +30,7 @@ const checkMs = 500;
 /** How many checks neighbors get to offer missing messages. Counting checks excludes any pause of this process. */
 const checksMin = 4;
 
-/** The neighbor must be probed. */
+/** Requests a probe of the neighbor, to confirm that it is still reachable: see {@link Absence.unwitnessed}. */
 export type WatermarksEvent = { readonly type: "unconfirmed"; readonly neighbor: Neighbor };
 
 interface Mark extends Omit<Watermark, "ageMs" | "last"> {
@@ -54,7 +54,7 @@ export class Watermarks {
   readonly #sources: HistorySources;
   readonly #io: ComponentContext<WatermarksEvent>;
   readonly #timer: Timer;
-  /** The one that changed last is at the end. */
+  /** All known watermarks, from least to most recently changed. */
   readonly #marks = new Map<string, Mark>();
   #newest: Mark | undefined;
   /** The keys still to be sent, for each neighbor that supports watermarks. */
@@ -62,7 +62,7 @@ export class Watermarks {
   /** The watermarks above everything seen here, and how many times each was checked. */
   readonly #missing = new Map<string, number>();
   #startedAt = 0;
-  /** The earliest start of all processes whose watermarks have reached this one. */
+  /** How far back our watermarks reach: the earliest start of this process or any whose watermarks it has received. */
   #knownSince = 0;
 
   constructor(self: PeerSelf, config: PeerConfig, sources: HistorySources, io: ComponentContext<WatermarksEvent>) {
@@ -142,7 +142,7 @@ export class Watermarks {
     for (const [key, checks] of this.#missing) {
       const mark = this.#marks.get(key)!;
       const { origin, epoch, last } = mark;
-      // Missing numbers below this one are holes, which `Gaps` finds by itself.
+      // Check only above the highest number seen. `Gaps` already detects the missing messages below it.
       const first = lastOf(history.seen(origin, epoch)) + 1;
       const isInTime = checks < checksMax || gaps.isProgressing(now, mark, checks * checkMs);
       const mayCome = checks < checksMin || (isInTime && lastOf(fetch.known(origin, epoch)) >= first);
@@ -166,7 +166,7 @@ export class Watermarks {
     const { history, gaps } = this.#sources;
     const { origin, epoch, last, at } = mark;
     const key = keyOf(mark);
-    // A peer that still keeps the message makes the watermark itself, later.
+    // Ignore a watermark for a message that we still retain. We will create our own when we drop that message.
     const isKept = history.epoch(origin, epoch)?.kept.has(last);
     if (isKept || epochKey(mark) === this.#ownKey || !this.#raise(key, mark)) return;
     this.#spread(now, key);
@@ -208,7 +208,7 @@ export class Watermarks {
   }
 }
 
-/** An epoch can have two watermarks: one with a number, and one that says that its end is unknown. */
+/** `last: 0` means that an unknown number of messages was lost. It has its own key, apart from the normal watermark. */
 function keyOf(mark: Mark): string {
   return mark.last === 0 ? `${epochKey(mark)}?` : epochKey(mark);
 }

@@ -141,7 +141,7 @@ export class ChannelMux {
     this.#pool.write(connection, { type: "channel", action, number });
   }
 
-  /** To a component, a channel starts like any link. It gets the connection's hello, which the driver has verified. */
+  /** Components expect every link to start with a hello, so replay the connection's verified hello for a channel. */
   #greet(now: number, link: LinkId, { remote, hello }: Connection): void {
     this.#pool.owner().linkUp(now, link, remote);
     if (this.#places.has(link)) this.#pool.owner().receive(now, link, hello!);

@@ -33,9 +33,9 @@ import type { Backlog } from "./send-queue.js";
 
 /** The interval between checks for idle connections. */
 const idleCheckMs = 10_000;
-/** Limit for the connections that only the other side needs, between two such checks. */
+/** Limit for the connections kept open only for the other side's benefit, per idle check interval. */
 const unwantedMax = 1_024;
-/** Limit for the connections to a peer whose job it is to close the redundant ones. */
+/** The peer with the lower ID closes duplicate connections. The other one steps in only above this many. */
 const sparesMax = 3;
 /** After a secret rotation, older connections get no new channels for this long, because they may be closed next. */
 const renewalMs = 10_000;
@@ -46,8 +46,8 @@ const renewalMs = 10_000;
  * A link is either a channel in {@link ChannelMux} or waiting in {@link PendingReverseDials}. A {@link Connection} may
  * outlive its last channel, because sessions use it directly.
  *
- * A connection can die unnoticed, so a channel that is not accepted soon is replaced by a dial. That needs a permit: if
- * many channels are late, the cause is load, which dials would increase.
+ * A connection can die unnoticed, so a channel that is not accepted soon is replaced by a new connection. These dials
+ * are rate-limited: if many channels are late, the cause is load, which more dials would increase.
  *
  * Invariants:
  * - A link keeps its ID when it moves to another connection.
@@ -69,7 +69,7 @@ export class ConnectionPool {
   readonly #timing: Timing;
   readonly #tendTimer: Timer;
   readonly #idleTimer: Timer;
-  /** By the driver's id. */
+  /** All connections, keyed by the link ID that the driver assigned. */
   readonly #connections = new Map<LinkId, Connection>();
   /** Pooled connections, oldest first. */
   readonly #byPeer = new Map<PeerId, Connection[]>();
@@ -322,8 +322,8 @@ export class ConnectionPool {
   }
 
   /**
-   * A neighbor is silent on a connection. Its bytes may wait on a full uplink, where a new handshake would queue behind
-   * them. So the connection gets no new users, but stays open until idle ones are closed.
+   * Stops reusing a connection on which a neighbor has gone silent. Its data may just be queued on a full uplink, which
+   * would delay a new handshake too, so the connection stays open until the idle check closes it.
    */
   giveUp(link: LinkId | undefined): void {
     const connection = link === undefined ? undefined : this.#connections.get(link);
@@ -539,8 +539,8 @@ export class ConnectionPool {
       const isUseless =
         !this.#isNeeded(connection) ||
         (connection.liveness !== "responsive" && !this.#owner.mayPauseBehindNat(connection.hello!));
-      // While we are busy, a connection may only look idle because its data is still unread. Reconnecting could take
-      // longer than that request's timeout, so keep it.
+      // While we are busy, a connection may look idle although an unread request is waiting on it. Reconnecting could
+      // take longer than the request's timeout, so keep the connection.
       const isSpared =
         isUseless &&
         !this.#timing.admission.permits("optional") &&

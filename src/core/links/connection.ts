@@ -50,7 +50,7 @@ export function lastProgressAt({ progressAt, receivingAt }: PooledConnection | C
  * Specification: docs/internals/protocol/connections.md#persistent-connections
  */
 export class Connection {
-  /** The driver's id. Later connections have higher ones. */
+  /** The link ID that the driver assigned. Later connections have higher IDs. */
   readonly link: LinkId;
   /** Whether this side has opened it. */
   readonly isDialed: boolean;
@@ -78,7 +78,7 @@ export class Connection {
   readonly wasCongested: boolean = false;
   /** When its last frame came. */
   readonly heardAt: number = Number.NEGATIVE_INFINITY;
-  /** When the other side last reported that it reads bulk data. A deadline for its answer runs only from then on. */
+  /** When the other side last confirmed receiving our bulk data. Reply timeouts restart from this time. */
   readonly progressAt: number = Number.NEGATIVE_INFINITY;
   /** When bulk data last arrived. */
   readonly receivingAt: number = Number.NEGATIVE_INFINITY;
@@ -86,7 +86,7 @@ export class Connection {
   #bytesReportedAt = Number.NEGATIVE_INFINITY;
   /** When this side last sent a `progress`. */
   #reportedAt = Number.NEGATIVE_INFINITY;
-  /** It gets no new users, and ends with its last channel. */
+  /** Whether the connection is being replaced. If so, it gets no new channels, and closes with its last one. */
   readonly isRetired: boolean = false;
   /** The channel that arriving frames belong to at the moment. */
   readonly incomingChannel: number = 0;

@@ -11,7 +11,7 @@ import { type Exchange, PendingExchanges } from "./pending-exchanges.js";
 const timeoutMs = 3_000;
 /** A contact that takes longer than this is probably busy with other joining peers. */
 const slowSearchMs = 500;
-/** Incoming links of peers that are not neighbors. More are closed: this limits the memory that strangers can take. */
+/** Limit for incoming links from non-neighbors, to bound the memory that they use. Further links are closed. */
 const acceptedMax = 128;
 /** Simultaneous outgoing handshakes. */
 const dialedMax = 16;
@@ -19,9 +19,9 @@ const dialedMax = 16;
 /**
  * What a link is for:
  * - `search`: this peer lacks neighbors.
- * - `recall`: a peer should be at the address, and may belong to a lost part of the network.
- * - `call`: the other side must become a neighbor, even if both sides are full.
- * - `near`: the other side becomes a neighbor if both sides have a much farther one.
+ * - `recall`: redialing a known address, whose peer may be on the other side of a partition.
+ * - `call`: the other side must become a neighbor, even if neither side has a free neighbor slot.
+ * - `near`: the other side becomes a neighbor if both sides can replace a much more distant one.
  * - `shuffle`: two peers exchange contacts.
  * - `identify`: only the hello is wanted, to see whether another process has this peer's id.
  * - `accepted`: the other side has dialed, and will say what it wants.
@@ -83,7 +83,7 @@ export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure>
     return this.searches().some(({ purpose, since }) => purpose === "search" && now - since > slowSearchMs);
   }
 
-  /** @returns false if there are too many handshakes, or others have named too many addresses lately */
+  /** Starts an outgoing handshake. @returns false if too many are in progress, or a search exceeds its rate limit */
   dial(now: number, purpose: Purpose, to: Contact | Address): boolean {
     const dialed = this.all.filter((one) => one.purpose !== "accepted" && one.state !== "parting");
     if (dialed.length >= dialedMax || (purpose === "search" && !this.#searches.take(now, 1))) return false;
@@ -119,7 +119,7 @@ export class Handshakes extends PendingExchanges<Handshake, never, HelloFailure>
     return undefined;
   }
 
-  /** Ends a handshake with a duplicate of this peer. It gets a hello, so that both sides can report it. */
+  /** Rejects another process that uses our ID. It still gets our hello, so that both sides can report the conflict. */
   refuseDuplicate(now: number, handshake: Handshake): void {
     if (handshake.purpose === "accepted") this.io.send(handshake.link, helloOf(this.self));
     // The reason `self` would discard the address, but the process there may restart with its own identity.

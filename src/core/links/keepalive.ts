@@ -10,25 +10,23 @@ import { isRoundRobinNonce, noncesMax } from "./probe-nonces.js";
 /** Neighbors due within this share of `probeIntervalMs` are probed early, to save wake-ups. */
 const earlyShare = 0.2;
 /**
- * A neighbor that sends something this long after an unanswered probe has not read the probe: a round trip or a
- * retransmission is faster. Messages that a stopped process had sent before its stop arrive sooner.
+ * Data that arrives this long after an unanswered probe suggests that the neighbor sends but does not read. Earlier
+ * data proves nothing, because it may have been in flight before the probe arrived.
  */
 const unresponsiveSignMs = 1_000;
-/**
- * While all neighbors are silent, each probe gets this many times as long as the last: no new link would work either.
- */
+/** If all neighbors are silent, replacing them would not help, so the probe timeout backs off by this factor. */
 const backoffFactor = 3;
 /**
- * Behind bulk data, an ack may take this many times `unresponsiveMaxMs`: two minutes, in which 128 kbit/s carry 2 MB.
- * Without a limit, a neighbor that streams and never reads would stay.
+ * Bulk data can delay an ack, so a transfer extends `unresponsiveMaxMs` up to this factor: two minutes, or 2 MB at 128
+ * kbit/s. Without a cap, a neighbor that keeps sending but never reads would never be dropped.
  */
 const transferFactor = 20;
 /** A link that carries messages is still probed after this many intervals, to see whether the neighbor reads. */
 const busyIntervals = 3;
-/** One round of turns lasts this many intervals. With fewer neighbors, the gaps between turns would be too long. */
+/** A round-robin cycle lasts this many probe intervals. Below `turnsMin` neighbors, its probes would be too sparse. */
 const roundIntervals = 5;
 const turnsMin = 4;
-/** A probe in turn may be late by this share of `probeIntervalMs`. */
+/** A neighbor's round-robin probe may be late by this fraction of `probeIntervalMs` before we probe it ourselves. */
 const slackShare = 0.1;
 
 /** Events of the keepalive. */
@@ -75,7 +73,7 @@ interface Watched {
   rttMs: number;
   /** When it is this neighbor's turn to be probed. */
   turnAt: number;
-  /** Whether the neighbor probes in turn, and when its next such probe is overdue. Until then, silence is normal. */
+  /** Whether the neighbor probes round-robin, and when its next probe is overdue. Until then, silence is normal. */
   takesTurns: boolean;
   expectedAt: number;
   /** Whether, since its last ack, another peer has accused it while it was silent on this link too. */
@@ -108,7 +106,7 @@ export class Keepalive {
   #lastNonce = 0;
   #takesTurns = false;
 
-  /** @param isLarge - whether the network is large. In a small one, every link counts, and all are probed often */
+  /** @param isLarge - whether the network is large enough for round-robin probing instead of probing every idle link */
   constructor(config: LinkConfig, io: ComponentContext<KeepaliveEvent>, isLarge: () => boolean = () => false) {
     this.#isLarge = isLarge;
     this.#config = config;
@@ -130,7 +128,7 @@ export class Keepalive {
     return { id, address, dialect: "native", names, since, rttMs, isCongested: isSlow };
   }
 
-  /** Adds a neighbor, and probes it at once: its distance decides how long many other waits are. */
+  /** Adds a neighbor and probes it at once, because many timeouts are derived from its round-trip time. */
   neighborUp(now: number, neighbor: Neighbor): void {
     const watched: Watched = {
       neighbor,
@@ -184,7 +182,10 @@ export class Keepalive {
     if (isCongested(watched)) watched.congestedSince = now;
   }
 
-  /** The neighbor has acknowledged bulk data, behind which a probe may wait. After a stall that ack may be old. */
+  /**
+   * Bulk data can delay a probe, so an ack of that data also counts as proof that the link works. The ack is ignored
+   * after a local stall or a long silence, because it may be stale.
+   */
   onUploadAcked(now: number, neighbor: Neighbor): void {
     const watched = this.#all.get(neighbor);
     if (watched === undefined || this.hasLostTouch(now, neighbor)) return;
@@ -203,14 +204,14 @@ export class Keepalive {
   }
 
   /**
-   * Whether no working neighbor rules out a fault in this peer's own network. The seeds are probed only then, because a
-   * wakeup for each late neighbor would add load to a saturated fleet.
+   * Whether our own network may be down: we have at most one neighbor, or none responds. Seeds are probed only in this
+   * case, because probing them for every late neighbor would add load to a saturated fleet.
    */
   get mayBeIsolated(): boolean {
     return this.#io.neighbors.length <= 1 || this.isIsolated;
   }
 
-  /** Whether a neighbor has confirmed nothing for longer than on any working link, so that one end was away. */
+  /** Whether the link has gone unconfirmed for longer than normal probing allows, as after a pause or partition. */
   hasLostTouch(now: number, neighbor: Neighbor): boolean {
     const watched = this.#all.get(neighbor);
     if (watched === undefined) return false;
@@ -219,9 +220,9 @@ export class Keepalive {
   }
 
   /**
-   * Another peer accuses a neighbor. Neighbors that take turns notice a silence one after the other, so the later ones
-   * confirm the first one's check with a missed probe alone. But if this peer has heard from the neighbor during the
-   * accuser's probe and check, only the accuser's link was at fault, and a later silence needs a check of its own.
+   * Another peer reports that a neighbor has failed its health check. With round-robin probing, peers notice a failure
+   * at different times, so to save time, one missed probe here confirms the report. But if we heard from the neighbor
+   * during the accuser's check, only the accuser's link was at fault, and a later silence needs a full check.
    */
   onAccused(now: number, id: PeerId, checkTimeoutMs: number): void {
     const watched = [...this.#all.values()].find(({ neighbor }) => neighbor.contact.id === id);
@@ -253,8 +254,8 @@ export class Keepalive {
   }
 
   /**
-   * Asks for a `taken` event with this mark when everything sent to a neighbor so far has arrived there. Marks are
-   * above 0 and must increase. Many requests cost nothing: one probe is under way at a time, and the last mark counts.
+   * Requests a `taken` event once the neighbor has received everything sent so far. `mark` identifies the request, and
+   * must be positive and increasing. Requests made while another is in flight are merged, and report the last mark.
    */
   request(now: number, neighbor: Neighbor, mark: number): void {
     const watched = this.#all.get(neighbor);
@@ -296,7 +297,7 @@ export class Keepalive {
   #onAck(now: number, watched: Watched): void {
     const { barrier, askedAt, neighbor } = watched;
     const { delays } = this.#io;
-    // TCP loses nothing, so this ack answers the first copy of the probe.
+    // The probe may have been repeated, but TCP delivers in order, so this ack answers the first copy.
     const rttMs = now - askedAt;
     if (watched.sentAt === askedAt || watched.rttMs === never) watched.rttMs = rttMs;
     const isInTime = delays.measured(now, neighbor.contact.id, rttMs) && watched.silences === 0;
@@ -327,7 +328,9 @@ export class Keepalive {
     return this.#all.size >= turnsMin && this.#isLarge();
   }
 
-  /** Spreads the turns evenly over a round. They keep their order, so that few come later than expected. */
+  /**
+   * Spreads the round-robin probes evenly over a cycle. Their order is kept, so that few neighbors see a late probe.
+   */
   #planTurns(now: number): void {
     this.#takesTurns = this.#mayTakeTurns;
     const all = [...this.#all.values()].sort((one, other) => one.turnAt - other.turnAt || 0);
@@ -380,7 +383,8 @@ export class Keepalive {
       const dropAt = this.#dropAt(watched);
       next = Math.min(next, this.#dueAt(watched), watched.turnAt, dropAt > now ? dropAt : never);
     }
-    // A deadline can move into the past when a delay ends. A timer set to that time would look like a stall.
+    // Timeouts shrink when load drops, which can move a deadline into the past. Clamp it, because a timer that fires
+    // late would be mistaken for a stall of this process.
     this.#timer.set(Math.max(next, Math.min(now, this.#timer.at)));
   }
 
@@ -431,8 +435,8 @@ function isCongested({ congestedSince }: Watched): boolean {
 }
 
 /**
- * Whether a neighbor has been sending messages for too long without an ack. A process that continues after a stop sends
- * first. It reads the probe only when TCP retransmits it, which may take as long again.
+ * Whether a neighbor has been sending for too long without acknowledging our probe. After a pause, a process may send
+ * before TCP has retransmitted the probe to it. TCP's backoff can last as long as the pause did, so allow that long.
  */
 function isUnresponsive(now: number, { spokeSince, unansweredSince }: Watched): boolean {
   return spokeSince !== never && now - spokeSince >= spokeSince - unansweredSince;

@@ -16,7 +16,7 @@ export interface LinkOwner extends Required<Pick<Core<Message>, "linkDown" | "re
   progressed(now: number, link: LinkId, direction: "in" | "out"): void;
   /** A pooled connection has opened, closed, or stopped being congested. */
   pooledChanged(now: number, connection: PooledConnection): void;
-  /** Takes a frame that needs no channel. @returns false for any other frame */
+  /** Handles a frame that belongs to the connection rather than a channel. @returns false for any other frame */
   receiveOnConnection(now: number, connection: PooledConnection, message: Message): boolean;
   /** Whether a peer cannot be dialed, and must be asked to connect to us. */
   needsReverseDial(id: PeerId): boolean;

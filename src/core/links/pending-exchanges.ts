@@ -9,7 +9,7 @@ import { type HelloSelf, helloOf } from "./hello.js";
 export interface Exchange {
   /** Normally one link. Parallel dials add more, and the first to connect is kept. */
   links: readonly LinkId[];
-  /** `parting`: the other side must close the link. If this side did, a reset could destroy the last message. */
+  /** `parting`: waiting for the other side to close. If we closed first, a TCP reset could discard our last message. */
   state: "dialing" | "greeting" | "greeted" | "asked" | "parting";
   /** When the current step began, and its configured timeout. */
   progressAt: number;
@@ -143,7 +143,7 @@ export abstract class PendingExchanges<One extends Exchange, Event = never, Reas
     return load.after(progressAt, state === "parting" || state === "greeted" ? timeoutMs : load.scale(timeoutMs));
   }
 
-  /** Whether the other machine has answered, so that only its process can be slow. */
+  /** Whether TCP has connected. Any further delay then points to a busy process rather than an unreachable host. */
   protected isConnected({ links }: One): boolean {
     return links.some((link) => this.io.isConnecting?.(link) !== true);
   }

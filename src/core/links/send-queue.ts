@@ -1,9 +1,8 @@
 /**
- * The frames that one connection sends. Broadcasts, repairs and pages of shared maps wait here for the uplink window,
- * and not in the kernel, so control frames, announcements and calls overtake them. The reliable lane takes its own
- * permits.
+ * Data in the kernel's send buffer cannot be overtaken. So broadcasts, repairs and map pages wait here until the uplink
+ * window has capacity, while control frames, announcements and calls go ahead. The reliable lane paces itself.
  *
- * The receiver acknowledges each fragment. Frames that travel whole are followed by an empty one now and then.
+ * The receiver acknowledges each fragment. After enough unfragmented frames, an empty fragment requests an ack.
  */
 
 import { Queue } from "../collections/queue.js";
@@ -15,18 +14,18 @@ import { packetBytes } from "../timing/flow-start-limiter.js";
 import type { Flow, UplinkWindow } from "../timing/uplink-window.js";
 import type { Writable } from "../writable.js";
 
-/** Unacknowledged bytes: 1 Gbit/s at a round trip of 30 ms. */
+/** Limit for unacknowledged bytes: enough for 1 Gbit/s at a round trip of 30 ms. */
 const flowMaxBytes = 4_194_304;
-/** From this size on a queue is congested, until a quarter is left. Drivers treat their buffers likewise. */
+/** The high-water mark. Above it, the queue is congested until it drains to a quarter, like a driver's write buffer. */
 const congestedBytes = 1_048_576;
-/** Beyond this size the frames go to the driver, which closes a connection that is not read. */
+/** Above this size, the queue is flushed to the driver, which closes the connection if the receiver is not reading. */
 const queueMaxBytes = 16 * congestedBytes;
 /** The approximate size of a frame without its payload. */
 const overheadBytes = 100;
 /** Unfragmented frames count as delivered after this time, so that light traffic never adds up to an ack request. */
 const trickleMs = 2_000;
 
-/** A neighbor has passed a batch on within this time after it got it. */
+/** How long a neighbor is assumed to need to forward a batch to other peers. */
 const spreadMs = 3_000;
 
 /** What is queued: nothing, only frames that a repair would overtake (`broadcasts`), or also other `repairs`. */
@@ -36,7 +35,7 @@ interface Entry {
   readonly message: Message;
   /** Undefined for a frame that needs no channel. */
   readonly channel: number | undefined;
-  /** Held while the entry is queued. */
+  /** The frame's batch, whose memory is kept alive by a reference count while the entry is queued. */
   readonly batch: Batch | undefined;
   readonly bytes: number;
   readonly queuedAt: number;
@@ -75,7 +74,7 @@ export class SendQueue {
   #pending: Map<Batch, Entry> | undefined;
   /** When each batch that had to queue was completely written. */
   #writtenAt: WeakMap<Batch, number> | undefined;
-  /** Whole frames since the last request for an ack. */
+  /** The bytes of unfragmented frames written since the last ack request. */
   #untrackedBytes = 0;
   #untrackedSince = 0;
   /** The channel and the interest version that the receiver was last told. */
@@ -142,7 +141,7 @@ export class SendQueue {
     return true;
   }
 
-  /** What waits for the window. */
+  /** Which kinds of frames are waiting for capacity in the uplink window. */
   get backlog(): Backlog {
     return this.#waiting.size === 0 ? "none" : this.#urgentCount > 0 ? "repairs" : "broadcasts";
   }
@@ -189,20 +188,22 @@ export class SendQueue {
     }
   }
 
-  /** Writes all frames without permits, also later ones, because this peer will read no more acks. */
+  /**
+   * Writes all queued frames and stops pacing, because a departing peer will not read the acks that open the window.
+   */
   flush(now: number): void {
     if (this.#flow !== undefined) this.#drain(now, this.#flow, true);
     this.close();
   }
 
-  /** Drops what waits, and returns the permits. Sessions and repairs send it again on another connection. */
+  /** Drops the queued frames and frees their flow's window. Retransmission or repair recovers the data later. */
   close(): void {
     for (const entry of this.#waiting.takeAll()) this.#release(entry);
     this.#flow?.release(this.#flow.usedBytes);
     this.#flow = this.#pending = undefined;
   }
 
-  /** Whether a frame, or the reply to it, says something about the batches before it. */
+  /** Whether a frame must stay behind the queued batches, because it or its reply refers to them. */
   #followsBatches(message: Message): boolean {
     if (message.type === "straight-receipt") return message.wants === "receipt" || message.version !== this.#version;
     return message.type === "probe" || message.type === "dropped" || message.type === "spread";
@@ -238,7 +239,7 @@ export class SendQueue {
     this.#writable.isCongested = this.#waitingBytes - this.#offset > congestedBytes / (this.isCongested ? 4 : 1);
   }
 
-  /** Counts a whole frame, and asks for an ack when such frames add up. */
+  /** Counts an unfragmented frame, and requests an ack once such frames total `ackBytes`. */
   #count(now: number, flow: Flow, bytes: number): void {
     if (now - this.#untrackedSince > trickleMs) this.#untrackedBytes = 0;
     if (this.#untrackedBytes === 0) this.#untrackedSince = now;

@@ -17,7 +17,7 @@ export const slowIntervalMs = 8_000;
 const fastIntervalMs = 250;
 /** How long announcements stay frequent after a missing message or a lost neighbor. */
 const fastModeMs = 10_000;
-/** Full batches of announcements wait at least this long. */
+/** The minimum delay before announcements are sent because their count has reached the batch size. */
 const pauseMs = 100;
 /** During a backlog, neighbors delay their requests anyway, so announcements are delayed too, up to this long. */
 const backlogMaxMs = 2_000;
@@ -38,7 +38,7 @@ interface Run extends Entry {
 export const entriesMax = 1_024;
 /** How many recent runs a new message may extend. This many publishers can interleave without creating new runs. */
 const lookBack = 8;
-/** The most steps for removing what a neighbor has announced. More would cost more than it saves. */
+/** Limit for the comparisons spent on removing entries that a neighbor already has. Beyond it, sending is cheaper. */
 const removalStepsMax = 16_384;
 
 /** The announcements for one neighbor. */
@@ -109,7 +109,7 @@ export class Announcements {
     }
   }
 
-  /** The recent run that a message continues. Compares numbers before names, because that is faster. */
+  /** Finds a recent run that this message extends. Numbers are compared before ID strings, because that is faster. */
   #runBefore(
     neighbors: readonly Neighbor[],
     { origin, epoch, seq, tree }: Omit<Announcement, "count">,
@@ -138,7 +138,7 @@ export class Announcements {
     for (const waiting of this.#waiting) if (waiting.count > 0) this.#flushBy(waiting, now + this.#fastIntervalMs(now));
   }
 
-  /** The interval in fast mode. It starts at a few round trips and then grows, or every message would cost a write. */
+  /** The interval in fast mode. It starts at a few round trips, and grows to avoid one socket write per message. */
   #fastIntervalMs(now: number): number {
     const sinceMs = now < this.#fastUntil ? now - (this.#fastUntil - fastModeMs) : 0;
     return Math.max(this.#timing.delays.gossipMs(fastIntervalMs), Math.floor(sinceMs / 4));
@@ -169,8 +169,8 @@ export class Announcements {
   }
 
   /**
-   * A neighbor has sent all its announcements, so it need not be told of these messages. It lacks the rest. If the
-   * oldest of those arrived here before `settledBefore`, the neighbor is told at once.
+   * Cancels our announcements of messages that the neighbor has just announced itself. It presumably lacks the others,
+   * so they are announced at once if any of them arrived here by `settledBefore`.
    */
   onIHave(now: number, neighbor: Neighbor, entries: readonly Announcement[], settledBefore: number): void {
     const waiting = this.#waitingOf(neighbor);
@@ -212,8 +212,7 @@ export class Announcements {
   /**
    * Removes an entry from the neighbor's pending announcements.
    *
-   * @param origins - the origin of each run, updated as runs split. `indexOf` on it beats a loop that is not yet
-   * optimized
+   * @param origins - the origin of each run, updated as runs split. Before JIT warm-up, `indexOf` beats a loop
    */
   #removeKnown(neighbor: Neighbor, { origin, epoch, seq, count, tree }: Announcement, origins: PeerId[]): void {
     const end = seq + count;

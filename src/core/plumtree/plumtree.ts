@@ -25,7 +25,7 @@ export type PlumtreeEvent =
   /** Another copy of a known batch arrived. */
   | { readonly type: "duplicate" };
 
-/** After the loss of a neighbor, the others are asked again this many times. */
+/** After a neighbor is lost, the request to the other neighbors for missed messages is repeated this many times. */
 const inquiriesMax = 3;
 
 /**
@@ -85,7 +85,7 @@ export class Plumtree {
     this.#inquire(now);
   }
 
-  /** Asks all neighbors for missing messages. Repeated with growing pauses: they may have been cut off as well. */
+  /** Asks all neighbors for missed messages. They may still lack those messages too, so this repeats with backoff. */
   #inquire(now: number): void {
     for (const neighbor of this.#io.neighbors) this.#flush(neighbor, true);
     this.#inquiriesLeft--;

@@ -18,16 +18,16 @@ import { longAgo } from "../timing/timers.js";
 
 /** A peer starts its own tree if all roots are farther away than this many times its average link latency. */
 const borrowLinksMax = 3;
-/** The same limit for a peer whose own messages are at least `busyShare` of all that it sees lately. */
+/** Replaces {@link borrowLinksMax} for a peer that published at least `busyShare` of the recent messages. */
 const borrowLinksBusyMax = 1;
 const busyShare = 0.2;
 /**
- * Batches that a peer publishes on a far tree before it grows its own. A new tree costs each peer some six frames of
- * beacons and grafts, which is as much as six batches.
+ * Rate limit for publishing on a distant root's tree. A peer that exceeds it builds its own tree, which costs every
+ * peer about six frames of beacons and grafts, as much as six batches.
  */
 const detoursBurst = 6;
 const detoursPerSecond = 0.2;
-/** A new tree grows after this time, or up to twice as long: another root may appear nearby in the meantime. */
+/** A peer waits one to two times this long before building its own tree, in case another root appears nearby. */
 const growDelayMs = 1_000;
 /** The delay before a network's first tree is started. During a mass start, a peer with a lower ID may still appear. */
 const plantDelayMs = 250;
@@ -38,15 +38,15 @@ const differenceShare = 0.1;
 /** Other peers stop publishing on a tree whose root has been silent for this long, because its shape is stale. */
 const lifeMs = 1_800_000;
 /**
- * The most trees remembered. The one unused for longest is forgotten, and grows again when a message arrives on it.
- * Peers grow no new trees if three quarters are taken: detours are better than trees that some peers have forgotten.
+ * Limit for known trees. The least recently used is evicted, and rebuilt when a message arrives on it. At three
+ * quarters of the limit, peers stop building trees, because a longer route is cheaper than an evicted tree.
  */
 export const treesMax = 1_024;
-/** Messages sent before a graft or a prune took effect have arrived after this time. */
+/** How long messages may still be in flight after a graft or prune. */
 const settlingMs = 1_000;
 /** A tree is broken if messages have been missing on it for this long, although others arrive. */
 const missingLongMs = 1_000;
-/** A missing message is forgotten after this time: the next one starts {@link missingLongMs} again. */
+/** After this time, a missed message no longer counts toward {@link missingLongMs}, and the next miss restarts it. */
 const missingForgottenMs = 10_000;
 
 /** The link to one neighbor, as a part of one tree. Times are `longAgo` until the event has happened. */
@@ -86,7 +86,7 @@ export interface Tree {
   missedAt: number;
   /** When the last message of the root itself arrived. */
   heardAt: number;
-  /** A counter over all trees. The tree with the lowest value was unused for longest. */
+  /** A logical timestamp of the last use, for LRU eviction. */
   usedAt: number;
 }
 
@@ -111,7 +111,7 @@ export class Trees {
   /** Former parents, which are pruned only once the new parent must have started sending. */
   #formerParents: { readonly tree: Tree; readonly edge: Edge; readonly at: number }[] = [];
   readonly #detours = new TokenBucket(detoursPerSecond, detoursBurst);
-  /** Set while a tree is about to be planted. */
+  /** While the network's first tree is scheduled: tests whether this peer should still become its root. */
   #isStillChosen: (() => boolean) | undefined;
   #uses = 0;
   /** The share of this peer's own messages among the latest 64 or so: 0 to 1. */
@@ -138,10 +138,10 @@ export class Trees {
   }
 
   /**
-   * The tree for a message of this peer.
+   * Chooses the tree on which this peer publishes a message.
    *
    * @param epoch - when this process started
-   * @param mayGrow - whether a detour counts toward a tree of its own
+   * @param mayGrow - whether using a distant root counts toward building this peer's own tree
    */
   choose(now: number, epoch: number, mayGrow = true): Tree {
     this.#epoch = epoch;
@@ -162,7 +162,7 @@ export class Trees {
     return tree;
   }
 
-  /** Grows this peer's own tree by beacons, unless another root is near now. A flooded tree gets beacons as well. */
+  /** Sends the beacons that build this peer's own tree. No new tree is created if another root has appeared nearby. */
   grow(now: number): void {
     const isChosen = this.#isStillChosen;
     this.#isStillChosen = undefined;
@@ -187,7 +187,7 @@ export class Trees {
     this.#growTimer.set(now + plantDelayMs);
   }
 
-  /** Another peer's message was delivered, so this peer's own share shrinks. */
+  /** Records another peer's message, which lowers this peer's share of the recent traffic. */
   othersPublished(): void {
     this.#share -= this.#share / 64;
   }
@@ -199,7 +199,7 @@ export class Trees {
     if (!this.#isPruned(now, edge)) edge.isEager = true;
   }
 
-  /** A message of the root itself. The first copy of a flood takes the fastest path: its sender becomes the parent. */
+  /** Handles a message published by the root. Its first copy took the fastest path, so the sender can be our parent. */
   onGossipFromRoot(now: number, tree: Tree, neighbor: Neighbor, epoch: number): void {
     tree.heardAt = now;
     tree.epoch = Math.max(tree.epoch, epoch);
@@ -319,8 +319,8 @@ export class Trees {
   }
 
   /**
-   * Existing trees do not need a new neighbor, but it may shorten those in use: so it gets their beacons. The very
-   * first neighbor is asked for all messages, because no other one sends them.
+   * A new neighbor starts as a lazy link. It may offer shorter paths, so it gets the beacons of the active trees. If it
+   * is our only neighbor, it starts as eager instead, because nobody else can send us messages.
    */
   neighborUp(neighbor: Neighbor): void {
     const isFirst = this.#io.neighbors.length === 1;
@@ -364,7 +364,7 @@ export class Trees {
     return uses;
   }
 
-  /** The longest distance to a root on whose tree this peer publishes, in milliseconds. */
+  /** How far away a root may be, in milliseconds, before this peer considers building its own tree. */
   get #borrowMsMax(): number {
     const { neighbors } = this.#io;
     const averageMs = neighbors.reduce((sumMs, neighbor) => sumMs + latencyMs(neighbor), 0) / neighbors.length;
@@ -381,7 +381,7 @@ export class Trees {
     const old = tree.parent;
     this.graft(now, tree, neighbor);
     if (old === undefined) return;
-    // A longer time would cost more copies: on a slow link many messages are in flight.
+    // Both parents send every message until the prune, so limit the overlap to two round trips.
     const at = now + Math.ceil(2 * neighbor.rttMs);
     const edge = edgeTo(tree, old);
     edge.isEager = false;
@@ -465,7 +465,7 @@ export class Trees {
     return own;
   }
 
-  /** Adds a tree that this peer has just heard of. Its root counts as heard when the tree is ready. */
+  /** Adds a newly discovered tree. Its expiry ({@link lifeMs}) counts from `readyAt`. */
   #add(id: PeerId, epoch: number, isEager: boolean, readyAt: number): Tree {
     if (this.#trees.size >= treesMax) {
       const oldest = [...this.#trees.values()].reduce((one, other) => (other.usedAt < one.usedAt ? other : one));
@@ -490,9 +490,9 @@ export class Trees {
 }
 
 /**
- * Whether a beacon with a path of any length replaces a lost parent. The stale distance would otherwise attract
- * neighbors. A longer path can form a loop that is never pruned, so a tree that this peer has used relies on
- * announcements for its repair.
+ * Whether a lost parent may be replaced by a neighbor with a longer path. Until it is, our outdated short distance
+ * makes neighbors choose us as their parent. But a longer path can form a loop that is never pruned, so this applies
+ * only to trees that have carried no message here. The others are repaired through announcements.
  */
 function acceptsAnyPath({ parent, activeAt, publishedAt }: Tree): boolean {
   return parent === undefined && activeAt === longAgo && publishedAt === longAgo;

@@ -1,10 +1,10 @@
 /**
  * Publishes batches, and finds out when another peer has them.
  *
- * A batch counts as published when another peer has acknowledged it: from then on it survives the end of this process.
- * Until then it takes up room in a window of limited size. If the window is full, or all links are congested, messages
- * wait in a queue of limited length. So a peer that publishes faster than its neighbors read is slowed down, and its
- * memory does not grow.
+ * A batch counts as published once another peer has acknowledged it, because it then survives a crash of this
+ * process. Until then it occupies a bounded send window. If the window is full or all links are congested, messages
+ * wait in a bounded queue. A peer that publishes faster than its neighbors read thus gets backpressure, and its
+ * memory is bounded.
  */
 
 import { Queue } from "../collections/queue.js";
@@ -42,7 +42,7 @@ export interface PublishRequest {
   readonly ack?: boolean;
   /** Whether all peers get and keep the batch. If not, only those that subscribe to it get it. Default: true. */
   readonly retain?: boolean;
-  /** The machine's time, in milliseconds since 1970. Default: the core's own time. */
+  /** Wall-clock time, in milliseconds since 1970. Default: the core's clock. */
   readonly publishedAt?: number;
 }
 
@@ -80,7 +80,7 @@ interface Sent {
   readonly deadline: number;
   /** The connected neighbors that were sent the batch. Empty if it used direct fan-out. */
   holders: readonly Neighbor[];
-  /** Holders that were asked for an acknowledgement. */
+  /** The neighbors in `holders` that were asked for an ack. */
   asked: readonly Neighbor[];
   /** When the other holders are asked as well. */
   readonly askAllAt: number;
@@ -90,7 +90,7 @@ interface Sent {
   readonly resendAt: number;
   /** How many neighbors were sent the batch, including lost ones. */
   neighbors: number;
-  /** Its position in the sequence of link barriers. An ack of this mark or a higher one covers the batch. */
+  /** A counter for cumulative acks (see `LinkBarrier`). An ack of this mark or a higher one covers the batch. */
   mark: number;
 }
 
@@ -125,10 +125,10 @@ export class Publisher {
   /** Messages in `#waiting`, and their payload bytes. */
   #waitingCount = 0;
   #waitingBytes = 0;
-  /** By sequence number, ordered by mark. */
+  /** The send window: unacknowledged retained batches, keyed by sequence number and ordered by `mark`. */
   readonly #sent = new Map<number, Sent>();
   #sentBytes = 0;
-  /** By sequence number. They are outside the window, or one frozen subscriber could block all publishing. */
+  /** Unacknowledged unretained batches by sequence number. They bypass the window, which a frozen reader could fill. */
   readonly #unretained = new Map<number, Unretained>();
   /** The neighbor that sent the last acknowledgement: it is alive and fast. */
   #lastAcker: Neighbor | undefined;
@@ -171,7 +171,7 @@ export class Publisher {
       if (sent.mark > mark) break;
       if (sent.holders.includes(neighbor)) this.#acked(now, sent);
     }
-    // While other batches are open, the timer may be too early, which does no harm.
+    // Leave the timer set while other batches await acks. It may then fire early, which is harmless.
     if (this.#sent.size === 0) this.#clearIdleTimer();
     this.onCapacity(now);
   }
@@ -210,7 +210,7 @@ export class Publisher {
     this.#addHolder(now, sent, neighbor);
   }
 
-  /** A new neighbor gets the batches that no other neighbor may have. */
+  /** A neighbor has connected. Resends the unacknowledged batches that no current neighbor was sent. */
   neighborUp(now: number): void {
     this.#resendOrphans(now);
     this.onCapacity(now);
@@ -219,7 +219,7 @@ export class Publisher {
   /** A neighbor is gone. Batches that only it may have are sent again. */
   neighborDown(now: number, neighbor: Neighbor): void {
     for (const sent of this.#sent.values()) {
-      // Ask the other holders instead.
+      // If only the lost neighbor was asked for an ack, ask the batch's other receivers now.
       if (sent.asked.length === 1 && sent.asked[0] === neighbor) this.#askTimer.set(now);
       sent.holders = sent.holders.filter((other) => other !== neighbor);
       sent.asked = sent.asked.filter((other) => other !== neighbor);
@@ -241,9 +241,7 @@ export class Publisher {
     this.#clearIdleTimer();
   }
 
-  /**
-   * The last other member has ended, so no ack will come. Unretained batches end with the sessions of their readers.
-   */
+  /** No other member is left to send an ack, so stop waiting. Unretained batches are settled by their sessions. */
   lastPeerEnded(now: number): void {
     for (const sent of this.#sent.values()) this.#giveUp(now, sent);
     this.#clearIdleTimer();
@@ -348,7 +346,7 @@ export class Publisher {
     return waiting;
   }
 
-  /** The first waiting request fails, unless it may go without a neighbor. */
+  /** Ends the oldest request's wait: sends it if it has `allowAlone`, and otherwise fails it. */
   #endWait(now: number, code: "alone" | "timeout"): void {
     const waiting = this.#takeFirst();
     if (waiting.request.allowAlone) this.#send(now, waiting);
@@ -358,7 +356,7 @@ export class Publisher {
   #send(now: number, { request, deadline }: Waiting): void {
     const { own, plumtree, fanout } = this.#sources;
     const { contents, allowAlone, retain = true, publishedAt = now } = request;
-    // Without a neighbor, only an ack can show that the batch has left. This peer may be the one that is cut off.
+    // With no neighbor we may be cut off, so wait for an ack before reporting success, even with `ack: false`.
     const ack = request.ack !== false || (!allowAlone && this.#io.neighbors.length === 0);
     const batch = own.next(publishedAt, contents, retain);
     if (!retain) {
@@ -424,7 +422,7 @@ export class Publisher {
     }
   }
 
-  /** One acknowledgement is enough. Asks the neighbor that sent the last one, if it has this batch. */
+  /** Requests an ack from one receiver of the batch, preferably the neighbor that acknowledged most recently. */
   #askOne(now: number, sent: Sent): void {
     const { holders } = sent;
     const neighbor = this.#lastAcker !== undefined && holders.includes(this.#lastAcker) ? this.#lastAcker : holders[0]!;
@@ -444,7 +442,7 @@ export class Publisher {
     for (const sent of orphans) if (!inTransfer.has(sent.batch)) this.#resend(now, sent);
   }
 
-  /** Sends a batch to any neighbor: the tree has no link to send on, or it broke. */
+  /** Sends a batch to an arbitrary neighbor, because its original route had no usable link or has failed. */
   #resend(now: number, sent: Sent): void {
     const neighbor = this.#io.neighbors[0]!;
     sent.neighbors = 1;
@@ -452,7 +450,9 @@ export class Publisher {
     this.#addHolder(now, sent, neighbor);
   }
 
-  /** Records a late receiver. Barriers already in flight do not cover this copy, so the batch gets a new mark. */
+  /**
+   * Records another receiver. Probes in flight predate this copy and cannot confirm it, so the batch gets a new mark.
+   */
   #addHolder(now: number, sent: Sent, neighbor: Neighbor): void {
     sent.holders = [...sent.holders, neighbor];
     // The new mark invalidates the ack requests to the other holders, so they are asked again if this one is late.
@@ -464,7 +464,7 @@ export class Publisher {
     this.#sources.keepalive.request(now, neighbor, sent.mark);
   }
 
-  /** A batch that was sent to neighbors has reached one. */
+  /** Completes a publish after a neighbor's ack, and passes the ack delay to the bandwidth estimator. */
   #acked(now: number, sent: Sent): void {
     const { token, batch, neighbors, sentAt } = sent;
     this.#settle(sent);

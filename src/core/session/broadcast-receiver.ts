@@ -104,7 +104,8 @@ export class BroadcastReceiver {
     const first = this.#reportedSeq + 1;
     const count = number > this.#receivedNumber ? Math.min(all - this.#accountedCount, last - first + 1) : 0;
     this.#receivedNumber = Math.max(this.#receivedNumber, number);
-    // Later relayed batches may have overtaken this frame and inflated our count. The next one then reports the loss.
+    // Relayed batches that overtake this frame inflate our count and can hide a loss. In that case, leave the range
+    // open so that the next `dropped` frame reports the loss.
     if (last >= this.#accountedSeq) this.#accountedSeq = this.#reportedSeq = last;
     this.sendAck("nothing");
     if (count <= 0) return undefined;

@@ -23,14 +23,14 @@ export interface OutboundBatch {
   readonly trustsTable: boolean;
   /** Whether the publisher waits for its first ack. */
   isAwaited: boolean;
-  /** The reader that is asked for that ack, or undefined if all are. */
+  /** The reader that is asked for an immediate ack, or undefined if all readers are. */
   asked: BroadcastSender | undefined;
-  /** Number of peers that it goes to, or may go to. */
+  /** The number of peers that the batch is sent to, including those whose subscriptions are still unknown. */
   readers: number;
   /** A reference count, maintained by the lanes. The batch's memory is held while it is positive. */
   lanes: number;
   isAcked: boolean;
-  /** Whether readers announce it to their neighbors, because they were asked to or its audience is incomplete. */
+  /** Whether readers announce the batch to their neighbors, because some peer may not receive it directly. */
   isAnnounced: boolean;
   /** Set by `BandwidthEstimator`: the total bytes sent up to this batch, and how many of them were in flight. */
   sentOffset: number;
@@ -96,7 +96,8 @@ export class BroadcastSender {
   /** Whether only retained batches are awaited, whose acks may be delayed for longer. */
   #isWaitLazy = false;
   /**
-   * Whether a retained batch was ever queued. The first is never buffered, or the reader could not know to flush us.
+   * Whether a retained batch was ever queued. A reader requests buffered batches only from publishers that it has heard
+   * from, so the first batch is never buffered.
    */
   #knowsPublisher = false;
   /** Frame numbers: the last one, the last unretained one, and the last one that is due. */
@@ -111,7 +112,7 @@ export class BroadcastSender {
   /** The unacknowledged `dropped` frame, and whether it was written on the current connection. */
   #dropped: Dropped | undefined;
   #isDropWritten = false;
-  /** Whether that frame covers a real loss that is still unreported, rather than only relayed batches. */
+  /** Whether `#dropped` covers a real loss that is still unreported, rather than only relayed batches. */
   #isDropUrgent = false;
 
   constructor(session: SessionParts, context: Context) {
@@ -219,11 +220,12 @@ export class BroadcastSender {
     if (outbound.lanes++ === 0) batch.hold?.();
     queue.push(outbound);
     if (!isSubscribed) this.#countUnsubscribed(outbound, outbound.bytes);
-    // This takes a pass over the messages, so it is skipped for a reader that keeps up.
+    // Counting unsubscribed bytes scans every message, so do it only for a reader that is falling behind.
     else if (batch.topics.length > 1 && queue.bytes > 2 * ackEveryBytes)
       this.#countUnsubscribed(outbound, this.#unsubscribedBytesOf(batch));
     this.#lastNumber = number;
-    // Dropping a written batch also frees window space, so in this state only congestion limits the writing.
+    // On overflow, drop the oldest batches. Dropping a written one frees window space without an ack, so only the
+    // connection's congestion limits writing while the queue overflows.
     while (queue.bytes > limits.queueBytes && queue.size > 1) {
       this.#writable.isLagging = true;
       const oldest = this.#shift();
@@ -341,8 +343,8 @@ export class BroadcastSender {
   }
 
   /**
-   * Records that an unretained batch will not be retransmitted. The reader works out from the totals whether it
-   * arrived.
+   * Records that an unretained batch will not be retransmitted. It may have arrived anyway, so the reader compares our
+   * message count with its own to detect a real loss.
    */
   lose({ frame: { number, batch } }: OutboundBatch, wasRelayed = false): void {
     this.#isDropUrgent ||= !wasRelayed;

@@ -17,7 +17,7 @@ interface Dial extends Exchange {
 
 /** Long enough for TCP to recover from two lost packets. */
 const dialTimeoutMs = 3_000;
-/** The backoff between the dials to one process, by what waits for them. */
+/** The backoff between dials to one process, by the kind of traffic that needs the connection. */
 const backoffs = {
   call: { firstMs: 100, maxMs: 1_000 },
   broadcast: { firstMs: 100, maxMs: 30_000 },
@@ -27,8 +27,8 @@ type Priority = keyof typeof backoffs;
 /** A maintenance dial is dropped if it has not started within this time after it was last requested. */
 const usefulMs = 20_000;
 /**
- * All publishers learn of a new peer at once, and their dials would delay more urgent ones. So they spread them to
- * about one per this interval. The first interval is left free for the batch that was just published.
+ * All publishers learn of a new peer at once, and their simultaneous dials would delay more urgent ones. Random delays
+ * spread them to about one per this interval. The first interval is left free for the batch that was just published.
  */
 const acceptPauseMs = 150;
 
@@ -87,7 +87,7 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
   }
 
   /**
-   * Opens a link that nothing waits for, so that later messages need no handshake or tree.
+   * Connects ahead of time at low priority, so that later messages need neither a handshake nor a tree.
    *
    * @param dialers - how many peers may want a link to that process at once
    */

@@ -67,7 +67,7 @@ export class InterestExchange {
     return this.version < this.#outdatedBelow || (!!theirs && topics.some((one) => theirs.match("subscribes", one)));
   }
 
-  /** Asks for the interest, now and at each change. */
+  /** Asks the other process to send its subscriptions, now and whenever they change. */
   request(now: number): void {
     if (this.isAsking) return;
     this.#writable.isAsking = true;

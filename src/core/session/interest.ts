@@ -21,7 +21,7 @@ export class OwnInterest {
   /** Grows with each {@link takeChanges}. */
   readonly version: number = 1;
   readonly #writable: Writable<OwnInterest> = this;
-  /** The entries of the table that have changed since then. */
+  /** The advertised topics that have changed since the last {@link takeChanges}. */
   readonly #changed = new Set<string>();
   readonly changed: ReadonlySet<string> = this.#changed;
   readonly #own: OwnTopics;
@@ -35,7 +35,7 @@ export class OwnInterest {
     this.#changed.add(topic);
   }
 
-  /** Begins the next version. @returns its pages for peers that have the version before */
+  /** Starts the next version. @returns the pages that update a peer from the previous version */
   takeChanges(): InterestPage[] {
     const changes = this.#own.entriesOf("subscribes", this.#changed);
     const isWhole = this.#refits !== this.#own.refits;

@@ -20,16 +20,16 @@ import type { Writable } from "../writable.js";
 
 /** Limits of the reliable lane. */
 export const reliableLimits = {
-  /** Unacknowledged payload. More would congest a link that others share: the driver allows 1 MiB. */
+  /** Limit for unacknowledged payload. It stays below the 1 MiB at which the shared connection counts as congested. */
   windowBytes: 786_432,
   /**
    * The window for unsliced frames is the amount acknowledged in about the last second, but at least this. The full
    * window could occupy a slow uplink for so long that probes would time out.
    */
   windowMinBytes: 65_536,
-  /** Unacknowledged frames, because empty payloads take memory too. */
+  /** Limit for unacknowledged frames. The byte limit alone would allow any number of empty payloads. */
   windowFrames: 1_024,
-  /** Queued messages and requests. A single one may be larger. */
+  /** Limits for queued messages and requests. A larger payload is still accepted if no other is queued. */
   requestBytes: 16_777_216,
   requests: 10_000,
   /** Queued replies of all sessions together. Beyond this, each session may still queue one window. */
@@ -44,15 +44,15 @@ export const reliableLimits = {
 
 /** Limits of the drop-oldest lane. All sessions share the memory of a batch. */
 export const broadcastLimits = {
-  /** Unacknowledged batches: 1 Gbit/s at a round trip of 30 ms. */
+  /** Limit for unacknowledged bytes: enough for 1 Gbit/s at a round trip of 30 ms. */
   windowBytes: 4_194_304,
-  /** The publisher waits while a reader subscribes to this much of its queue, and keeps acknowledging. */
+  /** Backpressure starts when this many bytes are queued for a subscriber, unless it has stopped acknowledging. */
   backlogBytes: 8_388_608,
   /** Beyond this the oldest batch is dropped. */
   queueBytes: 33_554_432,
 } as const;
 
-/** Limits for the frames of other peers that wait for a session's dial. With all dials, that is 16 MiB. */
+/** Limits for the frames that a relay queues while it dials their destination: 16 MiB over all concurrent dials. */
 export const transitLimits = { frames: 64, frameBytes: 4_096 } as const;
 
 /** A go-back-N send queue. Items stay until a cumulative ack covers them, and written items precede unwritten ones. */

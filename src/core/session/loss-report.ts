@@ -37,7 +37,7 @@ const payloadBytes = 1 + 8 * fields.length;
 /** Defaults for the fields that an entry's kind does not use. */
 export const blankLoss = { topic: "loss", first: 0, firstAgeMs: 0, lastAgeMs: 0 } as const;
 
-/** One frame with these entries. */
+/** Encodes a loss report as one frame of the reliable lane. */
 export function encodeLosses(losses: readonly Loss[]): ReliableMessages {
   const contents = losses.map((loss): Content => {
     const view = new DataView(new ArrayBuffer(payloadBytes));

@@ -4,7 +4,7 @@ import type { Direct, Dropped } from "../model/message.js";
 import { blankLoss, decodeLosses, encodeLosses, type Loss } from "./loss-report.js";
 import type { ReliableSender } from "./reliable-sender.js";
 
-/** Some unretained messages of this process: their count, and the number and time of the first and the last. */
+/** A summary of published unretained messages: their count, and the sequence number and time of the first and last. */
 export interface Tally {
   count: number;
   first: number;
@@ -13,7 +13,7 @@ export interface Tally {
   lastAt: number;
 }
 
-/** Keeps a frame small enough to wait at a relay: see `transitLimits`. */
+/** A relay that must dial first queues only small frames (see `transitLimits`), so larger reports are split. */
 const entriesPerFrame = 64;
 
 /**
@@ -45,7 +45,7 @@ export class LossReporter {
 
   /** Reports all that is {@link pending}. */
   flush(now: number): void {
-    // Numbers start from the time, so that they still grow if this session was forgotten and opened again.
+    // The receiver ignores old numbers. Start from the clock, so that they still rise after a session is recreated.
     this.#sentNumber = Math.max(this.#sentNumber, now);
     const losses = Array.from(this.#pending, ([topic, { count, first, last, firstAt, lastAt }]): Loss => {
       const what =
@@ -72,7 +72,7 @@ export class LossReporter {
   }
 
   #send(now: number, losses: readonly Loss[]): void {
-    // The outcome does not matter: the lane keeps a failure for as long as its receiver may run.
+    // No retry is needed: reports travel as failure replies, which the lane keeps while the receiver may be alive.
     this.#lane.send(now, encodeLosses(losses), () => {});
   }
 }

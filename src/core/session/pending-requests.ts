@@ -9,9 +9,7 @@ export interface PendingRequest {
   readonly deadline: number;
   readonly staysOpen: boolean;
   readonly isMovable: boolean;
-  /**
-   * How a reply identifies it: by the responder's process and the sequence number. Undefined and 0 until it is sent.
-   */
+  /** The responder's process and the sequence number, used to match the reply. Undefined and 0 until sent. */
   processKey: string | undefined;
   seq: number;
   /** Its index in the heap. */
@@ -27,7 +25,7 @@ export interface PendingRequest {
  */
 export class PendingRequests {
   readonly #byToken = new BusyMap<number, PendingRequest>();
-  /** By process, then by number. */
+  /** Sent requests by the responder's process key, then by sequence number. */
   readonly #byName = new Map<string, BusyMap<number, PendingRequest>>();
   readonly #heap = new Heap<PendingRequest>((one, other) => one.deadline < other.deadline);
 

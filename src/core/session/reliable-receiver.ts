@@ -15,7 +15,8 @@ export const requestAckDelayMs = 50;
 /** How long the ack of a reply waits for the next request. It is short, because a closing responder waits for it. */
 const replyAckDelayMs = 5;
 /**
- * Smaller bursts get no timed ack. They cannot fill a window, and timing them would add load to a saturated machine.
+ * Only bursts of at least this size get an ack that reports its own delay. Smaller ones cannot fill the sender's
+ * window, so the extra frame would only add load to a saturated machine.
  */
 const burstMinBytes = 4_096;
 

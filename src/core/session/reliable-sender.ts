@@ -20,8 +20,8 @@ import { isReply } from "./subject.js";
  * A frame never overtakes an earlier one with the same key:
  *
  * - a number: the replies to that call
- * - `job`: a dispatcher's jobs, and all that states its demand
- * - a kind: it also waits for the frames of that kind that have the key `none`
+ * - `job`: a dispatcher's jobs, and its messages about how many are waiting
+ * - a frame kind: the frame also waits for earlier frames of that kind whose key is `none`
  * - `none`: it may overtake any large payload
  */
 export type OrderingKey = number | "job" | DirectKind | "none";
@@ -33,7 +33,7 @@ export interface ReliableMessages {
   readonly about: number;
   /** At least one message. The caller must not change them afterwards. */
   readonly contents: readonly Content[];
-  /** The time of the machine's clock, in milliseconds since 1970. */
+  /** Wall-clock time, in milliseconds since 1970. */
   readonly publishedAt: number;
   /** Control messages are never refused. Default: false. */
   readonly isControl?: boolean;
@@ -84,7 +84,7 @@ export const smallMaxBytes = 16_384;
  */
 const rateMs = 1_000;
 
-/** The key of the frames that must wait while this one does. */
+/** The ordering key of the later frames that must not overtake these messages. */
 function blockedKeyOf({ kind, orderingKey }: ReliableMessages): OrderingKey {
   return orderingKey === "none" ? kind : orderingKey;
 }
@@ -355,9 +355,7 @@ export class ReliableSender {
     return link.capabilities.sessions;
   }
 
-  /**
-   * Whether this is an unsent request whose caller has given up. It is discarded, so its cancellation need not wait.
-   */
+  /** Whether this is an unsent request whose caller has given up. Sending it would only delay the frames behind it. */
   #isAbandoned({ messages, batch, outcome }: Entry): boolean {
     if (messages.kind !== "question" || messages.isControl || batch !== undefined) return false;
     return typeof outcome === "number" && this.#context.questions.get(outcome) === undefined;
@@ -405,7 +403,7 @@ export class ReliableSender {
     else outcome?.(now, failure === undefined);
   }
 
-  /** A short failure in place of an answer. `text` is ASCII. */
+  /** Replaces an answer that cannot be delivered with a short failure reply. `text` must be ASCII. */
   #failureFor(reply: ReliableMessages, text: string): ReliableMessages {
     if (reply.kind !== "answer") return reply;
     const payload = Uint8Array.from(text.slice(0, this.#context.maxPayloadBytes), (letter) => letter.charCodeAt(0));

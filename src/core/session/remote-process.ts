@@ -88,7 +88,7 @@ export function fingerprintOf(id: PeerId, epoch: number): number {
 export abstract class RemoteProcess {
   readonly process: PeerProcess;
   readonly key: string;
-  /** The process's term in the `audience` digest of a broadcast. */
+  /** A hash of this process. A broadcast's `audience` is the sum of these hashes over the peers that it reaches. */
   readonly fingerprint: number;
   readonly link: PooledConnection | undefined = undefined;
   readonly reach: Reach = "healthy";
@@ -137,7 +137,8 @@ export abstract class RemoteProcess {
   get isOver(): boolean {
     const record = this.#context.members.get(this.process.id);
     if (record === undefined || record.epoch < this.process.epoch) return false;
-    // If the clock was set back before a restart, the running process has the lower epoch. A connection shows that.
+    // A higher epoch normally means a restart. But if the clock was set back, the new process has the lower epoch, so a
+    // process that we are connected to or dialing does not count as ended.
     return record.epoch === this.process.epoch ? record.hasLeft : !this.isConnected;
   }
 

@@ -82,7 +82,7 @@ export class SessionTable {
   /** The session to which a frame on this link belongs. A newer link replaces a quiet one, which may be dead. */
   onLink(now: number, connection: PooledConnection): Session {
     let session = this.#byLink.get(connection);
-    // An absent session may have been forgotten.
+    // The cached session of an absent process may have been evicted, so look it up again.
     if (session === undefined || !session.isPresent) {
       session = this.open({ ...connection.hello.self, epoch: connection.hello.epoch });
       this.#byLink.set(connection, session);
@@ -137,7 +137,8 @@ export class SessionTable {
     if (absent.length > absentMax) absent.sort((a, b) => rankOf(a) - rankOf(b) || a.presentAt - b.presentAt);
     for (const session of absent.splice(0, absent.length - absentMax)) this.#forget(session);
     this.#writable.absent = [...this.#all].filter(({ isPresent, tracksLosses }) => tracksLosses && !isPresent);
-    // Each peer has an order of its own. Otherwise all would dial the same peer first, and ask it for their acks.
+    // If all peers used the same order, they would all dial the same peer first and ask it for acks. So sort by hash
+    // distance from this peer.
     const distanceOf = ({ fingerprint }: Session): number => (fingerprint - this.ownFingerprint) >>> 0;
     this.#present = present.sort((a, b) => distanceOf(a) - distanceOf(b));
     this.#writable.audience = present.reduce((sum, { fingerprint }) => (sum + fingerprint) | 0, this.ownFingerprint);

@@ -67,7 +67,7 @@ export class Session extends RemoteProcess {
   readonly linkedAt: number = never;
   readonly #writable: Writable<Session> = this;
   readonly #context: SessionContext;
-  /** Frames that we relay for other peers, queued until the dial completes. Their batches are held. */
+  /** Frames that we relay for other peers, queued until the dial completes. Each holds a reference to its batch. */
   readonly #transit: (Direct | Receipt)[] = [];
 
   constructor(process: PeerProcess, context: SessionContext, [sentSeq, receivedSeq]: SequenceNumbers) {

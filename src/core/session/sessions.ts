@@ -158,7 +158,7 @@ export class Sessions {
     return () => watermarks.every((isReached) => isReached());
   }
 
-  /** Whether a session has a use for a connection to this process. */
+  /** Whether the session with this process has pending or recent traffic, so that its connection should stay open. */
   needsConnection(now: number, { self: { id }, epoch }: Hello): boolean {
     const session = this.table.find(id, epoch);
     if (session === undefined) return false;
@@ -198,7 +198,7 @@ export class Sessions {
     if (!this.#hasLeft) this.table.find(id, epoch)?.reliableOut.resume(now);
   }
 
-  /** Sends the acks that are owed, and fails everything that is open. */
+  /** Sends the pending acks, and fails all outstanding requests and queued messages. */
   leave(now: number): void {
     this.#hasLeft = true;
     this.dialer.leave();
@@ -230,7 +230,7 @@ export class Sessions {
     this.#setTimer();
   }
 
-  /** The process at the other end of a link has acknowledged frames, and says how long that took. */
+  /** Handles an ack that also reports how long the receiver delayed it. */
   receiveTimed(now: number, link: PooledConnection, receipt: TimedReceipt): void {
     if (this.#hasLeft) return;
     const session = this.table.onLink(now, link);

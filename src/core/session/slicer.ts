@@ -1,13 +1,14 @@
 /**
- * Large payloads cross a link in slices, so that other frames pass them. `timing/uplink-window.ts` admits each slice.
+ * A large payload would block its connection, so it is sent in slices with other frames in between.
+ * `timing/uplink-window.ts` paces the slices.
  */
 import { type Content, NewBatch } from "../model/batch.js";
 import type { Direct } from "../model/message.js";
 
-/** The note of a slice: its offset, the size of the whole, and in the last one the message's own note. */
+/** A slice's header, stored in `note`: its offset, the total size and, in the last slice, the original note. */
 const sliceNote = /^slice (\d+) (\d+) (.*)/;
 
-/** A part of a message. */
+/** Creates the slice that carries `bytes` of a message's payload, starting at `offset`. */
 export function sliceOf({ topic, payload, note = "" }: Content, offset: number, bytes: number): Content {
   const own = offset + bytes < payload.length ? "" : note;
   return { topic, payload: payload.subarray(offset, offset + bytes), note: `slice ${offset} ${payload.length} ${own}` };
@@ -28,7 +29,7 @@ export class SliceJoiner {
     return this.#bytes;
   }
 
-  /** @returns the whole message, `more` before its last slice, or `refused` for a slice that continues nothing */
+  /** @returns the complete message, `more` if slices are missing, or `refused` for an oversized or misplaced slice */
   take(frame: Direct, maxPayloadBytes: number): Direct | "more" | "refused" {
     const head = frame.batch.notes && sliceNote.exec(frame.batch.notes[0]!);
     if (!head) return frame;

@@ -1,5 +1,5 @@
 /**
- * The part of a round trip that the path to the receiver has not caused.
+ * Estimates how much of a round trip was spent anywhere other than on the network path to the receiver.
  *
  * To a sender, a late ack looks the same whether its data queued on a slow link or lay unread while the receiver
  * computed. The first calls for a smaller window and the second for a larger one, so the receiver says how long it has
@@ -11,11 +11,11 @@
 
 import { AckSpacing } from "../../compat/core/timing/ack-spacing.js";
 
-/** What a receiver says about the time of an ack. */
+/** The timing that a receiver reports with an ack. */
 export interface AckTiming {
   /** When the ack was written, by the receiver's clock. */
   readonly sentAt: number;
-  /** How long before that the acknowledged data may have arrived. */
+  /** An upper bound for the time between the data's arrival and `sentAt`. */
   readonly delayMs: number;
 }
 
@@ -31,7 +31,7 @@ const agingMsPerMs = 0.01;
  * Specification: docs/internals/protocol/connections.md, "Ack delay".
  */
 export class AckDelay {
-  /** The shortest way back of a recent ack, including the difference between the two clocks. */
+  /** The minimum one-way delay of recent acks, including the offset between the two clocks. */
   #quickestMs = Number.POSITIVE_INFINITY;
   #ackedAt = 0;
   readonly #spacing = new AckSpacing();
@@ -39,9 +39,9 @@ export class AckDelay {
   /**
    * Records an ack for data that was written at `sentAt`.
    *
-   * @param timing - `prompt` if the receiver had no delay to tell, and undefined if it can't tell any
+   * @param timing - `prompt` if the receiver had no delay to report, or undefined if its release cannot report delays
    * @param stalledMs - how long the ack may have waited unread in this process
-   * @returns an upper bound for the time that the data and its ack have waited anywhere but on the way there
+   * @returns an upper bound for the time that the data and its ack waited outside the path to the receiver
    */
   measure(now: number, sentAt: number, timing: AckTiming | "prompt" | undefined, stalledMs: number): number {
     if (timing === "prompt") return stalledMs;

@@ -9,10 +9,10 @@ import { longAgo, type Timers } from "./timers.js";
 import { UplinkWindow } from "./uplink-window.js";
 
 /**
- * Work that a peer can do without. Its owner asks again at its next regular turn.
+ * Work that is skipped under load. The caller tries again at its next regular interval.
  *
  * - `optional`: it improves something that works, such as the choice of neighbors. It needs spare CPU time.
- * - `redundant`: it guards against a failure, such as a second route. Under overload the first is slow, not broken.
+ * - `redundant`: it guards against failure, such as a second route. Under overload, delays rarely mean a failure.
  */
 export type SheddableWork = "optional" | "redundant";
 
@@ -21,8 +21,8 @@ const hedgesPerSecond = 0.5;
 const hedgesBurst = 8;
 
 /**
- * The pause between a publisher's batches is this many times the queueing delay above the target. The start of 64 peers
- * on two cores stays below the target.
+ * When the queueing delay exceeds this target, a publisher pauses between batches for `pausePerDelay` times the excess.
+ * The target is high enough that starting 64 peers on two cores causes no pause.
  */
 const targetDelayMs = 350;
 const pausePerDelay = 16;
@@ -60,7 +60,7 @@ export class Admission {
     return !(work === "optional" ? this.#load.isBusy : this.#load.isOverloaded);
   }
 
-  /** Takes a permit for a second dial while the first is late. Without one, the first is waited for. */
+  /** Takes a permit for a second dial while the first is late. @returns false if the caller must keep waiting */
   takeHedge(now: number): boolean {
     return this.permits("redundant") && this.#hedges.take(now, 1);
   }
@@ -72,8 +72,8 @@ export class Admission {
   }
 
   /**
-   * How long the next retained batch should stay open for more messages. One ack admits a batch, but every peer must
-   * handle it. So many publishers can give a network minutes of work in seconds, unless they yield to its queues.
+   * How long the next retained batch should collect more messages. A publish completes after one ack, but every peer
+   * must process the batch. So without this pause, many publishers could queue minutes of work within seconds.
    */
   publishPauseMs(now: number): number {
     const excessMs = this.#delays.queueingMs - targetDelayMs;

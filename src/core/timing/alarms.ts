@@ -2,10 +2,10 @@
 import { Heap } from "../collections/heap.js";
 import { never, type Timer, type Timers } from "./timers.js";
 
-/** A callback that waits for its time. */
+/** A scheduled callback. */
 export interface Alarm {
   readonly at: number;
-  /** Undefined after it has rung, or was cleared. */
+  /** The callback. Undefined once it has run or was canceled. */
   ring: (() => void) | undefined;
   /** Its index in the heap. */
   place: number;
@@ -25,7 +25,7 @@ export class Alarms {
     return this.#heap.items.length;
   }
 
-  /** @param ring - is called within an input, so it must not give the core another one */
+  /** @param ring - runs while the core is handling an input, and so must not reenter the core */
   set(at: number, ring: () => void): Alarm {
     const alarm = { at, ring, place: 0 };
     this.#heap.add(alarm);

@@ -7,7 +7,7 @@ import type { PeerDelays } from "./peer-delays.js";
 import { Throttle } from "./rate-limits.js";
 import { longAgo, never, type Timer, type Timers } from "./timers.js";
 
-/** What waits for a dial, the most urgent first. */
+/** The purpose of a dial, from most to least urgent. */
 export type DialPriority = "check" | "call" | "broadcast" | "maintenance";
 
 /** Starts a dial. @returns false if it is no longer needed, which gives the permit back */
@@ -58,7 +58,7 @@ export class DialQueue {
   }
 
   /**
-   * Calls `start` now, or when a permit is free. A key that waits already keeps its place, or changes its priority.
+   * Calls `start` once a permit is free. A repeated request keeps its queue position, unless its priority differs.
    *
    * @param notBefore - the end of a backoff. It causes no wakeup unless a permit is free by then
    */

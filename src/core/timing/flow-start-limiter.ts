@@ -11,17 +11,19 @@ import { longAgo } from "./timers.js";
 export const firstWindowBytes = 16_384;
 /** Smaller slices would be mostly headers. */
 export const sliceMinBytes = 512;
-/** Frames of one packet interleave on the wire, so all their receivers hear something. */
+/** Frames that fit into one packet are not limited, because they are too short to starve other receivers. */
 export const packetBytes = 1_400;
 /**
  * A measurement of a link's speed is valid for this long. Linux resets the window of an idle connection just as soon.
  */
 const recentMs = 200;
-/** An ack within this time shows that the windows ahead of its slice have left. Most long paths are as quick. */
+/**
+ * An ack within this time shows that the uplink's queue has drained. Even most long-distance round trips are shorter.
+ */
 const promptMs = 200;
 /**
- * No limit applies up to this many receivers. At most two of them can starve, and a death by silence needs three
- * accusers.
+ * No limit applies up to this many receivers. At most two of them can be starved of data, and it takes three to declare
+ * a silent peer dead.
  */
 const unlimitedMax = 4;
 
@@ -46,7 +48,7 @@ export class FlowStartLimiter {
   #bytes = 0;
   readonly #untracked: InFlight[] = [];
   #untrackedSince = 0;
-  /** Whether a flow was held back since the last ack. Only an ack then shows that untracked frames have left. */
+  /** Whether a flow was limited since the last ack. If so, untracked bytes may still be queued, and must not expire. */
   #awaitsAck = false;
 
   setReceiverCount(count: number): void {
@@ -68,7 +70,7 @@ export class FlowStartLimiter {
     this.#add(flow, bytes, 0);
   }
 
-  /** Counts a frame that may never get an ack, for a short time. @returns false if the flow has not started */
+  /** Admits a frame that requests no ack, and briefly counts it as in flight. @returns false if the flow is limited */
   admitUntracked(now: number, flow: InFlight, bytes: number): boolean {
     if (bytes <= packetBytes) return true;
     if (Number.isFinite(this.limitBytes(now, flow))) return false;

@@ -10,7 +10,7 @@ export const idleFactor = 4;
 export class IdleDetector {
   #activeAt = longAgo;
 
-  /** Something has changed here, or is different elsewhere. @returns whether the peer was idle before */
+  /** Records a local change, or a difference from another peer's state. @returns whether this peer was idle before */
   markActive(now: number): boolean {
     const wasIdle = this.factor(now) > 1;
     this.#activeAt = now;

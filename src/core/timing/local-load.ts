@@ -15,13 +15,15 @@ const stallsMax = 64;
 /** Event loop turns that a reply may need: four round trips on a new connection, with stalls on both sides. */
 const replyTurns = 8;
 
-/** The score is at least the mean lateness of timers, in this unit. On a calm machine they are 1 to 2 ms late. */
+/**
+ * Each this much mean timer lateness adds a point to the load score. An unloaded machine's timers are 1 to 2 ms late.
+ */
 const pointMs = 10;
 const busyScore = 1;
 const overloadedScore = 5;
 /**
- * The range of the score during an overload. It falls by one point per second, so an overload ends after 2 to 8 s of
- * calm. Schedulers favor a process that sleeps, so a few punctual timers prove nothing.
+ * The range of the score during an overload. The OS favors a process that has slept, so a few punctual timers do not
+ * show that the load is over. The score falls by one point per second, which ends an overload after 2 to 8 s.
  */
 const penaltyScore = 7;
 const scoreMax = 13;
@@ -59,12 +61,12 @@ export class LocalLoad {
   /** Oldest first. */
   readonly #stalls: Stall[] = [];
 
-  /** Whether the process competes for a core. */
+  /** Whether the process is competing for CPU, and should skip optional work. */
   get isBusy(): boolean {
     return this.#score >= busyScore;
   }
 
-  /** Whether it can't keep up. */
+  /** Whether the process cannot keep up with its work, so that timeouts are extended. */
   get isOverloaded(): boolean {
     return this.#now < this.#overloadedUntil;
   }
@@ -76,7 +78,7 @@ export class LocalLoad {
   /** Records that a timer has fired `lateMs` after its time. */
   timerFired(now: number, lateMs: number): void {
     if (lateMs >= stallMinMs) {
-      // The stall began at an unknown time before the timer was due.
+      // The stall began at an unknown time before the timer was due, so estimate it as twice the lateness.
       this.#stalls.push({ endedAt: now, forMs: Math.min(2 * lateMs, now - this.#firedAt) });
       if (this.#stalls.length > stallsMax) this.#stalls.shift();
     }
@@ -100,7 +102,8 @@ export class LocalLoad {
   penalize(now: number): void {
     this.advance(now);
     if (!this.isOverloaded) this.#overloadedSince = now;
-    // On a saturated machine, signs can be seconds apart. If each started anew, timeouts would be short between them.
+    // On a saturated machine, signs of overload can be seconds apart, and timeouts must not shrink in between. So the
+    // score grows with the time since the first sign.
     this.#firstSignAt ??= now;
     const risen = overloadedScore + (now - this.#firstSignAt) / 1_000;
     this.#score = Math.min(scoreMax, Math.max(penaltyScore, risen));
@@ -112,7 +115,7 @@ export class LocalLoad {
     return since < this.#overloadedUntil ? durationMs * overloadFactor : durationMs;
   }
 
-  /** For how long the process has stalled since then. `costMs` of each stall but the last counts as running. */
+  /** The total stall time after `since`, less `costMs` per stall ({@link stallCostMs} for the latest). */
   stalledMs(since: number, costMs: number = stallCostMs): number {
     let totalMs = 0;
     for (let index = this.#stalls.length - 1; index >= 0; index--) {
@@ -123,14 +126,14 @@ export class LocalLoad {
     return totalMs;
   }
 
-  /** When the process will have run for `durationMs` since `since`. A stall moves that time, so ask again then. */
+  /** The deadline `durationMs` after `since`, not counting stalls. New stalls extend it, so recheck when it is due. */
   after(since: number, durationMs: number): number {
     return since + durationMs + this.stalledMs(since);
   }
 
   /**
-   * Like {@link after}, for a reply that needs at most `turns` turns of this event loop. Sockets are read between two
-   * stalls, so only the last one can hide the reply. Each earlier one counts for up to its share of the wait.
+   * Like {@link after}, for a reply that needs at most `turns` event loop turns. Sockets are read between stalls, so
+   * only the latest stall can hide a reply. Each earlier one uses up to `durationMs / turns` of the timeout.
    */
   afterTurns(since: number, durationMs: number, turns: number = replyTurns): number {
     const shareMs = Math.max(stallCostMs, Math.ceil(durationMs / turns));
@@ -147,7 +150,9 @@ export class LocalLoad {
     return Math.ceil(this.isOverloaded ? maxMs : this.isBusy ? (calmMs + maxMs) / 2 : calmMs);
   }
 
-  /** When to run maintenance that is due at `at`. Under overload it shares wakeups, and so one write per link. */
+  /**
+   * Under overload, rounds up a maintenance deadline, so that several tasks share one wakeup and one write per link.
+   */
   coalesce(at: number): number {
     if (!this.isOverloaded) return at;
     // Rounding up to multiples of the clock would wake all neighbors at once. So count from the start of this peer's

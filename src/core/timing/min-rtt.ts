@@ -3,7 +3,9 @@
 import { backoffMs } from "./backoff.js";
 import { longAgo } from "./timers.js";
 
-/** One sample may show a stall instead of the path, so it expires soon. Each further one doubles that time. */
+/**
+ * A single sample may be inflated by a stall, so the estimate expires soon. Each further sample doubles its lifetime.
+ */
 const validMinMs = 2_000;
 const validMaxMs = 600_000;
 /** How far the estimate moves towards each longer sample: the path may have become longer for good. */
@@ -21,7 +23,7 @@ export class MinRttEstimator {
     this.#measuredAt = now;
   }
 
-  /** Undefined if it should be measured again. */
+  /** The estimate, or undefined if there is none or it has expired. */
   rttMs(now: number): number | undefined {
     return now - this.#measuredAt < backoffMs(this.#samples - 1, validMinMs, validMaxMs) ? this.#rttMs : undefined;
   }

@@ -17,31 +17,34 @@ import { longAgo, type Timers } from "./timers.js";
 import { TreeDelay } from "./tree-delay.js";
 
 const capFactor = 4;
-/** A reply is prompt if it takes at most this much longer than the base, or twice as long. TCP retransmits later. */
+/**
+ * A reply is late if it exceeds the base round trip by more than this, and by more than the base itself. This is below
+ * TCP's minimum retransmission timeout.
+ */
 const jitterMaxMs = 150;
 /** This many late peers show an overload. One may be slow by itself, and two may share a bad path. */
 const latePeersMin = 3;
-/** A sample describes the present for this long: one round of probes. */
+/** How long a round-trip sample stays valid: one round-robin probe cycle. */
 const freshMs = 5_000;
 
-/**
- * How long a process may be slow after joining a large network. It compiles code, verifies the history and connects to
- * all.
- */
+/** How long a process may be slow after joining a large network, due to JIT warm-up, history sync and handshakes. */
 const startupMs = 30_000;
 const rememberedMax = 4_096;
-/** More starts than this are a mass start. A rollout has fewer, and must not hide a frozen peer. */
+/**
+ * Peers starting faster than this indicate a mass start, which can extend timeouts. A rolling deployment stays below
+ * this rate, so it does not delay the detection of a frozen peer.
+ */
 const startsPerSecond = 2;
 /** The longest handshake timeout. It outlasts a burst of load, and still ends a handshake with a frozen process. */
 const handshakeMaxMs = 30_000;
 
-/** Gossip crosses the network in this many round trips. Garbage collection alone can take the minimum. */
+/** Gossip crosses the network in this many round trips. `gossipMinMs` allows for a garbage collection pause. */
 const gossipTrips = 6;
 const gossipMinMs = 25;
 /** The range of {@link PeerDelays.backlogMs}. The minimum covers the time until samples show the queues. */
 const backlogMinMs = 2_000;
 const backlogMaxMs = 20_000;
-/** A batch crosses this many links on average, and the longest way takes this many times the mean. */
+/** The mean number of hops of a batch. Also used as the ratio of the slowest path's delay to the mean. */
 const hopsMean = 3;
 const longQueueMs = 500;
 
@@ -63,13 +66,15 @@ export class PeerDelays {
   readonly #newcomers = new Map<PeerId, number>();
   readonly #starts = new TokenBucket(startsPerSecond, smallNetworkMax);
   /**
-   * Lower bounds for round trips that are still open. They are kept after a link is dropped, which such delays often
-   * cause.
+   * How long each late peer has kept us waiting, as a lower bound for its round trip. Such delays often get a link
+   * dropped, so the entries outlive the link.
    */
   readonly #overdue = new Map<PeerId, { readonly ms: number; readonly until: number }>();
-  /** The peak of the prompt round trips to all neighbors. It outlasts their links. */
+  /** A decaying maximum of the prompt round trips to all neighbors, including former ones. */
   #pathMs: number | undefined;
-  /** The same, with each sample limited to twice its base: a near peer's prompt reply can be mostly queueing. */
+  /**
+   * Like `#pathMs`, with samples capped at twice their base, since even a prompt reply can be mostly queueing delay.
+   */
   #distanceMs = 0;
 
   constructor(timers: Timers) {
@@ -77,19 +82,21 @@ export class PeerDelays {
     this.#load = timers.load;
   }
 
-  /** A probe is under way. Its age shows a growing queue before its reply does. */
+  /** Records that a probe was sent. The age of an unanswered probe reveals a growing queue before the reply does. */
   probed(now: number, id: PeerId): void {
     this.#peers.get(id)?.onProbeSent(now);
   }
 
-  /** Payload arrives from a peer. The reply to a probe may be minutes behind it, so the probe's age is the sample. */
+  /**
+   * Data is arriving from a peer. A probe's reply may be queued minutes behind it, so use the probe's age as a sample.
+   */
   receiving(now: number, id: PeerId): void {
     const known = this.#peers.get(id);
     if (known?.probedAt === undefined) return;
     if (isLate(now - known.probedAt, known.baseMs)) this.heardLate(now, id, now - known.probedAt);
   }
 
-  /** A peer is alive, and has kept this one waiting for so long. That counts until its next prompt reply. */
+  /** A live peer has kept us waiting for `waitedMs`. Its timeouts are extended for a while, or until a prompt reply. */
   heardLate(now: number, id: PeerId, waitedMs: number): void {
     const ms = Math.max(waitedMs, this.#overdueMs(id, now));
     lruSet(this.#overdue, id, { ms, until: now + Math.min(backlogMaxMs, capFactor * ms) }, rememberedMax);
@@ -119,7 +126,7 @@ export class PeerDelays {
     return isPrompt;
   }
 
-  /** A peer is no longer probed. From now on it counts as a typical one. */
+  /** Drops the estimate for a peer that is no longer probed. Its timeouts then use the neighbors' median. */
   forget(id: PeerId): void {
     this.#peers.delete(id);
   }
@@ -130,8 +137,8 @@ export class PeerDelays {
   }
 
   /**
-   * A process has appeared. In a large network it may be slow while no other peer is, so its timeouts start long.
-   * That lasts no longer than this peer's own uptime, because all peers appear new to one that has just started.
+   * A process has joined. In a large network its startup can be slow, so it gets longer timeouts for a while. That
+   * period is capped at our own uptime, because all peers look new to one that has just started.
    */
   joined(now: number, id: PeerId, peerCount: number, uptimeMs: number): void {
     if (peerCount > smallNetworkMax) lruSet(this.#newcomers, id, now + Math.min(startupMs, uptimeMs), rememberedMax);
@@ -159,10 +166,10 @@ export class PeerDelays {
   /** The timeout for `trips` round trips to a peer, or to any peer, in a wait that began at `since`. */
   timeoutMs(id: PeerId | undefined, since: number, configuredMs: number, trips = 1): number {
     const floorMs = this.#load.scale(configuredMs, since);
-    // A slow start and an overload mostly have the same cause, so their allowances do not multiply.
+    // A slow startup and an overload usually have the same cause, so extend the configured timeout, not the scaled one.
     const newcomerMs = id !== undefined && since < this.startupEndsAt(id) ? capFactor * configuredMs : 0;
     const { srttMs, rttvarMs } = (id && this.#peers.get(id)) || this.#typical;
-    // As for a first sample in RFC 6298, the variation is half of it.
+    // RFC 6298 sets rttvar to half of a first sample, so the term 4 × rttvar adds two more round trips.
     const overdueMs = this.#overdue.size === 0 ? 0 : (trips + 2) * this.#overdueMs(id, since);
     return bounded(
       Math.max(newcomerMs, overdueMs, trips * Math.max(srttMs, this.#pathMs ?? 0) + 4 * rttvarMs),
@@ -176,8 +183,8 @@ export class PeerDelays {
   }
 
   /**
-   * Like {@link deadline}, for a dial that TCP has connected. The load counts twice, once for each end: a busy process
-   * accepts one connection per turn of its event loop, and a new dial would lose its place in that queue.
+   * Like {@link deadline}, for a handshake after TCP has connected. A busy process accepts one connection per event
+   * loop turn, and redialing would lose our place in its accept queue. So the overload factor applies once per side.
    */
   handshakeDeadline(id: PeerId | undefined, since: number, configuredMs: number, trips = 1): number {
     const timeoutMs = this.timeoutMs(id, since, configuredMs, trips);
@@ -185,12 +192,12 @@ export class PeerDelays {
     return this.#load.after(since, Math.max(configuredMs, longerMs));
   }
 
-  /** A timeout that depends on distance alone, for evidence that load can't cause. */
+  /** A timeout based only on network latency. Unlike {@link timeoutMs}, it is not extended under load. */
   pathTimeoutMs(configuredMs: number, trips: number): number {
     return bounded(trips * this.#distanceMs, configuredMs);
   }
 
-  /** How long gossip takes to arrive. `maxMs` suits any network that is not overloaded. */
+  /** Estimates how long gossip takes to arrive, up to `maxMs`. Returns `maxMs` when busy or without samples. */
   gossipMs(maxMs: number): number {
     if (this.#load.isBusy || this.#peers.size === 0) return maxMs;
     let slowestMs = this.#pathMs ?? 0;
@@ -241,7 +248,7 @@ function isLate(rttMs: number, baseMs: number): boolean {
   return rttMs > baseMs + Math.max(jitterMaxMs, baseMs);
 }
 
-/** A long queue takes long to drain, so its sample counts for longer. */
+/** Whether the last sample is still valid. A long queue drains slowly, so a long round trip stays valid for longer. */
 function isFresh(now: number, { measuredAt, lastMs }: RoundTrip): boolean {
   return now - measuredAt < Math.max(freshMs, capFactor * lastMs);
 }

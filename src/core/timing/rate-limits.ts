@@ -14,7 +14,9 @@ export class TokenBucket {
     this.#left = burst;
   }
 
-  /** Takes `cost` if anything is left. It may exceed the rest: the debt must be earned back before the next one. */
+  /**
+   * Takes `cost` tokens unless the bucket is empty. The balance may go negative, which blocks calls until it refills.
+   */
   take(now: number, cost: number): boolean {
     this.#fill(now);
     if (this.#left <= 0) return false;
@@ -52,7 +54,7 @@ export class Throttle {
     this.#burst = burst;
   }
 
-  /** When the next step may pass. A step that is less urgent names a smaller burst. */
+  /** When the next operation is allowed. Less urgent callers pass a smaller `burst`, and so are throttled sooner. */
   nextAt(now: number, burst = this.#burst): number {
     return Math.max(now, this.#emptyAt - (burst - 1) * this.#pauseMs);
   }

@@ -4,8 +4,8 @@ import type { Writable } from "../writable.js";
 const alpha = 1 / 8;
 const beta = 1 / 4;
 /**
- * TCP takes a sample per round trip, and a peer only one every few seconds. So a shorter sample counts once for each of
- * these periods since the last. Otherwise one stall would lengthen timeouts for minutes.
+ * We sample only every few seconds, not every round trip as TCP does, so one stall would inflate timeouts for minutes.
+ * To recover faster, a sample below the average is applied once per period of this length since the last sample.
  */
 const samplePeriodMs = 250;
 const repeatsMax = 32;

@@ -101,11 +101,12 @@ export type TimerHandler = (now: number) => void;
 /** Later than any time: the deadline of something that is not scheduled. */
 export const never = Number.POSITIVE_INFINITY;
 
-/** Earlier than any time: when something last happened that has not happened yet. */
+/** Earlier than any time: the timestamp of an event that has not happened yet. */
 export const longAgo = Number.NEGATIVE_INFINITY;
 
 /**
- * Periodic work may run early by this share of its pause, and at most by the longest gap between two probes in turn.
+ * To share a wakeup, periodic work may run early by this fraction of its interval. `slackMaxMs` is the longest gap
+ * between round-robin probes, which wake the process anyway.
  */
 const slackShare = 0.25;
 const slackMaxMs = 1_250;
@@ -113,9 +114,9 @@ const slackMaxMs = 1_250;
 /** The times of all timers, by their place in {@link timerNames}. */
 class Schedule {
   readonly times: number[] = timerNames.map(() => never);
-  /** From when on each timer runs if the process wakes for another one. */
+  /** The earliest time at which each timer may run, if the process is already awake for another timer. */
   readonly earliest: number[] = timerNames.map(() => never);
-  /** The earliest time. After that timer was moved to a later time, `isStale` is set and this is too early. */
+  /** The cached minimum of `times`. Postponing the earliest timer sets `isStale`, and it must then be recomputed. */
   next = never;
   isStale = false;
   inputAt = longAgo;
@@ -155,13 +156,15 @@ class Timer {
     if (at !== never) this.#writable.dueAt = at;
   }
 
-  /** Sets it for periodic work, which may run a little early to share a wakeup: an idle process pays for each. */
+  /**
+   * Sets the timer for periodic work. Wakeups cost an idle process CPU, so it may fire early along with another timer.
+   */
   setWithSlack(now: number, at: number): void {
     this.set(at);
     this.#schedule.earliest[this.#place] = this.at - Math.min(slackMaxMs, slackShare * Math.max(0, at - now));
   }
 
-  /** Sets it, unless it is due earlier. */
+  /** Sets the timer to `at`, unless it is already due earlier. */
   setBy(at: number): void {
     if (at < this.at) this.set(at);
   }
@@ -179,7 +182,7 @@ export type { Timer };
  */
 export class Timers {
   readonly #writable: Writable<Timers> = this;
-  /** Learns how late the timers fire. */
+  /** The load estimate, derived from how late the timers fire. */
   readonly load = new LocalLoad();
   readonly #schedule = new Schedule();
   readonly #timers = timerNames.map((_name, place) => new Timer(this.#schedule, place));

@@ -1,6 +1,6 @@
 /**
- * Measures how long batches queue on their way along a tree, as LEDBAT does (RFC 6817): the one-way delay above the
- * least one from that origin. An offset between the clocks is in both, and cancels out.
+ * Measures how long batches queue along a tree, as LEDBAT does (RFC 6817): a batch's one-way delay minus the minimum
+ * seen from the same origin. Both include the offset between the clocks, so it cancels out.
  *
  * Round trips to neighbors can't show this. A tree has many hops, and its longest queues are at other peers.
  */
@@ -45,8 +45,7 @@ export class TreeDelay {
   }
 
   /**
-   * The smoothed delay in whole milliseconds. 0 if nothing has arrived for longer than that, so the queues have
-   * drained.
+   * The smoothed delay in whole milliseconds, or 0 if nothing has arrived for so long that the queues must be empty.
    */
   delayMs(now: number): number {
     return now - this.#measuredAt > this.#smoothedMs + 1_000 ? 0 : Math.round(this.#smoothedMs);

@@ -5,8 +5,8 @@
  * bytes of all flows share one window, which follows the queueing delay as in LEDBAT (RFC 6817). Each active flow gets
  * an equal share, and waits only for its own acks. A frozen receiver therefore blocks nobody else.
  *
- * A delay that only one flow sees is on its own path, and lowers only that flow's cap. The time that data waits for a
- * busy process is no delay of the link at all: see `ack-delay.ts`.
+ * If only one flow sees a delay, the queue is on that flow's path, so only its own cap is lowered. Time spent waiting
+ * for a busy process does not count as link delay: see `ack-delay.ts`.
  */
 
 import type { Writable } from "../writable.js";
@@ -16,15 +16,15 @@ import { longAgo } from "./timers.js";
 
 /** The smallest window. It takes half a second at 128 kbit/s, which is an acceptable delay for control frames. */
 const windowMinBytes = 8_192;
-/** The last slice may exceed a share, so it must be a small part of it. */
+/** A flow can overshoot its share of the window by one slice, so each share is divided into this many slices. */
 const slicesPerShare = 4;
 /**
  * Control frames wait about this long behind bulk data, as in LEDBAT. More would overflow the queues of usual routers.
  */
 const targetDelayMs = 100;
-/** A round trip over a satellite. It limits the base delay, because on a slow link even the first slice queues. */
+/** On a slow link even the first slice queues, which inflates the base delay. So cap it at a satellite round trip. */
 const baseDelayMaxMs = 600;
-/** A window that fills its link shrinks at least this often. */
+/** On a saturated link the window shrinks at least this often, so reductions this close count as one lasting queue. */
 const lastingMs = 2_000;
 /** A queue is assumed to persist for this long after its last sign. */
 const standingMs = 10_000;
@@ -42,7 +42,8 @@ const burstBytes = 131_072;
 /**
  * The window that all flows of one peer share. `usedBytes` is always the sum of their unacknowledged bytes.
  *
- * The uplink starts fast, and admits bursts. A long or lasting queue makes it slow, until the window has regrown.
+ * The uplink is assumed to be fast at first, so bursts are allowed. A long or lasting queue marks it as slow, which
+ * forbids bursts until the window has grown again.
  *
  * Specification: docs/internals/protocol/connections.md, "The uplink window".
  */
@@ -113,9 +114,9 @@ export class Flow {
   #queuedAt = longAgo;
   #baseDelayMs = baseDelayMaxMs;
   #baseMeasuredAt = longAgo;
-  /** Whether the oldest unacknowledged slice has found the uplink idle. */
+  /** Whether the oldest unacknowledged slice was written to an idle uplink, so that its ack measures the base delay. */
   #isUnqueued = false;
-  /** The last two arrivals of acks. */
+  /** When the last two groups of acks arrived: see {@link bunchMs}. */
   #ackedAt = longAgo;
   #ackedBeforeAt = longAgo;
 
@@ -140,7 +141,7 @@ export class Flow {
     return this.usedBytes < limitBytes ? sliceOf(limitBytes) : 0;
   }
 
-  /** Asks to write a frame in one piece. It needs a {@link take} only when such frames add up to {@link ackBytes}. */
+  /** Whether a frame may be written unfragmented. Call {@link take} only once such frames total {@link ackBytes}. */
   admitWhole(now: number, bytes: number): boolean {
     const isBurst = this.#mayBurst && bytes <= burstBytes;
     const hasRoom = (isBurst && this.usedBytes < burstBytes) || this.usedBytes < this.#limitBytes;
@@ -166,20 +167,21 @@ export class Flow {
     this.#uplink.addUsage(bytes, Math.sign(this.usedBytes) - Math.sign(before));
   }
 
-  /** Bytes are acknowledged or given up. */
+  /** Frees the window space of bytes that were acknowledged or discarded. */
   release(bytes: number): void {
     this.take(-bytes);
   }
 
   /**
-   * Records an ack, before its {@link release}. In a round trip the window meets the target, but at most doubles.
+   * Adjusts the window toward the target delay on an ack, at most doubling it per round trip. Call this before
+   * {@link release}.
    *
    * @param ackDelayMs - the part of the round trip that the link has not caused
    */
   measured(now: number, bytes: number, sentAt: number, ackDelayMs = 0): void {
     const uplink = this.#uplink;
     const delayMs = Math.max(1, now - sentAt);
-    // An old base is measured again, because the path may have become longer.
+    // The path may have become longer, so also replace an old base delay with a sample from an idle uplink.
     if (delayMs <= this.#baseDelayMs || (this.#isUnqueued && now - this.#baseMeasuredAt > standingMs)) {
       this.#baseDelayMs = Math.min(baseDelayMaxMs, delayMs);
       this.#baseMeasuredAt = now;
@@ -198,9 +200,9 @@ export class Flow {
       uplink.onPromptAck(now, this);
       this.#grow(now, bytes * gain);
     }
-    // A stalled process reads one receive buffer in each turn. The rest queues in this connection, and delays no other.
+    // Data for a stalled receiver queues only in its own connection, so lower this flow's cap, not the shared window.
     else if (this.#isWaitingForProcess) this.#capBytes = Math.max(windowMinBytes, this.#capBytes + bytes * gain);
-    // A slow link spreads acks out, so shrink only then. If a whole window is acked at once, jitter has delayed it.
+    // Late acks mean a slow link only if they arrive spread out. If a whole window is acked at once, suspect jitter.
     else if (this.#ackedBeforeAt > sentAt + bunchMs) this.#shrink(now, -bytes * gain, sentAt, queuedMs);
     else if (!this.#mayHaveQueued(now, delayMs, queuedMs)) this.#grow(now, bytes);
     else if (uplink.isSlow && uplink.promptAt < sentAt)
@@ -239,7 +241,7 @@ export class Flow {
 
   #grow(now: number, bytes: number): void {
     const uplink = this.#uplink;
-    // A window that is not used proves nothing (RFC 7661).
+    // Acks of a mostly unused window don't show that the link can carry more, so grow only if half is used (RFC 7661).
     uplink.grow(now, 2 * this.usedBytes >= this.#shareBytes ? bytes : 0);
     if (2 * this.usedBytes >= this.#capBytes) this.#capBytes = Math.min(this.#maxBytes, this.#capBytes + bytes);
     this.#isPathSlow &&= this.#capBytes < burstBytes;
@@ -247,8 +249,8 @@ export class Flow {
 
   #shrink(now: number, bytes: number, sentAt: number, queuedMs: number): void {
     const uplink = this.#uplink;
-    // Jitter and retransmissions cannot explain so long a delay. Then shrink from the bytes in use, not the window's
-    // size.
+    // A delay above any plausible round trip must be a real queue. Shrinking unused window space would not drain it, so
+    // in that case shrink from the bytes in flight.
     const isLong = queuedMs > baseDelayMaxMs;
     const shrunk = (windowBytes: number, usedBytes: number): number =>
       Math.max(windowMinBytes, (isLong ? Math.min(windowBytes, usedBytes) : windowBytes) - bytes);

@@ -1,4 +1,4 @@
-/** Long work is done in slices, because the event loop belongs to the application. */
+/** Long computations would block the application's event loop, so they run in short slices. */
 import type { Writable } from "../writable.js";
 
 /** Work in steps. Each step yields its cost: roughly its microseconds on a slow machine. */
@@ -7,7 +7,7 @@ export type Job = Iterator<number, void, void>;
 /** Costs of the usual steps. The core has no clock to measure them. */
 export const costs = { look: 1, entry: 8, sign: 120, verify: 320 } as const;
 
-/** The cost of one slice. */
+/** How much work runs before yielding to the event loop, in the units of {@link costs}. */
 const sliceCost = 6_000;
 /** A job gives way to the next one after this cost. */
 const turnCost = 1_500;

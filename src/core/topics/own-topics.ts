@@ -7,7 +7,7 @@ import { approximate, exact } from "./topic-set.js";
  * bytes.
  */
 export const advertisedMax = 16_384;
-/** Limit for the workers of one process. A dispatcher needs the concurrency of each, so they can't be shortened. */
+/** Limit for the workers of one process. Dispatchers need each one's concurrency, so prefixes cannot replace them. */
 export const workersMax = 131_072;
 
 /** How many subscriptions or responders of each kind an entry stands for. */
@@ -92,7 +92,7 @@ function add(all: Map<string, Uses>, topic: string, count: number, isExact: bool
 }
 
 function shortened(topic: string, length: number): string {
-  // Half of a surrogate pair can't be sent.
+  // The cut may split a surrogate pair. Remove the leftover half, which UTF-8 cannot encode.
   return topic.length <= length ? topic : `${topic.slice(0, length).replace(/\p{Surrogate}$/u, "")}*`;
 }
 
@@ -133,7 +133,7 @@ export class OwnTopics {
     return advertised;
   }
 
-  /** The concurrency 0 ends a worker. */
+  /** Adds or updates the worker for a topic. A concurrency of 0 removes it. */
   setWorker(topic: string, concurrency: number): void {
     this.#hasServed = true;
     if (concurrency === 0) this.#workers.delete(topic);
@@ -171,7 +171,7 @@ export class OwnTopics {
     return changes;
   }
 
-  /** The entries of these topics. One that has ended has the value 0. */
+  /** The current entries for these topics. A topic that is no longer used gets the value 0. */
   entriesOf(role: TopicRole, topics: Iterable<string>): TopicEntry[] {
     this.#fit();
     return Array.from(topics, (topic) => {

@@ -1,10 +1,11 @@
 /**
- * Polls tell a peer that gossip has arrived, without a link to anybody but its neighbors.
+ * A poll confirms that gossip has reached all peers, using only the existing links between neighbors.
  *
  * A poll floods the overlay. Each peer sends its ack to the neighbor that brought the poll first, and acks go back
  * along these links (a convergecast). A frozen peer passes no poll on, so it holds up nobody's ack but its own.
  *
- * The ack of a `drain` stays behind the retained messages of its sender, which may be seconds late on their tree.
+ * Retained messages can be seconds late on their tree, and a draining peer must not leave without them. So each hop
+ * delays the ack of a `drain` until it has fetched the acknowledging peer's messages and offered them to the next hop.
  */
 
 import { lruSet } from "../collections/lru.js";
@@ -31,9 +32,9 @@ const acksPerSecond = 200;
 const acksBurst = 1_000;
 /** The interval for rechecking the rate limit and deferred acks. */
 const recheckMs = 10;
-/** An ack waits for messages until its poll is this old. A draining peer waits no longer for them. */
+/** The longest delay of a `drain` ack while messages are fetched. By then the draining peer has stopped waiting. */
 const heldMaxMs = 5_000;
-/** An ack that waits for a log is given up after this time. Its poller asks again. */
+/** An ack is dropped if the poller's topic log has not arrived within this time. The poller then retries. */
 const deferredMaxMs = 10_000;
 /** The longest pause before a poll is repeated for missing acks. */
 const repeatMaxMs = 8_000;
@@ -43,9 +44,9 @@ export interface PollSources {
   readonly members: DirectoryTable;
   readonly table: TopicTable;
   readonly feed: TopicFeed;
-  /** The end of this peer's log. */
+  /** The epoch and latest version of this peer's topic log. */
   ownHead(): TopicHead;
-  /** Whether the ack of a peer counts. */
+  /** Whether polls must wait for this peer's ack. */
   isTarget(id: PeerId): boolean;
   /** See `Suspicion.isVerdictDelayed`. */
   isVerdictDelayed(now: number, id: PeerId): boolean;
@@ -80,7 +81,7 @@ interface Round {
   readonly awaited: Map<PeerId, TopicHead | undefined>;
 }
 
-/** An ack that must wait. */
+/** Our ack of a poll, delayed until we have the poller's log and, for a `drain`, have flushed our messages to it. */
 interface DeferredAck {
   readonly until: number;
   /** For a `drain`: whether our direct messages have reached the poller. Set once the poller's log has arrived. */
@@ -107,7 +108,7 @@ interface Series {
   readonly waiters: Waiter[];
   readonly rounds: Set<Round>;
   polledAt: number;
-  /** Polls since the last one that had new callers. */
+  /** How often the poll was retried since the last new round. This determines the backoff. */
   repeats: number;
 }
 
@@ -258,7 +259,7 @@ export class Polls {
     }
   }
 
-  /** Ends all callers, or those whose deadline has come. */
+  /** Calls back all waiters if `isAll`, and otherwise those whose deadline has passed. */
   #end(now: number, waiters: Waiter[], isAll: boolean): void {
     const firstOpen = isAll ? -1 : waiters.findIndex(({ deadline }) => deadline > now);
     for (const { end } of waiters.splice(0, firstOpen < 0 ? waiters.length : firstOpen)) end(now);
@@ -286,7 +287,8 @@ export class Polls {
   #beginRound(now: number, series: Series): void {
     const { members, isTarget, writeChanges, pauseMs, spreadMs } = this.#sources;
     const { kind, rounds } = series;
-    // Each poll may cost every peer the check of a signature. So callers that overlap share one after a pause.
+    // Each poll may write a page whose signature every peer must verify. So while one poll is running, delay the next,
+    // and let new callers share it.
     if (kind !== "read" && rounds.size > 0 && now < series.polledAt + pauseMs()) {
       this.#timer.setBy(series.polledAt + pauseMs());
       return;
@@ -306,7 +308,7 @@ export class Polls {
     }
   }
 
-  /** A poll or an ack is lost only with a link, so repeats are rare and may be slow. One serves all rounds. */
+  /** Retries with one poll for all open rounds. Only a broken link loses polls or acks, so the backoff can be long. */
   #repeat(now: number, series: Series): void {
     const firstMs = 2 * this.#sources.spreadMs();
     const dueAt = (): number => series.polledAt + backoffMs(series.repeats, firstMs, Math.max(repeatMaxMs, firstMs));

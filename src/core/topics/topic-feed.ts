@@ -1,7 +1,8 @@
 /**
  * Sends neighbors the pages that they lack, as fast as their links drain. Polls and acks travel in the same frames.
  *
- * Small changes are pushed. Of a large one a neighbor gets only the head, and may ask for it: see `topic-fetch.ts`.
+ * Small changes are pushed. For a large one, only the latest version number (the head) is sent, and the neighbor
+ * requests the pages: see `topic-fetch.ts`.
  */
 
 import type { ComponentContext } from "../component.js";
@@ -15,24 +16,24 @@ import { pagesFrom, type TopicTable } from "./topic-table.js";
 
 /** Size limit for the pages of one frame. The wire allows 65,536 bytes, and a page has 32 KiB at most. */
 const framePagesMaxBytes = 49_152;
-/** Limit for each other list of a frame. Its items take at most 41 bytes. */
+/** Limit for each of a frame's lists of heads, requests, polls and acks. An item takes at most 41 bytes. */
 const frameItemsMax = 96;
 /** Changes up to this size, a few hundred topics, are pushed: duplicates then cost less than a round trip per hop. */
 const pushedMaxBytes = 8_192;
-/** Pages for one neighbor in one turn. The driver reports congestion only after the turn. */
+/** Limit for the page bytes sent to one neighbor at once, because the driver reports congestion only afterward. */
 const turnMaxBytes = 262_144;
 /** How many frames are sent without delay after a quiet period. One poll's acks arrive in about that many waves. */
 const burst = 10;
-/** A lower limit for pages, because in a mass start all processes write one at the same time. */
+/** Pages get a smaller burst, because in a mass start every process writes one at the same time. */
 const pagesBurst = 3;
 
-/** What waits for one neighbor. */
+/** The data queued for one neighbor. */
 interface Due {
-  /** The first version that it may lack of each log. */
+  /** For each log to push: the first version that the neighbor may lack. */
   readonly pushed: Map<PeerId, number>;
-  /** The next version to send of each log that it has asked for. */
+  /** For each log that the neighbor has requested: the next version to send. */
   readonly wanted: Map<PeerId, number>;
-  /** What this peer asks it for. */
+  /** Our unsent requests for the neighbor's pages. */
   readonly wants: Map<PeerId, TopicHead>;
   readonly polls: Poll[];
   readonly acks: PollAck[];
@@ -93,7 +94,7 @@ export class TopicFeed {
     for (const [neighbor, due] of this.#due) {
       if (neighbor === from) continue;
       const versions = due.wanted.has(id) ? due.wanted : due.pushed;
-      // The versions begin again when a process restarts.
+      // A restarted process numbers its pages from 1 again, so the new version may be lower than the queued one.
       versions.set(id, Math.min(version, versions.get(id) ?? version));
       this.#timer.setBy(at);
     }
@@ -128,13 +129,13 @@ export class TopicFeed {
 
   sendAck(now: number, neighbor: Neighbor, ack: PollAck): void {
     const due = this.#due.get(neighbor);
-    // The poller asks again for what is dropped here.
+    // Dropping an ack is safe, because the poller retries or, for a `read`, times out.
     if (due === undefined || due.acks.length >= listMax * listMax) return;
     due.acks.push(ack);
     this.sendSoon(now);
   }
 
-  /** Pushes whole logs, and begins at once. @returns the bytes that have gone out */
+  /** Queues entire logs for a neighbor, and starts sending at once. @returns the bytes sent so far */
   sendLogs(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
     const due = this.#due.get(neighbor);
     if (due === undefined) return 0;

@@ -1,6 +1,6 @@
 /**
- * Fetches the pages that neighbors have and this peer lacks: large changes, which are only announced, and pages that
- * came behind a gap or before the record of their process. One neighbor is asked at a time, so a large log comes once.
+ * Fetches missing pages from neighbors: large changes, which are only announced, and pages that were rejected because
+ * they arrived out of order or before their author's directory record. Asking one neighbor at a time avoids duplicates.
  */
 
 import { lruSet } from "../collections/lru.js";
@@ -13,9 +13,9 @@ import type { TopicTable } from "./topic-table.js";
 
 /** Limit for concurrent fetches, because a neighbor can name any ID. Anti-entropy recovers those that are dropped. */
 const fetchesMax = 16_384;
-/** Without a page for this long, the next neighbor is asked. A frozen one is given up only after several seconds. */
+/** Detecting a frozen neighbor takes several seconds, so the next neighbor is asked after this long without a page. */
 const stalledMs = 1_000;
-/** The last neighbor gets this long for a page: enough for a full one at 32 kbit/s. */
+/** The timeout per page if no other neighbor can be asked. It allows for a full page at 32 kbit/s. */
 const givenUpMs = 10_000;
 
 /** The missing part of one log. */
@@ -23,9 +23,9 @@ interface PendingFetch {
   /** The heads offered by neighbors that have not been asked yet. */
   readonly heads: Map<Neighbor, TopicHead>;
   asked: { readonly neighbor: Neighbor; readonly head: TopicHead } | undefined;
-  /** When it was asked for, or the last page came. */
+  /** When the request was sent, or the last page arrived. */
   progressAt: number;
-  /** The first head that was asked for, if this peer had no topics of that process then. */
+  /** For the initial sync of a log: the version at which that sync is complete. */
   first: TopicHead | undefined;
 }
 
@@ -42,7 +42,7 @@ export class TopicFetch {
   readonly #timer: Timer;
   readonly #fetches = new Map<PeerId, PendingFetch>();
 
-  /** @param givenUp - no neighbor has sent the pages of this process */
+  /** @param givenUp - called when a fetch stops because no neighbor is left to ask */
   constructor(
     table: TopicTable,
     feed: TopicFeed,
@@ -60,7 +60,7 @@ export class TopicFetch {
     return this.#fetches.get(id)?.asked !== undefined;
   }
 
-  /** Whether the first copy of a log is on its way. Its early pages may be hours old. */
+  /** Whether a log's initial sync is still running. Until it ends, the pages received may be hours out of date. */
   isCopying(id: PeerId): boolean {
     const first = this.#fetches.get(id)?.first;
     return first !== undefined && this.#table.lacks(first);

@@ -6,14 +6,14 @@ export const approximate = 1;
 /** The value of all other subscriptions and responders. The value of a worker is its concurrency. */
 export const exact = 2;
 
-/** Up to this many entries are scanned. Most processes have fewer, and every peer would hold an index for each. */
+/** Sets up to this size are searched linearly. Most are this small, and indexing each would cost every peer memory. */
 export const scannedMax = 16;
 
 /** The largest filter that V8 stores as an unboxed small integer. */
 const filterBits = 30;
 const allBits = 2 ** filterBits - 1;
 
-/** The bits of these topics in a filter: one for each, by FNV-1a. */
+/** The Bloom filter mask for these topics: one bit per topic, chosen by its FNV-1a hash. */
 export function bitsOf(topics: readonly string[]): number {
   let bits = 0;
   for (const topic of topics) {

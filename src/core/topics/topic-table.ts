@@ -1,5 +1,5 @@
 /**
- * The table of who serves what: for each process a log of pages, which only that process writes.
+ * The topic table records which topics each process uses, as one log of pages per process. Only its owner writes a log.
  *
  * A log begins with a snapshot, and later pages hold changes. Others keep the signed pages as they came, so that they
  * can pass them on. When the changes outweigh the snapshot, the process begins a new log. This is Scuttlebutt's state
@@ -22,15 +22,15 @@ const logMaxBytes = 134_217_728;
 /** Limit for all logs. Further pages are ignored. */
 const tableMaxBytes = 536_870_912;
 /**
- * A log up to this size always fits, so that a few members can't keep all others out. The directory limits their
- * number.
+ * A few huge logs could fill the table and lock out all others, so a log up to this size is always accepted. The
+ * directory's member limit bounds the total.
  */
 const smallLogBytes = 16_384;
 
 /** The log of one process. */
 interface Log {
   readonly epoch: number;
-  /** With consecutive versions. The first one begins a snapshot. */
+  /** The pages in consecutive version order, starting with a snapshot. */
   pages: TopicPage[];
   /** An estimate of its memory. */
   bytes: number;
@@ -80,13 +80,13 @@ export class TopicTable {
     return log?.epoch === epoch ? log.topics : undefined;
   }
 
-  /** The version of the last page that is here of a process; 0 if there is none. */
+  /** The version of the last page stored for a process, or 0 if there is none. */
   lastVersionOf({ id, epoch }: Pick<TopicHead, "id" | "epoch">): number {
     const log = this.#logs.get(id);
     return log?.epoch === epoch ? log.pages.at(-1)!.version : 0;
   }
 
-  /** Whether the changes up to this page are in force here, or their process was replaced. */
+  /** Whether the log has been applied up to this version, or is obsolete because its peer has restarted. */
   has({ id, epoch, version }: TopicHead): boolean {
     const log = this.#logs.get(id);
     return version <= (log?.epoch === epoch ? log.version : 0) || epoch < (this.#members.get(id)?.epoch ?? 0);
@@ -98,7 +98,7 @@ export class TopicTable {
     return record?.epoch === epoch && !record.hasLeft;
   }
 
-  /** Whether pages up to this one are missing and would be taken, now or when their record has come. */
+  /** Whether pages up to this version are missing and acceptable, now or once the author's directory record arrives. */
   lacks(head: TopicHead): boolean {
     if (head.epoch > (this.#members.get(head.id)?.epoch ?? -1)) return true;
     if (!this.isOfKnownProcess(head) || head.version <= this.lastVersionOf(head)) return false;

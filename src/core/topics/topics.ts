@@ -41,11 +41,11 @@ export interface TopicsSources
 const pageMaxBytes = 32_768;
 /** How many changes are written without delay after a quiet period. Applications often subscribe in a few steps. */
 const changesBurst = 10;
-/** Every peer checks the signature of every page. So the pause between later pages grows by this for each peer. */
+/** Every peer verifies every page's signature, so after a burst, the pause between pages is this long per peer. */
 const pausePerPeerMs = 4;
-/** The first page waits this long after the join, so that it has what the application sets up first. */
+/** The first page is delayed this long after the join, so that it includes the application's initial subscriptions. */
 const firstPageMs = 20;
-/** Gossip among near peers arrives within this time, also if some of them hold it back or collect garbage. */
+/** The minimum time allowed for gossip to reach all peers. It covers batching delays and garbage collection pauses. */
 const spreadMinMs = 250;
 /** How long `hasLegacyNeighbor` stays set after that neighbor has gone, because it may just be switching neighbors. */
 const legacyLingerMs = 10_000;
@@ -84,7 +84,7 @@ export class Topics implements ReplicatedSet {
   /** Polls that wait for the directory. */
   readonly #early: [PollKind, (now: number) => void][] = [];
   #legacyUntil = longAgo;
-  /** The memory that the own log may take before a snapshot replaces it. */
+  /** The size at which this process's log is compacted into a new snapshot. */
   #ownMaxBytes = 0;
   #snapshotSize = 0;
   #wasMixed: boolean;
@@ -137,7 +137,7 @@ export class Topics implements ReplicatedSet {
     this.#onChange = listener;
   }
 
-  /** The topics of a process. Undefined while they have not come. */
+  /** The topics of a process, or undefined until the initial sync of its log is complete. */
   of(id: PeerId, epoch: number): TopicSet | undefined {
     return this.#fetch.isCopying(id) ? undefined : this.#table.topicsOf({ id, epoch });
   }
@@ -161,8 +161,8 @@ export class Topics implements ReplicatedSet {
   }
 
   /**
-   * Whether the table does not cover a peer. An older observer is such a peer, although it does not make a network
-   * mixed.
+   * Whether a peer must be asked directly for its topics. This applies to all peers while {@link isMixed}, and
+   * otherwise to observers without a log, such as the CLI of an older release.
    */
   needsDirectQuery(id: PeerId): boolean {
     if (this.isMixed) return true;
@@ -174,7 +174,9 @@ export class Topics implements ReplicatedSet {
     return this.#sources.isDirectoryKnown() && !this.#members.isRelearning;
   }
 
-  /** Calls back when a poll has its acks. Not before it {@link knowsPeers}: until then nobody would be waited for. */
+  /**
+   * Polls all peers and calls back. It first waits for {@link knowsPeers}, or it would find no peers and end at once.
+   */
   poll(now: number, kind: PollKind, end: (now: number) => void): void {
     if (this.knowsPeers) this.#polls.begin(now, kind, end);
     else this.#early.push([kind, end]);
@@ -208,8 +210,8 @@ export class Topics implements ReplicatedSet {
   }
 
   /**
-   * Keeps the first page back until {@link release}. A preempted process can pass `firstPageMs` before its application
-   * has run. Others would trust its empty page, and skip it as a reader.
+   * Delays the first page until {@link release}. On a busy machine, `firstPageMs` can pass before the application has
+   * subscribed. Publishers would then trust the empty page, and not send this peer their unretained messages.
    */
   hold(): void {
     this.#isHeld = true;
