@@ -122,7 +122,7 @@ export interface ClassicPeerConfig {
   readonly messageIntervalMs: number;
 }
 
-/** The times and counts of the classic network. */
+/** Default intervals, timeouts and limits of the classic protocol. */
 export const classicPeerDefaults: ClassicPeerConfig = {
   probeIntervalMs: 13_000,
   renewIntervalMs: 10_000,

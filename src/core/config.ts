@@ -29,7 +29,7 @@ export interface HistoryConfig {
   readonly reorderMaxBytes: number;
 }
 
-/** Limits for the message numbers that a peer remembers. */
+/** Limits on tracking each publisher's received and missing sequence numbers. */
 export interface HistoryLimits {
   /** Ranges of missing messages tracked per publisher process, at most 255. Beyond it, the lowest counts as lost. */
   readonly holesMax: number;

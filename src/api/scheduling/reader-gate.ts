@@ -73,7 +73,7 @@ export class ReaderGate {
    * Whether other handlers are the reason why items pile up, so that these should not count as overflow.
    *
    * @param isWaiting - whether the loop has called `next`
-   * @returns `idle` if the loop would have read them all; `slowed` if it awaits I/O, and other handlers make each turn
+   * @returns `idle` if the loop was ready while other handlers ran; `slowed` if it awaits I/O, and other handlers make each turn
    *   of the event loop long; undefined if the loop is slow by itself
    */
   delayCause(isWaiting: boolean): "idle" | "slowed" | undefined {

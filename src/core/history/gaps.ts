@@ -32,7 +32,7 @@ export type GapsEvent =
   | { readonly type: "gap"; readonly gap: Gap }
   /**
    * Missing messages were skipped, with or without a `gap` event, so later ones can be delivered. If `frontier` is set,
-   * delivery must stop there, because the `gap` events for higher holes have to come first.
+   * delivery must stop there, because the `gap` events for later missing ranges have to come first.
    */
   | { readonly type: "skipped"; readonly origin: PeerId; readonly epoch: number; readonly frontier?: number };
 

@@ -142,7 +142,7 @@ export interface EpochInventory extends EpochId {
   readonly kept: Ranges;
 }
 
-/** What the sender has of some origins, with all epochs of each. An unknown origin has epoch 0, without numbers. */
+/** The sequence numbers that the sender has, per publisher and epoch. An unknown publisher has epoch 0 and none. */
 export interface InventoryList {
   readonly type: "inventory";
   /** Whether this message and those before it list everything that the sender keeps. */

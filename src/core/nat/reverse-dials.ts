@@ -107,7 +107,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
     else lruSet(this.#unhealthy, address, true, addressesMax);
   }
 
-  /** The hello of a relay, or of whoever is at the peer's own address. */
+  /** Handles the hello after a dial to a relay or to the target. A relay is asked to have the target dial back. */
   receive(now: number, link: LinkId, message: Message): void {
     const ask = this.on(link)!;
     const { links, meetings } = this.#sources;

@@ -329,7 +329,7 @@ export class BroadcastSender {
     const { seq, messages: contents, publishedAt } = outbound.frame.batch;
     const ended = (then: number, isAcked: boolean): void => {
       this.#writable.relayed--;
-      // The reader's count includes relayed batches only if they carried their sequence number. Ours must match it.
+      // The receiver detects loss by comparing counts. It counts only relayed batches with a sequence number, so we do too.
       if (supportsFanout || !isAcked) this.lose(outbound, isAcked);
       if (isAcked) this.#context.observer.acked(then, outbound, undefined);
       else this.#context.observer.unwanted(then, outbound);

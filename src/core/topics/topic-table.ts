@@ -17,7 +17,7 @@ const entryOverheadBytes = 100;
 const pageOverheadBytes = 400;
 /** The memory of the largest page: 4,096 entries, in a frame of 64 KiB. */
 const pageMaxBytes = 524_288;
-/** Limit for the memory of one log. The largest snapshot takes 56 MiB, and the changes behind it as much again. */
+/** Memory limit for one topic log: the largest snapshot (56 MiB), plus as much for later changes. */
 const logMaxBytes = 134_217_728;
 /** Limit for all logs. Further pages are ignored. */
 const tableMaxBytes = 536_870_912;
@@ -98,7 +98,7 @@ export class TopicTable {
     return record?.epoch === epoch && !record.hasLeft;
   }
 
-  /** Whether pages up to this version are missing and acceptable, now or once the author's directory record arrives. */
+  /** Whether this peer lacks the announced pages and can store them. Also true if their author is not listed yet. */
   lacks(head: TopicHead): boolean {
     if (head.epoch > (this.#members.get(head.id)?.epoch ?? -1)) return true;
     if (!this.isOfKnownProcess(head) || head.version <= this.lastVersionOf(head)) return false;
