@@ -124,7 +124,7 @@ export class Schedules {
     const { entries, index } = this.#writer.term.copy.store;
     const name = scheduleOf(job.record);
     // A run that has started before, or that somebody has promoted, must be finished.
-    const isUntouched = versionOf(job) <= Number(job.turn < 0);
+    const isUntouched = versionOf(job) <= 1 && job.state?.extension?.placement !== "last";
     if (name === undefined || !isUntouched || entries.record("schedule", name) === undefined) return false;
     const schedule = this.get(name);
     return schedule === undefined ? job.list === index.delayed : schedule.run.producer !== job.record.producer;
