@@ -2,6 +2,7 @@
  * BullMQ's job schedulers, as schedules of the queue. BullMQ lets applications replace the rule for due times, so the
  * worker that starts a run names the time of the next one, and the leader only stores it.
  */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { IQueueBackend, JobsOptions, RepeatableOptions } from "bullmq";
 import type { ResultOf } from "../queue/commands/commands.js";
 import { readSchedules, type Send } from "../queue/commands/paging.js";
@@ -40,6 +41,10 @@ interface StoredScheduler extends Scheduler {
   readonly isPending: boolean;
 }
 
+/** The last run of a scheduler with a limit never advances it, so the wait for that must end. */
+const advancePollMs = 50;
+const advancePollsMax = 100;
+
 async function read(send: Send, name: string): Promise<StoredScheduler | undefined> {
   const { value, records } = await send("schedule", { name });
   if (value === undefined) return undefined;
@@ -67,27 +72,43 @@ function nextSlot(everyMs: number, offset: number, now: number): number {
   return nextDueAt({ everyMs }, now - (now % everyMs) + offset - everyMs, now)!;
 }
 
-/** When the next run is due after an upsert. */
-function dueAfterUpsert(
-  repeat: RepeatableOptions,
+/**
+ * When the next run of a pattern is due after an upsert. Applications upsert at each start, which must neither drop a run
+ * that fell into their restart, nor repeat one that has started since BullMQ computed `byPattern` at `calledAt`.
+ */
+function patternDueAt(
+  { pattern, tz, startDate = 0 }: RepeatableOptions,
   byPattern: number,
+  old: StoredScheduler | undefined,
+  calledAt: number,
+): number {
+  if (!old?.isPending || old.fields.pattern !== pattern || old.fields.tz !== tz) return byPattern;
+  const isOverdue = old.nextAt <= calledAt && startDate <= old.nextAt;
+  // A time up to the call comes from the option `immediately`.
+  const hasRun = calledAt < byPattern && byPattern < old.nextAt && startDate >= (old.fields.startDate ?? 0);
+  return isOverdue || hasRun ? old.nextAt : byPattern;
+}
+
+/** The same for an interval, which keeps its phase. */
+function intervalDueAt(
+  { every = 0, offset, startDate }: RepeatableOptions,
   old: StoredScheduler | undefined,
   now: number,
 ): number {
-  const { every, offset, startDate, pattern, tz } = repeat;
-  if (!every) {
-    // Applications upsert at each start, which must not drop the run that fell into their restart.
-    const isOverdue =
-      old?.isPending &&
-      old.nextAt <= now &&
-      old.fields.pattern === pattern &&
-      old.fields.tz === tz &&
-      (startDate ?? 0) <= old.nextAt;
-    return isOverdue ? old.nextAt : integerOf("the next time", byPattern);
-  }
-  if (old?.fields.every === every) return old.isPending ? old.nextAt : afterRun(old.nextAt, every, offset || 0, now);
+  if (old?.fields.every === every)
+    return old.isPending ? old.nextAt : afterRun(old.nextAt, every, offset || (old.fields.offset ?? 0), now);
   if (startDate) return Math.max(startDate, now);
   return offset ? nextSlot(every, offset, now) : now;
+}
+
+/** If a run has started during the upsert, only its worker can name the next time, and is about to do so. */
+async function readAdvanced(send: Send, name: string, calledAt: number): Promise<StoredScheduler | undefined> {
+  for (let polls = 0; ; polls++) {
+    const old = await read(send, name);
+    const hasJustStarted = old?.isPending === false && calledAt < old.nextAt && old.nextAt <= Date.now();
+    if (!hasJustStarted || polls === advancePollsMax) return old;
+    await sleep(advancePollMs);
+  }
 }
 
 function stringsOf({ fields, data }: Scheduler): Record<string, string> {
@@ -147,11 +168,15 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
         ...(given.every && { every: durationOf("every", given.every, 1) }),
       };
       const { every = 0 } = repeat;
-      const now = Date.now();
-      let old = await read(send, name);
+      const { timestamp: calledAt = Date.now() } = runOptions;
+      let old = await readAdvanced(send, name, calledAt);
       for (let takenSlots = 0; ; ) {
-        // A promoted run has the ID of a future time. Redis would overwrite that job, so here a millisecond is added.
-        const nextAt = dueAfterUpsert(repeat, byPattern, old, now) + takenSlots * (every || 1);
+        const now = Date.now();
+        const dueAt = every
+          ? intervalDueAt(repeat, old, now)
+          : patternDueAt(repeat, integerOf("the next time", byPattern), old, calledAt);
+        // A run of an earlier pattern may have this ID. Redis would overwrite that job, so here a millisecond is added.
+        const nextAt = dueAt + takenSlots * (every || 1);
         const offset = repeat.offset || (old?.isPending ? (old.fields.offset ?? 0) : every && nextAt % every);
         const fields = { ...repeat, offset, ic: old?.fields.ic ?? 1, opts: JSON.stringify(templateOptions) };
         const outcome = await plan(name, { fields, data, nextAt }, runOptions, old, now, false);
@@ -159,7 +184,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
         if (outcome === "taken" && !every && !old?.isPending)
           throw codedError(-10, "Cannot create job scheduler iteration - job ID already exists. addJobScheduler");
         takenSlots = outcome === "taken" ? takenSlots + 1 : 0;
-        if (outcome === "changed") old = await read(send, name);
+        if (outcome === "changed") old = await readAdvanced(send, name, calledAt);
       }
     },
 

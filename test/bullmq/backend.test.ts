@@ -212,3 +212,27 @@ test("of two replicas without files, the one whose worker is not paused runs the
     await worker.resume();
   }
 });
+
+test("an unchanged upsert does not repeat a run that has started and been deleted", async () => {
+  const [one] = await bullPeers(alone);
+  const queue = one.queue();
+  const upsert = () => queue.upsertJobScheduler("s", { pattern: "0 0 1 7 *" }, { opts: { removeOnComplete: true } });
+  await (await upsert()).promote();
+  await once(
+    one.worker(async () => {}),
+    "completed",
+  );
+  const [next] = await queue.getDelayed();
+  expect((await upsert()).id).toBe(next.id);
+});
+
+test("an interval keeps its phase if an upsert comes between the start of a late run and its successor", async () => {
+  const [one] = await bullPeers(alone);
+  const queue = one.queue();
+  await queue.upsertJobScheduler("s", { every: 97 });
+  const { next: first } = await queue.getJobScheduler("s");
+  await expect.poll(Date.now).toBeGreaterThan(first + 200);
+  await one.worker(null).getBackend().moveToActive("token");
+  await queue.upsertJobScheduler("s", { every: 97 });
+  expect(((await queue.getJobScheduler("s")).next - first) % 97).toBe(0);
+});

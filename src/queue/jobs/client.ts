@@ -50,6 +50,20 @@ export function errorOf(queue: string, { refusal, reason }: CommandResult): Hear
   );
 }
 
+/** What applications call the commands whose own names would mean nothing to them in an error. */
+const callNames: { readonly [Name in CommandName]?: string } = {
+  planRun: "upsertJobScheduler",
+  setSchedule: "schedule",
+  removeSchedule: "unschedule",
+  sweep: "a change of many jobs",
+  removeIdle: "remove",
+  rerun: "retry",
+  annotate: "progress",
+  subscribe: "listen",
+  names: "list",
+  erase: "obliterate",
+};
+
 /** Options of {@link Client.command}. */
 export interface CommandOptions extends QueueCallOptions {
   readonly records?: readonly QueueRecord[] | undefined;
@@ -130,7 +144,7 @@ export class Client {
   ): Promise<ResultOf<Name>> {
     const { queue, changes } = this.#group;
     if (changes.isEnded) return Promise.reject(queueClosedError(queue));
-    return this.#begin(owner, name, options, ({ resolve, reject }) =>
+    return this.#begin(owner, callNames[name] ?? name, options, ({ resolve, reject }) =>
       this.lanes[options.lane ?? lanes[name]].push(name, args, options.records, {
         onResult(result) {
           const error = errorOf(queue, result);
