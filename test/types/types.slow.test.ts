@@ -36,6 +36,7 @@ const surroundings = `
     const peer: hearsay.Peer;
     const createPeer: typeof hearsay.createPeer;
     const json: typeof hearsay.json;
+    const mail: import("hearsay/queue").Queue;
     const serveAdmin: typeof admin.serveAdmin;
     const createAdmin: typeof admin.createAdmin;
     const pino: typeof import("pino").pino;
