@@ -20,5 +20,4 @@ declare const jobDouble: Omit<Job<Mail>, "key" | "progress" | "log" | "postpone"
 
 export const mail: Queue<Mail> = queueDouble;
 export const job: Job<Mail> = jobDouble;
-export const all: Queue[] = [mail];
 export const anyJob: Job = job;

@@ -35,6 +35,7 @@ function stallOf(history: History, job: JobRecord, pauses: readonly LineOf<"outa
   const { name, id, adds, runs, removes, displacers } = job;
   const dueMs = dueByMs(history, job);
   if (dueMs === undefined || removes.length + displacers.length > 0) return undefined;
+  if (wasSentToDeadWorker(history, job, dueMs)) return undefined;
   const end = runs[0]?.began ?? history.phases.shutdown ?? history.last;
   if (callsOf(history, "pause").some(({ called }) => isBefore(called, end))) return undefined;
   const boundMs = stallMaxMs + transitMs(history);
@@ -62,6 +63,14 @@ function stallOf(history: History, job: JobRecord, pauses: readonly LineOf<"outa
       );
   }
   return undefined;
+}
+
+/** A leader assigns jobs to a crashed worker until it notices. If that was a job's last attempt, it fails without a run. */
+function wasSentToDeadWorker({ processes }: History, { runs, failed }: JobRecord, dueMs: number): boolean {
+  if (runs.length > 0 || !failed?.error.includes("crashed")) return false;
+  return processes.some(
+    ({ slot, exited }) => slot.concurrency > 0 && Math.abs((exited?.at ?? never) - dueMs) <= detectionMs,
+  );
 }
 
 /** When a job was due at the latest. Undefined if the history does not tell. */
