@@ -10,6 +10,7 @@ import { readdir, readFile, writeFile } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { promisify } from "node:util";
 import { beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import manifest from "../../package.json" with { type: "json" };
 import { tempFolder } from "../support/cleanup.js";
 import { pack } from "../support/pack.js";
 import { hasNoOthers, others, within } from "./runtimes.js";
@@ -188,8 +189,13 @@ describe.skipIf(hasNoOthers)("with what HEARSAY_RUNTIMES holds", { timeout: 120_
     await run(within(".bin/jest"), "--rootDir", folder);
   });
 
-  test("publint and attw find nothing wrong", async () => {
+  test("publint finds nothing wrong", async () => {
     await run(within(".bin/publint"), tarball, "--strict");
-    await run(within(".bin/attw"), tarball);
+  });
+
+  // It compiles each entry point four times. All of them in one process would look like a hang on a busy machine.
+  test.each([0, 1, 2, 3])("attw finds nothing wrong in part %i of the entry points", async (part) => {
+    const entries = Object.keys(manifest.exports).filter((_, index) => index % 4 === part);
+    await run(within(".bin/attw"), tarball, "--entrypoints", ...entries);
   });
 });
