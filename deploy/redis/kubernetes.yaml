@@ -1,5 +1,6 @@
 # A program that speaks Redis, with a peer as its sidecar. It needs Kubernetes 1.29, and ../kubernetes/seeds.yaml.
 # Replace the container `app` with your program. It connects to loopback, and never sees the secret.
+# Apply disruption-budget.yaml too.
 # This manifest has never run on a cluster. Try it in staging first.
 apiVersion: apps/v1
 kind: Deployment
@@ -78,13 +79,3 @@ spec:
       volumes:
         - name: secret
           secret: { secretName: hearsay, defaultMode: 0440 }
----
-# `kubectl drain` ignores the rollout strategy, and would otherwise evict all pods of a node at once.
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: redis-app
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: { app: redis-app }

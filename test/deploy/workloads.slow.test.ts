@@ -11,7 +11,11 @@ import { startTestPeer } from "../support/api/loopback.js";
 import { tempFolder } from "../support/cleanup.js";
 
 const folder = tempFolder();
-const objects = [...readdirSync("deploy/kubernetes").map((name) => `kubernetes/${name}`), "redis/kubernetes.yaml"]
+const objects = [
+  ...readdirSync("deploy/kubernetes").map((name) => `kubernetes/${name}`),
+  "redis/kubernetes.yaml",
+  "redis/disruption-budget.yaml",
+]
   .flatMap((name) => parseAllDocuments(readFileSync(`deploy/${name}`, "utf8")))
   .map((document) => document.toJS());
 const workloads: StatefulSet[] = objects.filter(({ kind }) => kind === "Deployment" || kind === "StatefulSet");
