@@ -1,4 +1,5 @@
 import type { OutboundBatch } from "../session/broadcast-sender.js";
+import type { Writable } from "../writable.js";
 
 /** The uplink counts as full if an ack takes this long while this many bytes are queued. */
 const lateAckMs = 500;
@@ -61,6 +62,7 @@ interface TreeFallback {
  * Specification: docs/internals/protocol/broadcast.md#low-bandwidth-publishers
  */
 export class BandwidthEstimator {
+  readonly #writable: Writable<BandwidthEstimator> = this;
   /** The most copies that a publisher sends on a tree. */
   readonly neighborsMax: number;
   /** The current measurement: when acks became late, and the bytes of all copies acknowledged since. */
@@ -69,8 +71,8 @@ export class BandwidthEstimator {
   /** The bytes sent since an immediate ack was last requested. */
   #untimedBytes = 0;
   /** Running totals over all copies of retained batches: sent, and acknowledged. */
-  #sentBytes = 0;
-  #ackedBytes = 0;
+  readonly sentBytes: number = 0;
+  readonly ackedBytes: number = 0;
   #sentAt = Number.NEGATIVE_INFINITY;
   /** The largest number of bytes in flight that was still acknowledged promptly. */
   #provenBytes = 0;
@@ -87,9 +89,9 @@ export class BandwidthEstimator {
   admits(now: number, payloadBytes: number, readers: number): boolean {
     const bytes = payloadBytes * readers;
     // Dead readers never acknowledge, so after a long pause nothing counts as in flight.
-    if (now - this.#sentAt > fallbackMs) this.#ackedBytes = this.#sentBytes;
+    if (now - this.#sentAt > fallbackMs) this.#writable.ackedBytes = this.sentBytes;
     const trustedBytes = Math.max(trustedMinBytes, trustFactor * this.#provenBytes);
-    if (readers > this.neighborsMax && this.#sentBytes - this.#ackedBytes > trustedBytes) return false;
+    if (readers > this.neighborsMax && this.sentBytes - this.ackedBytes > trustedBytes) return false;
     const fallback = this.#fallback;
     if (fallback === undefined) return true;
     if (now >= Math.min(fallback.until, fallback.since + fallbackMaxMs)) {
@@ -110,7 +112,7 @@ export class BandwidthEstimator {
   }
 
   get #isFull(): boolean {
-    return this.#sentBytes - this.#ackedBytes > Math.max(windowMinBytes, 2 * this.#provenBytes);
+    return this.sentBytes - this.ackedBytes > Math.max(windowMinBytes, 2 * this.#provenBytes);
   }
 
   /** Whether to upload each batch to only one neighbor, which then spreads it. */
@@ -126,13 +128,12 @@ export class BandwidthEstimator {
     return true;
   }
 
-  sent(now: number, outbound: OutboundBatch): void {
+  /** A retained batch of this size is being sent to each of its readers. */
+  onSent(now: number, bytes: number, readers: number): void {
     // With one or two readers a tree would save no copies, so slow start does not apply.
-    if (!this.#isFull) this.#progressAt = outbound.readers > 2 ? now : Number.NEGATIVE_INFINITY;
+    if (!this.#isFull) this.#progressAt = readers > 2 ? now : Number.NEGATIVE_INFINITY;
     this.#sentAt = now;
-    this.#sentBytes += outbound.bytes * outbound.readers;
-    outbound.sentOffset = this.#sentBytes;
-    outbound.inFlightBytes = this.#sentBytes - this.#ackedBytes;
+    this.#writable.sentBytes += bytes * readers;
   }
 
   /**
@@ -144,7 +145,7 @@ export class BandwidthEstimator {
     const { bytes, readers, isAwaited, publishedAt, sentOffset, inFlightBytes } = upload;
     const isPrompt = isBusy || now - publishedAt <= lateAckMs;
     if (this.#fallback?.isLowBandwidth && isPrompt) this.#recheckLowBandwidth(now, this.#fallback, bytes * readers);
-    this.#ackedBytes = Math.max(this.#ackedBytes, sentOffset);
+    this.#writable.ackedBytes = Math.max(this.ackedBytes, sentOffset);
     if (readers > 2) this.#progressAt = now;
     if (isPrompt) this.#provenBytes = Math.max(this.#provenBytes, inFlightBytes);
     if (this.#lateAcks !== undefined) this.#lateAcks.bytes += bytes * readers;

@@ -10,6 +10,7 @@ import type { RemoteProcess } from "../session/remote-process.js";
 import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
 import { longAgo, never, type Timer } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
 import type { BandwidthEstimator } from "./bandwidth-estimator.js";
 
 /** How long a retained batch is buffered for a peer that does not subscribe to it. */
@@ -43,7 +44,7 @@ export class FanoutSender {
   readonly #askTimer: Timer;
   readonly #checkTimer: Timer;
   /** Awaited batches for which only one reader has been asked so far, oldest first. */
-  readonly #awaited = new Set<OutboundBatch>();
+  readonly #awaited = new Set<Writable<OutboundBatch>>();
   /**
    * When each reader's large backlog began. Silence before then is ignored, because the reader could delay its acks.
    */
@@ -113,6 +114,9 @@ export class FanoutSender {
     const isAwaited = wantsAck || (isRetained && this.#bandwidth.needsPromptAck(batch.payloadBytes * readers.length));
     const asked = isAwaited ? this.#chooseAcker(readers, batch, isRetained) : undefined;
     const number = ++this.#lastNumber;
+    const bytes = queuedBytesOf(batch);
+    if (isRetained) this.#bandwidth.onSent(now, bytes, readers.length);
+    const { sentBytes, ackedBytes } = this.#bandwidth;
     const outbound: OutboundBatch = {
       frame: {
         type: "straight",
@@ -126,7 +130,7 @@ export class FanoutSender {
         batch,
       },
       publishedAt: now,
-      bytes: queuedBytesOf(batch),
+      bytes,
       trustsTable: !context.topics.isMixed && (isRetained || context.topics.isFresh),
       isAwaited,
       asked,
@@ -134,10 +138,9 @@ export class FanoutSender {
       lanes: 0,
       isAcked: false,
       isAnnounced,
-      sentOffset: 0,
-      inFlightBytes: 0,
+      sentOffset: isRetained ? sentBytes : 0,
+      inFlightBytes: isRetained ? sentBytes - ackedBytes : 0,
     };
-    if (isRetained) this.#bandwidth.sent(now, outbound);
     if (asked !== undefined) this.#enqueue(now, asked, outbound);
     for (const { broadcastOut } of readers) if (broadcastOut !== asked) this.#enqueue(now, broadcastOut, outbound);
     if (!isRetained)
@@ -172,9 +175,14 @@ export class FanoutSender {
   };
 
   /** See `BroadcastObserver`. */
-  readonly unwanted = (now: number, outbound: OutboundBatch): void => {
+  readonly unwanted = (now: number, outbound: Writable<OutboundBatch>): void => {
     if (--outbound.readers === 0) this.#settle(now, outbound);
   };
+
+  /** Records that the readers were asked to announce these batches, so that they are not asked again. */
+  markAnnounced(batches: readonly Writable<OutboundBatch>[]): void {
+    for (const outbound of batches) outbound.isAnnounced = true;
+  }
 
   /** When an unretained batch published at `since` times out. Only its readers can ack it, so their delays count. */
   readersDeadline({ topics }: Batch, since: number, timeoutMs: number): number {
@@ -229,7 +237,7 @@ export class FanoutSender {
       if (left > 0 && broadcastOut.askForAck() && reach === "healthy") left--;
   }
 
-  #settle(now: number, outbound: OutboundBatch): void {
+  #settle(now: number, outbound: Writable<OutboundBatch>): void {
     if (outbound.isAcked) return;
     outbound.isAcked = true;
     outbound.isAwaited = false;

@@ -112,7 +112,7 @@ export class StallMonitor {
   requestAnnouncements(now: number, { broadcastOut: { queue } }: Session): void {
     const batches = queue.toArray().filter(({ frame, isAnnounced }) => frame.isRetained && !isAnnounced);
     if (batches.length === 0) return;
-    for (const outbound of batches) outbound.isAnnounced = true;
+    this.#sender.markAnnounced(batches);
     const { origin, epoch, seq } = batches[0]!.frame.batch;
     const count = lastOfBatch(batches.at(-1)!.frame.batch) - seq + 1;
     for (const other of this.#table.all) {

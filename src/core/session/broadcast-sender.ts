@@ -13,7 +13,10 @@ import type { LaneContext, RemoteProcess } from "./remote-process.js";
 import { encodeSubject } from "./subject.js";
 import type { SubscriptionFilter } from "./subscription-filter.js";
 
-/** A batch being sent by direct fan-out. The lanes of all its readers share this object. */
+/**
+ * A batch being sent by direct fan-out. `FanoutSender` creates it and changes its state. The lanes of all its readers
+ * share this object, and only count their references to it.
+ */
 export interface OutboundBatch {
   /** The frame without an age, ack or ack request. Lanes send this object when they can, so it is encoded only once. */
   readonly frame: Straight;
@@ -22,19 +25,19 @@ export interface OutboundBatch {
   /** Whether the topic table was authoritative for all processes in it when the batch was published. */
   readonly trustsTable: boolean;
   /** Whether the publisher waits for its first ack. */
-  isAwaited: boolean;
+  readonly isAwaited: boolean;
   /** The reader that is asked for an immediate ack, or undefined if all readers are. */
-  asked: BroadcastSender | undefined;
+  readonly asked: BroadcastSender | undefined;
   /** The number of peers that the batch is sent to, including those whose subscriptions are still unknown. */
-  readers: number;
+  readonly readers: number;
   /** A reference count, maintained by the lanes. The batch's memory is held while it is positive. */
   lanes: number;
-  isAcked: boolean;
+  readonly isAcked: boolean;
   /** Whether readers announce the batch to their neighbors, because some peer may not receive it directly. */
-  isAnnounced: boolean;
-  /** Set by `BandwidthEstimator`: the total bytes sent up to this batch, and how many of them were in flight. */
-  sentOffset: number;
-  inFlightBytes: number;
+  readonly isAnnounced: boolean;
+  /** The total bytes sent up to this batch, and how many of them were in flight. Both are 0 if it is unretained. */
+  readonly sentOffset: number;
+  readonly inFlightBytes: number;
 }
 
 /** The callbacks through which a lane reports on its batches. */
