@@ -4,6 +4,7 @@ import type { Neighbor, PeerId } from "../model/identity.js";
 import type { Ack, Probe } from "../model/message.js";
 import type { NeighborState } from "../peer-events.js";
 import { longAgo, never, type Timer } from "../timing/timers.js";
+import type { Writable } from "../writable.js";
 import { LinkBarrier } from "./link-barrier.js";
 import { isRoundRobinNonce, noncesMax } from "./probe-nonces.js";
 
@@ -51,7 +52,7 @@ export type KeepaliveEvent =
 
 /** The state of one neighbor. Times are `never` if there is no such event. */
 interface Watched {
-  readonly neighbor: Neighbor;
+  readonly neighbor: Writable<Neighbor>;
   heardAt: number;
   /** When the current probe was first sent. */
   askedAt: number;
@@ -246,7 +247,8 @@ export class Keepalive {
     if (watched !== undefined && watched.nonce === 0) this.#probe(now, watched);
   }
 
-  onCongestion(now: number, neighbor: Neighbor, isNow: boolean): void {
+  onCongestion(now: number, neighbor: Writable<Neighbor>, isNow: boolean): void {
+    neighbor.isCongested = isNow;
     const watched = this.#all.get(neighbor);
     if (watched === undefined) return;
     watched.congestedSince = isNow ? Math.min(watched.congestedSince, now) : never;

@@ -34,7 +34,7 @@ export interface LinkedContact extends Contact {
 /** Upper limit for the neighbors of a peer. */
 export const slotsMax = 8;
 
-/** A peer with a link to this one. */
+/** A peer with a link to this one. Only `Keepalive` changes it: it updates `rttMs` and `isCongested`. */
 export interface Neighbor {
   readonly contact: LinkedContact;
   readonly link: LinkId;
@@ -48,10 +48,10 @@ export interface Neighbor {
   readonly since: number;
   /** The IP at the other end of the link, or the name that was dialed. The peer itself may claim another address. */
   readonly ip: string;
-  /** The fastest recent round trip, in milliseconds. `keepalive.ts` measures it. */
-  rttMs: number;
-  /** Whether it reads more slowly than this peer sends. Only `FrameDispatcher` sets it. Default: false. */
-  isCongested?: boolean;
+  /** The fastest recent round trip, in milliseconds. */
+  readonly rttMs: number;
+  /** Whether it reads more slowly than this peer sends. Default: false. */
+  readonly isCongested?: boolean;
 }
 
 /** Sorts by slot. Messages are sent in this order. */

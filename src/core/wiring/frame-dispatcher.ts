@@ -173,7 +173,6 @@ export class FrameDispatcher {
     const neighbor = this.#components.overlay.neighborOn(link);
     if (neighbor === undefined) return;
     const { keepalive, repairSender, antiEntropy, topics, effects, publisher } = this.#components;
-    neighbor.isCongested = isCongested;
     keepalive.onCongestion(now, neighbor, isCongested);
     if (!isCongested) {
       repairSender.timeout(now);
