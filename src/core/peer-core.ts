@@ -248,7 +248,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** Whether a message to or from a peer may have to wait behind bulk data, or behind the backlog of the trees. */
   hasBacklogWith(id: PeerId): boolean {
     const { links, timing, neighbors } = this.#components;
-    if (links.now < links.lastProgressWith(id) + transferPauseMs) return true;
+    if (timing.clock.now < links.lastProgressWith(id) + transferPauseMs) return true;
     return neighbors.some(({ contact }) => contact.id === id) && timing.delays.hasLongQueues;
   }
 
@@ -321,8 +321,8 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   }
 
   receive(now: number, link: LinkId, message: Message | ClassicMessage): void {
-    const { classic, links } = this.#components;
-    links.beginInput(now);
+    const { classic, links, timing } = this.#components;
+    timing.clock.beginInput(now);
     const isNative = links.receive(now, link, message as Message);
     if (!isNative && classic.owns(link)) classic.receive(now, link, message as ClassicMessage);
     this.#router.drain(now);
@@ -345,7 +345,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
   /** Dialing and closing take no time argument, so every input that may cause them records its time first. */
   #beginInput(now: number): ConnectionPool {
     this.#components.timers.beginInput(now);
-    this.#components.links.beginInput(now);
+    this.#components.timing.clock.beginInput(now);
     return this.#components.links;
   }
 

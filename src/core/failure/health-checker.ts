@@ -52,7 +52,7 @@ export interface HealthCheckSources extends SuspicionSources {
   readonly suspicion: Suspicion;
   readonly keepalive: Keepalive;
   readonly idleDetector: IdleDetector;
-  readonly links: Pick<ConnectionPool, "now" | "isConnecting" | "isPooledTo" | "lastProgressWith" | "wasHeardSince">;
+  readonly links: Pick<ConnectionPool, "isConnecting" | "isPooledTo" | "lastProgressWith" | "wasHeardSince">;
 }
 
 interface Check extends Exchange {
@@ -252,7 +252,7 @@ export class HealthChecker extends PendingExchanges<Check, HealthCheckEvent> {
   }
 
   override remove(check: Check): void {
-    this.io.admission.dials.release(this.#sources.links.now, check.record.id);
+    this.io.admission.dials.release(this.io.clock.now, check.record.id);
     super.remove(check);
   }
 

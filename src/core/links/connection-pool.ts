@@ -21,6 +21,7 @@ import {
   undialableBit,
 } from "../model/message.js";
 import type { AckTiming } from "../timing/ack-delay.js";
+import type { InputClock } from "../timing/input-clock.js";
 import type { Timer } from "../timing/timers.js";
 import type { Timing } from "../timing/timing.js";
 import type { Writable } from "../writable.js";
@@ -67,6 +68,7 @@ export class ConnectionPool {
   readonly #self: HelloSelf;
   readonly #effects: LinkEffects;
   readonly #timing: Timing;
+  readonly #clock: InputClock;
   readonly #tendTimer: Timer;
   readonly #idleTimer: Timer;
   /** All connections, keyed by the link ID that the driver assigned. */
@@ -80,8 +82,6 @@ export class ConnectionPool {
   #unwanted = 0;
   #renewal = { upTo: -1, until: 0 };
   #hasLeft = false;
-  /** The time of the current input. */
-  readonly now: number = 0;
   /** Whether this peer can't be dialed. Its hellos say so. */
   readonly isUndialable: boolean = false;
 
@@ -90,6 +90,7 @@ export class ConnectionPool {
     this.#self = self;
     this.#effects = effects;
     this.#timing = timing;
+    this.#clock = timing.clock;
     this.#mux = new ChannelMux(
       {
         owner: () => this.#owner,
@@ -110,11 +111,6 @@ export class ConnectionPool {
     this.#owner = owner;
   }
 
-  /** Advances {@link now}. The core calls this at the start of each input. */
-  beginInput(now: number): void {
-    this.#writable.now = now;
-  }
-
   // Called by components
 
   setUndialable(isUndialable: boolean): void {
@@ -132,7 +128,7 @@ export class ConnectionPool {
     const isOutdated = connection !== undefined && this.#isBeforeRenewal(connection);
     if (connection === undefined || connection.hello!.self.address !== address || isOutdated)
       return this.#connect({ address, id });
-    return this.#mux.open(this.now, this.#mux.newLinkId(), connection, { address, id });
+    return this.#mux.open(this.#clock.now, this.#mux.newLinkId(), connection, { address, id });
   }
 
   /** Opens a relayed connection to the peer that waits at a relay. Undefined if the driver does not support that. */
@@ -215,9 +211,9 @@ export class ConnectionPool {
   /** Whether sending this batch would waste a full uplink, because another neighbor is about to spread it anyway. */
   isSpareCopy(link: LinkId, batch: Batch): boolean {
     const own = this.#mux.places.get(link)?.connection;
-    if (!own?.queue.isCompeting(this.now)) return false;
+    if (!own?.queue.isCompeting(this.#clock.now)) return false;
     for (const other of this.#connections.values())
-      if (other !== own && other.queue.isSpreading(this.now, batch)) return true;
+      if (other !== own && other.queue.isSpreading(this.#clock.now, batch)) return true;
     return false;
   }
 
@@ -339,7 +335,7 @@ export class ConnectionPool {
   /** From now on, each connection ends with its last channel. */
   leave(): void {
     this.#hasLeft = true;
-    for (const { queue } of this.#connections.values()) queue.flush(this.now);
+    for (const { queue } of this.#connections.values()) queue.flush(this.#clock.now);
     for (const connection of this.#connections.values()) if (connection.channels.size === 0) this.#close(connection);
   }
 
@@ -438,7 +434,7 @@ export class ConnectionPool {
     if (connection === undefined) return [];
     connection.retire();
     if (!this.#isBeforeRenewal(connection)) {
-      this.#renewal = { upTo: Math.max(...this.#connections.keys()), until: this.now + renewalMs };
+      this.#renewal = { upTo: Math.max(...this.#connections.keys()), until: this.#clock.now + renewalMs };
       for (const other of this.#connections.values()) {
         if (other !== connection && other.channels.size === 0) this.#close(other);
       }
@@ -471,7 +467,7 @@ export class ConnectionPool {
     this.#poolIfReady(connection, hello);
     if (!connection.isPooled || !this.isOpen(connection)) return;
     for (const [link, target] of this.#reverseDials.take(hello.self.id))
-      this.#mux.open(this.now, link, connection, target);
+      this.#mux.open(this.#clock.now, link, connection, target);
     this.#owner.pooledChanged(now, connection as PooledConnection);
   }
 
@@ -513,7 +509,7 @@ export class ConnectionPool {
   }
 
   #isBeforeRenewal({ link }: Connection): boolean {
-    return link <= this.#renewal.upTo && this.now < this.#renewal.until;
+    return link <= this.#renewal.upTo && this.#clock.now < this.#renewal.until;
   }
 
   /**
@@ -523,11 +519,11 @@ export class ConnectionPool {
   #closeSpares({ hello }: Connection): void {
     const { id } = hello!.self;
     const all = this.#byPeer.get(id) ?? [];
-    if (all.some(({ channels }) => channels.size === 0)) this.#idleTimer.setBy(this.now + idleCheckMs);
+    if (all.some(({ channels }) => channels.size === 0)) this.#idleTimer.setBy(this.#clock.now + idleCheckMs);
     if (all.length <= (this.#self.contact.id < id ? 1 : sparesMax)) return;
     const best = this.#usable(id);
     for (const other of all) {
-      if (other !== best && other.channels.size === 0 && this.now >= lastProgressAt(other) + transferPauseMs)
+      if (other !== best && other.channels.size === 0 && this.#clock.now >= lastProgressAt(other) + transferPauseMs)
         this.#close(other);
     }
   }
@@ -555,7 +551,7 @@ export class ConnectionPool {
     if (id !== undefined && this.#owner.needsReverseDial(id)) {
       const link = user ?? this.#mux.newLinkId();
       this.#reverseDials.add(link, { address, id });
-      this.#owner.requestReverseDial(this.now, id);
+      this.#owner.requestReverseDial(this.#clock.now, id);
       return link;
     }
     this.#writable.dialCount++;
@@ -576,7 +572,7 @@ export class ConnectionPool {
     this.#remove(connection);
     if (!connection.isPooled && connection.channels.size === 0) return;
     this.#closed.push(connection);
-    this.#tendTimer.setBy(this.now);
+    this.#tendTimer.setBy(this.#clock.now);
   }
 
   #remove(connection: Connection): void {
@@ -593,8 +589,8 @@ export class ConnectionPool {
   #write({ link }: Pick<PooledConnection, "link">, message: Message, channel?: number): void {
     const connection = this.#connections.get(link);
     if (connection === undefined) return;
-    connection.queue.send(this.now, message, channel);
+    connection.queue.send(this.#clock.now, message, channel);
     // We are inside a component's call, so notify the users from the timer.
-    if (connection.isCongested !== connection.wasCongested) this.#tendTimer.setBy(this.now);
+    if (connection.isCongested !== connection.wasCongested) this.#tendTimer.setBy(this.#clock.now);
   }
 }

@@ -136,7 +136,7 @@ export class BroadcastSender {
       isDue ||
       this.#dropped !== undefined ||
       this.#interest.isAwaited ||
-      (this.#hasSkipped && this.#context.links.now >= this.#reportAt)
+      (this.#hasSkipped && this.#context.io.clock.now >= this.#reportAt)
     );
   }
 

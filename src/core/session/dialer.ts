@@ -157,7 +157,7 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
 
   override remove(dial: Dial): void {
     dial.session.dialEnded();
-    this.io.admission.dials.release(this.#context.links.now, dial.session);
+    this.io.admission.dials.release(this.io.clock.now, dial.session);
     super.remove(dial);
   }
 

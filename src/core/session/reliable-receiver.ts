@@ -99,7 +99,7 @@ export class ReliableReceiver {
   /** Sends an ack that could not be piggybacked, if it is due by then. */
   sendAckBy(at: number): void {
     if (this.ackAt > at || this.#ackRoute === undefined) return;
-    const isSent = this.#sendTimedAck(this.#context.links.now);
+    const isSent = this.#sendTimedAck(this.#context.io.clock.now);
     this.#clearAck();
     if (isSent) return;
     const { id: to, epoch: toEpoch } = this.#remote.process;

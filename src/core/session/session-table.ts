@@ -75,7 +75,7 @@ export class SessionTable {
     this.#byId.set(process.id, [...this.ofPeer(process.id), session]);
     this.#all.add(session);
     this.invalidate();
-    if (!session.isPresent) this.#context.checkBy(this.#context.links.now);
+    if (!session.isPresent) this.#context.checkBy(this.#context.io.clock.now);
     return session;
   }
 

@@ -73,7 +73,7 @@ export class Session extends RemoteProcess {
   constructor(process: PeerProcess, context: SessionContext, [sentSeq, receivedSeq]: SequenceNumbers) {
     super(process, context);
     this.#context = context;
-    this.presentAt = context.links.now;
+    this.presentAt = context.io.clock.now;
     this.reliableOut = new ReliableSender(this, context, sentSeq);
     this.reliableIn = new ReliableReceiver(this, this.reliableOut, context, receivedSeq);
     this.losses = new LossReporter(this.reliableOut);
@@ -98,7 +98,7 @@ export class Session extends RemoteProcess {
   }
 
   schedule(): void {
-    this.#writable.reliableUsedAt = this.#context.links.now;
+    this.#writable.reliableUsedAt = this.#context.io.clock.now;
     this.#context.schedule(this);
   }
 

@@ -108,7 +108,7 @@ export class Sessions {
         this.#scheduled.add(session);
         this.#timer.setBy(session.reliableDueAt);
       },
-      checkBy: (at) => checkTimer.setBy(at <= sources.links.now ? at : Math.ceil(at / gridMs) * gridMs),
+      checkBy: (at) => checkTimer.setBy(at <= io.clock.now ? at : Math.ceil(at / gridMs) * gridMs),
       settle: (now, token, failure) => this.#settle(now, token, failure),
       replyBytes: () => [...this.#scheduled].reduce((sum, { reliableOut }) => sum + reliableOut.replies.bytes, 0),
     };
@@ -329,7 +329,7 @@ export class Sessions {
       const { reliableOut } = other;
       if (reliableOut.isParked) count += reliableOut.replies.count;
       if (reliableOut.isParked && count > reliableLimits.allParkedReplies)
-        reliableOut.giveUp(this.context.links.now, "left");
+        reliableOut.giveUp(this.context.io.clock.now, "left");
       if (!reliableOut.isParked) this.#parked.delete(other);
     }
     this.#parked.add(session);

@@ -2,13 +2,16 @@
  * The timing model. Three modules make all decisions that depend on load or delay, and other code asks them for a
  * deadline or a permit. `tools/build/timing.grit` enforces that.
  */
+
 import { Admission } from "./admission.js";
+import { InputClock } from "./input-clock.js";
 import type { LocalLoad } from "./local-load.js";
 import { PeerDelays } from "./peer-delays.js";
 import { Timers } from "./timers.js";
 
-/** The timers and the timing model of one peer. */
+/** The clock, the timers and the timing model of one peer. */
 export interface Timing {
+  readonly clock: InputClock;
   readonly timers: Timers;
   readonly load: LocalLoad;
   readonly delays: PeerDelays;
@@ -18,5 +21,11 @@ export interface Timing {
 /** Makes the timing model of a peer. `peerCount` returns the size of its network. */
 export function createTiming(timers: Timers = new Timers(), peerCount: () => number = () => 1): Timing {
   const delays = new PeerDelays(timers);
-  return { timers, load: timers.load, delays, admission: new Admission(timers, delays, peerCount) };
+  return {
+    clock: new InputClock(),
+    timers,
+    load: timers.load,
+    delays,
+    admission: new Admission(timers, delays, peerCount),
+  };
 }

@@ -59,7 +59,7 @@ export interface PollSources {
   offerMessages(now: number, to: Neighbor, origins: readonly PeerId[]): void;
   /** Whether a process may subscribe to anything. */
   isSubscriber(process: TopicHead): boolean;
-  readonly links: Pick<ConnectionPool, "now" | "lastProgressWith">;
+  readonly links: Pick<ConnectionPool, "lastProgressWith">;
   /** The time in which gossip reaches all peers, if none is stopped. */
   spreadMs(): number;
   /** How long a peer may hold a change back, unless a poll asks for it. */
@@ -275,11 +275,12 @@ export class Polls {
    */
   #awaitsAny(kind: PollKind, ids: Iterable<PeerId>): boolean {
     const { members, isTarget, isVerdictDelayed, links } = this.#sources;
+    const { now } = this.#io.clock;
     for (const id of ids) {
       if (!isTarget(id)) continue;
       if (members.statusOf(id) === "alive") return true;
-      if (kind === "write" && (this.#io.neighbors.length > 0 || !isVerdictDelayed(links.now, id))) return true;
-      if (kind === "drain" && links.now < links.lastProgressWith(id) + transferPauseMs) return true;
+      if (kind === "write" && (this.#io.neighbors.length > 0 || !isVerdictDelayed(now, id))) return true;
+      if (kind === "drain" && now < links.lastProgressWith(id) + transferPauseMs) return true;
     }
     return false;
   }

@@ -197,7 +197,7 @@ export class Components {
     const isLarge = () => this.hasFullDirectory && this.directory.table.present > smallNetworkMax;
     this.keepalive = new Keepalive(config.links, io, isLarge);
     const { history, sequencer, keepalive, own } = this;
-    const isComing: IsComing = (id, knownSince) => this.fanout.receiver.isComing(links.now, id, knownSince);
+    const isComing: IsComing = (id, knownSince) => this.fanout.receiver.isComing(io.clock.now, id, knownSince);
     const fetch = new RepairFetcher(history, io, isComing, (id) => links.lastDownloadFrom(id));
     this.plumtree = new Plumtree(self.contact.id, config.broadcast, history, fetch, io);
     this.repairSender = new RepairSender(history, io, signatures, links);

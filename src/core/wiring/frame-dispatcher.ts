@@ -43,7 +43,7 @@ export class FrameDispatcher {
 
   /** The callbacks through which the connection pool reports frames and link events. */
   linkOwner(): LinkOwner {
-    const { links, overlay, keepalive, fanout, reverseDials, relays, directory } = this.#components;
+    const { links, overlay, keepalive, fanout, reverseDials, relays, directory, timing } = this.#components;
     return {
       linkUp: (now, link, remote) => this.#userOf(link).linkUp(now, link, remote),
       linkDown: (now, link, reason) => this.#userOf(link).linkDown(now, link, reason),
@@ -74,7 +74,7 @@ export class FrameDispatcher {
       needsReverseDial: (id) => needsReverseDial(directory.table, id),
       requestReverseDial: (now, id) => reverseDials.request(now, id),
       isWanted: (hello) =>
-        fanout.needsConnection(links.now, hello) || relays.has(hello.self.id) || this.#isRelayOf(hello),
+        fanout.needsConnection(timing.clock.now, hello) || relays.has(hello.self.id) || this.#isRelayOf(hello),
       mayPauseBehindNat: (hello) => mayPauseBehindNat(directory.table, hello),
     };
   }

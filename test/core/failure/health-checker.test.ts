@@ -60,7 +60,6 @@ function scene() {
     isDirectoryKnown: () => true,
     links: {
       isPooledTo: () => links.isStanding,
-      now: 1_000,
       wasHeardSince: () => links.wasHeard,
       isConnecting: () => false,
       lastProgressWith: () => Number.NEGATIVE_INFINITY,
@@ -70,6 +69,7 @@ function scene() {
   part.neighbors.push(...neighbors);
   const self = { contact: helloOf().self, epoch: 1, network: "test" };
   const checker = new HealthChecker(peerDefaults.directory, self, sources, part.io);
+  part.io.clock.beginInput(1_000);
   checker.start(1_000);
   part.io.timers.get("check-next-peer").clear();
   const run = (until: number) => part.run(until, 1_000);

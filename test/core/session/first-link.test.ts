@@ -27,7 +27,7 @@ function failureAt(isOverloaded: boolean, linkedAt: number, { others = 1, isConn
   for (let second = 1; second <= 100; second++) {
     const now = second * 1_000;
     if (isOverloaded) io.timers.load.penalize(now);
-    links.beginInput(now);
+    io.clock.beginInput(now);
     if (now === linkedAt) {
       const session = sessions.table.open(reader);
       sessions.dialer.cancel(session);

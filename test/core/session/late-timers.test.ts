@@ -28,7 +28,7 @@ function sceneOf() {
     const pulse = scene.io.timers.add("send-pulse", (now) => pulse.set(now + 1));
     pulse.set(from);
     for (let now = from + stepMs; now <= until; now += stepMs) {
-      context.links.beginInput(now);
+      scene.io.clock.beginInput(now);
       scene.io.timers.run(now);
     }
   };

@@ -29,7 +29,8 @@ function linkedTo(others: readonly number[]) {
     links.send(100 + number, helloOf(self));
     links.receive(0, 100 + number, { ...hello, capabilities: straightCapability | sessionCapability });
   }
-  const run = (load, from, until) => runUnder(load, scene.io.timers, from, until, (now) => links.beginInput(now));
+  const run = (load, from, until) =>
+    runUnder(load, scene.io.timers, from, until, (now) => scene.io.clock.beginInput(now));
   return { ...scene, links, run };
 }
 
