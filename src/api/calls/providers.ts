@@ -3,6 +3,7 @@
  * table.
  */
 
+import { type CallCapabilities, currentCallCapabilities } from "../../compat/api/call-capabilities.js";
 import { OfferWatch } from "../../compat/api/offer-watch.js";
 import { lruSet } from "../../core/collections/lru.js";
 import type { PeerId } from "../../core/model/identity.js";
@@ -34,7 +35,7 @@ export class Provider {
   offers: Offers | undefined;
   /** Polls for its responders and workers while the network has older peers, which don't replicate the topic table. */
   watch: OfferWatch | undefined;
-  /** Topics that it has refused while it {@link isLegacy}. */
+  /** Topics that it has refused, if it does not advertise its responders. */
   readonly refused = new Set<string>();
   #turn = 0;
   #hasNoCredits = false;
@@ -43,9 +44,9 @@ export class Provider {
     this.peer = peer;
   }
 
-  /** See {@link OfferWatch.isLegacy}. */
-  get isLegacy(): boolean {
-    return this.watch?.isLegacy === true;
+  /** What the process supports, as far as its replies have shown. */
+  get capabilities(): CallCapabilities {
+    return this.watch?.capabilities ?? currentCallCapabilities;
   }
 
   /** Its position in the round robin among equally loaded workers. The lowest is next. */
@@ -74,7 +75,7 @@ export class Provider {
   }
 
   answers(topic: string): boolean {
-    return this.isLegacy || (this.offers?.match("answers", topic) ?? 0) > 0;
+    return !this.capabilities.advertising || (this.offers?.match("answers", topic) ?? 0) > 0;
   }
 
   /** How many jobs of a topic it does at a time; 0 if it has no worker. */
@@ -206,9 +207,9 @@ export class Providers {
   }
 
   /** Records a `no-handler` reply. A legacy peer does not advertise its topics, so only its refusals reveal them. */
-  refused({ isLegacy, refused }: Provider, topic: string): void {
+  refused({ capabilities, refused }: Provider, topic: string): void {
     if (refused.size >= topicsMax) refused.clear();
-    if (isLegacy) refused.add(topic);
+    if (!capabilities.advertising) refused.add(topic);
   }
 
   /**

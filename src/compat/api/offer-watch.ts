@@ -9,6 +9,7 @@ import type { ReplyHandler } from "../../api/outbound/unicast.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { TopicEntry } from "../../core/model/message.js";
 import { exact, TopicSet } from "../../core/topics/topic-set.js";
+import { type CallCapabilities, currentCallCapabilities, legacyCallCapabilities } from "./call-capabilities.js";
 
 /** The pause before a question that has failed is asked again. */
 const againMs = 1_000;
@@ -25,8 +26,8 @@ interface WatchSources extends Pick<CallContext, "schedule" | "unicast"> {
 export class OfferWatch {
   /** Undefined until it has told them. */
   offers: TopicSet | undefined;
-  /** Whether it can't tell them, as a peer of release 0.2. It may answer any topic that it has not refused. */
-  isLegacy = false;
+  /** Downgraded once a reply shows that the process runs release 0.2. */
+  capabilities: CallCapabilities = currentCallCapabilities;
   /** Whether callers without a responder should wait for its offers. */
   isAwaited = true;
   readonly #id: PeerId;
@@ -42,12 +43,12 @@ export class OfferWatch {
 
   /** Opens the next question, unless one is open. */
   renew(): void {
-    if (this.#asking === undefined && !this.isLegacy) this.#ask(this.#version);
+    if (this.#asking === undefined && this.capabilities.advertising) this.#ask(this.#version);
   }
 
   /** Asks for the offers again, because a change may be on its way. */
   check(): void {
-    if (this.isAwaited || this.isLegacy) return;
+    if (this.isAwaited || !this.capabilities.advertising) return;
     this.isAwaited = true;
     const token = this.#ask(0);
     this.#sources.schedule.after(checkMaxMs, () => {
@@ -73,16 +74,17 @@ export class OfferWatch {
       answered: (payload) => {
         const list = readControl(payload);
         if (isOfferList(list)) this.#told(list);
-        else this.isLegacy = true;
+        else this.capabilities = legacyCallCapabilities;
         this.isAwaited = false;
         ended();
       },
       missing: (reason) => {
         // A responder for `*` of release 0.2 may throw. Later failures mean that the answer was not delivered.
-        if (reason === "no-handler" || (reason === "failed" && this.#version === 0)) this.isLegacy = true;
+        if (reason === "no-handler" || (reason === "failed" && this.#version === 0))
+          this.capabilities = legacyCallCapabilities;
         this.isAwaited = false;
         schedule.soon(() => schedule.after(reason === "failed" ? 0 : againMs, ended));
-        if (this.isLegacy) ended();
+        if (!this.capabilities.advertising) ended();
       },
     };
     // It tells a peer that drains that the earlier requests have come.

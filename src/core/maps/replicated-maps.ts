@@ -207,7 +207,7 @@ export class ReplicatedMaps implements ReplicatedSet {
     this.flushes.extend(stream);
     stream.send(now);
     this.#bootstrap.neighborUp(now, neighbor);
-    if (!stream.isLegacy || this.#bootstrap.isDone) return;
+    if (stream.capabilities.mapCopies || this.#bootstrap.isDone) return;
     this.#legacyCopies.set(neighbor, new LegacyCopy((message) => this.#io.send(neighbor.link, message)));
     this.#requestLegacyCopies(now);
   }
@@ -215,7 +215,7 @@ export class ReplicatedMaps implements ReplicatedSet {
   neighborDown(now: number, neighbor: Neighbor): void {
     const stream = this.#streams.get(neighbor);
     if (stream === undefined) return;
-    if (stream.isLegacy) this.#legacyAt = now;
+    if (!stream.capabilities.rosters) this.#legacyAt = now;
     stream.end();
     this.#streams.delete(neighbor);
     this.#postponed.delete(stream);
@@ -243,7 +243,7 @@ export class ReplicatedMaps implements ReplicatedSet {
       const isNews = !isEarly || message.type === "entries";
       for (const entry of message.entries) this.#onEntry(now, stream, { entry, from: neighbor, isNews, isEarly });
       this.#legacyCopies.get(neighbor)?.received(message.entries);
-      if (message.type === "copy" || stream.isLegacy) stream.onCopyPage(message.entries.length);
+      if (message.type === "copy" || !stream.capabilities.mapCopies) stream.onCopyPage(message.entries.length);
       if (message.isAll) this.#onCopyComplete(now, stream);
     }
     this.#checkSynced(now);
@@ -262,14 +262,14 @@ export class ReplicatedMaps implements ReplicatedSet {
     const stream = this.#streams.get(neighbor)!;
     if (!this.#bootstrap.isDone) return this.#legacyCopies.get(neighbor)?.versions;
     if (stream.isBusy || this.#unverified.early > 0 || this.#unverified.size > arrivalsBusyMin) return undefined;
-    return this.replica.store.index[stream.isLegacy ? "unsalted" : "digests"];
+    return this.replica.store.index[stream.capabilities.saltedDigests ? "digests" : "unsalted"];
   }
 
   /** See {@link ReplicatedSet}. Returns 0 bytes, because the stream has its own flow control. */
   tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number {
     const stream = this.#streams.get(neighbor)!;
     if (isAll) {
-      if (this.#bootstrap.isDone && (stream.isLegacy || this.size > 0)) this.#copy(now, stream, "known");
+      if (this.#bootstrap.isDone && (!stream.capabilities.mapCopies || this.size > 0)) this.#copy(now, stream, "known");
       return 0;
     }
     if (this.#legacyCopies.get(neighbor)?.asked(now, ids)) this.#bootstrap.onCopyComplete(now, neighbor);
@@ -283,9 +283,9 @@ export class ReplicatedMaps implements ReplicatedSet {
 
   /** See {@link ReplicatedSet}. */
   askForAll(neighbor: Neighbor): boolean {
-    const { isLegacy } = this.#streams.get(neighbor)!;
-    if (!isLegacy) this.#io.send(neighbor.link, { type: "copy-request", scope: "known" });
-    return !isLegacy;
+    const { mapCopies } = this.#streams.get(neighbor)!.capabilities;
+    if (mapCopies) this.#io.send(neighbor.link, { type: "copy-request", scope: "known" });
+    return mapCopies;
   }
 
   #copy(now: number, stream: ReplicationStream, scope: CopyRequest["scope"]): void {
@@ -322,7 +322,7 @@ export class ReplicatedMaps implements ReplicatedSet {
     const { entry } = arrival;
     // A neighbor that reads our lists of live keys infers deletions from them, so it needs no new tombstone.
     const isOwn = entry.kind === "presence" && entry.origin === this.#id && this.replica.owners.isKnown(entry);
-    if (isOwn && !stream.isLegacy && this.replica.owners.isOver(entry)) return;
+    if (isOwn && stream.capabilities.rosters && this.replica.owners.isOver(entry)) return;
     const stored = this.replica.store.get(entry);
     if (!this.replica.matters(now, entry, stored)) {
       const hasIt = stored?.entry.time === entry.time && stored.entry.origin === entry.origin;
@@ -350,7 +350,7 @@ export class ReplicatedMaps implements ReplicatedSet {
   #verify(now: number, arrival: Arrival, stored: StoredEntry | undefined): void {
     const verdict = this.#sources.signatures.verify(arrival.entry);
     if (verdict === "believed") this.replica.take(now, arrival, stored, "valid");
-    else if (verdict === "forged" && this.#streams.get(arrival.from)?.isLegacy) {
+    else if (verdict === "forged" && this.#streams.get(arrival.from)?.capabilities.unverifiedEntries === false) {
       this.#io.emit(now, { type: "misbehaved", neighbor: arrival.from });
     }
   }
@@ -398,7 +398,7 @@ export class ReplicatedMaps implements ReplicatedSet {
   }
 
   #compact(now: number, tombstonesMin: number): void {
-    for (const { isLegacy } of this.#streams.values()) if (isLegacy) this.#legacyAt = now;
+    for (const { capabilities } of this.#streams.values()) if (!capabilities.rosters) this.#legacyAt = now;
     this.replica.compact(now, now - this.#legacyAt < legacyMemoryMs ? legacyTombstonesMax : tombstonesMin);
   }
 

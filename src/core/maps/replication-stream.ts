@@ -7,7 +7,7 @@
 
 import { Queue } from "../collections/queue.js";
 import { streamNonceMin } from "../links/probe-nonces.js";
-import { capabilitiesOf } from "../model/capabilities.js";
+import { type Capabilities, capabilitiesOf } from "../model/capabilities.js";
 import type { Neighbor } from "../model/identity.js";
 import type { Entry, Message } from "../model/message.js";
 import { longAgo } from "../timing/timers.js";
@@ -61,11 +61,7 @@ interface Mark {
 export class ReplicationStream {
   readonly #writable: Writable<ReplicationStream> = this;
   readonly neighbor: Neighbor;
-  /**
-   * Whether the neighbor runs release 0.2, which lacks `copy` frames and lists of live keys (`roster.ts`), and
-   * disconnects on an invalid signature.
-   */
-  readonly isLegacy: boolean;
+  readonly capabilities: Capabilities;
   /** The position after this peer's last write. */
   readonly writtenPosition: number = 0;
   readonly confirmedPosition: number = 0;
@@ -92,7 +88,7 @@ export class ReplicationStream {
 
   constructor(neighbor: Neighbor, sources: StreamSources) {
     this.neighbor = neighbor;
-    this.isLegacy = !capabilitiesOf(neighbor).mapCopies;
+    this.capabilities = capabilitiesOf(neighbor);
     this.#sources = sources;
     this.#slotBit = 1 << neighbor.slot;
     for (const stored of sources.unconfirmed) this.add(stored, true);
@@ -200,7 +196,7 @@ export class ReplicationStream {
         const page = yield* this.#page(copy);
         const isAll = page.isLast && copy === this.#copy;
         if (isAll) this.#copy = undefined;
-        this.#sendFrame({ type: this.isLegacy ? "entries" : "copy", isAll, entries: page.entries });
+        this.#sendFrame({ type: this.capabilities.mapCopies ? "copy" : "entries", isAll, entries: page.entries });
       }
       this.#probeIfDue();
     }
@@ -223,11 +219,11 @@ export class ReplicationStream {
       const { done, value } = source.next();
       if (done) return { entries, isLast: true };
       const stored = value instanceof StoredEntry && !value.isRemoved ? value : undefined;
-      const cost = stored === undefined ? 0 : this.#sources.prove(stored, this.isLegacy);
+      const cost = stored === undefined ? 0 : this.#sources.prove(stored, !this.capabilities.unverifiedEntries);
       const entry = value instanceof StoredEntry ? (value.isRemoved ? undefined : value.entry) : value;
       if (stored !== undefined && this.#sources.unconfirmed.has(stored)) this.#writes.push([stored, stored.entry]);
       if (stored !== undefined && this.#copyTakesBacklog) this.skip(stored);
-      if (entry === undefined || (this.isLegacy && entry.map === rosterMap)) {
+      if (entry === undefined || (!this.capabilities.rosters && entry.map === rosterMap)) {
         yield cost + costs.look;
         continue;
       }

@@ -24,8 +24,14 @@ export interface Capabilities {
   readonly fanout: boolean;
   /** Watermarks and `catching-up`. Without them, a joining peer gets the inventory by sending an empty digest. */
   readonly watermarks: boolean;
-  /** Full copies and rosters of shared maps, and digests that depend on an entry's key. */
+  /** The frames that request and carry a full copy of the shared maps. Without them, a copy is sent as `entries`. */
   readonly mapCopies: boolean;
+  /** Lists of live presence keys (`maps/roster.ts`). Without them, each deleted key needs a tombstone. */
+  readonly rosters: boolean;
+  /** Map digests that depend on an entry's key. */
+  readonly saltedDigests: boolean;
+  /** Map entries may be forwarded unverified. Without this, an invalid signature is the sender's fault. */
+  readonly unverifiedEntries: boolean;
   /** Reachability tests, reverse dials and relayed connections. */
   readonly natTraversal: boolean;
   /** The topic table, and the forwarding of direct batches. A peer whose directory has only neighbors lacks it too. */
@@ -48,6 +54,9 @@ export function capabilitiesOf({ capabilities = 0 }: { readonly capabilities?: n
       fanout: (bits & straightCapability) !== 0,
       watermarks: (bits & historyCapability) !== 0,
       mapCopies: (bits & copiesCapability) !== 0,
+      rosters: (bits & copiesCapability) !== 0,
+      saltedDigests: (bits & copiesCapability) !== 0,
+      unverifiedEntries: (bits & copiesCapability) !== 0,
       natTraversal: (bits & relayCapability) !== 0,
       topicTable: (bits & topicsCapability) !== 0,
       sessions: (bits & sessionCapability) !== 0,
