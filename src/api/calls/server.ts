@@ -26,8 +26,9 @@ import {
   readControl,
 } from "./control.js";
 import { InboundCall, type QuestionHandler, type Worker } from "./inbound-call.js";
+import type { Handler } from "./run.js";
 import { HandlerCost } from "./run-queue.js";
-import { type Handler, Runs } from "./runs.js";
+import { Runs } from "./runs.js";
 
 /** What the server needs from its peer. */
 export interface ServerSources extends CallContext {

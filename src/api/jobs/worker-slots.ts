@@ -4,8 +4,8 @@
  */
 
 import type { InboundCall, Worker } from "../calls/inbound-call.js";
+import type { Handler } from "../calls/run.js";
 import { HandlerCost } from "../calls/run-queue.js";
-import type { Handler } from "../calls/runs.js";
 import type { Schedule } from "../scheduling/schedule.js";
 import type { Isolation } from "./isolation.js";
 
