@@ -12,7 +12,7 @@ import type { CallContext } from "./context.js";
 import { streamEnded } from "./control.js";
 import type { InboundCall, Reply, Returned } from "./inbound-call.js";
 import { type ReturnedStream, streamOf } from "./returned-stream.js";
-import type { Run } from "./run.js";
+import { keyOf, type Run } from "./run.js";
 import { HandlerCost, RunQueue } from "./run-queue.js";
 
 /** The transitions of a run that sending its replies can cause. */
@@ -43,6 +43,8 @@ const noBytes = new Uint8Array(0);
 export class ReplySender {
   readonly #sources: CallContext;
   readonly #runs: RunLifecycle;
+  /** The unfinished runs, by {@link keyOf}. */
+  readonly #byCall: ReadonlyMap<string, Run>;
   readonly #copies: PayloadCopies;
   /** Chunks are produced in a separate queue, or each would wait for the whole backlog of requests. */
   readonly #chunks: RunQueue;
@@ -50,9 +52,10 @@ export class ReplySender {
   readonly #windows: ChunkWindows;
   readonly #results: RecentResults;
 
-  constructor(sources: CallContext, runs: RunLifecycle) {
+  constructor(sources: CallContext, runs: RunLifecycle, byCall: ReadonlyMap<string, Run>) {
     this.#sources = sources;
     this.#runs = runs;
+    this.#byCall = byCall;
     this.#copies = new PayloadCopies(sources.maxPayloadBytes);
     this.#chunks = new RunQueue(sources.schedule);
     this.#windows = new ChunkWindows(sources.schedule);
@@ -60,7 +63,8 @@ export class ReplySender {
   }
 
   /** Answers a stream credit with chunks, until one reaches the offset `upTo`. Fails it if there is no such stream. */
-  onCredit(run: Run | undefined, credit: InboundCall, upTo: number): void {
+  onCredit(credit: InboundCall, call: number, upTo: number): void {
+    const run = this.#byCall.get(keyOf(credit, call));
     if (run?.turn === undefined) this.#reply(credit, this.#failure(streamEnded, undefined));
     else run.turn = run.turn.then(() => this.#push(run, credit, upTo));
   }

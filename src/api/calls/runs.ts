@@ -27,10 +27,10 @@ const noBytes = new Uint8Array(0);
  * Specification: docs/internals/protocol/calls.md, "Requests and jobs".
  */
 export class Runs implements RunLifecycle {
+  readonly replies: ReplySender;
   #calls = 0;
   readonly #sources: CallContext;
   readonly #routing: Routing;
-  readonly #replies: ReplySender;
   readonly #queue: RunQueue;
   readonly #absentCallers: AbsentCallers;
   readonly #runs = new Set<Run>();
@@ -41,7 +41,7 @@ export class Runs implements RunLifecycle {
   constructor(sources: CallContext, routing: Routing) {
     this.#sources = sources;
     this.#routing = routing;
-    this.#replies = new ReplySender(sources, this);
+    this.replies = new ReplySender(sources, this, this.#byCall);
     this.#queue = new RunQueue(sources.schedule);
     this.#absentCallers = new AbsentCallers(sources.schedule, {
       requests: () => Array.from(this.#runs, ({ request }) => request),
@@ -101,16 +101,11 @@ export class Runs implements RunLifecycle {
       );
   }
 
-  /** Answers a stream credit with chunks, until one reaches the offset `upTo`. */
-  next(credit: InboundCall, call: number, upTo: number): void {
-    this.#replies.onCredit(this.#byCall.get(keyOf(credit, call)), credit, upTo);
-  }
-
   /** Answers a `result` request with a job's outcome, now or when the job ends. Refuses it if the job is unknown. */
   result(request: InboundCall, call: number): void {
     const key = keyOf(request, call);
     const run = this.#byCall.get(key);
-    if (this.#replies.resendResult(request, key)) return;
+    if (this.replies.resendResult(request, key)) return;
     if (run?.handler.kind === "work") run.replyTo = request;
     else this.refuse(request);
   }
@@ -166,7 +161,7 @@ export class Runs implements RunLifecycle {
     const { schedule } = this.#sources;
     if (isExpired(request, schedule.clockMs)) {
       this.end(run, false);
-      this.#replies.sendExpired(run.replyTo);
+      this.replies.sendExpired(run.replyTo);
     } else if (!this.#routing.mayBegin(request, handler)) {
       this.end(run, false);
       if (run.replyTo === request) this.#routing.route(request);
@@ -188,14 +183,14 @@ export class Runs implements RunLifecycle {
       const result =
         kind === "internal" ? handle(request) : interceptors.handling(kind, request, handle as QuestionHandler);
       if (typeof (result as PromiseLike<unknown> | undefined)?.then !== "function")
-        this.#replies.onReturned(run, result);
+        this.replies.onReturned(run, result);
       else {
         Promise.resolve(result)
-          .then((value) => this.#replies.onReturned(run, value))
-          .catch((error) => this.#replies.fail(run, run.replyTo, error));
+          .then((value) => this.replies.onReturned(run, value))
+          .catch((error) => this.replies.fail(run, run.replyTo, error));
       }
     } catch (error) {
-      this.#replies.fail(run, run.replyTo, error);
+      this.replies.fail(run, run.replyTo, error);
     }
   }
 
@@ -204,7 +199,7 @@ export class Runs implements RunLifecycle {
     run.request.abort(reason);
     // Reply anyway: a caller that was wrongly declared dead is still waiting.
     if (!run.hasBegun) this.#refuseBusy(run);
-    else if (run.stream !== undefined && run.request.call === undefined) this.#replies.fail(run, run.request, reason);
+    else if (run.stream !== undefined && run.request.call === undefined) this.replies.fail(run, run.request, reason);
     else if (run.stream !== undefined) this.end(run, false);
   }
 

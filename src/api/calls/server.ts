@@ -334,7 +334,7 @@ export class Server {
         else this.#answer(request, 0);
         break;
       case "next":
-        this.runs.next(request, control.call, countOf(control.upTo));
+        this.runs.replies.onCredit(request, control.call, countOf(control.upTo));
         break;
       case "cancel":
         this.runs.cancel(request, control.call, new Set(Array.isArray(control.except) ? control.except : []));
