@@ -8,22 +8,23 @@ export type ProofState = "unsigned" | "unchecked" | "valid";
 /**
  * The slot of one key. It stays the same object while its entry changes.
  *
- * To save memory, several classes keep their per-key state here. `EntryStore` and `Replica` write the entry and its
- * flags, and each `ReplicationStream` owns one bit of `queuedSlots`.
+ * `EntryStore` owns the entry and its flags. To save memory, three other classes each keep one field of their own here:
+ * `Replica` has `shown`, the API's `SharedMaps` has `view`, and each `ReplicationStream` has one bit of `queuedSlots`.
  */
 export class StoredEntry {
-  entry: Entry;
-  proof: ProofState = "valid";
+  readonly entry: Entry;
+  readonly proof: ProofState = "valid";
+  /** Whether this peer's file had the current entry. */
+  readonly isRestored: boolean = false;
+  readonly isRemoved: boolean = false;
   /** The first 32 bits of the entry's id. */
   readonly word: number;
   /** The entry as the application sees it. Undefined for a deleted key, and while its owner is not present. */
   shown: Entry | undefined = undefined;
-  /** The application's object for `shown`. The core only clears it. */
+  /** The application's object for `shown`. The core never uses it. */
   view: unknown = undefined;
   /** Bit mask of the neighbors, by `Neighbor.slot`, whose send queues hold this entry. */
   queuedSlots = 0;
-  isRestored = false;
-  isRemoved = false;
 
   constructor(entry: Entry, word: number) {
     this.entry = entry;

@@ -93,7 +93,7 @@ export class Replica {
     const stored = this.store.get(saved);
     if (stored !== undefined) {
       const known = stored.entry;
-      if (known.time === saved.time && haveSameValue(known, saved)) stored.isRestored = true;
+      if (known.time === saved.time && haveSameValue(known, saved)) this.store.markRestored(stored);
       else if (areRivalDefaults(known, saved)) this.#writeOwn(now, saved, defaultTime + 1, stored, "kept");
       if (stored.entry.time >= saved.time) return;
     }
@@ -101,7 +101,7 @@ export class Replica {
     const restored = needsProof
       ? this.#writeOwn(now, saved, saved.time, stored, "kept")
       : this.#put(now, saved, stored, "unchecked", "kept");
-    restored.isRestored = true;
+    this.store.markRestored(restored);
   }
 
   /**
@@ -147,12 +147,12 @@ export class Replica {
     const { signatures } = this.#sources;
     const { entry, proof } = stored;
     if (proof === "valid" || (proof === "unchecked" && !mustBeValid)) return 0;
-    stored.proof = "valid";
+    this.store.markProven(stored);
     if (proof === "unchecked") {
       if (signatures.verify(entry) !== "believed") this.#remove(stored);
       return costs.verify;
     }
-    stored.entry = signatures.sign(entry);
+    this.store.replaceWithSigned(stored, signatures.sign(entry));
     if (stored.shown === entry) stored.shown = stored.entry;
     return costs.sign;
   }
@@ -223,13 +223,10 @@ export class Replica {
   #put(now: number, entry: Entry, known: StoredEntry | undefined, proof: ProofState, cause: Cause): StoredEntry {
     const { signatures, scheduler } = this.#sources;
     if (known !== undefined) this.#release(known, entry);
-    const stored = this.store.put(entry, known);
-    if (signatures.isSigning) {
-      const isDue = proof === "unsigned" && stored.proof !== "unsigned";
-      if (isDue && this.#unsigned.push(stored) === 1) scheduler.start(now, signatures, () => this.#signAll());
-      stored.proof = proof;
-    }
-    stored.isRestored = false;
+    const previous = known?.proof ?? "valid";
+    const stored = this.store.put(entry, known, signatures.isSigning ? proof : previous);
+    const isDue = stored.proof === "unsigned" && previous !== "unsigned";
+    if (isDue && this.#unsigned.push(stored) === 1) scheduler.start(now, signatures, () => this.#signAll());
     if (entry.value === undefined) this.#tombstones[entry.kind].add(stored);
     if (entry.kind === "presence") this.owners.add(now, stored);
     this.#show(stored);

@@ -2,7 +2,8 @@
 
 import { wordOfText } from "../anti-entropy/digest-index.js";
 import type { Entry } from "../model/message.js";
-import { type EntryName, nameOf, StoredEntry } from "./entry.js";
+import type { Writable } from "../writable.js";
+import { type EntryName, nameOf, type ProofState, StoredEntry } from "./entry.js";
 import { EntryIndex } from "./entry-index.js";
 
 /** Limit for the keys with a value, in all maps together. */
@@ -62,15 +63,32 @@ export class EntryStore {
   }
 
   /** Stores an entry. `known`: what {@link get} returns for it. */
-  put(entry: Entry, known: StoredEntry | undefined): StoredEntry {
+  put(entry: Entry, known: StoredEntry | undefined, proof: ProofState): StoredEntry {
     if (known !== undefined) this.#tally(known, -1);
-    const stored = known ?? this.#add(entry);
+    const stored: Writable<StoredEntry> = known ?? this.#add(entry);
     stored.entry = entry;
+    stored.proof = proof;
+    stored.isRestored = false;
     this.#tally(stored, 1);
     return stored;
   }
 
-  remove(stored: StoredEntry): void {
+  /** Records that this peer's file had the current entry. The next {@link put} clears that. */
+  markRestored(stored: Writable<StoredEntry>): void {
+    stored.isRestored = true;
+  }
+
+  /** Records that an entry needs no more signing or verification. The caller removes it if it is forged. */
+  markProven(stored: Writable<StoredEntry>): void {
+    stored.proof = "valid";
+  }
+
+  /** Replaces an entry with its signed copy, which has the same digest and value. */
+  replaceWithSigned(stored: Writable<StoredEntry>, signed: Entry): void {
+    stored.entry = signed;
+  }
+
+  remove(stored: Writable<StoredEntry>): void {
     const maps = this.#maps[stored.entry.kind];
     const map = maps.get(stored.entry.map)!;
     map.delete(placeOf(stored.entry));
