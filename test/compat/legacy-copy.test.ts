@@ -15,7 +15,7 @@ function newcomer(perPrefix: number) {
       legacy,
       keys.map((key) => entryOf(key, { value })),
     );
-    scene.state.tell(scene.now, legacy, [versions[0]!.id], false);
+    scene.state.sendItems(scene.now, legacy, [versions[0]!.id], false);
     return keys.length * value.length;
   };
   return { ...scene, answer };

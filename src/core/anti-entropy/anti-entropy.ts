@@ -39,7 +39,7 @@ export interface ReplicatedSet {
    * @param isAll - whether `ids` is the whole set
    * @returns roughly how many bytes that takes
    */
-  tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number;
+  sendItems(now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number;
 }
 
 /** A set differs from that of a neighbor. */
@@ -189,7 +189,7 @@ export class AntiEntropy {
     ids: Iterable<PeerId>,
     isAll = false,
   ): void {
-    state.answersLeft -= Math.floor(this.#sets[set].tell(now, neighbor, ids, isAll) / answerBytes);
+    state.answersLeft -= Math.floor(this.#sets[set].sendItems(now, neighbor, ids, isAll) / answerBytes);
   }
 
   #onSummary(now: number, neighbor: Neighbor, state: NeighborState, { set, lower, upper, count }: Summary): void {

@@ -56,7 +56,7 @@ export abstract class InitialSync<Request = unknown> {
   readonly #timers: Timers;
   readonly #isSearching: () => boolean;
   readonly #timer: Timer;
-  #isTold = true;
+  #isStatusSent = true;
   #linkedAt = Number.POSITIVE_INFINITY;
 
   /** @param isSearching - whether a seed or a dial may still bring a neighbor that knows more */
@@ -69,7 +69,7 @@ export abstract class InitialSync<Request = unknown> {
   }
 
   /** Sends this peer's sync status to a neighbor, when its link comes up and when the distance changes. */
-  protected abstract tell(neighbor: Neighbor): void;
+  protected abstract sendStatus(neighbor: Neighbor): void;
   /**
    * Runs before each decision, and may request more data. `next` is the distance that follows from the neighbors'
    * reports.
@@ -81,7 +81,7 @@ export abstract class InitialSync<Request = unknown> {
     if (this.isDone) return;
     this.#linkedAt = Math.min(this.#linkedAt, now);
     this.sources.set(neighbor, {});
-    this.tell(neighbor);
+    this.sendStatus(neighbor);
     this.#timer.setBy(Math.max(now + checkMs, this.#linkedAt + this.#rules.searchMinMs));
   }
 
@@ -106,18 +106,18 @@ export abstract class InitialSync<Request = unknown> {
     this.decide(now, true);
   }
 
-  protected decide(now: number, mayTell = this.#timers.load.batchingMs(0, checkMs) === 0): void {
+  protected decide(now: number, maySendStatus = this.#timers.load.batchingMs(0, checkMs) === 0): void {
     const { distanceMax, searchMinMs, searchMaxMs } = this.#rules;
     const searchedMs = now - this.#linkedAt;
     // Only the first search counts: a peer with few neighbors searches again and again.
     this.hasSearched ||= searchedMs >= searchMinMs && (searchedMs >= searchMaxMs || !this.#isSearching());
     const { distance, isWaiting } = this.advance(this.hasSearched ? this.#nextDistance() : this.distance);
-    this.#isTold &&= distance === this.distance;
+    this.#isStatusSent &&= distance === this.distance;
     this.distance = distance;
     if ((distance === distanceMax || this.isVouchedFor) && !isWaiting) this.#end(now, false);
-    else if (mayTell && !this.#isTold) {
-      this.#isTold = true;
-      for (const neighbor of this.sources.keys()) this.tell(neighbor);
+    else if (maySendStatus && !this.#isStatusSent) {
+      this.#isStatusSent = true;
+      for (const neighbor of this.sources.keys()) this.sendStatus(neighbor);
     }
   }
 

@@ -44,7 +44,7 @@ export class DirectoryBootstrap extends InitialSync {
     this.heard(now, neighbor, 0);
   }
 
-  protected tell({ link }: Neighbor): void {
+  protected sendStatus({ link }: Neighbor): void {
     this.#io.send(link, { type: "summary", set: "directory", lower: 0, upper: 0, count: 0 });
   }
 

@@ -122,7 +122,7 @@ export class Directory implements ReplicatedSet {
   }
 
   /** See {@link ReplicatedSet}. */
-  tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
+  sendItems(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
     return this.gossip.sendEntries(now, neighbor, ids);
   }
 

@@ -115,13 +115,13 @@ export class CatchUp extends InitialSync {
         gaps.expected(one).length > 0 && gaps.isProgressing(now, one, this.#stalledMs);
       if (this.#stalledMs >= this.#config.holeAfterMs && !targets.some(mayCome)) this.#reportMissing(now);
       else gaps.askAbout(targets);
-      for (const neighbor of this.sources.keys()) if (!capabilitiesOf(neighbor).watermarks) this.tell(neighbor);
+      for (const neighbor of this.sources.keys()) if (!capabilitiesOf(neighbor).watermarks) this.sendStatus(neighbor);
     }
     super.check(now);
   }
 
   /** Requests a neighbor's inventory. Release 0.2 lacks `catching-up`, but sends it in reply to an empty digest. */
-  protected tell(neighbor: Neighbor): void {
+  protected sendStatus(neighbor: Neighbor): void {
     const { link } = neighbor;
     if (capabilitiesOf(neighbor).watermarks) this.#io.send(link, { type: "catching-up", distance: this.distance });
     else if (!this.isVouchedFor)
@@ -144,7 +144,7 @@ export class CatchUp extends InitialSync {
   #list(now: number, neighbor: Neighbor): void {
     if (this.#listed.has(neighbor)) return;
     this.#listed.add(neighbor);
-    this.#sources.collectHeld(now, (then) => this.#sources.inventory.tell(then, neighbor, [], true, true));
+    this.#sources.collectHeld(now, (then) => this.#sources.inventory.sendItems(then, neighbor, [], true, true));
   }
 
   #missingOf(target: CatchUpTarget): Ranges {

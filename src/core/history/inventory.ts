@@ -45,7 +45,7 @@ export class Inventory implements ReplicatedSet {
   /**
    * Sends the inventory of these origins. With `mayEnd`, a complete one also fixes a joining peer's catch-up targets.
    */
-  tell(
+  sendItems(
     _now: number,
     neighbor: Neighbor,
     ids: Iterable<PeerId>,
@@ -80,7 +80,7 @@ export class Inventory implements ReplicatedSet {
   /** Sends a neighbor the inventory of these origins, omitting those with no known messages. */
   offer(now: number, neighbor: Neighbor, origins: readonly PeerId[]): void {
     const publishers = origins.filter((id) => this.#sources.history.epochsOf(id).length > 0);
-    this.tell(now, neighbor, publishers, false);
+    this.sendItems(now, neighbor, publishers, false);
   }
 
   /** Handles a neighbor's inventory. @returns false if it is invalid */

@@ -65,7 +65,7 @@ export class MapBootstrap extends InitialSync<Source> {
 
   override neighborUp(now: number, neighbor: Neighbor): void {
     super.neighborUp(now, neighbor);
-    if (this.isDone) this.tell(neighbor);
+    if (this.isDone) this.sendStatus(neighbor);
     // Release 0.2 sends no offers, so assume that it has all entries.
     else if (!capabilitiesOf(neighbor).mapCopies) this.heard(now, neighbor, 0);
   }
@@ -95,7 +95,7 @@ export class MapBootstrap extends InitialSync<Source> {
     this.decide(now);
   }
 
-  protected tell(neighbor: Neighbor): void {
+  protected sendStatus(neighbor: Neighbor): void {
     if (!capabilitiesOf(neighbor).mapCopies) return;
     const distance = this.isDone ? 0 : this.distance;
     this.#send(neighbor.link, { type: "copy-offer", distance, count: this.#maps.count() });
@@ -117,7 +117,7 @@ export class MapBootstrap extends InitialSync<Source> {
   }
 
   protected ended(now: number): void {
-    for (const neighbor of this.sources.keys()) this.tell(neighbor);
+    for (const neighbor of this.sources.keys()) this.sendStatus(neighbor);
     this.#maps.ended(now);
   }
 

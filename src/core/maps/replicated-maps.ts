@@ -266,7 +266,7 @@ export class ReplicatedMaps implements ReplicatedSet {
   }
 
   /** See {@link ReplicatedSet}. Returns 0 bytes, because the stream has its own flow control. */
-  tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number {
+  sendItems(now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number {
     const stream = this.#streams.get(neighbor)!;
     if (isAll) {
       if (this.#bootstrap.isDone && (!stream.capabilities.mapCopies || this.size > 0)) this.#copy(now, stream, "known");

@@ -311,7 +311,7 @@ export class Topics implements ReplicatedSet {
   }
 
   /** See {@link ReplicatedSet}. */
-  tell(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
+  sendItems(now: number, neighbor: Neighbor, ids: Iterable<PeerId>): number {
     return this.#feed.sendLogs(now, neighbor, ids);
   }
 

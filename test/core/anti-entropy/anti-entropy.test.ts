@@ -46,9 +46,9 @@ class Pair {
       const directory: ReplicatedSet = {
         digestsFor: () => table.digests,
         isOver: (id: PeerId) => table.get(id) !== undefined,
-        tell: (now, to, ids) => news.sendEntries(now, to, ids),
+        sendItems: (now, to, ids) => news.sendEntries(now, to, ids),
       };
-      const messages: ReplicatedSet = { digestsFor: () => noDigests, isOver: () => true, tell: () => 0 };
+      const messages: ReplicatedSet = { digestsFor: () => noDigests, isOver: () => true, sendItems: () => 0 };
       return new AntiEntropy(
         2_000,
         { directory, messages, entries: messages, topics: { ...messages, digestsFor: () => undefined } },

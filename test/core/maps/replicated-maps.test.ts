@@ -39,8 +39,8 @@ describe("presence", () => {
     const { state, sent, pass } = stateOf();
     state.receive(2_000, neighbor, { type: "entries", isAll: false, entries: [said] });
     expect([...state.all()]).toEqual([said]);
-    state.tell(2_000, neighbor, state.replica.store.index.digests.ids(), false);
-    state.tell(2_000, neighbor, [], true);
+    state.sendItems(2_000, neighbor, state.replica.store.index.digests.ids(), false);
+    state.sendItems(2_000, neighbor, [], true);
     pass(2_000, 62_000);
     expect([entriesOf(sent), [...state.all()]]).toEqual([[], []]);
   });

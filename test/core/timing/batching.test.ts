@@ -67,7 +67,7 @@ function antiEntropy(io) {
 
 function initialSync(io) {
   class EndlessSync extends InitialSync {
-    tell({ link }) {
+    sendStatus({ link }) {
       io.send(link, { type: "distance" });
     }
     advance(distance) {

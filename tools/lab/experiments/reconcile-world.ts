@@ -46,7 +46,7 @@ function idOf(number: number): PeerId {
   return parsePeerId(number.toString(16).padStart(32, "0"))!;
 }
 
-const nothing = { digestsFor: () => noDigests, isOver: () => true, tell: () => 0 };
+const nothing = { digestsFor: () => noDigests, isOver: () => true, sendItems: () => 0 };
 
 /** A peer of this world. */
 export class ReconcilePeer {
