@@ -33,7 +33,7 @@ import { type CallRequest, type CallSources, defaultTimeoutMs } from "./call.js"
 import type { CallContext } from "./context.js";
 import { type Credit, controlTopic } from "./control.js";
 import type { InboundCall } from "./inbound-call.js";
-import { type Offers, Providers } from "./providers.js";
+import { type AdvertisedHandlers, Providers } from "./providers.js";
 import { Request } from "./requester.js";
 
 const attemptsDefault = 5;
@@ -60,10 +60,10 @@ export class Caller {
   #jobsBytes = 0;
   #lastCall = 0;
 
-  constructor(sources: CallContext, ownOffers: Offers) {
+  constructor(sources: CallContext, ownHandlers: AdvertisedHandlers) {
     this.providers = new Providers({
       ...sources,
-      ownOffers,
+      ownHandlers,
       isWaiting: () => this.#sources.parked.size + this.#queues.size > 0,
       changed: () => this.#advance(),
       returned: (provider) =>

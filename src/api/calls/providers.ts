@@ -1,7 +1,4 @@
-/**
- * A *provider* is a peer that may take requests or jobs. Its *offers* are its responders and workers in the topic
- * table.
- */
+/** A *provider* is a peer that may take requests or jobs. It advertises its handlers in the topic table. */
 
 import { type CallCapabilities, currentCallCapabilities } from "../../compat/api/call-capabilities.js";
 import { OfferWatch } from "../../compat/api/offer-watch.js";
@@ -24,7 +21,7 @@ const cancelAgainMs = 100;
 const topicsMax = 1_000;
 
 /** The responders and workers that a process advertises. */
-export type Offers = Pick<TopicSet, "match">;
+export type AdvertisedHandlers = Pick<TopicSet, "match">;
 
 /** One process that is alive or suspect. */
 export class Provider {
@@ -32,7 +29,7 @@ export class Provider {
   readonly load = new ResponderLoad();
   readonly failures = new FailureAccrual();
   /** The process's advertised responders and workers. Undefined until this peer has learned them. */
-  offers: Offers | undefined;
+  handlers: AdvertisedHandlers | undefined;
   /** Polls for its responders and workers while the network has older peers, which don't replicate the topic table. */
   watch: OfferWatch | undefined;
   /** Topics that it has refused, if it does not advertise its responders. */
@@ -75,18 +72,18 @@ export class Provider {
   }
 
   answers(topic: string): boolean {
-    return !this.capabilities.advertising || (this.offers?.match("answers", topic) ?? 0) > 0;
+    return !this.capabilities.advertising || (this.handlers?.match("answers", topic) ?? 0) > 0;
   }
 
   /** How many jobs of a topic it does at a time; 0 if it has no worker. */
   concurrency(topic: string): number {
-    return this.offers?.match("works", topic) ?? 0;
+    return this.handlers?.match("works", topic) ?? 0;
   }
 }
 
 /** What the providers need from their peer. */
 interface ProviderSources extends CallContext {
-  readonly ownOffers: Offers;
+  readonly ownHandlers: AdvertisedHandlers;
   /** Whether calls wait for a provider. */
   isWaiting(): boolean;
   /** The providers have changed, so waiting calls should try again. */
@@ -118,8 +115,8 @@ export class Providers {
   };
   readonly #advanceSoon: () => void;
   #phase: "unused" | "joining" | "starting" | "running" = "unused";
-  /** Which part of the cache {@link prepare} must rebuild. `peers` includes `offers`. */
-  #stale: "nothing" | "offers" | "peers" = "peers";
+  /** Which part of the cache {@link prepare} must rebuild. `peers` includes `handlers`. */
+  #stale: "nothing" | "handlers" | "peers" = "peers";
   #isFresh = false;
   #lastTurn = 0;
 
@@ -135,8 +132,8 @@ export class Providers {
   get isAwaiting(): boolean {
     const { table } = this.#sources;
     if (!table.knowsPeers) return true;
-    for (const { peer, watch, offers } of this.#byId.values()) {
-      if (peer.status === "alive" && (watch?.isAwaited ?? (offers === undefined || table.isBehind(peer.id))))
+    for (const { peer, watch, handlers } of this.#byId.values()) {
+      if (peer.status === "alive" && (watch?.isAwaited ?? (handlers === undefined || table.isBehind(peer.id))))
         return true;
     }
     return false;
@@ -150,13 +147,13 @@ export class Providers {
       return this.#stale === "peers" && core.isDirectoryKnown ? (core.peers() as NativePeerState[]) : undefined;
     });
     if (peers !== undefined) this.#refreshPeers(peers);
-    if (peers !== undefined || this.#stale === "offers") this.#refreshOffers();
+    if (peers !== undefined || this.#stale === "handlers") this.#refreshHandlers();
     return this.#phase === "running";
   }
 
   /** Marks the cached topics as stale, and with `isOfPeers` the peers too. Safe to call during a core input. */
   invalidate(isOfPeers = false): void {
-    if (this.#stale !== "peers") this.#stale = isOfPeers ? "peers" : "offers";
+    if (this.#stale !== "peers") this.#stale = isOfPeers ? "peers" : "handlers";
     if (this.#phase === "unused") return;
     const { isWaiting, table } = this.#sources;
     if (isWaiting() || table.isMixed || (isOfPeers && this.#abandoned.size > 0)) this.#advanceSoon();
@@ -248,15 +245,15 @@ export class Providers {
     for (const { watch } of [...before.values(), ...this.#replaced.splice(0)]) watch?.end();
   }
 
-  #refreshOffers(): void {
-    const { table, ownOffers } = this.#sources;
+  #refreshHandlers(): void {
+    const { table, ownHandlers } = this.#sources;
     this.#stale = "nothing";
     this.#byTopic.answers.clear();
     this.#byTopic.works.clear();
     for (const provider of this.#byId.values()) {
       const { id, epoch, isSelf } = provider.peer;
       if (!isSelf) this.#watch(provider);
-      provider.offers = isSelf ? ownOffers : (provider.watch?.offers ?? table.of(id, epoch));
+      provider.handlers = isSelf ? ownHandlers : (provider.watch?.offers ?? table.of(id, epoch));
     }
     if (this.#phase === "joining") this.#start();
     if (this.#phase === "starting" && this.#isFresh && !(table.isMixed && this.isAwaiting)) this.#phase = "running";
