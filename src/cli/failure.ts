@@ -76,11 +76,11 @@ const peerCodes: Readonly<Partial<Record<HearsayErrorCode, number>>> = {
 };
 
 /** The message and the exit code for an error. Wrong use refers to the help of the command. */
-export function refusalOf(error: unknown, program: Command, words: readonly string[]): Failure {
+export function refusalOf(error: unknown, program: Command, args: readonly string[]): Failure {
   if (!(error instanceof CommanderError)) return failureOf(error);
   // Commander has printed the subcommands, and its message is only a placeholder.
   const message = error.code === "commander.help" ? "missing command" : oneLine(error.message);
-  return usageFailure(`${message}; see ${helpFor(program, words)}`);
+  return usageFailure(`${message}; see ${helpFor(program, args)}`);
 }
 
 function oneLine(message: string): string {
@@ -91,10 +91,10 @@ function oneLine(message: string): string {
 }
 
 /** The help of the innermost command that was named. */
-function helpFor(program: Command, words: readonly string[]): string {
+function helpFor(program: Command, args: readonly string[]): string {
   let command = program;
   let line = program.name();
-  for (const word of words) {
+  for (const word of args) {
     const named = command.commands.find((known) => known.name() === word);
     if (named === undefined) break;
     command = named;

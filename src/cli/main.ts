@@ -10,15 +10,15 @@ import { printableLines } from "./terminal/escapes.js";
 import { exitWhenWritten } from "./terminal/exit.js";
 import { printFailure } from "./terminal/output.js";
 
-const words = process.argv.slice(2);
-const color = !words.includes("--no-color");
+const args = process.argv.slice(2);
+const color = !args.includes("--no-color");
 
 process.on("uncaughtException", (error) => void leave(error, true));
 process.on("unhandledRejection", (error) => void leave(error, true));
 
 const program = makeProgram();
 try {
-  if (words.every((word) => word === "--no-color")) program.outputHelp();
+  if (args.every((word) => word === "--no-color")) program.outputHelp();
   else {
     await program.parseAsync();
     // Sockets or standard input may still be open.
@@ -31,7 +31,7 @@ try {
 function leave(error: unknown, isUncaught: boolean): Promise<never> {
   // Commander throws after it has printed the help or the version.
   if (error instanceof CommanderError && error.exitCode === 0) process.exit(exitFine);
-  const failure = refusalOf(error, program, words);
+  const failure = refusalOf(error, program, args);
   printFailure(failure.message, { color });
   if (failure.exitCode === exitFailed && process.env.HEARSAY_DEBUG)
     console.error(printableLines(withoutKeys(inspect(error))));

@@ -5,8 +5,8 @@ import { Worker } from "node:worker_threads";
 import { createLogUpdate } from "log-update";
 import { exitFailed, exitFine, exitInterrupted, exitUnwritable } from "../../src/cli/exit-codes.js";
 import { Failure, usageFailure } from "../../src/cli/failure.js";
-import { Departure } from "../../src/cli/terminal/departure.js";
 import { Output, type OutputOptions } from "../../src/cli/terminal/output.js";
+import { ShutdownSignal } from "../../src/cli/terminal/shutdown-signal.js";
 import type { Experiment, ExperimentOptions } from "./experiments/experiment.js";
 import { experimentNamed, experiments } from "./experiments/registry.js";
 import type { ExperimentRow } from "./experiments/rows.js";
@@ -32,8 +32,8 @@ const progressPauseMs = 2_000;
 
 /** Runs an experiment, or lists all. Resolves with the exit code, which is 1 if a goal is missed. */
 export async function runExperiment(name: string | undefined, options: LabOptions): Promise<number> {
-  const departure = new Departure();
-  const output = new Output(options, () => departure.requestOnce());
+  const shutdown = new ShutdownSignal();
+  const output = new Output(options, () => shutdown.requestOnce());
   if (name === undefined) {
     for (const line of experimentLines(experiments)) output.line(line);
     for (const { name, summary, source, peers, runs, kinds } of experiments) {
@@ -49,7 +49,7 @@ export async function runExperiment(name: string | undefined, options: LabOption
   const task = { name, options: optionsOf(experiment, options) };
   if (options.out !== undefined) makeFolder(options.out);
   const rows: ExperimentRow[] = [];
-  const isComplete = await measured(task, departure, (row) => {
+  const isComplete = await measured(task, shutdown, (row) => {
     rows.push(row);
     const warning = lackOf(row);
     if (warning !== undefined) output.warning(warning);
@@ -95,7 +95,7 @@ function checkPeers(experiment: Experiment, kinds: readonly string[], peers: rea
 /** Runs the task in a thread. Resolves with false if the user has ended it. */
 async function measured(
   task: ExperimentTask,
-  departure: Departure,
+  shutdown: ShutdownSignal,
   found: (row: ExperimentRow) => void,
 ): Promise<boolean> {
   const worker = new Worker(new URL("./worker.js", import.meta.url), {
@@ -111,7 +111,7 @@ async function measured(
       });
       worker.on("error", reject);
       worker.on("exit", () => resolve(true));
-      departure.requested.then(() => resolve(false));
+      shutdown.requested.then(() => resolve(false));
     });
   } finally {
     progress.clear();

@@ -4,12 +4,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Command } from "commander";
 import { action } from "../action.js";
 import { exitFine, exitTimeout } from "../exit-codes.js";
+import type { ObserverOptions } from "../observer.js";
 import { contactOptions, portOption, secondsOption } from "../options/flags.js";
 import { topicValue } from "../options/values.js";
 import { onOneLine } from "../terminal/escapes.js";
 import { payloadFields, textOrBase64 } from "../terminal/message-print.js";
 import { withProgress } from "../terminal/output.js";
-import type { VisitOptions } from "../visit.js";
 
 /** Time for all peers to learn of this one. A peer on release 0.2 does not answer unknown peers. */
 const settleMs = 500;
@@ -33,9 +33,9 @@ export function askCommand(): Command {
 }
 
 /** Sends the request. Resolves with the exit code when all peers have answered, died or left. */
-async function runAsk(topic: string, text: string | undefined, options: VisitOptions): Promise<number> {
-  const { visiting } = await import("../visit.js");
-  return visiting(options, "stopped before all peers had answered", async (peer, output) => {
+async function runAsk(topic: string, text: string | undefined, options: ObserverOptions): Promise<number> {
+  const { withObserver } = await import("../observer.js");
+  return withObserver(options, "stopped before all peers had answered", async (peer, output) => {
     await sleep(settleMs);
     const asking = peer.ask(topic, text, { timeoutMs: options.timeout });
     const { answers, missing } = await withProgress(output, "waiting for answers", asking);

@@ -6,19 +6,19 @@ import type { Peer } from "../../api/peer.js";
 import { action } from "../action.js";
 import { exitAlone, exitFine } from "../exit-codes.js";
 import { Failure } from "../failure.js";
+import type { ObserverOptions } from "../observer.js";
 import { contactOptions, day, portOption, secondsOption } from "../options/flags.js";
 import { countValue, durationValue, topicValue } from "../options/values.js";
 import { payloadFields, payloadText } from "../terminal/message-print.js";
 import { type Output, withProgress } from "../terminal/output.js";
 import { wholeInput } from "../terminal/whole-input.js";
-import type { VisitOptions } from "../visit.js";
 
-interface RequestCommandOptions extends VisitOptions {
+interface RequestCommandOptions extends ObserverOptions {
   readonly key?: string;
   readonly retry?: boolean;
 }
 
-interface DispatchCommandOptions extends VisitOptions {
+interface DispatchCommandOptions extends ObserverOptions {
   readonly attempts?: number;
   /** In milliseconds. */
   readonly jobTimeout?: number;
@@ -78,13 +78,13 @@ function runDispatch(topic: string, text: string | undefined, options: DispatchC
 
 async function call(
   text: string | undefined,
-  options: VisitOptions,
+  options: ObserverOptions,
   awaited: string,
   begin: (peer: Peer, payload: Uint8Array | string, output: Output) => Promise<Answer>,
 ): Promise<number> {
-  const { visiting } = await import("../visit.js");
+  const { withObserver } = await import("../observer.js");
   const payload = text === "-" ? await wholeInput() : (text ?? "");
-  return visiting(options, `stopped before ${awaited} came`, async (peer, output) => {
+  return withObserver(options, `stopped before ${awaited} came`, async (peer, output) => {
     try {
       const answer = await withProgress(output, `waiting for ${awaited}`, begin(peer, payload, output));
       output.text(payloadText(answer));

@@ -6,17 +6,17 @@ import { textOf } from "../../observe/words.js";
 import { action } from "../action.js";
 import { exitFailed, exitFine } from "../exit-codes.js";
 import { Failure, usageFailure } from "../failure.js";
+import type { ObserverOptions } from "../observer.js";
 import { contactOptions, portOption, secondsOption } from "../options/flags.js";
 import { keyValue, mapValue } from "../options/values.js";
 import { onOneLine } from "../terminal/escapes.js";
 import { payloadFields, textOrBase64 } from "../terminal/message-print.js";
 import type { Output } from "../terminal/output.js";
 import { withProgress } from "../terminal/output.js";
-import type { VisitOptions } from "../visit.js";
 
 /** `hearsay get`. */
 export function getCommand(): Command {
-  return visitOptions(
+  return withObserverOptions(
     new Command("get")
       .summary("print values of a shared map")
       .description(
@@ -31,7 +31,7 @@ export function getCommand(): Command {
 
 /** `hearsay set`. */
 export function setCommand(): Command {
-  return visitOptions(
+  return withObserverOptions(
     new Command("set")
       .summary("set or delete a value in a shared map")
       .description(
@@ -47,14 +47,14 @@ export function setCommand(): Command {
     .action(action(runSet));
 }
 
-function visitOptions(command: Command): Command {
+function withObserverOptions(command: Command): Command {
   return contactOptions(command)
     .addOption(portOption())
     .addOption(secondsOption("--timeout <time>", "timeout for joining, and then for the current values", 10));
 }
 
 /** Prints the value of a key, or all values of a map. Throws a {@link Failure} if the key has no value. */
-function runGet(map: string, key: string | undefined, options: VisitOptions): Promise<number> {
+function runGet(map: string, key: string | undefined, options: ObserverOptions): Promise<number> {
   return withMap(map, options, (values, output) => {
     const wanted = key === undefined ? values.entries() : [values.get(key)].filter((value) => value !== undefined);
     if (key !== undefined && wanted.length === 0) {
@@ -73,7 +73,7 @@ function runSet(
   map: string,
   key: string,
   text: string | undefined,
-  options: VisitOptions & { readonly delete?: boolean },
+  options: ObserverOptions & { readonly delete?: boolean },
 ): Promise<number> {
   if ((text === undefined) !== (options.delete ?? false)) throw usageFailure("pass a value, or --delete");
   return withMap(map, options, (values) => {
@@ -86,11 +86,11 @@ function runSet(
 /** Runs the work once the map has been synced. */
 async function withMap(
   map: string,
-  options: VisitOptions,
+  options: ObserverOptions,
   work: (values: Latest, output: Output) => void | Promise<void>,
 ): Promise<number> {
-  const { visiting } = await import("../visit.js");
-  return visiting(options, "stopped before the work was done", async (peer, output) => {
+  const { withObserver } = await import("../observer.js");
+  return withObserver(options, "stopped before the work was done", async (peer, output) => {
     const values = peer.latest(map);
     const signal = AbortSignal.timeout(options.timeout);
     await withProgress(output, "waiting for the current values", values.ready({ signal }));

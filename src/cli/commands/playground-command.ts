@@ -7,8 +7,8 @@ import { action } from "../action.js";
 import { exitFailed, exitFine } from "../exit-codes.js";
 import { Failure } from "../failure.js";
 import { portValue } from "../options/values.js";
-import { takeTerminal } from "../terminal/departure.js";
 import type { OutputOptions } from "../terminal/output.js";
+import { takeTerminal } from "../terminal/shutdown-signal.js";
 
 /** The options of `hearsay playground`. */
 interface PlaygroundCommandOptions extends OutputOptions {
@@ -29,7 +29,7 @@ export function playgroundCommand(): Command {
 /** Serves the page until stopped. Resolves with the exit code. */
 async function runPlayground(options: PlaygroundCommandOptions): Promise<number> {
   const { fileServer } = await import("../../http/file-server.js");
-  const { output, departure } = takeTerminal(options);
+  const { output, shutdown } = takeTerminal(options);
   const folder = packageFile("../../lib/playground/");
   if (folder === undefined) {
     throw new Failure(
@@ -45,7 +45,7 @@ async function runPlayground(options: PlaygroundCommandOptions): Promise<number>
   output.line(`The playground is at ${address}`);
   output.line(`New to gossip? ${address}story.html explains it in eight steps`);
   output.event("listening", { address, port });
-  await departure.requested;
+  await shutdown.requested;
   server.close();
   server.closeAllConnections();
   output.event("left");

@@ -5,16 +5,16 @@ import { Command } from "commander";
 import { action } from "../action.js";
 import { exitFine, exitInterrupted } from "../exit-codes.js";
 import { Failure, usageFailure } from "../failure.js";
+import type { ObserverOptions } from "../observer.js";
 import { readSomeContacts } from "../options/contacts.js";
 import { contactOptions, portOption, secondsOption } from "../options/flags.js";
 import { topicValue } from "../options/values.js";
-import { takeTerminal } from "../terminal/departure.js";
 import { withProgress } from "../terminal/output.js";
+import { takeTerminal } from "../terminal/shutdown-signal.js";
 import { wholeInput } from "../terminal/whole-input.js";
-import type { VisitOptions } from "../visit.js";
 
 /** The options of `hearsay publish`. */
-interface PublishCommandOptions extends VisitOptions {
+interface PublishCommandOptions extends ObserverOptions {
   /** Publishes each line of standard input as a message. */
   readonly lines?: boolean;
 }
@@ -44,14 +44,14 @@ async function runPublish(topic: string, text: string | undefined, options: Publ
     throw usageFailure("--lines reads the messages from standard input: leave out the text");
   if (!isLines && text === undefined)
     throw usageFailure("there is nothing to publish: pass a message, - for standard input, or --lines");
-  const { Visit } = await import("../visit.js");
+  const { Observer } = await import("../observer.js");
   const { publishLines } = await import("./publish/publish-lines.js");
-  const { output, departure } = takeTerminal(options);
+  const { output, shutdown } = takeTerminal(options);
   const contacts = await readSomeContacts(options);
   const payload = isLines || text === undefined ? undefined : text === "-" ? await wholeInput() : text;
   const { timeout } = options;
-  const visit = await Visit.begin(contacts, options, { publish: { publishTimeoutMs: timeout } });
-  const { peer } = visit;
+  const observer = await Observer.start(contacts, options, { publish: { publishTimeoutMs: timeout } });
+  const { peer } = observer;
   const publish = async (content: Uint8Array | string) => {
     const { id, neighbors } = await peer.publish(topic, content);
     output.line(id);
@@ -59,14 +59,14 @@ async function runPublish(topic: string, text: string | undefined, options: Publ
   };
   let readsLines = false;
   const work = async () => {
-    await visit.join(output);
+    await observer.join(output);
     readsLines = isLines;
-    if (payload === undefined) await publishLines(publish, output, departure);
+    if (payload === undefined) await publishLines(publish, output, shutdown);
     else await withProgress(output, "waiting for an acknowledgement", publish(payload));
     return true;
   };
   // After a shutdown request, lines in flight still get time to be acknowledged.
-  const stopped = departure.requested.then(() => readsLines && sleep(timeout, false));
+  const stopped = shutdown.requested.then(() => readsLines && sleep(timeout, false));
   const isDone = await Promise.race([work(), stopped]).finally(() => peer.close());
   if (isDone) return exitFine;
   throw new Failure("stopped before another peer had the message", exitInterrupted);

@@ -155,14 +155,14 @@ function experimentCommand(): Command {
     .description("Runs npm run lab, in a clone of Hearsay. For its options, see npm run lab -- --help.")
     .argument("[words...]", "name of the experiment, and options of the lab")
     .allowUnknownOption()
-    .action(async (words: readonly string[], _options: unknown, called: Command) => {
+    .action(async (args: readonly string[], _options: unknown, called: Command) => {
       const { json, color } = optionsOf(called);
-      await runLab([...(json ? ["--json"] : []), ...(color ? [] : ["--no-color"]), ...words]);
+      await runLab([...(json ? ["--json"] : []), ...(color ? [] : ["--no-color"]), ...args]);
     });
 }
 
 /** Runs the lab with these arguments. The lab ends the process. */
-async function runLab(words: readonly string[]): Promise<void> {
+async function runLab(args: readonly string[]): Promise<void> {
   const lab = packageFile("../../dist/lab/main.js");
   if (lab === undefined) {
     throw usageFailure(
@@ -170,7 +170,7 @@ async function runLab(words: readonly string[]): Promise<void> {
     );
   }
   // In this process, so that a signal ends the experiment too.
-  process.argv = [...process.argv.slice(0, 2), ...words];
+  process.argv = [...process.argv.slice(0, 2), ...args];
   await import(pathToFileURL(lab).href);
 }
 

@@ -12,9 +12,9 @@ import { type ContactOptions, contactsText, readSomeContacts } from "../options/
 import { contactOptions, day, historyOption, messagesMax, portOption } from "../options/flags.js";
 import type { NativeOptions } from "../options/native-start.js";
 import { countValue, durationValue, topicValues } from "../options/values.js";
-import { takeTerminal } from "../terminal/departure.js";
 import { messageFields, payloadText } from "../terminal/message-print.js";
 import { type Output, type OutputOptions, withProgress } from "../terminal/output.js";
+import { takeTerminal } from "../terminal/shutdown-signal.js";
 
 /** The options of `hearsay subscribe`. */
 interface SubscribeCommandOptions extends OutputOptions, ContactOptions, NativeOptions {
@@ -53,7 +53,7 @@ async function runSubscribe(topics: readonly string[], options: SubscribeCommand
     import("../options/native-start.js"),
     import("../../observe/peer-journal.js"),
   ]);
-  const { output, departure } = takeTerminal(options);
+  const { output, shutdown } = takeTerminal(options);
   const contacts = await readSomeContacts(options);
   const started = await startNative(contacts, options, { observer: true });
   const { peer } = started;
@@ -71,7 +71,7 @@ async function runSubscribe(topics: readonly string[], options: SubscribeCommand
       if (printed === count) return;
       print(message, output);
       if (++printed === count) enough.resolve();
-      await output.room();
+      await output.waitForDrain();
     }
   };
   const printing = wanted.map(printAll);
@@ -80,20 +80,20 @@ async function runSubscribe(topics: readonly string[], options: SubscribeCommand
     dropped += event.dropped;
   });
   const joining = withProgress(output, `joining through ${contactsText(contacts)}`, started.join());
-  const timeIsUp = options.for === undefined ? departure.requested : sleep(options.for, undefined, { ref: false });
+  const timeIsUp = options.for === undefined ? shutdown.requested : sleep(options.for, undefined, { ref: false });
   await Promise.race([
-    departure.requested,
+    shutdown.requested,
     enough.promise,
     timeIsUp,
     // Only a failed join ends the command.
-    joining.then(() => departure.requested),
+    joining.then(() => shutdown.requested),
   ]);
   await peer.close();
   await journal.close();
   // Messages that have arrived may still wait for a slow reader.
   output.endWaits();
   await Promise.all(printing);
-  if (departure.isRequested) return exitFine;
+  if (shutdown.isRequested) return exitFine;
   if (dropped > 0)
     throw new Failure(`${counted(dropped, "message")} could not be printed: stdout was too slow`, exitFailed);
   if (count === undefined || printed >= count) return exitFine;

@@ -6,11 +6,11 @@ import type { TopicState } from "../../api/topics/topic-counts.js";
 import { printable } from "../../observe/words.js";
 import { action } from "../action.js";
 import { exitFine, exitTimeout } from "../exit-codes.js";
+import type { ObserverOptions } from "../observer.js";
 import { contactOptions, portOption, secondsOption } from "../options/flags.js";
 import { topicValue } from "../options/values.js";
 import { withProgress } from "../terminal/output.js";
 import { tableLines } from "../terminal/table.js";
-import type { VisitOptions } from "../visit.js";
 
 /** A peer reports no more topics than this. */
 const reportedMax = 1_000;
@@ -41,9 +41,9 @@ export function topicsCommand(): Command {
     .action(action(runTopics));
 }
 
-async function runTopics(wanted: string | undefined, options: VisitOptions): Promise<number> {
-  const { visiting } = await import("../visit.js");
-  return visiting(options, "stopped before all peers had answered", async (peer, output) => {
+async function runTopics(wanted: string | undefined, options: ObserverOptions): Promise<number> {
+  const { withObserver } = await import("../observer.js");
+  return withObserver(options, "stopped before all peers had answered", async (peer, output) => {
     const survey = await withProgress(output, "waiting for answers", peer.topics({ timeoutMs: options.timeout }));
     const reports = survey.flatMap(({ peer: other, topics }): PeerTopics[] => {
       if (topics.length >= reportedMax)

@@ -23,7 +23,7 @@ export interface HttpOptions {
 }
 
 /** Address and token of an endpoint. */
-export interface EndpointPlace extends HttpAddress {
+export interface EndpointSettings extends HttpAddress {
   readonly token: string | undefined;
   /** The file of the token, which is read again when it changes. */
   readonly tokenFile: string | undefined;
@@ -32,7 +32,7 @@ export interface EndpointPlace extends HttpAddress {
 const tokenVariable = "HEARSAY_HTTP_TOKEN";
 
 /** Address and token of the endpoint. Undefined without `--http`. Throws a {@link Failure} if a token is missing. */
-export async function endpointPlace({ http, httpTokenFile }: HttpOptions): Promise<EndpointPlace | undefined> {
+export async function endpointSettings({ http, httpTokenFile }: HttpOptions): Promise<EndpointSettings | undefined> {
   if (http === undefined || http === false) {
     if (httpTokenFile !== undefined) throw usageFailure("--http-token-file has no effect without --http");
     return undefined;
@@ -49,7 +49,7 @@ export async function endpointPlace({ http, httpTokenFile }: HttpOptions): Promi
 
 /** Starts the endpoint. Undefined without an address. Throws if it can't listen. */
 export async function openEndpoint(
-  place: EndpointPlace | undefined,
+  place: EndpointSettings | undefined,
   output: Output,
   subjectOf: () => Promise<Subject>,
 ): Promise<Endpoint | undefined> {
@@ -64,7 +64,7 @@ export async function openEndpoint(
 }
 
 /** Prints the address of the endpoint. */
-export function tellEndpoint(endpoint: Endpoint | undefined, output: Output): void {
+export function printEndpoint(endpoint: Endpoint | undefined, output: Output): void {
   if (endpoint === undefined) return;
   output.note(`Admin endpoint: ${endpoint.url}`);
   output.event("http", { url: endpoint.url });

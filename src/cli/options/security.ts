@@ -42,7 +42,7 @@ export function clientSecurityOf(options: SecretOptions, contacts: readonly Addr
 }
 
 /** Prints the secrets' fingerprints. Without a secret or `--host`, says that only this machine can reach the port. */
-export function tellSecurity(
+export function printSecurity(
   output: Output,
   options: SecretOptions,
   host: string | undefined,

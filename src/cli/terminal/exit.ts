@@ -1,8 +1,8 @@
 /** Ends the process. `process.exit` drops what a slow reader has not taken yet, so this waits for the reader first. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { exitFine, exitInterrupted } from "../exit-codes.js";
-import { currentDeparture } from "./departure.js";
 import { type OutputOptions, printFailure, written } from "./output.js";
+import { shutdownSignal } from "./shutdown-signal.js";
 
 /** How long output may take to flush after a shutdown request. A stuck reader must not keep the process alive. */
 const flushTimeoutMs = 2_000;
@@ -13,7 +13,7 @@ const flushTimeoutMs = 2_000;
  * @param isUrgent - the process is in an unknown state, and must not go on for long
  */
 export async function exitWhenWritten(exitCode: number, options: OutputOptions, isUrgent = false): Promise<never> {
-  const requested = isUrgent ? Promise.resolve() : currentDeparture().requested;
+  const requested = isUrgent ? Promise.resolve() : shutdownSignal().requested;
   const limit = requested.then(() => sleep(flushTimeoutMs, false));
   const [isWritten] = await Promise.all(
     [process.stdout, process.stderr].map((stream) => Promise.race([written(stream).then(() => true), limit])),

@@ -16,8 +16,8 @@ export function messageFields(message: ReceivedMessage): object {
 export function messageLine(message: ReceivedMessage, isChat: boolean): string {
   const text = textOf(message);
   const { length } = message.payload;
-  const said = text === undefined ? `(${length} bytes that are no text)` : printable(text.replace(/\r?\n$/, ""));
-  return isChat ? `${message.address}: ${said}` : `[${printable(message.topic)}] ${message.address}: ${said}`;
+  const printed = text === undefined ? `(${length} bytes that are no text)` : printable(text.replace(/\r?\n$/, ""));
+  return isChat ? `${message.address}: ${printed}` : `[${printable(message.topic)}] ${message.address}: ${printed}`;
 }
 
 /** The payload, with a line end. A payload that is not UTF-8 is in base64. */

@@ -107,7 +107,7 @@ export class Output {
   }
 
   /** Prints a prompt: on stdout like the original programs, or on stderr with `--json`. */
-  question(text: string): void {
+  prompt(text: string): void {
     if (this.json) process.stderr.write(text);
     else this.#write(text);
   }
@@ -137,7 +137,7 @@ export class Output {
   }
 
   /** Waits out backpressure on stdout. Returns at once if stdout is closed, and after {@link endWaits}. */
-  async room(): Promise<void> {
+  async waitForDrain(): Promise<void> {
     const { stdout } = process;
     // A failed write empties the buffer without a `drain`.
     if (this.#readerGone || !stdout.writableNeedDrain || stdout.writableLength === 0) return;
@@ -147,7 +147,7 @@ export class Output {
     this.#drained = undefined;
   }
 
-  /** Lets {@link room} return at once from now on. A command that ends must not depend on its reader for that. */
+  /** Lets {@link waitForDrain} return at once from now on. A command that ends must not depend on its reader for that. */
   endWaits(): void {
     this.#waits.abort();
   }

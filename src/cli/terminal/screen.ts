@@ -2,8 +2,8 @@
 
 import { createLogUpdate } from "log-update";
 import pc from "picocolors";
-import type { Departure } from "./departure.js";
 import { type OutputOptions, wantsColor } from "./output.js";
+import type { ShutdownSignal } from "./shutdown-signal.js";
 import type { Colors, Size } from "./terminal.js";
 import { Keyboard } from "./terminal.js";
 
@@ -23,12 +23,17 @@ export class Screen {
   #isOpen = true;
 
   /** @param onKey - gets all other keys: see {@link Keyboard} */
-  constructor(options: OutputOptions, departure: Departure, render: Render, onKey: (key: string) => void = () => {}) {
+  constructor(
+    options: OutputOptions,
+    shutdown: ShutdownSignal,
+    render: Render,
+    onKey: (key: string) => void = () => {},
+  ) {
     this.#colors = pc.createColors(wantsColor(process.stdout, options));
     this.#render = render;
-    this.#keyboard = new Keyboard((key) => (key === "q" || key === "ctrl-c" ? departure.request() : onKey(key)));
+    this.#keyboard = new Keyboard((key) => (key === "q" || key === "ctrl-c" ? shutdown.request() : onKey(key)));
     process.on("exit", this.#restore);
-    departure.onForcedExit = this.#restore;
+    shutdown.onForcedExit = this.#restore;
     process.stdout.write("\u001b[?25l");
     process.stdout.on("resize", this.#resized);
     this.hasKeys = this.#keyboard.open();

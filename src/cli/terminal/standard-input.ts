@@ -90,10 +90,10 @@ export function logFolder({ port, logDir }: { port?: number | undefined; logDir?
 
 /** Asks for the port with the text of the original programs. Throws a {@link Failure} without a valid answer. */
 export async function askPort(input: StandardInput, what: "seed" | "peer", output: Output): Promise<number> {
-  output.question(`Enter port number for ${what}: `);
+  output.prompt(`Enter port number for ${what}: `);
   const line = await input.next();
   // A terminal shows the typed line end, a pipe does not.
-  if (!process.stdin.isTTY || line === undefined) output.question("\n");
+  if (!process.stdin.isTTY || line === undefined) output.prompt("\n");
   if (line === undefined) {
     throw usageFailure("there is no port number on standard input: give one there, or with --port");
   }

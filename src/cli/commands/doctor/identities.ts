@@ -2,7 +2,7 @@
 import { type Address, splitAddress } from "../../../core/model/address.js";
 import type { Contact, PeerId } from "../../../core/model/identity.js";
 import type { Findings } from "./findings.js";
-import { isHere } from "./members.js";
+import { isLocalAddress } from "./members.js";
 import { type Answer, reach } from "./reach.js";
 import type { Service } from "./service.js";
 
@@ -46,5 +46,5 @@ async function processesOf(id: PeerId, addresses: readonly Address[], service: S
 }
 
 function mayBeService({ address }: Answer, { ports }: Service): boolean {
-  return isHere(address) && (ports.length === 0 || ports.includes(splitAddress(address).port));
+  return isLocalAddress(address) && (ports.length === 0 || ports.includes(splitAddress(address).port));
 }

@@ -7,7 +7,7 @@ import { askToDial, resolveName } from "../../../net/diagnostics/address-probe.j
 import { reachableAddress } from "../../../runtime/environment.js";
 import type { Fault, Findings } from "./findings.js";
 import { viewOf } from "./members.js";
-import { type Answer, isAway, lookupFault, reach } from "./reach.js";
+import { type Answer, isAbsent, lookupFault, reach } from "./reach.js";
 import type { Service } from "./service.js";
 
 /** The IP or name that the service advertises, if that is known without a link. */
@@ -62,7 +62,7 @@ async function advertisedFault(
   const { answers, faults } = await reach(address, service);
   if (answers.some(({ hello }) => hello.self.id === own?.hello.self.id)) return undefined;
   const [stranger] = answers;
-  const fault = faults.find((one) => !isAway(one) && (own !== undefined || one.cause !== "empty-proxy"));
+  const fault = faults.find((one) => !isAbsent(one) && (own !== undefined || one.cause !== "empty-proxy"));
   const why = stranger === undefined ? fault?.text : `the peer ${stranger.hello.self.id.slice(0, 8)} answers there`;
   if (why === undefined) return undefined;
   const remedy = "set HEARSAY_ADVERTISE to an address that leads to this process, and to no other";

@@ -7,7 +7,7 @@ import { isLocalIp } from "../../../net/addresses/socket-address.js";
 import { queryDirectory } from "../../../net/diagnostics/directory-query.js";
 import { counted } from "../../../observe/words.js";
 import type { Fault, Findings } from "./findings.js";
-import { type Answer, isAway, reach } from "./reach.js";
+import { type Answer, isAbsent, reach } from "./reach.js";
 import type { Service } from "./service.js";
 
 /** A peer that has answered, and the living peers that it knows, itself among them. */
@@ -29,7 +29,7 @@ export function isSeed({ hello }: Answer): boolean {
 }
 
 /** Whether an address is one of this machine. */
-export function isHere(address: Address): boolean {
+export function isLocalAddress(address: Address): boolean {
   const { ip } = splitAddress(address);
   return isLoopback(ip) || isLocalIp(ip);
 }
@@ -67,7 +67,7 @@ export async function checkMembers(
   const asked = given.filter((view) => !isSeed(view));
   const unasked = answers.filter(({ hello }) => !asked.some((view) => view.hello.self.id === hello.self.id));
   // Prefer peers on other machines, because the inbound reachability check needs one.
-  unasked.sort((a, b) => Number(isHere(a.address)) - Number(isHere(b.address)));
+  unasked.sort((a, b) => Number(isLocalAddress(a.address)) - Number(isLocalAddress(b.address)));
   const views = [...asked, ...(await viewsOf(unasked.slice(0, viewsMax), service))];
   const others = membersOf([...given, ...views]).filter(isOther);
   // Peers that can't be dialed are members too, but the service needs one that it can dial.
@@ -135,8 +135,8 @@ async function dialMember({ id, address }: Member, service: Service): Promise<An
     };
   }
   const fault = faults[0]!;
-  if (!isAway(fault)) return { ...fault, text: `${who}: ${fault.text}` };
-  const isShared = isHere(address) && !isLoopback(splitAddress(address).ip);
+  if (!isAbsent(fault)) return { ...fault, text: `${who}: ${fault.text}` };
+  const isShared = isLocalAddress(address) && !isLoopback(splitAddress(address).ip);
   const hint = isShared ? ". This machine has that IP: is it Docker's bridge, which each machine has?" : "";
   return {
     cause: "undialable",

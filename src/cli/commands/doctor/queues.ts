@@ -15,8 +15,8 @@ export async function checkQueues(peer: Peer, timeoutMs: number, findings: Findi
   };
   try {
     const first = await sample();
-    const isCalm = [...first.values()].every((troubles) => troubles.length === 0);
-    const second = isCalm ? first : await sleep(confirmationMs, undefined, { ref: false }).then(sample);
+    const isHealthy = [...first.values()].every((troubles) => troubles.length === 0);
+    const second = isHealthy ? first : await sleep(confirmationMs, undefined, { ref: false }).then(sample);
     let healthy = 0;
     for (const [name, troubles] of second) {
       const lasting = troubles.filter(({ cause }) => first.get(name)?.some((earlier) => earlier.cause === cause));

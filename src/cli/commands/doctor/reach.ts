@@ -16,7 +16,7 @@ export interface Answer {
 }
 
 /** The results at the IPs of one address. At least one of the lists has an entry. */
-export interface Reached {
+export interface DialResults {
   readonly answers: readonly Answer[];
   readonly faults: readonly Fault[];
 }
@@ -25,7 +25,7 @@ export interface Reached {
 const ipsMax = 8;
 
 /** Resolves the name of an address, and says hello at its IPs. */
-export async function reach(address: Address, service: Service): Promise<Reached> {
+export async function reach(address: Address, service: Service): Promise<DialResults> {
   const { ip: name, port } = splitAddress(address);
   const ips = await resolveName(name, service.timeoutMs);
   if (typeof ips === "string") return { answers: [], faults: [{ address, ...lookupFault(name, ips) }] };
@@ -52,7 +52,7 @@ export async function reach(address: Address, service: Service): Promise<Reached
 }
 
 /** Whether nothing at all is at the address. */
-export function isAway({ cause }: Fault): boolean {
+export function isAbsent({ cause }: Fault): boolean {
   return cause === "port-closed" || cause === "port-silent" || cause === "no-route";
 }
 

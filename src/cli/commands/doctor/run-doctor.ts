@@ -12,13 +12,13 @@ import { given } from "../../../runtime/option-checks.js";
 import { exitFailed, exitFine, exitInterrupted } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { secretOf } from "../../options/security.js";
-import { takeTerminal } from "../../terminal/departure.js";
+import { takeTerminal } from "../../terminal/shutdown-signal.js";
 import { Findings } from "./findings.js";
 import { checkIdentities } from "./identities.js";
 import { advertisedHost, checkAdvertised, checkInbound } from "./inbound.js";
-import { checkMembers, isHere, isSeed } from "./members.js";
+import { checkMembers, isLocalAddress, isSeed } from "./members.js";
 import { checkQueues } from "./queues.js";
-import { type Answer, isAway, reach } from "./reach.js";
+import { type Answer, isAbsent, reach } from "./reach.js";
 import { checkReports, skipReports } from "./reports.js";
 import { checkJoined, findRunning } from "./running.js";
 import { type DoctorOptions, examineSettings, type Service } from "./service.js";
@@ -26,25 +26,25 @@ import { checkVariables, useEnvFile } from "./variables.js";
 
 /** Examines the service. Resolves with the exit code, which is 1 if there is a problem. */
 export async function runDoctor(options: DoctorOptions): Promise<number> {
-  const { output, departure } = takeTerminal(options);
+  const { output, shutdown } = takeTerminal(options);
   const findings = new Findings(output, options);
-  const visit: Visit = {};
+  const holder: ObserverHolder = {};
   try {
-    const isDone = await Promise.race([examine(options, findings, visit).then(() => true), departure.requested]);
+    const isDone = await Promise.race([examine(options, findings, holder).then(() => true), shutdown.requested]);
     if (!isDone) throw new Failure("stopped before all checks were made", exitInterrupted);
   } finally {
-    await visit.started?.peer.close();
+    await holder.started?.peer.close();
   }
   findings.summarize();
   return findings.hasProblem ? exitFailed : exitFine;
 }
 
 /** Holds the observer, so that it leaves gracefully however the command ends. */
-interface Visit {
+interface ObserverHolder {
   started?: StartedPeer;
 }
 
-async function examine(options: DoctorOptions, findings: Findings, visit: Visit): Promise<void> {
+async function examine(options: DoctorOptions, findings: Findings, holder: ObserverHolder): Promise<void> {
   if (options.envFile === undefined) checkVariables(findings);
   else if (!(await useEnvFile(options.envFile, findings))) {
     return findings.skipped("reach", "the network is checked when the env file is fixed");
@@ -52,7 +52,7 @@ async function examine(options: DoctorOptions, findings: Findings, visit: Visit)
   const service = await examineSettings(options, findings);
   if (service === undefined) return findings.skipped("reach", "the network is checked when the service can start");
   const sightings: Contact[] = [];
-  await examineNetwork(service, options, findings, visit, sightings);
+  await examineNetwork(service, options, findings, holder, sightings);
   await checkIdentities(sightings, service, findings);
 }
 
@@ -61,7 +61,7 @@ async function examineNetwork(
   service: Service,
   options: DoctorOptions,
   findings: Findings,
-  visit: Visit,
+  holder: ObserverHolder,
   sightings: Contact[],
 ): Promise<void> {
   const contacts = await checkContacts(service, findings);
@@ -73,7 +73,7 @@ async function examineNetwork(
   for (const member of views.flatMap(({ living }) => living)) sightings.push(member);
   const others = views.filter(({ hello }) => !ownIds.includes(hello.self.id));
   await checkJoined(running, others, service, findings);
-  const isFar = ({ address }: Answer) => !isHere(address);
+  const isFar = ({ address }: Answer) => !isLocalAddress(address);
   const far = others.find(isFar);
   const mayWork = await checkAdvertised(running, far ?? contacts.find(isFar), service, findings);
   const entry = far ?? others[0] ?? running[0];
@@ -87,7 +87,7 @@ async function examineNetwork(
   const place = { listen: given({ host: mayWork ? host : undefined }), ...given({ advertise }) };
   const traits = { observer: true, history: "none", joinTimeoutMs: timeoutMs } as const;
   const started = await startPeer({ peers: [entry.address], network, ...place, ...traits, ...secretOf(options) });
-  visit.started = started;
+  holder.started = started;
   // Two processes with one id replace each other in the directory, again and again.
   started.peer.on("join", ({ peer: { id, address } }) => id !== undefined && sightings.push({ id, address }));
   try {
@@ -119,7 +119,7 @@ async function checkContacts(service: Service, findings: Findings): Promise<Answ
       if (fault.cause === "port-closed" && isOwn(address, service))
         findings.skipped("reach", `${address} is the service itself`);
       // A name may still lead to processes that are starting or have ended.
-      else if (first !== undefined && isAway(fault)) findings.warning("reach", fault);
+      else if (first !== undefined && isAbsent(fault)) findings.warning("reach", fault);
       else findings.problem("reach", fault);
     }
   }
@@ -128,5 +128,5 @@ async function checkContacts(service: Service, findings: Findings): Promise<Answ
 
 /** Whether a contact is the service itself, which is common when all instances share one list of contacts. */
 function isOwn(address: Address, { ports }: Service): boolean {
-  return isHere(address) && ports.includes(splitAddress(address).port);
+  return isLocalAddress(address) && ports.includes(splitAddress(address).port);
 }

@@ -14,13 +14,13 @@ import type { Security } from "../../../net/security/security.js";
 import { environment, listenPlace, reachableAddress } from "../../../runtime/environment.js";
 import { loadIdentity } from "../../../storage/identity-file.js";
 import { failureOf } from "../../failure.js";
+import type { ObserverOptions } from "../../observer.js";
 import { type Contacts, impliedConfig, readContacts } from "../../options/contacts.js";
 import { secretOf } from "../../options/security.js";
-import type { VisitOptions } from "../../visit.js";
 import type { Findings } from "./findings.js";
 
 /** The options of `hearsay doctor`. `port`, `host`, `advertise` and `identity` are those of the service. */
-export interface DoctorOptions extends VisitOptions {
+export interface DoctorOptions extends ObserverOptions {
   readonly envFile?: string;
 }
 
@@ -138,7 +138,7 @@ async function checkSecurity(
       const remedy = "use the same value on all peers, preferably without quotation marks";
       findings.warning("security", { cause: "quoted-secret", text, remedy });
     });
-    tellSecurity(security, isConfined(given), findings);
+    reportSecurity(security, isConfined(given), findings);
     return { security, isConfined: isConfined(given) };
   } catch (error) {
     if (error instanceof ExposedError) {
@@ -152,7 +152,7 @@ async function checkSecurity(
   }
 }
 
-function tellSecurity(security: Security | undefined, isOneMachine: boolean, findings: Findings): void {
+function reportSecurity(security: Security | undefined, isOneMachine: boolean, findings: Findings): void {
   const expiresAt = security?.expiresAt;
   if (security === undefined) {
     findings.ok(

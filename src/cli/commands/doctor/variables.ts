@@ -74,7 +74,7 @@ function checkAssignment({ name, line, actual, mistake }: Assignment, findings: 
 
 function checkName(name: string, isOurs: boolean, findings: Findings): void {
   if (known.includes(name)) return;
-  const meant = meantBy(name.toUpperCase());
+  const meant = closestVariable(name.toUpperCase());
   if (meant === undefined && !isOurs) return;
   findings.warning("settings", {
     cause: "unknown-variable",
@@ -84,7 +84,7 @@ function checkName(name: string, isOurs: boolean, findings: Findings): void {
 }
 
 /** The known variable that a name resembles. */
-function meantBy(name: string): string | undefined {
+function closestVariable(name: string): string | undefined {
   const [nearest] = known.toSorted((one, other) => distance(name, one) - distance(name, other));
   if (distance(name, nearest!) <= distanceMax) return nearest;
   if (!name.startsWith(prefix)) return undefined;

@@ -10,9 +10,9 @@ import { readSeedsFile } from "../../../storage/seeds-file.js";
 import { exitFine } from "../../exit-codes.js";
 import { usageFailure } from "../../failure.js";
 import { warnOfOpenPort } from "../../options/security.js";
-import { takeTerminal } from "../../terminal/departure.js";
 import { printedLog } from "../../terminal/log-print.js";
 import type { Output } from "../../terminal/output.js";
+import { takeTerminal } from "../../terminal/shutdown-signal.js";
 import { askPort, chatLines, logFolder, StandardInput } from "../../terminal/standard-input.js";
 import type { PeerCommandOptions } from "./peer-options.js";
 
@@ -20,7 +20,7 @@ const { messages: messagesDefault, messageIntervalMs, probeIntervalMs } = classi
 
 /** Runs a peer until it is stopped. Resolves with the exit code. */
 export async function runClassicPeer(options: PeerCommandOptions): Promise<number> {
-  const { output, departure } = takeTerminal(options, "server");
+  const { output, shutdown } = takeTerminal(options, "server");
   const seeds = await seedsOf(options);
   const { advertise = environment.advertise } = options;
   if (advertise !== undefined && canonicalIp(advertise) === undefined) {
@@ -30,7 +30,7 @@ export async function runClassicPeer(options: PeerCommandOptions): Promise<numbe
   }
   const input = new StandardInput();
   const place = listenPlace(options);
-  const port = place.port ?? (await Promise.race([askPort(input, "peer", output), departure.requested]));
+  const port = place.port ?? (await Promise.race([askPort(input, "peer", output), shutdown.requested]));
   if (port === undefined) {
     input.close();
     return exitFine;
@@ -64,7 +64,7 @@ export async function runClassicPeer(options: PeerCommandOptions): Promise<numbe
   }
   if (options.chat) void joining.promise.then(() => chat(input, peer, output));
   else input.close();
-  await departure.requested;
+  await shutdown.requested;
   input.close();
   await peer.close();
   output.event("left");

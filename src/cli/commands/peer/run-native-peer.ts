@@ -9,13 +9,13 @@ import { environment, listenPlace } from "../../../runtime/environment.js";
 import { given } from "../../../runtime/option-checks.js";
 import { exitFine } from "../../exit-codes.js";
 import { contactsText, readContacts } from "../../options/contacts.js";
-import { endpointPlace, openEndpoint, tellEndpoint } from "../../options/http-options.js";
+import { endpointSettings, openEndpoint, printEndpoint } from "../../options/http-options.js";
 import { eventFields, startNative } from "../../options/native-start.js";
-import { tellSecurity } from "../../options/security.js";
-import { takeTerminal } from "../../terminal/departure.js";
+import { printSecurity } from "../../options/security.js";
 import { printedLog } from "../../terminal/log-print.js";
 import { messageFields, messageLine } from "../../terminal/message-print.js";
 import { type Output, withProgress } from "../../terminal/output.js";
+import { takeTerminal } from "../../terminal/shutdown-signal.js";
 import { chatLines, StandardInput } from "../../terminal/standard-input.js";
 import type { PeerCommandOptions } from "./peer-options.js";
 import { prepareRedis } from "./redis-port.js";
@@ -26,8 +26,8 @@ const everyDefaultMs = 5_000;
 
 /** Runs a peer until it is stopped. Resolves with the exit code. */
 export async function runNativePeer(options: PeerCommandOptions): Promise<number> {
-  const { output, departure } = takeTerminal(options, "server");
-  const place = await endpointPlace(options);
+  const { output, shutdown } = takeTerminal(options, "server");
+  const place = await endpointSettings(options);
   const openRedis = await prepareRedis(options);
   const contacts = await readContacts(options);
   const { advertise = environment.advertise } = options;
@@ -43,7 +43,7 @@ export async function runNativePeer(options: PeerCommandOptions): Promise<number
   const isFirst = contacts.seeds.length + contacts.peers.length === 0;
   if (isFirst)
     output.note(`No seed or peer is given, so this is the first peer. Others join it with --peer ${peer.address}`);
-  tellSecurity(output, options, listen.host, started.watch.secrets);
+  printSecurity(output, options, listen.host, started.watch.secrets);
   const printing = [...topicsOf(options)].map((topic) =>
     print(peer, peer.subscribe(topic, { overflow: "drop-oldest" }), output),
   );
@@ -52,15 +52,15 @@ export async function runNativePeer(options: PeerCommandOptions): Promise<number
     const { peerSubject } = await import("../../../http/peer-subject.js");
     return peerSubject(started);
   });
-  tellEndpoint(endpoint, output);
+  printEndpoint(endpoint, output);
   const input = new StandardInput();
   void joining.then(
-    () => talk(peer, input, options, output),
+    () => publishMessages(peer, input, options, output),
     () => {
       // The race below throws this error.
     },
   );
-  await Promise.race([departure.requested, joining.then(() => departure.requested)]);
+  await Promise.race([shutdown.requested, joining.then(() => shutdown.requested)]);
   input.close();
   await Promise.all([redis?.close(), endpoint?.close()]);
   await peer.close();
@@ -80,26 +80,31 @@ async function print(peer: Peer, subscription: Subscription, output: Output): Pr
     const own = message.origin === peer.id;
     output.event("message", { ...messageFields(message), own });
     if (!own) output.line(messageLine(message, message.topic === chatTopic));
-    await output.room();
+    await output.waitForDrain();
   }
 }
 
-async function talk(peer: Peer, input: StandardInput, options: PeerCommandOptions, output: Output): Promise<void> {
+async function publishMessages(
+  peer: Peer,
+  input: StandardInput,
+  options: PeerCommandOptions,
+  output: Output,
+): Promise<void> {
   const { messages = 0, every = everyDefaultMs, chat = false } = options;
   const demo = async () => {
     for (let count = 1; count <= messages; count++) {
-      await say(peer, demoTopic, `message ${count}`, output);
+      await publishText(peer, demoTopic, `message ${count}`, output);
       await sleep(every);
     }
   };
   const chatting = async () => {
-    for await (const line of chatLines(input, output)) await say(peer, chatTopic, line, output);
+    for await (const line of chatLines(input, output)) await publishText(peer, chatTopic, line, output);
   };
   await Promise.all([demo(), ...(chat ? [chatting()] : [])]);
 }
 
 /** Publishes a message. A line of chat needs another peer. Test messages do not: later peers get them, too. */
-async function say(peer: Peer, topic: string, text: string, output: Output): Promise<void> {
+async function publishText(peer: Peer, topic: string, text: string, output: Output): Promise<void> {
   try {
     const { id, neighbors } = await peer.publish(topic, text, { allowAlone: topic === demoTopic });
     output.event("published", { id, topic, neighbors });

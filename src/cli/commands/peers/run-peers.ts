@@ -17,10 +17,10 @@ import { environment } from "../../../runtime/environment.js";
 import { exitFine } from "../../exit-codes.js";
 import { type ContactOptions, contactsText, readSomeContacts } from "../../options/contacts.js";
 import { clientSecurityOf, type SecretOptions } from "../../options/security.js";
-import { takeTerminal } from "../../terminal/departure.js";
 import { type Output, type OutputOptions, wantsColor, withProgress } from "../../terminal/output.js";
+import { takeTerminal } from "../../terminal/shutdown-signal.js";
 import { column } from "../../terminal/terminal.js";
-import { secretsHeld, secretsLine } from "./secrets-held.js";
+import { secretGroups, secretsLine } from "./secret-groups.js";
 
 /** The options of `hearsay peers`. */
 export interface PeersCommandOptions extends OutputOptions, ContactOptions, SecretOptions {
@@ -39,13 +39,13 @@ export interface PeersCommandOptions extends OutputOptions, ContactOptions, Secr
  * @throws {@link Failure} if no peer or seed is named; HearsayError if none answers
  */
 export async function runPeers(address: Address | undefined, options: PeersCommandOptions): Promise<number> {
-  const { output, departure } = takeTerminal(options);
+  const { output, shutdown } = takeTerminal(options);
   const { peer = [], seed, config } = options;
   const isNamed = address !== undefined || peer.length > 0 || seed !== undefined || config !== undefined;
   const named = { ...options, peer: address === undefined ? peer : [address, ...peer], seed: seed ?? [] };
   const { peers, seeds } = await readSomeContacts(isNamed ? named : options);
   const stop = new AbortController();
-  void departure.requested.then(() => stop.abort());
+  void shutdown.requested.then(() => stop.abort());
   const contacts = [...peers, ...seeds];
   const security = await clientSecurityOf(options, contacts);
   const ask = () => askAny(contacts, options, security, stop.signal);
@@ -54,7 +54,7 @@ export async function runPeers(address: Address | undefined, options: PeersComma
     if (options.watch === true) await watch(first, ask, options, output, stop.signal);
     else print(first, options, output);
   } catch (error) {
-    if (!departure.isRequested) throw error;
+    if (!shutdown.isRequested) throw error;
   }
   return exitFine;
 }
@@ -82,7 +82,7 @@ function print(answer: DirectoryAnswer, options: PeersCommandOptions, output: Ou
   const at = Date.now();
   if (output.json) {
     for (const entry of answer.entries) output.event("peer", entryFields(entry, answer, at));
-    for (const held of secretsHeld(answer.entries)) output.event("secrets", held);
+    for (const held of secretGroups(answer.entries)) output.event("secrets", held);
   } else for (const line of tableOf(answer, wantsColor(process.stdout, options))) output.coloredLine(line);
 }
 
@@ -105,10 +105,10 @@ async function watch(
     const trouble = failure === undefined ? [] : [`${printable(failure)}; this is the last answer`];
     if (screen !== undefined) screen([...tableOf(answer, wantsColor(process.stdout, options)), ...trouble].join("\n"));
     else if (failure === undefined) {
-      tellChanges(answer, known, output);
+      printChanges(answer, known, output);
       secrets = printFingerprints(answer, secrets, output);
     }
-    await output.room();
+    await output.waitForDrain();
     await sleep(options.every, undefined, { signal }).catch(() => {});
     if (signal.aborted) break;
     try {
@@ -125,7 +125,7 @@ async function watch(
   screen?.done();
 }
 
-function tellChanges(answer: DirectoryAnswer, known: Map<string, string>, output: Output): void {
+function printChanges(answer: DirectoryAnswer, known: Map<string, string>, output: Output): void {
   const at = Date.now();
   const gone = new Set(known.keys());
   for (const entry of answer.entries) {
@@ -148,7 +148,7 @@ function tellChanges(answer: DirectoryAnswer, known: Map<string, string>, output
 
 /** Prints all fingerprints if one has changed, because each line depends on all of them. Returns the new text. */
 function printFingerprints({ entries }: DirectoryAnswer, before: string, output: Output): string {
-  const all = secretsHeld(entries);
+  const all = secretGroups(entries);
   const lines = all.map(secretsLine);
   const text = lines.join("\n");
   if (text === before) return text;
@@ -203,7 +203,7 @@ function tableOf({ entries, asked }: DirectoryAnswer, hasColors: boolean): strin
     row(["ADDRESS", "ID", "STATUS", "RTT", "SEEN", "TAGS"], colors.bold),
     ...lines,
     summary.join(", "),
-    ...secretsHeld(entries).map(secretsLine).map(printable),
+    ...secretGroups(entries).map(secretsLine).map(printable),
   ];
 }
 

@@ -1,9 +1,9 @@
 /** `hearsay publish --lines`: publishes each line of standard input. */
 import { exitUsage } from "../../exit-codes.js";
 import { Failure, failureOf } from "../../failure.js";
-import type { Departure } from "../../terminal/departure.js";
 import { tooLong } from "../../terminal/line-splitter.js";
 import type { Output } from "../../terminal/output.js";
+import type { ShutdownSignal } from "../../terminal/shutdown-signal.js";
 import { StandardInput, tooLongText } from "../../terminal/standard-input.js";
 
 /** Lines published at the same time. Further lines wait in the pipe. */
@@ -18,10 +18,10 @@ const openMax = 256;
 export async function publishLines(
   publish: (line: string) => Promise<void>,
   output: Output,
-  departure: Departure,
+  shutdown: ShutdownSignal,
 ): Promise<void> {
   const input = new StandardInput();
-  void departure.requested.then(() => input.close());
+  void shutdown.requested.then(() => input.close());
   const failures: { readonly number: number; readonly failure: Failure }[] = [];
   const fail = (number: number, error: unknown): void => {
     failures.push({ number, failure: failureOf(error) });
@@ -35,7 +35,7 @@ export async function publishLines(
     if (line === tooLong) fail(number, new Failure(tooLongText, exitUsage));
     else open.push(publish(line).catch((error: unknown) => fail(number, error)));
     if (open.length >= openMax) await open.shift();
-    await output.room();
+    await output.waitForDrain();
   }
   await Promise.all(open);
   const [first, ...later] = failures.sort((a, b) => a.number - b.number);

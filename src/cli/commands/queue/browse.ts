@@ -3,19 +3,19 @@ import { printable } from "../../../observe/words.js";
 import type { JobListState, ScheduleInfo } from "../../../queue/index.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
+import type { ObserverOptions } from "../../observer.js";
 import { tableLines } from "../../terminal/table.js";
-import type { VisitOptions } from "../../visit.js";
 import { jobFields, jobText, timeText, valueLine } from "./job-print.js";
-import { visitQueue } from "./visit-queue.js";
+import { withObserverQueue } from "./observer-queue.js";
 
 /** Prints the jobs in a state as they are fetched, or their number. Resolves with the exit code. */
 export function runJobList(
   name: string,
   state: JobListState,
-  options: VisitOptions & { readonly limit?: number; readonly count?: boolean },
+  options: ObserverOptions & { readonly limit?: number; readonly count?: boolean },
 ): Promise<number> {
   const call = { waitMs: options.timeout };
-  return visitQueue(name, options, async (queue, output) => {
+  return withObserverQueue(name, options, async (queue, output) => {
     if (options.count) {
       const count = await queue.count(state, call);
       output.line(String(count));
@@ -27,7 +27,7 @@ export function runJobList(
       output.jsonLine(jobFields(job));
       for (const line of jobText(job)) output.line(line);
       if (++printed === options.limit) break;
-      await output.room();
+      await output.waitForDrain();
     }
     if (printed === 0) output.note(`No ${state} jobs`);
     return exitFine;
@@ -35,9 +35,9 @@ export function runJobList(
 }
 
 /** Prints one job with its log. Resolves with the exit code. */
-export function runShow(name: string, keyOrId: string, options: VisitOptions): Promise<number> {
+export function runShow(name: string, keyOrId: string, options: ObserverOptions): Promise<number> {
   const call = { waitMs: options.timeout };
-  return visitQueue(name, options, async (queue, output) => {
+  return withObserverQueue(name, options, async (queue, output) => {
     const job = await queue.get(keyOrId, call);
     if (job === undefined) {
       const message = `the queue ${JSON.stringify(name)} has no job with the key or ID ${JSON.stringify(keyOrId)}`;
@@ -49,15 +49,15 @@ export function runShow(name: string, keyOrId: string, options: VisitOptions): P
     for (const line of jobText(job)) output.line(line);
     for (const line of log) {
       output.line(valueLine("log", printable(line)));
-      await output.room();
+      await output.waitForDrain();
     }
     return exitFine;
   });
 }
 
 /** Prints one row for each schedule. Resolves with the exit code. */
-export function runSchedules(name: string, options: VisitOptions): Promise<number> {
-  return visitQueue(name, options, async (queue, output) => {
+export function runSchedules(name: string, options: ObserverOptions): Promise<number> {
+  return withObserverQueue(name, options, async (queue, output) => {
     const schedules = await queue.schedules({ waitMs: options.timeout });
     const rows = schedules.map((one) => [timeText(one.nextAt), printable(timingText(one)), printable(one.name)]);
     if (rows.length === 0) output.note("No schedules");

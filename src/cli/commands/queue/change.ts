@@ -2,12 +2,12 @@
 import { counted, printable } from "../../../observe/words.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { usageFailure } from "../../failure.js";
+import type { ObserverOptions } from "../../observer.js";
 import { wholeInput } from "../../terminal/whole-input.js";
-import type { VisitOptions } from "../../visit.js";
-import { visitQueue } from "./visit-queue.js";
+import { withObserverQueue } from "./observer-queue.js";
 
 /** The options of `hearsay queue add`. Times are in milliseconds. */
-export interface AddCommandOptions extends VisitOptions {
+export interface AddCommandOptions extends ObserverOptions {
   readonly delay?: number;
   readonly priority?: number;
   readonly dedupeKey?: string;
@@ -25,7 +25,7 @@ export async function runAdd(name: string, text: string | undefined, options: Ad
   const { delay: delayMs, priority, dedupeKey, attempts, attemptTimeout: timeoutMs, timeout: waitMs } = options;
   const backoff = { initialMs: options.backoff, maxMs: options.maxBackoff };
   const payload = text === "-" ? await wholeInput() : (text ?? "");
-  return visitQueue(name, options, async (queue, output) => {
+  return withObserverQueue(name, options, async (queue, output) => {
     const id = await queue.add(payload, { delayMs, priority, dedupeKey, attempts, backoff, timeoutMs, waitMs });
     output.line(printable(id));
     output.jsonLine({ id });
@@ -38,14 +38,14 @@ export async function runJobs(
   action: "retry" | "remove",
   name: string,
   given: readonly string[],
-  options: VisitOptions & { readonly allFailed?: boolean; readonly allDoubtful?: boolean },
+  options: ObserverOptions & { readonly allFailed?: boolean; readonly allDoubtful?: boolean },
 ): Promise<number> {
   const { allFailed = false, allDoubtful = false, timeout: waitMs } = options;
   const isAll = allFailed || allDoubtful;
   if (isAll ? given.length > 0 : given.length === 0) {
     throw usageFailure(`give either job ids or --all-failed; see hearsay queue ${action} --help`);
   }
-  return visitQueue(name, options, async (queue, output) => {
+  return withObserverQueue(name, options, async (queue, output) => {
     const unique = new Set(given);
     // Listed first: a retried job that fails again would otherwise come up again, without end.
     if (allFailed) for await (const { id } of queue.failed({ waitMs })) unique.add(id);
@@ -62,7 +62,7 @@ export async function runJobs(
     };
     for (let from = 0; from < ids.length; from += batchSize) {
       await Promise.all(ids.slice(from, from + batchSize).map(apply));
-      await output.room();
+      await output.waitForDrain();
     }
     output.note(`${action === "retry" ? "Retried" : "Removed"} ${counted(changed, "job")}`);
     return isAll || changed === ids.length ? exitFine : exitFailed;
@@ -70,8 +70,8 @@ export async function runJobs(
 }
 
 /** Pauses or resumes a queue. Resolves with the exit code. */
-export function runPause(action: "pause" | "resume", name: string, options: VisitOptions): Promise<number> {
-  return visitQueue(name, options, async (queue, output) => {
+export function runPause(action: "pause" | "resume", name: string, options: ObserverOptions): Promise<number> {
+  return withObserverQueue(name, options, async (queue, output) => {
     await queue[action]({ waitMs: options.timeout });
     const isPaused = action === "pause";
     output.note(`${isPaused ? "Paused" : "Resumed"} ${name}`);

@@ -3,12 +3,12 @@ import { knownQueues, surveyQueue, usageOf } from "../../../observe/queue-survey
 import { counted, printable } from "../../../observe/words.js";
 import type { QueueSettings, QueueStatus, ReplicaStatus, Retention } from "../../../queue/index.js";
 import { exitFine, exitTimeout } from "../../exit-codes.js";
+import { type ObserverOptions, withObserver } from "../../observer.js";
 import { payloadFields } from "../../terminal/message-print.js";
 import { withProgress } from "../../terminal/output.js";
 import { tableLines } from "../../terminal/table.js";
-import { type VisitOptions, visiting } from "../../visit.js";
 import { previewOf } from "./job-print.js";
-import { visitQueue } from "./visit-queue.js";
+import { withObserverQueue } from "./observer-queue.js";
 
 const columns: Readonly<Record<string, (status: QueueStatus) => number | string>> = {
   state: stateOf,
@@ -22,8 +22,8 @@ const columns: Readonly<Record<string, (status: QueueStatus) => number | string>
 };
 
 /** Prints one row for each queue. Resolves with the exit code. */
-export function runList(options: VisitOptions): Promise<number> {
-  return visiting(options, "stopped before all queues had responded", async (peer, output) => {
+export function runList(options: ObserverOptions): Promise<number> {
+  return withObserver(options, "stopped before all queues had responded", async (peer, output) => {
     const survey = knownQueues(peer, options.timeout).then((listings) =>
       Promise.all(listings.map((listing) => surveyQueue(peer, listing, options.timeout))),
     );
@@ -43,8 +43,8 @@ export function runList(options: VisitOptions): Promise<number> {
 }
 
 /** Prints the status of one queue. Resolves with the exit code. */
-export function runStatus(name: string, options: VisitOptions): Promise<number> {
-  return visitQueue(name, options, async (queue, output) => {
+export function runStatus(name: string, options: ObserverOptions): Promise<number> {
+  return withObserverQueue(name, options, async (queue, output) => {
     const status = await queue.status({ waitMs: options.timeout });
     // A leader of release 0.5 has neither completed jobs nor settings.
     const settings = status.completedJobs === undefined ? {} : await queue.settings({ waitMs: options.timeout });
@@ -64,9 +64,9 @@ export function runStatus(name: string, options: VisitOptions): Promise<number> 
 /** Prints the failed jobs as they are fetched. Resolves with the exit code. */
 export function runFailed(
   name: string,
-  options: VisitOptions & { readonly limit?: number; readonly doubtful?: boolean },
+  options: ObserverOptions & { readonly limit?: number; readonly doubtful?: boolean },
 ): Promise<number> {
-  return visitQueue(name, options, async (queue, output) => {
+  return withObserverQueue(name, options, async (queue, output) => {
     let printed = 0;
     for await (const job of queue.failed({ waitMs: options.timeout, doubtful: options.doubtful })) {
       const { id, attempts, error, addedAt, failedAt, headers } = job;
@@ -75,7 +75,7 @@ export function runFailed(
       output.line(`  error:   ${printable(error)}`);
       output.line(`  payload: ${previewOf(job)}`);
       if (++printed === options.limit) break;
-      await output.room();
+      await output.waitForDrain();
     }
     if (printed === 0) output.note(`No ${options.doubtful ? "doubtful" : "failed"} jobs`);
     return exitFine;

@@ -4,7 +4,7 @@ import type { Output } from "../../terminal/output.js";
 const pauseMs = 1_000;
 
 /** Returns the result of the work, and meanwhile prints each second what `describe` says, if that has changed. */
-export async function reporting<Result>(
+export async function withProgressReports<Result>(
   output: Output,
   describe: () => string,
   work: Promise<Result>,

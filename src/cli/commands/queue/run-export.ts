@@ -9,14 +9,14 @@ import type { Queue } from "../../../queue/types.js";
 import { removeDrafts, targetOf, writeWhole } from "../../../storage/whole-file.js";
 import { exitFine, exitUnwritable } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
+import type { ObserverOptions } from "../../observer.js";
 import { type Output, withProgress } from "../../terminal/output.js";
-import type { VisitOptions } from "../../visit.js";
 import { headerLine, itemLines, trailerLine } from "./export-format.js";
-import { reporting } from "./progress.js";
-import { visitQueue } from "./visit-queue.js";
+import { withObserverQueue } from "./observer-queue.js";
+import { withProgressReports } from "./progress.js";
 
 /** Writes all jobs and entries to a file or to stdout. Resolves with the exit code. */
-export function runExport(name: string, given: string | undefined, options: VisitOptions): Promise<number> {
+export function runExport(name: string, given: string | undefined, options: ObserverOptions): Promise<number> {
   const file = given === "-" ? undefined : given;
   const work = async (_queue: Queue, output: Output, peer: Peer): Promise<number> => {
     const transfer = await withProgress(output, "waiting for the queue", Transfer.begin(peer, name, options.timeout));
@@ -37,18 +37,18 @@ export function runExport(name: string, given: string | undefined, options: Visi
       yield trailerLine({ jobs, attributes, entries });
     }
     const writing = file === undefined ? print(lines(), output) : save(lines(), file);
-    await reporting(output, () => `exported ${jobs} of about ${counted(total, "job")}`, writing);
+    await withProgressReports(output, () => `exported ${jobs} of about ${counted(total, "job")}`, writing);
     output.note(`Exported ${counted(jobs, "job")} of ${name}${file === undefined ? "" : ` to ${file}`}`);
     if (file !== undefined) output.jsonLine({ name, file, jobs });
     return exitFine;
   };
-  return visitQueue(name, options, work, "export");
+  return withObserverQueue(name, options, work, "export");
 }
 
 async function print(lines: AsyncIterable<string>, output: Output): Promise<void> {
   for await (const text of lines) {
     output.data(text);
-    await output.room();
+    await output.waitForDrain();
   }
   await output.flush();
 }

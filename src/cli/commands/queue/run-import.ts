@@ -10,15 +10,15 @@ import type { ImportCounts } from "../../../queue/messages.js";
 import type { Queue } from "../../../queue/types.js";
 import { exitFine } from "../../exit-codes.js";
 import { type Failure, usageFailure } from "../../failure.js";
+import type { ObserverOptions } from "../../observer.js";
 import { type Output, withProgress } from "../../terminal/output.js";
-import type { VisitOptions } from "../../visit.js";
 import type { Header } from "./export-format.js";
 import { ExportReader } from "./export-reader.js";
-import { reporting } from "./progress.js";
-import { visitQueue } from "./visit-queue.js";
+import { withObserverQueue } from "./observer-queue.js";
+import { withProgressReports } from "./progress.js";
 
 /** The options of `hearsay queue import`. */
-export interface ImportCommandOptions extends VisitOptions {
+export interface ImportCommandOptions extends ObserverOptions {
   readonly newIds?: boolean;
   readonly allowIncomplete?: boolean;
 }
@@ -49,7 +49,7 @@ export async function runImport(
     const progress = (): string =>
       `imported ${imported.added + imported.present + imported.finished + imported.duplicates + imported.dropped}${total === undefined ? "" : ` of ${total}`} jobs`;
     try {
-      await reporting(output, progress, transfer.write(items()));
+      await withProgressReports(output, progress, transfer.write(items()));
     } catch (error) {
       if (reader.counts.jobs > 0)
         output.warning(
@@ -63,7 +63,7 @@ export async function runImport(
     output.jsonLine({ name, ...imported });
     return exitFine;
   };
-  return visitQueue(name, options, work, "import");
+  return withObserverQueue(name, options, work, "import");
 }
 
 function summarize(name: string, counts: ImportCounts, hasNewIds: boolean, output: Output): void {
@@ -84,7 +84,7 @@ async function check(reader: ExportReader, file: string, output: Output): Promis
   const readAll = async (): Promise<void> => {
     for await (const _ of reader.read(bytesOf(file)));
   };
-  await reporting(output, () => `checked ${counted(reader.counts.jobs, "job")}`, readAll());
+  await withProgressReports(output, () => `checked ${counted(reader.counts.jobs, "job")}`, readAll());
   return reader.counts.jobs;
 }
 

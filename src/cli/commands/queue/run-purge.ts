@@ -4,16 +4,16 @@ import { purgeInPages } from "../../../observe/queue-pages.js";
 import { counted } from "../../../observe/words.js";
 import type { JobListState, Queue } from "../../../queue/index.js";
 import { exitFine } from "../../exit-codes.js";
+import type { ObserverOptions } from "../../observer.js";
 import type { Output } from "../../terminal/output.js";
-import type { VisitOptions } from "../../visit.js";
-import { reporting } from "./progress.js";
-import { visitQueue } from "./visit-queue.js";
+import { withObserverQueue } from "./observer-queue.js";
+import { withProgressReports } from "./progress.js";
 
 /** Deletes the jobs in a state, and prints their number. Resolves with the exit code. */
 export function runPurge(
   name: string,
   state: JobListState,
-  options: VisitOptions & { readonly olderThan?: number; readonly limit?: number },
+  options: ObserverOptions & { readonly olderThan?: number; readonly limit?: number },
 ): Promise<number> {
   const { olderThan: olderThanMs, limit, timeout: waitMs } = options;
   const work = async (queue: Queue, output: Output, peer: Peer): Promise<number> => {
@@ -23,7 +23,7 @@ export function runPurge(
       for await (const count of purgeInPages(peer, queue, state, { olderThanMs, limit, waitMs })) removed += count;
     };
     try {
-      await reporting(output, () => `removed ${jobs()}`, purge());
+      await withProgressReports(output, () => `removed ${jobs()}`, purge());
     } catch (error) {
       if (removed > 0) output.warning(`the purge stopped after removing ${jobs()}`);
       throw error;
@@ -33,5 +33,5 @@ export function runPurge(
     output.jsonLine({ name, state, removed });
     return exitFine;
   };
-  return visitQueue(name, options, work, "purge");
+  return withObserverQueue(name, options, work, "purge");
 }

@@ -10,12 +10,12 @@ import { createFolder } from "../../../storage/whole-file.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { type ContactOptions, contactsText, readContacts } from "../../options/contacts.js";
-import { endpointPlace, type HttpOptions, openEndpoint, tellEndpoint } from "../../options/http-options.js";
+import { endpointSettings, type HttpOptions, openEndpoint, printEndpoint } from "../../options/http-options.js";
 import { eventFields, type NativeOptions, startNative } from "../../options/native-start.js";
-import { tellSecurity } from "../../options/security.js";
-import { takeTerminal } from "../../terminal/departure.js";
+import { printSecurity } from "../../options/security.js";
 import { printedLog } from "../../terminal/log-print.js";
 import { type OutputOptions, withProgress } from "../../terminal/output.js";
+import { takeTerminal } from "../../terminal/shutdown-signal.js";
 
 /** A file name has at most 255 bytes, including suffixes such as `.queue.damaged.2`. */
 const stemMax = 200;
@@ -35,8 +35,8 @@ export interface ReplicaCommandOptions extends OutputOptions, ContactOptions, Ht
 export async function runReplica(names: readonly string[], options: ReplicaCommandOptions): Promise<number> {
   const { dataDir, adoptFrom, copies, maxJobs, maxBytes, advertise = environment.advertise } = options;
   for (const name of names) checkName(name);
-  const { output, departure } = takeTerminal(options, "server");
-  const place = await endpointPlace(options);
+  const { output, shutdown } = takeTerminal(options, "server");
+  const place = await endpointSettings(options);
   const contacts = await readContacts(options);
   if (dataDir !== undefined) await createDirectory(dataDir);
   const listen = listenPlace(options);
@@ -47,19 +47,19 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
   const journal = journalOf(peer, printedLog(output, eventFields, "stderr"));
   output.note(`Replica is listening on port ${watch.port}, others reach it at ${peer.address}`);
   output.event("listening", { port: watch.port, address: peer.address, id: peer.id, network: peer.network });
-  tellSecurity(output, options, listen.host, watch.secrets);
+  printSecurity(output, options, listen.host, watch.secrets);
 
   let isOpen = false;
   const endpoint = await openEndpoint(place, output, async () => {
     const subject = (await import("../../../http/peer-subject.js")).peerSubject(started);
     return { ...subject, notReady: () => [...subject.notReady(), ...(isOpen ? [] : ["it is opening its queues"])] };
   });
-  tellEndpoint(endpoint, output);
+  printEndpoint(endpoint, output);
   try {
     const joining = withProgress(output, `joining through ${contactsText(contacts)}`, started.join());
-    await Promise.race([joining, departure.requested]);
+    await Promise.race([joining, shutdown.requested]);
     for (const name of new Set(names)) {
-      if (departure.isRequested) break;
+      if (shutdown.isRequested) break;
       const file = dataDir === undefined ? undefined : join(dataDir, fileNameOf(name));
       await withProgress(
         output,
@@ -70,7 +70,7 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
       output.event("storing", { queue: name, file: file ?? null });
     }
     isOpen = true;
-    await departure.requested;
+    await shutdown.requested;
     await withProgress(output, "handing the jobs over", peer.drain({ timeoutMs: options.drainTimeout }));
   } finally {
     await peer.close();

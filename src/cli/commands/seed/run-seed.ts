@@ -8,11 +8,11 @@ import { given } from "../../../runtime/option-checks.js";
 import type { SeedEvent } from "../../../seed/seed-core.js";
 import { readSeedsFile } from "../../../storage/seeds-file.js";
 import { exitFine } from "../../exit-codes.js";
-import { endpointPlace, type HttpOptions, openEndpoint, tellEndpoint } from "../../options/http-options.js";
-import { type SecretOptions, secretOf, tellSecurity, warnOfOpenPort } from "../../options/security.js";
-import { type Departure, takeTerminal } from "../../terminal/departure.js";
+import { endpointSettings, type HttpOptions, openEndpoint, printEndpoint } from "../../options/http-options.js";
+import { printSecurity, type SecretOptions, secretOf, warnOfOpenPort } from "../../options/security.js";
 import { printedLog } from "../../terminal/log-print.js";
 import type { Output, OutputOptions } from "../../terminal/output.js";
+import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.js";
 import { askPort, logFolder, StandardInput } from "../../terminal/standard-input.js";
 
 /** The options of `hearsay seed`. */
@@ -31,16 +31,16 @@ export interface SeedCommandOptions extends OutputOptions, HttpOptions, SecretOp
 
 /** Runs a seed until it is stopped. Resolves with the exit code. */
 export async function runSeed(options: SeedCommandOptions): Promise<number> {
-  const { output, departure } = takeTerminal(options, "server");
-  const httpPlace = await endpointPlace(options);
+  const { output, shutdown } = takeTerminal(options, "server");
+  const httpPlace = await endpointSettings(options);
   const listed = options.config === undefined ? undefined : await readSeedsFile(options.config);
   const place = listenPlace(options);
-  const port = place.port ?? (await askedPort(output, departure));
+  const port = place.port ?? (await askedPort(output, shutdown));
   if (port === undefined) return exitFine;
   // Without a port, the seed starts like the original program: it asks for the port, and is open to everybody.
   const isOriginals = place.port === undefined && isConfined(secretOf(options));
   const log = printedLog(output, seedFields, "stdout");
-  let told: (event: SeedEvent) => void = () => {};
+  let forwardEvent: (event: SeedEvent) => void = () => {};
   const seed = await Seed.start({
     port,
     host: place.host,
@@ -52,13 +52,13 @@ export async function runSeed(options: SeedCommandOptions): Promise<number> {
     ...log,
     onEvent(event, level) {
       log.onEvent(event, level);
-      told(event);
+      forwardEvent(event);
     },
   });
   output.log(`Seed is listening on port ${seed.port}`);
   output.event("listening", { port: seed.port });
   if (isOriginals) warnOfOpenPort(output, seed.port, place.host);
-  else tellSecurity(output, options, place.host, seed.secrets);
+  else printSecurity(output, options, place.host, seed.secrets);
   if (listed !== undefined && !names(listed, seed.port)) {
     output.warning(
       `${options.config} names no seed with port ${seed.port}: peers that read this file will not find this seed`,
@@ -67,20 +67,20 @@ export async function runSeed(options: SeedCommandOptions): Promise<number> {
   const endpoint = await openEndpoint(httpPlace, output, async () => {
     const { SeedSubject } = await import("../../../http/seed-subject.js");
     const subject = new SeedSubject(seed);
-    told = (event) => subject.event(event);
+    forwardEvent = (event) => subject.event(event);
     return subject;
   });
-  tellEndpoint(endpoint, output);
-  await departure.requested;
+  printEndpoint(endpoint, output);
+  await shutdown.requested;
   await endpoint?.close();
   await seed.close();
   output.event("left");
   return exitFine;
 }
 
-async function askedPort(output: Output, departure: Departure): Promise<number | undefined> {
+async function askedPort(output: Output, shutdown: ShutdownSignal): Promise<number | undefined> {
   const input = new StandardInput();
-  const port = await Promise.race([askPort(input, "seed", output), departure.requested]);
+  const port = await Promise.race([askPort(input, "seed", output), shutdown.requested]);
   input.close();
   return port ?? undefined;
 }

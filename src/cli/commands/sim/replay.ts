@@ -5,8 +5,8 @@ import pc from "picocolors";
 import { isWanted, lineText, type MessageName, TraceNames, type TraceWanted } from "../../../sim/trace/trace-filter.js";
 import { exitFine } from "../../exit-codes.js";
 import { durationValue } from "../../options/values.js";
-import { type Departure, takeTerminal } from "../../terminal/departure.js";
 import { type OutputOptions, wantsColor } from "../../terminal/output.js";
+import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.js";
 import { cut, Keyboard } from "../../terminal/terminal.js";
 import { Stepper } from "./stepper.js";
 import { readTrace } from "./trace-file.js";
@@ -30,20 +30,20 @@ const timeValue = durationValue(0, 365 * 86_400_000);
 
 /** Prints a trace, or shows it step by step in a terminal. Resolves with the exit code. */
 export async function runReplay(path: string, options: ReplayOptions): Promise<number> {
-  const { output, departure } = takeTerminal(options);
+  const { output, shutdown } = takeTerminal(options);
   const { peer: peers, from: fromMs, to: toMs, kind: kinds, message } = options;
   const wanted: TraceWanted = { peers, fromMs, toMs, kinds, message };
   const isShown = process.stdout.isTTY && process.stdin.isTTY && !output.json && options.keys !== false;
-  if (isShown) return new Show(path, wanted, options, departure).run();
+  if (isShown) return new TraceViewer(path, wanted, options, shutdown).run();
   const names = new TraceNames();
   let read = 0;
   for (const { line } of readTrace(path)) {
     names.note(line);
     if (++read % yieldEveryLines === 0) {
-      await output.room();
+      await output.waitForDrain();
       await new Promise((resolve) => setImmediate(resolve));
     }
-    if (departure.isRequested || line.at > (toMs ?? Number.POSITIVE_INFINITY)) break;
+    if (shutdown.isRequested || line.at > (toMs ?? Number.POSITIVE_INFINITY)) break;
     if (!isWanted(line, wanted, names)) continue;
     output.line(lineText(line, names));
     output.jsonLine(line);
@@ -52,9 +52,9 @@ export async function runReplay(path: string, options: ReplayOptions): Promise<n
 }
 
 /** Shows a trace in a terminal. The current line is at the bottom, earlier lines are above it. */
-class Show {
+class TraceViewer {
   readonly #stepper: Stepper;
-  readonly #departure: Departure;
+  readonly #shutdown: ShutdownSignal;
   readonly #screen = createLogUpdate(process.stdout);
   readonly #keyboard = new Keyboard((key) => this.#key(key));
   readonly #colors: ReturnType<typeof pc.createColors>;
@@ -63,11 +63,11 @@ class Show {
   #notice = "";
   #failure: unknown;
 
-  constructor(path: string, wanted: TraceWanted, options: ReplayOptions, departure: Departure) {
+  constructor(path: string, wanted: TraceWanted, options: ReplayOptions, shutdown: ShutdownSignal) {
     this.#stepper = new Stepper(path, wanted);
-    this.#departure = departure;
+    this.#shutdown = shutdown;
     this.#colors = pc.createColors(wantsColor(process.stdout, options));
-    departure.onForcedExit = () => this.#keyboard.close();
+    shutdown.onForcedExit = () => this.#keyboard.close();
   }
 
   async run(): Promise<number> {
@@ -77,7 +77,7 @@ class Show {
     process.stdout.on("resize", redraw);
     try {
       this.#draw();
-      await this.#departure.requested;
+      await this.#shutdown.requested;
     } finally {
       process.stdout.off("resize", redraw);
       this.#keyboard.close();
@@ -93,14 +93,14 @@ class Show {
     } catch (error) {
       // Thrown at an invalid line of the file.
       this.#failure = error;
-      this.#departure.request();
+      this.#shutdown.request();
     }
   }
 
   #do(key: string): void {
     this.#notice = "";
     if (key === "ctrl-c" || (key === "q" && this.#typed === undefined)) {
-      this.#departure.request();
+      this.#shutdown.request();
       return;
     }
     if (this.#typed !== undefined) this.#type(key);

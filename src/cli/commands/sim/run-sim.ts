@@ -17,8 +17,8 @@ import type { MessageName } from "../../../sim/trace/trace-filter.js";
 import type { TraceLine } from "../../../sim/trace/trace-lines.js";
 import { exitFailed, exitFine, exitInterrupted, exitUnwritable } from "../../exit-codes.js";
 import { Failure, usageFailure } from "../../failure.js";
-import { takeTerminal } from "../../terminal/departure.js";
 import { type Output, type OutputOptions, writeWhole } from "../../terminal/output.js";
+import { takeTerminal } from "../../terminal/shutdown-signal.js";
 import { type FaultOptions, faultValues } from "./fault-options.js";
 import { checkMemory } from "./memory.js";
 import { checkerFields, printReport, printViolations, reportFields } from "./report.js";
@@ -62,8 +62,8 @@ const shrinkRunsMax = 400;
 
 /** Runs a scenario, or a swarm of random ones. Resolves with the exit code, which is 1 if a guarantee was violated. */
 export async function runSim(options: SimCommandOptions): Promise<number> {
-  const { output, departure } = takeTerminal(options);
-  const isStopped = () => departure.isRequested;
+  const { output, shutdown } = takeTerminal(options);
+  const isStopped = () => shutdown.isRequested;
   const { spacetime, window, highlight } = options;
   checkSwarm(options);
   if (spacetime === undefined && (window ?? highlight) !== undefined) {
@@ -175,13 +175,13 @@ async function runOne(
   const bar = process.stderr.isTTY && !output.json ? createLogUpdate(process.stderr) : undefined;
   const endMs = chosen.forMs + chosen.calmMs;
   const startedAt = performance.now();
-  const isHeard = trace !== undefined || recorder !== undefined;
+  const isTraced = trace !== undefined || recorder !== undefined;
   const listen = (line: TraceLine) => {
     trace?.write(line);
     recorder?.line(line);
   };
   const travelled = recorder === undefined ? undefined : recorder.travel.bind(recorder);
-  const run = rangeChecked(() => new ScenarioRun(chosen, { trace: isHeard ? listen : undefined, travelled }));
+  const run = rangeChecked(() => new ScenarioRun(chosen, { trace: isTraced ? listen : undefined, travelled }));
   try {
     const isEnded = await runToEnd(run, isStopped, () => {
       if (performance.now() - startedAt > 1_000) bar?.(progressLine(run.at, endMs, name));
@@ -293,9 +293,9 @@ function paceOf({ every, messages, for: forMs }: SimCommandOptions): number {
 
 /** The command that repeats this run. */
 function repeatCommand({ randomSeed }: Scenario): string {
-  const words = process.argv.slice(2).filter((word) => word !== "--json");
-  const hasSeed = words.some((word) => word.startsWith("--random-seed"));
-  const quoted = words.map((word) => (/^[\w@%+:.,=/-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`));
+  const args = process.argv.slice(2).filter((arg) => arg !== "--json");
+  const hasSeed = args.some((arg) => arg.startsWith("--random-seed"));
+  const quoted = args.map((arg) => (/^[\w@%+:.,=/-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", "'\\''")}'`));
   return ["hearsay", ...quoted, ...(hasSeed ? [] : ["--random-seed", String(randomSeed)])].join(" ");
 }
 

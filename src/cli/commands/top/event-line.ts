@@ -15,32 +15,32 @@ export function streamEventLine(event: StreamEvent): string | undefined {
     case "alive":
     case "dead":
     case "leave":
-      return `${event.type} ${called(event.peer)}${event.observer.name === null ? "" : `, says ${event.observer.name}`}`;
+      return `${event.type} ${labelOf(event.peer)}${event.observer.name === null ? "" : `, says ${event.observer.name}`}`;
     case "link":
-      return `link ${called(event.observer)} to ${called(event.neighbor)}`;
+      return `link ${labelOf(event.observer)} to ${labelOf(event.neighbor)}`;
     case "unlink":
-      return `unlink ${called(event.observer)} from ${called(event.neighbor)} (${event.reason})`;
+      return `unlink ${labelOf(event.observer)} from ${labelOf(event.neighbor)} (${event.reason})`;
     case "slow":
-      return `${called(event.neighbor)} ${event.isSlow ? "reads too slowly" : "has caught up"}`;
+      return `${labelOf(event.neighbor)} ${event.isSlow ? "reads too slowly" : "has caught up"}`;
     case "message":
-      return `message of ${called(event.origin)} on ${event.topic}: ${event.preview}`;
+      return `message of ${labelOf(event.origin)} on ${event.topic}: ${event.preview}`;
     case "gap":
       if (event.count === 0) return `messages of ${event.origin.id} may be lost`;
       return `${event.count} messages of ${event.origin.id} are lost`;
     case "joined":
-      return `${called(event.observer)} ${event.isAlone ? "has started, alone" : "has joined"}`;
+      return `${labelOf(event.observer)} ${event.isAlone ? "has started, alone" : "has joined"}`;
     case "notice":
       return `${event.code}: ${event.text}`;
     case "registration":
-      return `${called(event.seed)} ${event.change} ${called(event.peer)}${event.reason === null ? "" : ` (${event.reason})`}`;
+      return `${labelOf(event.seed)} ${event.change} ${labelOf(event.peer)}${event.reason === null ? "" : ` (${event.reason})`}`;
     case "started":
     case "killed":
     case "frozen":
     case "thawed":
     case "left":
-      return `${event.type} ${called(event.peer)}`;
+      return `${event.type} ${labelOf(event.peer)}`;
     case "mourned":
-      return `all peers know that ${called(event.peer)} is dead, ${(event.afterMs / 1_000).toFixed(1)} s after it was killed`;
+      return `all peers know that ${labelOf(event.peer)} is dead, ${(event.afterMs / 1_000).toFixed(1)} s after it was killed`;
     case "cut":
       return `cut ${event.a} from ${event.b}`;
     case "partitioned":
@@ -50,6 +50,6 @@ export function streamEventLine(event: StreamEvent): string | undefined {
   }
 }
 
-function called({ name, address }: Someone): string {
+function labelOf({ name, address }: Someone): string {
   return name ?? address;
 }

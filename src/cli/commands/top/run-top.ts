@@ -6,9 +6,9 @@ import type { StreamEvent } from "../../../http/schemas.js";
 import { exitFine } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { readToken } from "../../options/http-options.js";
-import { type Departure, takeTerminal } from "../../terminal/departure.js";
 import type { OutputOptions } from "../../terminal/output.js";
 import { Screen } from "../../terminal/screen.js";
+import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.js";
 import { streamEventLine } from "./event-line.js";
 import { Remote } from "./remote.js";
 import { type Snapshot, takeSnapshot } from "./snapshot.js";
@@ -26,22 +26,22 @@ const eventsMax = 200;
 
 /** Shows an endpoint until stopped. Throws a {@link Failure} only if nothing answers at the start. */
 export async function runTop(url: string, options: TopCommandOptions): Promise<number> {
-  const { output, departure } = takeTerminal(options);
+  const { output, shutdown } = takeTerminal(options);
   const remote = new Remote(url, await readToken(options.httpTokenFile));
   const first = await takeSnapshot(remote, undefined);
   const stop = new AbortController();
   const isLive = !output.json && process.stdout.isTTY && process.env.TERM !== "dumb";
   const events: string[] = [];
   let state: TopState = { url, snapshot: first, failure: undefined, events, hasKeys: false };
-  const screen = isLive ? new Screen(options, departure, (size, colors) => renderTop(state, size, colors)) : undefined;
-  const heard = (event: StreamEvent) => {
+  const screen = isLive ? new Screen(options, shutdown, (size, colors) => renderTop(state, size, colors)) : undefined;
+  const onEvent = (event: StreamEvent) => {
     const text = streamEventLine(event);
     if (text !== undefined) events.push(text);
     if (events.length > eventsMax) events.shift();
   };
-  const listening = isLive ? remote.listen(heard, stop.signal) : undefined;
+  const listening = isLive ? remote.listen(onEvent, stop.signal) : undefined;
   try {
-    await refresh(remote, first, options, departure, (snapshot, failure) => {
+    await refresh(remote, first, options, shutdown, (snapshot, failure) => {
       state = { ...state, snapshot, failure, hasKeys: screen?.hasKeys ?? false };
       if (screen !== undefined) screen.redraw();
       else if (failure !== undefined) output.warning(failure);
@@ -60,14 +60,14 @@ async function refresh(
   remote: Remote,
   first: Snapshot,
   { every, count = Number.POSITIVE_INFINITY }: TopCommandOptions,
-  departure: Departure,
+  shutdown: ShutdownSignal,
   show: (snapshot: Snapshot, failure: string | undefined) => void,
 ): Promise<void> {
   let snapshot = first;
   show(snapshot, undefined);
-  for (let taken = 1; taken < count && !departure.isRequested; taken++) {
-    await Promise.race([departure.requested, sleep(every)]);
-    if (departure.isRequested) return;
+  for (let taken = 1; taken < count && !shutdown.isRequested; taken++) {
+    await Promise.race([shutdown.requested, sleep(every)]);
+    if (shutdown.isRequested) return;
     try {
       snapshot = await takeSnapshot(remote, snapshot);
       show(snapshot, undefined);

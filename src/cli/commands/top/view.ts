@@ -49,18 +49,17 @@ export function renderTop(state: TopState, size: Size, colors: Colors): string[]
   if (snapshot !== undefined) head.push(line([figures(snapshot)], columns));
   const foot = [line([[state.hasKeys ? "q quits" : "Ctrl-C quits", colors.dim]], columns)];
   const tables = snapshot === undefined ? [] : tablesOf(snapshot);
-  let room = height - head.length - foot.length - eventsMin - 1;
+  let rowsLeft = height - head.length - foot.length - eventsMin - 1;
   const body: string[] = [];
   for (const [index, table] of tables.entries()) {
-    const share = Math.floor(room / (tables.length - index));
+    const share = Math.floor(rowsLeft / (tables.length - index));
     const lines = tableLines(table, share, columns, colors);
-    room -= lines.length;
+    rowsLeft -= lines.length;
     body.push(...lines);
   }
-  const eventsRoom = Math.max(0, height - head.length - body.length - foot.length - 1);
-  const events =
-    eventsRoom === 0 ? [] : state.events.slice(-eventsRoom).map((text) => line([printable(text)], columns));
-  while (events.length < eventsRoom) events.push("");
+  const eventRows = Math.max(0, height - head.length - body.length - foot.length - 1);
+  const events = eventRows === 0 ? [] : state.events.slice(-eventRows).map((text) => line([printable(text)], columns));
+  while (events.length < eventRows) events.push("");
   return [...head, ...body, "", ...events, ...foot].slice(0, height);
 }
 
@@ -144,15 +143,20 @@ function tablesOf({ self, directory, neighbors, registrations, network }: Snapsh
   return tables;
 }
 
-/** At most `room` lines: a heading, rows, and the number of hidden rows. */
-function tableLines({ heading, widths, rows, total }: Table, room: number, columns: number, { dim }: Colors): string[] {
-  if (room < 2) return [];
+/** At most `rowsLeft` lines: a heading, rows, and the number of hidden rows. */
+function tableLines(
+  { heading, widths, rows, total }: Table,
+  rowsLeft: number,
+  columns: number,
+  { dim }: Colors,
+): string[] {
+  if (rowsLeft < 2) return [];
   const rowLine = (row: Row) =>
     row
       .map((cell, i) => column(printable(cell), widths[i]!))
       .join("  ")
       .trimEnd();
-  const shown = rows.length <= room - 1 && total === rows.length ? rows : rows.slice(0, room - 2);
+  const shown = rows.length <= rowsLeft - 1 && total === rows.length ? rows : rows.slice(0, rowsLeft - 2);
   const lines = [line([[rowLine(heading), dim]], columns), ...shown.map((row) => line([rowLine(row)], columns))];
   if (shown.length < total) lines.push(line([[`… and ${total - shown.length} more`, dim]], columns));
   return lines;

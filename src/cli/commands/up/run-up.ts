@@ -12,12 +12,12 @@ import { Publisher } from "../../../local-network/publisher.js";
 import { now } from "../../../net/platform/clock.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
-import { type EndpointPlace, endpointPlace, type HttpOptions, openEndpoint } from "../../options/http-options.js";
-import { type Departure, takeTerminal } from "../../terminal/departure.js";
+import { type EndpointSettings, endpointSettings, type HttpOptions, openEndpoint } from "../../options/http-options.js";
 import type { Output, OutputOptions } from "../../terminal/output.js";
-import { LiveShow } from "./live-show.js";
+import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.js";
+import { LiveReporter } from "./live-reporter.js";
 import { messagesThatFit, publishInterval } from "./pace.js";
-import { JsonShow, PlainShow, type Show } from "./show.js";
+import { JsonReporter, PlainReporter, type Reporter } from "./reporter.js";
 
 /** The options of `hearsay up`. Times are in milliseconds. */
 export interface UpCommandOptions extends OutputOptions, HttpOptions {
@@ -64,25 +64,25 @@ export async function runUp(options: UpCommandOptions): Promise<number> {
     throw new Failure("--redis needs native peers; see hearsay up --help", 2);
   }
   const place =
-    options.http === false ? undefined : await endpointPlace({ ...options, http: options.http ?? { port: 0 } });
-  const { output, departure } = takeTerminal(options);
-  const show = showFor(options, output, departure);
+    options.http === false ? undefined : await endpointSettings({ ...options, http: options.http ?? { port: 0 } });
+  const { output, shutdown } = takeTerminal(options);
+  const reporter = reporterFor(options, output, shutdown);
   try {
-    return await runNetwork(options, place, output, departure, show);
+    return await runNetwork(options, place, output, shutdown, reporter);
   } finally {
-    show.close();
+    reporter.close();
   }
 }
 
 async function runNetwork(
   options: UpCommandOptions,
-  place: EndpointPlace | undefined,
+  place: EndpointSettings | undefined,
   output: Output,
-  departure: Departure,
-  show: Show,
+  shutdown: ShutdownSignal,
+  reporter: Reporter,
 ): Promise<number> {
   const { seeds, peers, messages, basePort, dialect, logDir, randomSeed } = options;
-  show.starting(seeds, peers);
+  reporter.starting(seeds, peers);
   const network = await LocalNetwork.start({
     seeds,
     peers,
@@ -93,7 +93,7 @@ async function runNetwork(
     dialect,
     livenessMs: options.liveness,
     isExpectedWarning: options.demo ? isPlannedFailure : undefined,
-    onEvent: (event: NetworkEvent) => show.event(event),
+    onEvent: (event: NetworkEvent) => reporter.event(event),
   });
   let demo: Demo | undefined;
   let endpoint: Endpoint | undefined;
@@ -105,34 +105,34 @@ async function runNetwork(
       forMs: options.for,
     });
     const publisher = new Publisher(network, { messages, intervalMs });
-    show.open(network, publisher);
+    reporter.open(network, publisher);
     endpoint = await openEndpoint(place, output, async () => {
       const { NetworkSubject } = await import("../../../local-network/subject.js");
       return new NetworkSubject(network, { dialect, onAdded: (name) => publisher.add(name) });
     });
-    if (endpoint !== undefined) show.endpoint(endpoint.url);
-    if (await allLinked(network, show, output, departure)) {
+    if (endpoint !== undefined) reporter.endpoint(endpoint.url);
+    if (await allLinked(network, reporter, output, shutdown)) {
       const fitting = messagesThatFit({ intervalMs, messages, peers, forMs: options.for });
       if (fitting < messages) {
         output.warning(`--for is too short for --every: ${fitting} of ${messages} messages of each peer will fit`);
       }
-      show.linked(intervalMs);
+      reporter.linked(intervalMs);
       if (options.demo) demo = await startDemo(network);
       publisher.start();
-      await Promise.race([departure.requested, ...(options.for === undefined ? [] : [waitFor(options.for)])]);
+      await Promise.race([shutdown.requested, ...(options.for === undefined ? [] : [waitFor(options.for)])]);
       publisher.stop();
       demo?.stop();
-      if (network.counts().missing > 0) show.settling();
+      if (network.counts().missing > 0) reporter.settling();
       await allDelivered(network, settleQuietMs[dialect]);
     }
     const summary = summaryOf(seeds, network);
-    show.close();
+    reporter.close();
     output.line(summaryLine(summary, network));
     output.jsonLine({ summary });
     return summary.missing === 0 ? exitFine : exitFailed;
   } finally {
     demo?.stop();
-    show.close();
+    reporter.close();
     await endpoint?.close();
     await network.close();
   }
@@ -144,10 +144,10 @@ async function startDemo(network: LocalNetwork): Promise<Demo> {
   return new Demo(network);
 }
 
-function showFor(options: UpCommandOptions, output: Output, departure: Departure): Show {
-  if (output.json) return new JsonShow(output);
+function reporterFor(options: UpCommandOptions, output: Output, shutdown: ShutdownSignal): Reporter {
+  if (output.json) return new JsonReporter(output);
   const live = process.stdout.isTTY && process.env.TERM !== "dumb";
-  return live ? new LiveShow(options, output, departure) : new PlainShow(output);
+  return live ? new LiveReporter(options, output, shutdown) : new PlainReporter(output);
 }
 
 /** Resolves after this time. The timer does not keep the process running. */
@@ -158,17 +158,17 @@ function waitFor(ms: number): Promise<void> {
 /** Waits until all peers are linked. Returns false if the user ends it. Throws a {@link Failure} after five minutes. */
 export async function allLinked(
   network: Pick<LocalNetwork, "connected" | "living" | "joined" | "reachable">,
-  show: Pick<Show, "linking">,
+  reporter: Pick<Reporter, "linking">,
   output: Pick<Output, "warning">,
-  departure: Pick<Departure, "isRequested">,
+  shutdown: Pick<ShutdownSignal, "isRequested">,
 ): Promise<boolean> {
   const startedAt = performance.now();
   let warningAt = startedAt + linkingWarningMs;
   while (!network.connected) {
-    if (departure.isRequested) return false;
+    if (shutdown.isRequested) return false;
     const living = network.living();
     const missing = living.filter((name) => !network.joined(name));
-    show.linking(living.length - missing.length, network.reachable(), living.length);
+    reporter.linking(living.length - missing.length, network.reachable(), living.length);
     const at = performance.now();
     if (at >= warningAt) {
       const waited = `after ${Math.round((at - startedAt) / 1000)} s`;
@@ -183,7 +183,7 @@ export async function allLinked(
     }
     await sleep(50);
   }
-  return !departure.isRequested;
+  return !shutdown.isRequested;
 }
 
 /** Waits until no delivery is missing, none has arrived for `quietMs`, or the limit is reached. */

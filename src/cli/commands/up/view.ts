@@ -61,18 +61,18 @@ function hasEnded(status: PeerState["status"]): boolean {
 export function renderView(state: ViewState, size: Size, colors: Colors): string[] {
   const columns = Math.max(1, size.columns);
   const height = Math.max(1, size.rows - 1);
-  const air = size.rows >= spacedRowsMin ? [""] : [];
+  const spacer = size.rows >= spacedRowsMin ? [""] : [];
   const ports = state.redisPorts?.map(([peer, port]) => `${peer} ${port}`).join("  ");
   const redis = ports ? [line([["redis-cli -p", colors.bold], `  ${ports}`], columns)] : [];
-  const head = [headLine(state, columns, colors), seedsLine(state, columns, colors), ...redis, ...air];
-  const foot = [...air, totalsLine(state, columns, colors)];
+  const head = [headLine(state, columns, colors), seedsLine(state, columns, colors), ...redis, ...spacer];
+  const foot = [...spacer, totalsLine(state, columns, colors)];
   if (state.footer !== undefined) foot.push(footerLine(state.footer, columns, colors));
-  const room = Math.max(0, height - head.length - foot.length - air.length - 1);
-  const eventsRoom = Math.max(Math.min(eventsMin, room - 1), room - state.peers.length);
-  const table = tableLines(state.peers, Math.max(0, room - eventsRoom), columns, colors);
-  const events = state.events.slice(-Math.max(1, eventsRoom)).map((event) => eventLine(event, columns, colors));
-  while (events.length < eventsRoom) events.push("");
-  return [...head, ...table, ...air, ...events.slice(0, Math.max(0, eventsRoom)), ...foot].slice(0, height);
+  const rowsLeft = Math.max(0, height - head.length - foot.length - spacer.length - 1);
+  const eventRows = Math.max(Math.min(eventsMin, rowsLeft - 1), rowsLeft - state.peers.length);
+  const table = tableLines(state.peers, Math.max(0, rowsLeft - eventRows), columns, colors);
+  const events = state.events.slice(-Math.max(1, eventRows)).map((event) => eventLine(event, columns, colors));
+  while (events.length < eventRows) events.push("");
+  return [...head, ...table, ...spacer, ...events.slice(0, Math.max(0, eventRows)), ...foot].slice(0, height);
 }
 
 function headLine(state: ViewState, columns: number, { bold, dim }: Colors): string {
@@ -100,24 +100,24 @@ function seedsLine({ seeds }: ViewState, columns: number, { bold, dim }: Colors)
   return line(pieces(stringWidth(whole) <= columns), columns);
 }
 
-/** At most `room` rows under a heading. */
-function tableLines(peers: readonly PeerState[], room: number, columns: number, colors: Colors): string[] {
+/** At most `rowsLeft` rows under a heading. */
+function tableLines(peers: readonly PeerState[], rowsLeft: number, columns: number, colors: Colors): string[] {
   const widths = columnWidths(columns);
   const top = [
     column("PEER", widths.name),
     ...(widths.address > 0 ? [column("ADDRESS", widths.address)] : []),
     column("NEIGHBORS", widths.neighbors),
     column("SENT", widths.sent, "right"),
-    column("HEARD", widths.heard, "right"),
+    column("HEARD", widths.deliveries, "right"),
     column("LIVENESS", widths.liveness),
   ];
   const lines = [line([[top.join("  ").trimEnd(), colors.dim]], columns)];
-  if (room <= 0) return lines;
+  if (rowsLeft <= 0) return lines;
   const sorted = [
     ...peers.filter(({ status }) => !hasEnded(status)),
     ...peers.filter(({ status }) => hasEnded(status)).reverse(),
   ];
-  const shown = sorted.length <= room ? sorted : sorted.slice(0, room - 1);
+  const shown = sorted.length <= rowsLeft ? sorted : sorted.slice(0, rowsLeft - 1);
   for (const peer of shown) lines.push(peerLine(peer, widths, columns, colors));
   if (shown.length < sorted.length) {
     const hidden = sorted.slice(shown.length);
@@ -134,15 +134,15 @@ interface Widths {
   readonly address: number;
   readonly neighbors: number;
   readonly sent: number;
-  readonly heard: number;
+  readonly deliveries: number;
   readonly liveness: number;
 }
 
 function columnWidths(columns: number): Widths {
   const address = columns >= addressesFrom ? 15 : 0;
-  const fixed = { name: 4, address, sent: 4, heard: columns >= addressesFrom ? 9 : 7, liveness: 10 };
+  const fixed = { name: 4, address, sent: 4, deliveries: columns >= addressesFrom ? 9 : 7, liveness: 10 };
   const gaps = address > 0 ? 10 : 8;
-  const taken = fixed.name + address + fixed.sent + fixed.heard + fixed.liveness + gaps;
+  const taken = fixed.name + address + fixed.sent + fixed.deliveries + fixed.liveness + gaps;
   // A wider column would only add empty space.
   return { ...fixed, neighbors: Math.min(48, Math.max(6, columns - taken)) };
 }
@@ -156,8 +156,8 @@ function peerLine(peer: PeerState, widths: Widths, columns: number, colors: Colo
   const company = status === "joined" ? fittingNames(neighbors, widths.neighbors) : `(${status})`;
   pieces.push([column(company, widths.neighbors), faint], "  ");
   pieces.push([column(String(generated), widths.sent, "right"), faint], "  ");
-  const heard = column(`${delivered}/${expected}`, widths.heard, "right");
-  pieces.push([heard, complete || hasEnded(status) ? faint : colors.yellow], "  ");
+  const deliveries = column(`${delivered}/${expected}`, widths.deliveries, "right");
+  pieces.push([deliveries, complete || hasEnded(status) ? faint : colors.yellow], "  ");
   pieces.push([livenessText(liveness), livenessStyle(liveness, colors)]);
   return line(pieces, columns);
 }

@@ -1,4 +1,4 @@
-/** Prints a run of `hearsay up` as plain lines or JSON. The live view is in live-show.ts. */
+/** Prints a run of `hearsay up` as plain lines or JSON. The live view is in live-reporter.ts. */
 
 import ms from "ms";
 import { eventLine, type NetworkEvent } from "../../../local-network/events.js";
@@ -13,7 +13,7 @@ const linkingMs = 1_000;
 const jsonProgressMs = 2_000;
 
 /** Prints a run. The methods are called in this order. */
-export interface Show {
+export interface Reporter {
   /** Seeds and peers are about to be started. */
   starting(seeds: number, peers: number): void;
   /** An event of the network, at any time between start and end. */
@@ -33,12 +33,12 @@ export interface Show {
 }
 
 /** Plain lines, for output that is not a terminal: events, and the counts every three seconds. */
-export class PlainShow implements Show {
+export class PlainReporter implements Reporter {
   readonly #output: Output;
   readonly #startedAt = now();
   #network: LocalNetwork | undefined;
   #timer: NodeJS.Timeout | undefined;
-  #saidAt = now();
+  #printedAt = now();
 
   constructor(output: Output) {
     this.#output = output;
@@ -64,8 +64,8 @@ export class PlainShow implements Show {
   }
 
   linking(joined: number, linked: number, living: number): void {
-    if (now() - this.#saidAt < linkingMs) return;
-    this.#saidAt = now();
+    if (now() - this.#printedAt < linkingMs) return;
+    this.#printedAt = now();
     this.#output.line(`waiting: ${joined} of ${living} joined, ${linked} linked`);
   }
 
@@ -93,7 +93,7 @@ export class PlainShow implements Show {
 }
 
 /** One JSON event per line, and the counts every two seconds. */
-export class JsonShow implements Show {
+export class JsonReporter implements Reporter {
   readonly #output: Output;
   readonly #startedAt = now();
   #network: LocalNetwork | undefined;

@@ -6,23 +6,23 @@ import type { Queue } from "../../../queue/index.js";
 import { checkName } from "../../../queue/options.js";
 import { exitAlone } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
+import { type ObserverOptions, withObserver } from "../../observer.js";
 import { type Output, withProgress } from "../../terminal/output.js";
-import { type VisitOptions, visiting } from "../../visit.js";
 
 /**
  * Resolves with the exit code of the work. With `--json`, an error of the queue is also printed as a result.
  *
  * @param longWork - names long work that prints its own progress
  */
-export function visitQueue(
+export function withObserverQueue(
   name: string,
-  options: VisitOptions,
+  options: ObserverOptions,
   work: (queue: Queue, output: Output, peer: Peer) => Promise<number>,
   longWork?: "export" | "import" | "purge",
 ): Promise<number> {
   checkName(name);
   const unfinished = longWork === undefined ? "the queue had responded" : `the ${longWork} was complete`;
-  return visiting(options, `stopped before ${unfinished}`, async (peer, output) => {
+  return withObserver(options, `stopped before ${unfinished}`, async (peer, output) => {
     try {
       const working = withQueue(peer, name, options.timeout, (queue) => work(queue, output, peer));
       return await (longWork === undefined ? withProgress(output, "waiting for the queue", working) : working);

@@ -6,14 +6,14 @@ import { type LocalNetwork, peersMax } from "../../../local-network/local-networ
 import type { Publisher } from "../../../local-network/publisher.js";
 import { now } from "../../../net/platform/clock.js";
 import { systemRandom } from "../../../net/platform/random.js";
-import type { Departure } from "../../terminal/departure.js";
 import type { Output, OutputOptions } from "../../terminal/output.js";
 import { type Render, Screen } from "../../terminal/screen.js";
-import type { Show } from "./show.js";
+import type { ShutdownSignal } from "../../terminal/shutdown-signal.js";
+import type { Reporter } from "./reporter.js";
 import { renderView, type ViewEvent, type ViewState } from "./view.js";
 
 /** The options of the live view. */
-export interface LiveShowOptions extends OutputOptions {
+export interface LiveReporterOptions extends OutputOptions {
   /** How long the network runs, in milliseconds. Default: until stopped. */
   readonly for?: number;
   readonly randomSeed?: number;
@@ -25,10 +25,10 @@ const eventsMax = 200;
 const noCounts = { messages: 0, expected: 0, delivered: 0, missing: 0, duplicates: 0 };
 
 /** Controls the terminal from `starting` until `close`. */
-export class LiveShow implements Show {
-  readonly #options: LiveShowOptions;
+export class LiveReporter implements Reporter {
+  readonly #options: LiveReporterOptions;
   readonly #output: Output;
-  readonly #departure: Departure;
+  readonly #shutdown: ShutdownSignal;
   readonly #random: ReturnType<typeof systemRandom>;
   readonly #startedAt = now();
   readonly #events: ViewEvent[] = [];
@@ -40,19 +40,19 @@ export class LiveShow implements Show {
   #endsAt: number | undefined;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(options: LiveShowOptions, output: Output, departure: Departure) {
+  constructor(options: LiveReporterOptions, output: Output, shutdown: ShutdownSignal) {
     this.#options = options;
     this.#output = output;
-    this.#departure = departure;
+    this.#shutdown = shutdown;
     this.#random = systemRandom(options.randomSeed);
   }
 
   starting(): void {
     const render: Render = (size, colors) => renderView(this.#state(), size, colors);
-    this.#screen = new Screen(this.#options, this.#departure, render, (key) => this.#key(key));
-    this.#output.divertWarnings = (line) => this.#say(line, "bad");
+    this.#screen = new Screen(this.#options, this.#shutdown, render, (key) => this.#key(key));
+    this.#output.divertWarnings = (line) => this.#addEvent(line, "bad");
     this.#timer = setInterval(() => this.#screen?.redraw(), redrawMs);
-    void this.#departure.requested.then(() => {
+    void this.#shutdown.requested.then(() => {
       this.#phase = "leaving";
     });
     this.#screen?.redraw();
@@ -62,7 +62,7 @@ export class LiveShow implements Show {
     // The table already shows these states. As log lines, they would crowd out all other events.
     if (event.type === "silent" || event.type === "seed-started" || event.type === "peer-started") return;
     const text = eventLine(event);
-    if (text !== undefined) this.#say(text, toneOf(event));
+    if (text !== undefined) this.#addEvent(text, toneOf(event));
   }
 
   open(network: LocalNetwork, publisher: Publisher): void {
@@ -81,7 +81,7 @@ export class LiveShow implements Show {
   linked(intervalMs: number): void {
     this.#phase = "running";
     this.#endsAt = this.#options.for === undefined ? undefined : now() + this.#options.for;
-    this.#say(`all are linked; each publishes every ${ms(intervalMs)}`, "good");
+    this.#addEvent(`all are linked; each publishes every ${ms(intervalMs)}`, "good");
   }
 
   settling(): void {
@@ -108,21 +108,21 @@ export class LiveShow implements Show {
 
   async #add(network: LocalNetwork): Promise<void> {
     if (network.living().length >= peersMax) {
-      this.#say(`one process can run at most ${peersMax} peers`, "bad");
+      this.#addEvent(`one process can run at most ${peersMax} peers`, "bad");
       return;
     }
     try {
       const peer = await network.addPeer();
-      this.#say(`${peer} was added`, "plain");
+      this.#addEvent(`${peer} was added`, "plain");
       this.#publisher?.add(peer);
     } catch (error) {
-      this.#say(`no peer was added: ${error instanceof Error ? error.message : String(error)}`, "bad");
+      this.#addEvent(`no peer was added: ${error instanceof Error ? error.message : String(error)}`, "bad");
     }
   }
 
   #kill(network: LocalNetwork): void {
     const living = network.living();
-    if (living.length < 2) this.#say("the last peer can't be killed, because no other peer would notice", "plain");
+    if (living.length < 2) this.#addEvent("the last peer can't be killed, because no other peer would notice", "plain");
     else network.kill(living[this.#random.below(living.length)]!);
   }
 
@@ -130,10 +130,10 @@ export class LiveShow implements Show {
     const joined = network.living().filter((name) => network.joined(name));
     if (joined.length === 0) return;
     const name = joined[this.#random.below(joined.length)]!;
-    if (network.publish(name)) this.#say(`${name} published a message`, "plain");
+    if (network.publish(name)) this.#addEvent(`${name} published a message`, "plain");
   }
 
-  #say(text: string, tone: ViewEvent["tone"]): void {
+  #addEvent(text: string, tone: ViewEvent["tone"]): void {
     this.#events.push({ atMs: now() - this.#startedAt, text, tone });
     if (this.#events.length > eventsMax) this.#events.shift();
   }

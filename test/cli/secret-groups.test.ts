@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { secretsHeld, secretsLine } from "../../src/cli/commands/peers/secrets-held.js";
+import { secretGroups, secretsLine } from "../../src/cli/commands/peers/secret-groups.js";
 import type { Address } from "../../src/core/model/address.js";
 import type { DirectoryEntry } from "../../src/core/model/message.js";
 
@@ -21,7 +21,7 @@ function peers(count: number, secrets: readonly string[], changes: Partial<Direc
 }
 
 const [old, next] = ["3f9c1a2b", "77aa01ff"];
-const linesOf = (entries: readonly DirectoryEntry[]) => secretsHeld(entries).map(secretsLine);
+const linesOf = (entries: readonly DirectoryEntry[]) => secretGroups(entries).map(secretsLine);
 
 test("a network without a secret has no lines about secrets", () => {
   expect(linesOf([])).toEqual([]);
@@ -46,7 +46,7 @@ test("which one is in use matters, and neither the ended nor classic peers do", 
     ...peers(1, [old], { status: "left" }),
     ...peers(1, [], { dialect: "classic" }),
   ];
-  expect(secretsHeld(entries)).toEqual([
+  expect(secretGroups(entries)).toEqual([
     { secrets: [old, next], peers: 2, of: 3, addresses: [] },
     { secrets: [next, old], peers: 1, of: 3, addresses: ["10.0.0.1:5000"] },
   ]);

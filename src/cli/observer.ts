@@ -10,48 +10,48 @@ import { exitAlone, exitInterrupted } from "./exit-codes.js";
 import { Failure } from "./failure.js";
 import { type ContactOptions, type Contacts, contactsText, readSomeContacts } from "./options/contacts.js";
 import { type NativeOptions, startNative } from "./options/native-start.js";
-import { takeTerminal } from "./terminal/departure.js";
 import { type Output, type OutputOptions, withProgress } from "./terminal/output.js";
+import { takeTerminal } from "./terminal/shutdown-signal.js";
 
 /** Options for the address of the peer, and for its waits. */
-export interface VisitOptions extends OutputOptions, ContactOptions, NativeOptions {
+export interface ObserverOptions extends OutputOptions, ContactOptions, NativeOptions {
   /** Longest wait for another peer, and then for each answer or acknowledgement, in milliseconds. */
   readonly timeout: number;
 }
 
 /** Most reasons that are named if no peer is found. */
-const troublesMax = 3;
+const warningsMax = 3;
 
 /**
  * Joins, does the work, and leaves. Resolves with the exit code of the work.
  *
  * @param unfinished - the error's text if the user ends the command first
  */
-export async function visiting(
-  options: VisitOptions,
+export async function withObserver(
+  options: ObserverOptions,
   unfinished: string,
   work: (peer: Peer, output: Output) => Promise<number>,
 ): Promise<number> {
-  const { output, departure } = takeTerminal(options);
-  const visit = await Visit.begin(await readSomeContacts(options), options);
+  const { output, shutdown } = takeTerminal(options);
+  const observer = await Observer.start(await readSomeContacts(options), options);
   try {
-    const working = visit.join(output).then(() => work(visit.peer, output));
-    const exitCode = await Promise.race([working, departure.requested]);
+    const working = observer.join(output).then(() => work(observer.peer, output));
+    const exitCode = await Promise.race([working, shutdown.requested]);
     if (exitCode === undefined) throw new Failure(unfinished, exitInterrupted);
     return exitCode;
   } finally {
-    await visit.peer.close();
+    await observer.peer.close();
   }
 }
 
 /** A peer that joins for a moment. */
-export class Visit {
+export class Observer {
   readonly peer: Peer;
   readonly #started: StartedPeer;
   readonly #contacts: Contacts;
   readonly #deadline: number;
   /** Warnings of the peer, as reasons for the case that no other peer is found. */
-  readonly #troubles = new Set<string>();
+  readonly #warnings = new Set<string>();
 
   private constructor(started: StartedPeer, contacts: Contacts, timeoutMs: number) {
     this.peer = started.peer;
@@ -60,13 +60,13 @@ export class Visit {
     this.#deadline = now() + timeoutMs;
     journalOf(started.peer, {
       onWarning: (line) => {
-        if (this.#troubles.size < troublesMax) this.#troubles.add(line.replace(/; next try in .*$/, ""));
+        if (this.#warnings.size < warningsMax) this.#warnings.add(line.replace(/; next try in .*$/, ""));
       },
     });
   }
 
   /** Starts to listen, and does not join yet. */
-  static async begin(contacts: Contacts, options: VisitOptions, config: PeerTuning = {}): Promise<Visit> {
+  static async start(contacts: Contacts, options: ObserverOptions, config: PeerTuning = {}): Promise<Observer> {
     const { timeout } = options;
     const started = await startNative(contacts, options, {
       observer: true,
@@ -74,7 +74,7 @@ export class Visit {
       joinTimeoutMs: timeout,
       config,
     });
-    return new Visit(started, contacts, timeout);
+    return new Observer(started, contacts, timeout);
   }
 
   /** Joins, and waits for a neighbor, which may start at the same time. Throws a {@link Failure} if there is none. */
@@ -94,7 +94,7 @@ export class Visit {
   }
 
   #reasons(): string[] {
-    if (this.#troubles.size > 0) return [...this.#troubles];
+    if (this.#warnings.size > 0) return [...this.#warnings];
     const { seeds, peers } = this.#contacts;
     // Any reachable peer would have become a neighbor, so all of the given peers are unreachable.
     const silent = peers.length > 0 ? [`no link to ${contactsText({ seeds: [], peers })}`] : [];

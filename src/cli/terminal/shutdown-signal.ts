@@ -13,7 +13,7 @@ const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 const sameRequestMs = 300;
 
 /** Collects requests to end the command: signals, keys, and a closed stdout. */
-export class Departure {
+export class ShutdownSignal {
   readonly #request = deferred();
   /** Resolves at the first request. */
   readonly requested = this.#request.promise;
@@ -47,11 +47,11 @@ export class Departure {
   }
 }
 
-let current: Departure | undefined;
+let current: ShutdownSignal | undefined;
 
 /** The process's shutdown requests. The first call installs signal handlers, so signals no longer end it directly. */
-export function currentDeparture(): Departure {
-  current ??= new Departure();
+export function shutdownSignal(): ShutdownSignal {
+  current ??= new ShutdownSignal();
   return current;
 }
 
@@ -59,9 +59,9 @@ export function currentDeparture(): Departure {
 export function takeTerminal(
   options: OutputOptions,
   role?: OutputRole,
-): { readonly output: Output; readonly departure: Departure } {
-  const departure = currentDeparture();
-  const output = new Output(options, () => departure.requestOnce(), role);
-  void departure.requested.then(() => output.endWaits());
-  return { departure, output };
+): { readonly output: Output; readonly shutdown: ShutdownSignal } {
+  const shutdown = shutdownSignal();
+  const output = new Output(options, () => shutdown.requestOnce(), role);
+  void shutdown.requested.then(() => output.endWaits());
+  return { shutdown, output };
 }

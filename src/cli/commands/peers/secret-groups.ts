@@ -3,7 +3,7 @@ import type { Address } from "../../../core/model/address.js";
 import type { DirectoryEntry } from "../../../core/model/message.js";
 
 /** Peers that accept the same secrets, in the same order. */
-export interface SecretsHeld {
+export interface SecretGroup {
   /** Fingerprints from the peers' records, with the secret in use first. Empty without a secret. */
   readonly secrets: readonly string[];
   /** Number of peers with these secrets. */
@@ -19,7 +19,7 @@ const listsMax = 8;
 const addressesMax = 5;
 
 /** The groups, largest first. Empty if no peer has a secret. */
-export function secretsHeld(entries: readonly DirectoryEntry[]): SecretsHeld[] {
+export function secretGroups(entries: readonly DirectoryEntry[]): SecretGroup[] {
   const present = entries.filter(
     ({ dialect, status }) => dialect === "native" && (status === "alive" || status === "suspect"),
   );
@@ -43,7 +43,7 @@ export function secretsHeld(entries: readonly DirectoryEntry[]): SecretsHeld[] {
 }
 
 /** The text of a group, such as `fingerprints: 3f9c1a2b, 77aa01ff at 38 of 40 peers`. */
-export function secretsLine({ secrets, peers, of, addresses }: SecretsHeld): string {
+export function secretsLine({ secrets, peers, of, addresses }: SecretGroup): string {
   const where = peers < of ? `${peers} of ${of} peers` : of === 1 ? "the only peer" : `all ${of} peers`;
   const more = peers > addresses.length ? ` and ${peers - addresses.length} more` : "";
   const names = addresses.length === 0 ? "" : `: ${addresses.join(", ")}${more}`;
