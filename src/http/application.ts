@@ -17,7 +17,7 @@ import { Overview } from "./overview.js";
 import { Queues } from "./queues.js";
 import { bodyOf } from "./request-body.js";
 import { RequestFailure } from "./request-failure.js";
-import type { Answered, Backing, Route } from "./route.js";
+import type { Route, RouteServices, StatusAnswer } from "./route.js";
 import { faultOf, routesFor } from "./routes.js";
 import type { eventsQuerySchema } from "./schemas.js";
 import { StreamedResponse } from "./streamed-response.js";
@@ -82,8 +82,8 @@ export function createApplication(subject: Subject, access: Access, options: App
     return measuring;
   };
   const askers = { overview: new Overview(subject), topics: new Topics(), queues: new Queues() };
-  const backing: Backing = { subject, version, startedAt: now(), metrics, stream, ...askers };
-  const application = makeApplication(backing, access, new WebFiles(webFolder ?? dashboardFiles), onError);
+  const services: RouteServices = { subject, version, startedAt: now(), metrics, stream, ...askers };
+  const application = makeApplication(services, access, new WebFiles(webFolder ?? dashboardFiles), onError);
   return {
     // `hostname` is for probes of HTTP/1.0, which send no Host.
     listener: getRequestListener(application.fetch, { overrideGlobalObjects: false, hostname: "localhost" }),
@@ -96,17 +96,17 @@ export function createApplication(subject: Subject, access: Access, options: App
 }
 
 function makeApplication(
-  backing: Backing,
+  services: RouteServices,
   access: Access,
   files: WebFiles,
   onError: (error: unknown) => void,
 ): Hono<Env> {
   const application = new Hono<Env>({ strict: true });
-  const routes = routesFor(backing.subject.kind);
+  const routes = routesFor(services.subject.kind);
   const guard = new Guard(access, (path) => files.has(path) && routesAt(routes, path).length === 0);
   let description: object | undefined;
   const describe = () => {
-    description ??= describeRoutes(routes, backing.version);
+    description ??= describeRoutes(routes, services.version);
     return description;
   };
   application.use(async (context, next) => {
@@ -114,14 +114,14 @@ function makeApplication(
     context.header("Cache-Control", "no-store");
     const { method, path } = context.req;
     guard.check({ method, path, headers: headersOf(context) });
-    if (backing.stream.isClosed && !isOpen(path)) throw new RequestFailure(503, "closed", "this endpoint is closed");
+    if (services.stream.isClosed && !isOpen(path)) throw new RequestFailure(503, "closed", "this endpoint is closed");
     await next();
   });
   // The answer for 500 peers has 400 kB, with many repetitions.
   application.use("/api/v1/overview", compress({ threshold: 16_384 }));
   for (const route of routes) {
     const path = route.path.replaceAll(/\{(\w+)\}/g, ":$1");
-    application.on(route.method, path, (context) => answerOf(route, backing, describe, context));
+    application.on(route.method, path, (context) => answerOf(route, services, describe, context));
   }
   application.get("*", async (context) => {
     refuseMethod(routes, context.req.path);
@@ -129,7 +129,7 @@ function makeApplication(
     if (answer !== undefined) return answer;
     if (context.req.path !== "/") throw unknownPath(context.req.path);
     context.header("Content-Security-Policy", pagePolicy);
-    return context.html(firstPage(backing.subject.kind, routes));
+    return context.html(firstPage(services.subject.kind, routes));
   });
   application.all("*", (context) => {
     refuseMethod(routes, context.req.path);
@@ -148,20 +148,20 @@ function makeApplication(
 
 async function answerOf(
   route: Route,
-  backing: Backing,
+  services: RouteServices,
   describe: () => object,
   context: Context<Env>,
 ): Promise<Response> {
   const query = validated(route.query, queryOf(context));
   if (route.path === "/api/v1/openapi.json") return context.json(describe());
   if (route.answer === "text/plain") {
-    const metrics = await backing.metrics();
+    const metrics = await services.metrics();
     return context.body(await metrics.text(), 200, { "Content-Type": metrics.contentType });
   }
-  if (route.answer === "text/event-stream") return streamAnswer(backing.stream, query, context);
+  if (route.answer === "text/event-stream") return streamAnswer(services.stream, query, context);
   const body =
     route.body === undefined ? undefined : validated(route.body, await bodyOf(context.req.raw, context.env.incoming));
-  const answer = await route.run!({ backing, query, body, params: context.req.param() });
+  const answer = await route.run!({ services, query, body, params: context.req.param() });
   const { status, body: answered } = isAnswered(answer) ? answer : { status: 200 as const, body: answer };
   return context.json(answered, status);
 }
@@ -198,7 +198,7 @@ function validated(schema: Route["query"], value: unknown): unknown {
   throw new RequestFailure(400, "bad-request", faultOf(result.error));
 }
 
-function isAnswered(answer: object): answer is Answered {
+function isAnswered(answer: object): answer is StatusAnswer {
   return "status" in answer && "body" in answer;
 }
 

@@ -90,7 +90,7 @@ export class EventStream {
   readonly #limits: StreamLimits;
   readonly #clients = new Set<Client>();
   readonly #headers: Readonly<Record<string, string>>;
-  readonly #past: StreamEvent[] = [];
+  readonly #retained: StreamEvent[] = [];
   readonly #stopListening: () => void;
   #ring: EventRing;
   /** Undefined while no messages are collected. */
@@ -108,7 +108,7 @@ export class EventStream {
     this.#headers = headers;
     this.#limits = limits;
     this.#ring = new EventRing(limits);
-    this.#stopListening = subject.listen((event) => this.#happened(event));
+    this.#stopListening = subject.listen((event) => this.#onEvent(event));
   }
 
   get size(): number {
@@ -141,13 +141,13 @@ export class EventStream {
     const client: Client = {
       response,
       types,
-      past: seen === undefined ? this.#pastFor(types, past) : [],
+      past: seen === undefined ? this.#replayFor(types, past) : [],
       next: (seen ?? this.#ring.last) + 1,
       fullSince: undefined,
       writtenAt: now(),
     };
     response.writeHead(200, { ...this.#headers, "Content-Type": "text/event-stream" });
-    response.on("close", () => this.#gone(client));
+    response.on("close", () => this.#removeClient(client));
     response.on("drain", () => {
       client.fullSince = undefined;
       this.#pump(client);
@@ -173,18 +173,18 @@ export class EventStream {
     this.#clients.clear();
   }
 
-  #pastFor(types: StreamRequest["types"], count: number): StreamEvent[] {
-    const wanted = this.#past.filter(({ type }) => types === undefined || types.has(type));
+  #replayFor(types: StreamRequest["types"], count: number): StreamEvent[] {
+    const wanted = this.#retained.filter(({ type }) => types === undefined || types.has(type));
     return wanted.slice(Math.max(0, wanted.length - count));
   }
 
-  #happened(event: StreamEvent): void {
-    if (!unretainedTypes.has(event.type)) this.#past.push(event);
-    if (this.#past.length > replayMax) this.#past.shift();
-    if (this.#stopMessages !== undefined) this.#tell(event);
+  #onEvent(event: StreamEvent): void {
+    if (!unretainedTypes.has(event.type)) this.#retained.push(event);
+    if (this.#retained.length > replayMax) this.#retained.shift();
+    if (this.#stopMessages !== undefined) this.#enqueue(event);
   }
 
-  #tell(event: StreamEvent): void {
+  #enqueue(event: StreamEvent): void {
     this.#ring.push(event);
     this.#pumpSoon();
   }
@@ -193,13 +193,13 @@ export class EventStream {
   #follow(): void {
     if (this.#stopMessages !== undefined) return;
     this.#ring = new EventRing(this.#limits);
-    this.#stopMessages = this.#subject.listenToMessages?.((event) => this.#tell(event)) ?? (() => {});
+    this.#stopMessages = this.#subject.listenToMessages?.((event) => this.#enqueue(event)) ?? (() => {});
     const everyMs = Math.max(10, Math.min(this.#limits.pingMs, this.#limits.stuckMs) / 4);
-    this.#timer = setInterval(() => this.#look(), everyMs);
+    this.#timer = setInterval(() => this.#checkClients(), everyMs);
     this.#timer.unref();
   }
 
-  #gone(client: Client): void {
+  #removeClient(client: Client): void {
     this.#clients.delete(client);
     if (this.#clients.size === 0) this.#idleSince = now();
   }
@@ -262,7 +262,7 @@ export class EventStream {
     if (!client.response.write(text)) client.fullSince = client.writtenAt;
   }
 
-  #look(): void {
+  #checkClients(): void {
     const at = now();
     for (const client of this.#clients) {
       const { fullSince, response } = client;

@@ -5,7 +5,7 @@ import type { PeerId } from "../core/model/identity.js";
 import type { Entry } from "../core/model/message.js";
 import type { PeerWatch } from "../observe/peer-watch.js";
 import { queuePrefix } from "../queue/replication/members.js";
-import type { EntriesAnswer, EntriesQuery, EntryAnswer, MapAnswer, Someone } from "./schemas.js";
+import type { EntriesAnswer, EntriesQuery, EntryAnswer, MapAnswer, PeerRef } from "./schemas.js";
 
 /** The shared maps of a peer. */
 export interface MapPages {
@@ -23,7 +23,7 @@ const pageMaxBytes = 1_048_576;
 export function mapPagesOf(
   peer: Peer,
   { inspection }: Pick<PeerWatch, "inspection">,
-  finder: () => (id: PeerId) => Someone,
+  finder: () => (id: PeerId) => PeerRef,
 ): MapPages {
   return {
     get entriesHeld() {
@@ -98,7 +98,7 @@ function matches(entry: Entry, { kind, map, key, search }: EntriesQuery): boolea
   return search === undefined || `${entry.map} ${entry.key}`.toLowerCase().includes(search.toLowerCase());
 }
 
-function answerOf({ kind, map, key, value, origin, time }: Entry, find: (id: PeerId) => Someone): EntryAnswer {
+function answerOf({ kind, map, key, value, origin, time }: Entry, find: (id: PeerId) => PeerRef): EntryAnswer {
   return { kind, map, key, ...fieldsOf(value!), writer: find(origin), writtenAt: time };
 }
 

@@ -1,7 +1,7 @@
 /** Merges the topics that many peers have reported. A pure function. */
 import { globMatcher } from "../api/subscribe/glob.js";
 import type { TopicState } from "../api/topics/topic-counts.js";
-import type { Someone, TopicAnswer, TopicPeers, TopicsAnswer } from "./schemas.js";
+import type { PeerRef, TopicAnswer, TopicPeers, TopicsAnswer } from "./schemas.js";
 
 /** The topics of one peer at one time. */
 export interface TopicReport {
@@ -11,7 +11,7 @@ export interface TopicReport {
 
 /** The latest report of one peer, and the one before it. */
 export interface TopicReporter {
-  readonly peer: Someone;
+  readonly peer: PeerRef;
   readonly report: TopicReport;
   readonly before: TopicReport | undefined;
 }
@@ -20,7 +20,7 @@ type Total = "published" | "publishedBytes" | "requested" | "failed" | "complete
 
 /** What one peer does with one topic. */
 interface Use {
-  readonly peer: Someone;
+  readonly peer: PeerRef;
   readonly state: TopicState;
   perS(total: Total): number;
 }

@@ -13,9 +13,9 @@ import type { PeerId } from "../core/model/identity.js";
 import { sharedLookup } from "../net/addresses/shared-lookup.js";
 import { now } from "../net/platform/clock.js";
 import { inNextTurn } from "../net/platform/next-turn.js";
-import { type ReportQuestion, shortId } from "../observe/peer-report.js";
+import { type ReportRequest, shortId } from "../observe/peer-report.js";
 import { mergeChanges, type SeenChange } from "./changes.js";
-import { freshMs, Rounds, roundMaxMs } from "./rounds.js";
+import { freshMs, PollCache, roundMaxMs } from "./poll-cache.js";
 import type { DirectoryEntryAnswer, Disagreement, OverviewAnswer, OverviewPeer, OverviewReport } from "./schemas.js";
 import type { PeerPages, Subject } from "./subject.js";
 
@@ -79,7 +79,7 @@ export class Overview {
   readonly #reporters = new Map<string, PeerReportState>();
   /** Peers with a request in flight. */
   readonly #asked = new Set<string>();
-  readonly #rounds = new Rounds<OverviewAnswer>(({ peers }) => peers.length);
+  readonly #rounds = new PollCache<OverviewAnswer>(({ peers }) => peers.length);
 
   constructor(subject: Subject) {
     this.#subject = subject;
@@ -99,7 +99,7 @@ export class Overview {
     const view = await this.#answerOf(who.id as PeerId, { lastMs: 0, viewSum: "" });
     const notAlive = new Map(view?.notAlive);
     const there = entries.filter(({ status }) => status === "alive" || status === "suspect");
-    const questions = there.map(({ id }) => this.#question(id as PeerId, notAlive, view?.viewSum ?? ""));
+    const questions = there.map(({ id }) => this.#requestReport(id as PeerId, notAlive, view?.viewSum ?? ""));
     const [ports] = await Promise.all([portsOf(entries), Promise.race([Promise.all(questions), pause(roundMaxMs)])]);
     const known = new Set(entries.map(({ id }) => shortId(id as PeerId)));
     for (const id of this.#reporters.keys()) if (!known.has(id)) this.#reporters.delete(id);
@@ -124,7 +124,7 @@ export class Overview {
   }
 
   /** Requests a report from one peer, unless a request is already in flight. */
-  async #question(whole: PeerId, notAlive: PeerReportState["notAlive"], viewSum: string): Promise<void> {
+  async #requestReport(whole: PeerId, notAlive: PeerReportState["notAlive"], viewSum: string): Promise<void> {
     const id = shortId(whole);
     if (this.#asked.has(id)) return;
     this.#asked.add(id);
@@ -137,8 +137,8 @@ export class Overview {
   }
 
   /** Undefined if there is no valid answer. */
-  async #answerOf(id: PeerId, question: ReportQuestion): Promise<Report | undefined> {
-    const text = await this.#subject.askReport!(id, question);
+  async #answerOf(id: PeerId, request: ReportRequest): Promise<Report | undefined> {
+    const text = await this.#subject.askReport!(id, request);
     if (text === undefined || text.length > answerMaxCharacters) return undefined;
     try {
       return reportSchema.parse(JSON.parse(text));

@@ -4,23 +4,23 @@ import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
 import { markAdminReader } from "../api/subscribe/subscription.js";
 import { now } from "../net/platform/clock.js";
-import { type ToldEvent, textsOf, watchEvents } from "../observe/events.js";
+import { type LoggedEvent, textsOf, watchEvents } from "../observe/events.js";
+import { isCausedByObserver } from "../observe/observers.js";
 import type { PeerWatch } from "../observe/peer-watch.js";
-import { isOfVisit } from "../observe/visits.js";
 import { previewOf } from "./message-preview.js";
-import { entryOf, someone } from "./peer-pages.js";
-import type { Someone, StreamEvent } from "./schemas.js";
+import { entryOf, peerRefOf } from "./peer-pages.js";
+import type { PeerRef, StreamEvent } from "./schemas.js";
 
 /** Passes on a peer's events, without messages. The returned function ends this. */
-export function peerEvents(peer: Peer, watch: PeerWatch, who: Someone, emit: (event: StreamEvent) => void): () => void {
+export function peerEvents(peer: Peer, watch: PeerWatch, who: PeerRef, emit: (event: StreamEvent) => void): () => void {
   return watchEvents(watch.events, (event) => {
-    const streamed = isOfVisit(event, peer) ? undefined : streamedOf(event, who);
+    const streamed = isCausedByObserver(event, peer) ? undefined : streamedOf(event, who);
     if (streamed !== undefined) emit(streamed);
   });
 }
 
 /** Passes on the messages that arrive at a peer. The returned function ends this. */
-export function peerMessages(peer: Peer, who: Someone, emit: (event: StreamEvent) => void): () => void {
+export function peerMessages(peer: Peer, who: PeerRef, emit: (event: StreamEvent) => void): () => void {
   const stop = new AbortController();
   void emitMessages(peer, who, emit, stop.signal);
   return () => stop.abort();
@@ -28,7 +28,7 @@ export function peerMessages(peer: Peer, who: Someone, emit: (event: StreamEvent
 
 async function emitMessages(
   peer: Peer,
-  who: Someone,
+  who: PeerRef,
   emit: (event: StreamEvent) => void,
   signal: AbortSignal,
 ): Promise<void> {
@@ -44,7 +44,7 @@ async function emitMessages(
         at: now(),
         observer: who,
         id: message.id,
-        origin: someone({ id: message.origin, address: message.address }),
+        origin: peerRefOf({ id: message.origin, address: message.address }),
         topic: message.topic,
         publishedAt: message.publishedAt,
         bytes: message.payload.length,
@@ -60,7 +60,7 @@ async function emitMessages(
 }
 
 /** One event in the form of the stream; undefined for events that are not shown. */
-function streamedOf(event: ToldEvent, who: Someone): StreamEvent | undefined {
+function streamedOf(event: LoggedEvent, who: PeerRef): StreamEvent | undefined {
   const observed = { at: now(), observer: who };
   switch (event.type) {
     case "join":
@@ -76,14 +76,14 @@ function streamedOf(event: ToldEvent, who: Someone): StreamEvent | undefined {
       };
     case "link": {
       const { dialect } = event.neighbor;
-      return { type: "link", ...observed, neighbor: someone(event.neighbor), dialect };
+      return { type: "link", ...observed, neighbor: peerRefOf(event.neighbor), dialect };
     }
     case "unlink": {
       const { neighbor, reason } = event;
-      return { type: "unlink", ...observed, neighbor: someone(neighbor), dialect: neighbor.dialect, reason };
+      return { type: "unlink", ...observed, neighbor: peerRefOf(neighbor), dialect: neighbor.dialect, reason };
     }
     case "slow":
-      return { type: "slow", ...observed, neighbor: someone(event.neighbor), isSlow: event.isSlow };
+      return { type: "slow", ...observed, neighbor: peerRefOf(event.neighbor), isSlow: event.isSlow };
     case "gap": {
       const { origin: id, count } = event;
       return { type: "gap", ...observed, origin: { id, name: null, address: "" }, count };

@@ -8,11 +8,18 @@ import type { Contact, PeerId } from "../core/model/identity.js";
 import type { PeerState } from "../core/model/record.js";
 import type { NeighborState } from "../core/peer-events.js";
 import { now } from "../net/platform/clock.js";
+import { shownStatusOf } from "../observe/observers.js";
 import type { PeerWatch } from "../observe/peer-watch.js";
 import { linkSecurityOf } from "../observe/peer-watch.js";
-import { shownStatusOf } from "../observe/visits.js";
 import { mapPagesOf } from "./map-pages.js";
-import type { DirectoryEntryAnswer, MarkAnswer, NeighborAnswer, Someone, StatusCounts, TreeAnswer } from "./schemas.js";
+import type {
+  DirectoryEntryAnswer,
+  NeighborAnswer,
+  PeerRef,
+  StatusCounts,
+  TreeAnswer,
+  WatermarkAnswer,
+} from "./schemas.js";
 import type { PeerPages } from "./subject.js";
 
 /** The name for an address; null if peers have no names. */
@@ -23,13 +30,13 @@ export const nameless: NameOf = () => null;
 
 /** Reads a running peer. */
 export function pagesOf(peer: Peer, watch: PeerWatch, nameOf = nameless): PeerPages {
-  const who = someone({ id: peer.id, address: peer.address }, nameOf);
+  const who = peerRefOf({ id: peer.id, address: peer.address }, nameOf);
   /** Finds a peer by its id. Trees and the history contain only ids, and the directory has the addresses. */
   const finder = () => {
     const addresses = new Map(peer.peers().map(({ id, address }) => [id, address]));
-    return (id: PeerId): Someone => {
+    return (id: PeerId): PeerRef => {
       const address = addresses.get(id);
-      return address === undefined ? { id, name: null, address: "" } : someone({ id, address }, nameOf);
+      return address === undefined ? { id, name: null, address: "" } : peerRefOf({ id, address }, nameOf);
     };
   };
   return {
@@ -48,7 +55,7 @@ export function pagesOf(peer: Peer, watch: PeerWatch, nameOf = nameless): PeerPa
       const roots = (list: "eager" | "lazy", id: PeerId | undefined) =>
         trees.filter((tree) => tree[list].some((contact) => contact.id === id)).map(({ root }) => root);
       return peer.neighbors().map((neighbor) => ({
-        ...someone(neighbor, nameOf),
+        ...peerRefOf(neighbor, nameOf),
         dialect: neighbor.dialect,
         ...securityOf(neighbor, watch),
         since: neighbor.since,
@@ -70,7 +77,7 @@ export function pagesOf(peer: Peer, watch: PeerWatch, nameOf = nameless): PeerPa
       const find = finder();
       return watch.inspection
         .inventory()
-        .map((mark) => markOf(mark, find))
+        .map((watermark) => watermarkOf(watermark, find))
         .sort(byOrigin);
     },
     maps: mapPagesOf(peer, watch, finder),
@@ -83,7 +90,10 @@ export function pagesOf(peer: Peer, watch: PeerWatch, nameOf = nameless): PeerPa
 }
 
 /** A peer with its id, name and address. */
-export function someone(one: Pick<PeerState | NeighborState | Contact, "id" | "address">, nameOf = nameless): Someone {
+export function peerRefOf(
+  one: Pick<PeerState | NeighborState | Contact, "id" | "address">,
+  nameOf = nameless,
+): PeerRef {
   return { id: one.id ?? null, name: nameOf(one.address), address: one.address };
 }
 
@@ -104,7 +114,18 @@ export function entryOf(state: PeerState, nameOf = nameless): DirectoryEntryAnsw
   const { dialect, epoch, incarnation, tags, since, seenAt, rttMs, isSelf, isObserver } = state;
   const status = shownStatusOf(state);
   const known = { seenAt: seenAt ?? null, rttMs: rttMs ?? null };
-  return { ...someone(state, nameOf), dialect, status, epoch, incarnation, tags, since, ...known, isSelf, isObserver };
+  return {
+    ...peerRefOf(state, nameOf),
+    dialect,
+    status,
+    epoch,
+    incarnation,
+    tags,
+    since,
+    ...known,
+    isSelf,
+    isObserver,
+  };
 }
 
 /** Number of peers with each status. */
@@ -115,32 +136,32 @@ export function countsOf(entries: readonly Pick<DirectoryEntryAnswer, "status">[
 }
 
 /** The key by which peers are sorted. Peers without an id come last. */
-export function keyOf({ id, address }: Pick<Someone, "id" | "address">): string {
+export function keyOf({ id, address }: Pick<PeerRef, "id" | "address">): string {
   return id ?? `~${address}`;
 }
 
-function treeOf(tree: TreeState, self: PeerId, find: (id: PeerId) => Someone, nameOf: NameOf): TreeAnswer {
+function treeOf(tree: TreeState, self: PeerId, find: (id: PeerId) => PeerRef, nameOf: NameOf): TreeAnswer {
   return {
     root: find(tree.root),
     isOwn: tree.root === self,
     isInUse: tree.isInUse,
     distance: tree.distance ?? null,
-    parent: tree.parent === undefined ? null : someone(tree.parent, nameOf),
-    eager: tree.eager.map((contact) => someone(contact, nameOf)),
-    lazy: tree.lazy.map((contact) => someone(contact, nameOf)),
+    parent: tree.parent === undefined ? null : peerRefOf(tree.parent, nameOf),
+    eager: tree.eager.map((contact) => peerRefOf(contact, nameOf)),
+    lazy: tree.lazy.map((contact) => peerRefOf(contact, nameOf)),
     activeAt: tree.activeAt ?? null,
   };
 }
 
-function markOf({ origin, ...mark }: EpochState, find: (id: PeerId) => Someone): MarkAnswer {
-  return { origin: find(origin), ...mark };
+function watermarkOf({ origin, ...watermark }: EpochState, find: (id: PeerId) => PeerRef): WatermarkAnswer {
+  return { origin: find(origin), ...watermark };
 }
 
 function byId(a: DirectoryEntryAnswer, b: DirectoryEntryAnswer): number {
   return keyOf(a) < keyOf(b) ? -1 : 1;
 }
 
-function byOrigin(a: MarkAnswer, b: MarkAnswer): number {
+function byOrigin(a: WatermarkAnswer, b: WatermarkAnswer): number {
   if (a.origin.id !== b.origin.id) return a.origin.id! < b.origin.id! ? -1 : 1;
   return a.epoch - b.epoch;
 }

@@ -5,12 +5,12 @@ import type { Peer } from "../api/peer.js";
 import type { PeerId } from "../core/model/identity.js";
 import { now } from "../net/platform/clock.js";
 import { customMetricsOf, readMetric } from "../observe/custom-metrics.js";
-import { type ReportQuestion, reportTopic } from "../observe/peer-report.js";
-import { shownStatusOf } from "../observe/visits.js";
+import { shownStatusOf } from "../observe/observers.js";
+import { type ReportRequest, reportTopic } from "../observe/peer-report.js";
 import type { StartedPeer } from "../runtime/create-peer.js";
 import { fieldsOf } from "./map-pages.js";
 import { peerEvents, peerMessages } from "./peer-events.js";
-import { countsOf, type NameOf, pagesOf, someone } from "./peer-pages.js";
+import { countsOf, type NameOf, pagesOf, peerRefOf } from "./peer-pages.js";
 import { RequestFailure } from "./request-failure.js";
 import type { AnswersAnswer, AskRequest, PublishedAnswer, PublishRequest } from "./schemas.js";
 import { certificateFaults, type Subject, type WriteRequest } from "./subject.js";
@@ -70,8 +70,8 @@ export function peerSubject({ peer, watch }: Pick<StartedPeer, "peer" | "watch">
     publish: (request) => publish(peer, null, request),
     write: (request) => write(peer, request),
     ask: (request) => ask(peer, request),
-    async askReport(id, question) {
-      return id === peer.id ? JSON.stringify(watch.report(question)) : askReport(peer, id, question);
+    async askReport(id, request) {
+      return id === peer.id ? JSON.stringify(watch.report(request)) : askReport(peer, id, request);
     },
     listen: (emit) => peerEvents(peer, watch, pages.who, emit),
     listenToMessages: (emit) => peerMessages(peer, pages.who, emit),
@@ -120,16 +120,16 @@ export async function ask(peer: Peer, request: AskRequest, nameOf?: NameOf): Pro
   return orFailure(async () => {
     const { answers, missing } = await peer.ask(topic, text, { timeoutMs });
     return {
-      answers: answers.map((answer) => ({ peer: someone(answer.peer, nameOf), ...fieldsOf(answer.payload) })),
-      missing: missing.map((one) => ({ ...one, peer: someone(one.peer, nameOf) })),
+      answers: answers.map((answer) => ({ peer: peerRefOf(answer.peer, nameOf), ...fieldsOf(answer.payload) })),
+      missing: missing.map((one) => ({ ...one, peer: peerRefOf(one.peer, nameOf) })),
     };
   });
 }
 
 /** Undefined if the asked peer has died, or this peer is closed. */
-async function askReport(peer: Peer, to: PeerId, question: ReportQuestion): Promise<string | undefined> {
+async function askReport(peer: Peer, to: PeerId, request: ReportRequest): Promise<string | undefined> {
   try {
-    const { answers } = await peer.ask(reportTopic, JSON.stringify(question), { to, timeoutMs: reportMaxMs });
+    const { answers } = await peer.ask(reportTopic, JSON.stringify(request), { to, timeoutMs: reportMaxMs });
     return answers[0]?.text();
   } catch (error) {
     if (error instanceof HearsayError) return undefined;

@@ -6,7 +6,7 @@ import { withQueue } from "../observe/queue-survey.js";
 import type { Queue } from "../queue/index.js";
 import { failedJobOf, jobAnswerOf, jobPage, shortened } from "./queue-jobs.js";
 import { type FailureStatus, RequestFailure } from "./request-failure.js";
-import { type Backing, get, post, type Route } from "./route.js";
+import { get, post, type Route, type RouteServices } from "./route.js";
 import * as schemas from "./schemas.js";
 import type { PeerPages } from "./subject.js";
 
@@ -36,23 +36,23 @@ export const queueRoutes: readonly Route[] = [
     kinds,
     summary: "The durable queues of the whole network: depth, oldest job, throughput and replicas.",
     answer: schemas.queuesSchema,
-    run: ({ backing }) => onPeer(backing, (pages) => backing.queues.read(pages)),
+    run: ({ services }) => onPeer(services, (pages) => services.queues.read(pages)),
   }),
   get("/api/v1/queues/failed", {
     kinds,
     summary: "The failed jobs of a queue; in pages.",
     query: schemas.failedJobsQuerySchema,
     answer: schemas.failedJobsSchema,
-    run: ({ backing, query }) =>
-      onQueue(backing, query.queue, (queue) => jobPage(queue.failed({ waitMs }), query, failedJobOf)),
+    run: ({ services, query }) =>
+      onQueue(services, query.queue, (queue) => jobPage(queue.failed({ waitMs }), query, failedJobOf)),
   }),
   get("/api/v1/queues/jobs", {
     kinds,
     summary: "The jobs of a queue in one state, and their number; in pages.",
     query: schemas.jobsQuerySchema,
     answer: schemas.jobsSchema,
-    run: ({ backing, query }) =>
-      onQueue(backing, query.queue, async (queue) => ({
+    run: ({ services, query }) =>
+      onQueue(services, query.queue, async (queue) => ({
         total: await queue.count(query.state, { waitMs }),
         ...(await jobPage(queue.list(query.state, { waitMs }), query, jobAnswerOf)),
       })),
@@ -62,8 +62,8 @@ export const queueRoutes: readonly Route[] = [
     summary: "One job by its key or id, with its progress, result and the end of its log.",
     query: schemas.jobQuerySchema,
     answer: schemas.jobDetailsSchema,
-    run: ({ backing, query }) =>
-      onQueue(backing, query.queue, async (queue, peer) => {
+    run: ({ services, query }) =>
+      onQueue(services, query.queue, async (queue, peer) => {
         const job = await queue.get(query.job, { waitMs });
         if (job === undefined)
           throw new RequestFailure(404, "no-job", `there is no job with the key or id ${JSON.stringify(query.job)}`);
@@ -76,8 +76,8 @@ export const queueRoutes: readonly Route[] = [
     summary: "The schedules of a queue, with their next runs; in pages.",
     query: schemas.schedulesQuerySchema,
     answer: schemas.schedulesSchema,
-    async run({ backing, query }) {
-      const all = await onQueue(backing, query.queue, (queue) => queue.schedules({ waitMs }));
+    async run({ services, query }) {
+      const all = await onQueue(services, query.queue, (queue) => queue.schedules({ waitMs }));
       const schedules = all
         .slice(query.offset, query.offset + query.limit)
         .map(({ everyMs = null, cron = null, timeZone = null, ...rest }) => ({ ...rest, everyMs, cron, timeZone }));
@@ -89,8 +89,8 @@ export const queueRoutes: readonly Route[] = [
     summary: "Deletes the jobs in one state, apart from the next runs of schedules.",
     body: schemas.purgeRequestSchema,
     answer: schemas.purgedJobsSchema,
-    async run({ backing, body: { queue: name, state, ...options } }) {
-      return { removed: await change(backing, name, (queue) => queue.purge(state, { ...options, waitMs })) };
+    async run({ services, body: { queue: name, state, ...options } }) {
+      return { removed: await change(services, name, (queue) => queue.purge(state, { ...options, waitMs })) };
     },
   }),
   post("/api/v1/queues/add", {
@@ -98,9 +98,9 @@ export const queueRoutes: readonly Route[] = [
     summary: "Adds a job. Answers when enough replicas have it.",
     body: schemas.addJobRequestSchema,
     answer: schemas.addedJobSchema,
-    async run({ backing, body: { queue: name, text, base64, ...options } }) {
+    async run({ services, body: { queue: name, text, base64, ...options } }) {
       const payload = text ?? Buffer.from(base64 ?? "", "base64");
-      return { id: await change(backing, name, (queue) => queue.add(payload, { ...options, waitMs })) };
+      return { id: await change(services, name, (queue) => queue.add(payload, { ...options, waitMs })) };
     },
   }),
   ...(["retry", "remove"] as const).map((action) =>
@@ -109,8 +109,8 @@ export const queueRoutes: readonly Route[] = [
       summary: summaries[action],
       body: schemas.jobsRequestSchema,
       answer: schemas.changedJobsSchema,
-      run: ({ backing, body }) =>
-        change(backing, body.queue, async (queue): Promise<schemas.ChangedJobsAnswer> => {
+      run: ({ services, body }) =>
+        change(services, body.queue, async (queue): Promise<schemas.ChangedJobsAnswer> => {
           const ids = [...new Set(body.ids)];
           const found = await Promise.all(ids.map((id) => queue[action](id, { waitMs })));
           const missing = ids.filter((_id, index) => !found[index]);
@@ -124,15 +124,15 @@ export const queueRoutes: readonly Route[] = [
       summary: summaries[action],
       body: schemas.queueRequestSchema,
       answer: schemas.doneSchema,
-      async run({ backing, body }) {
-        await change(backing, body.queue, (queue) => queue[action]({ waitMs }));
+      async run({ services, body }) {
+        await change(services, body.queue, (queue) => queue[action]({ waitMs }));
         return { done: true };
       },
     }),
   ),
 ];
 
-async function onPeer<Result>({ subject }: Backing, use: (pages: PeerPages) => Promise<Result>): Promise<Result> {
+async function onPeer<Result>({ subject }: RouteServices, use: (pages: PeerPages) => Promise<Result>): Promise<Result> {
   const [pages] = subject.peers();
   if (pages === undefined) throw new RequestFailure(404, "nobody", "no native peer is running here");
   try {
@@ -144,13 +144,17 @@ async function onPeer<Result>({ subject }: Backing, use: (pages: PeerPages) => P
 }
 
 function onQueue<Result>(
-  backing: Backing,
+  services: RouteServices,
   name: string,
   use: (queue: Queue, peer: Peer) => Promise<Result>,
 ): Promise<Result> {
-  return onPeer(backing, ({ peer }) => withQueue(peer, name, waitMs, (queue) => use(queue, peer)));
+  return onPeer(services, ({ peer }) => withQueue(peer, name, waitMs, (queue) => use(queue, peer)));
 }
 
-function change<Result>(backing: Backing, name: string, use: (queue: Queue) => Promise<Result>): Promise<Result> {
-  return onQueue(backing, name, use).finally(() => backing.queues.invalidate());
+function change<Result>(
+  services: RouteServices,
+  name: string,
+  use: (queue: Queue) => Promise<Result>,
+): Promise<Result> {
+  return onQueue(services, name, use).finally(() => services.queues.invalidate());
 }

@@ -11,8 +11,8 @@ import {
 } from "../observe/queue-survey.js";
 import { LastingTroubles } from "../queue/health/lasting-troubles.js";
 import type { QueueStatus, QueueTotals } from "../queue/index.js";
+import { freshMs, PollCache, rateMaxMs, roundMaxMs } from "./poll-cache.js";
 import { RequestFailure } from "./request-failure.js";
-import { freshMs, Rounds, rateMaxMs, roundMaxMs } from "./rounds.js";
 import type { QueueAnswer, QueueStatusAnswer, QueuesAnswer } from "./schemas.js";
 import type { PeerPages } from "./subject.js";
 
@@ -26,14 +26,14 @@ export interface QueueSample {
 
 /** Asks the leaders of all queues, for all clients of one endpoint. */
 export class Queues {
-  #rounds: Rounds<QueuesAnswer> | undefined;
+  #rounds: PollCache<QueuesAnswer> | undefined;
   #samples: ReadonlyMap<string, QueueSample> = new Map();
   #troubles: ReadonlyMap<string, LastingTroubles<SurveyedTrouble["cause"]>> = new Map();
   #askedAt = 0;
 
   /** The latest statuses, a few seconds old at most. */
   read(observer: PeerPages): Promise<QueuesAnswer> {
-    this.#rounds ??= new Rounds(({ queues }) => queues.length);
+    this.#rounds ??= new PollCache(({ queues }) => queues.length);
     return this.#rounds.read(() => Promise.race([this.#ask(observer), overdue()]));
   }
 

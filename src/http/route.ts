@@ -11,7 +11,7 @@ import type { Subject } from "./subject.js";
 import type { Topics } from "./topics.js";
 
 /** What the routes of an endpoint need. */
-export interface Backing {
+export interface RouteServices {
   readonly subject: Subject;
   readonly version: string;
   readonly startedAt: number;
@@ -24,8 +24,8 @@ export interface Backing {
 }
 
 /** A request that has been validated. */
-export interface Asked<Query, Body> {
-  readonly backing: Backing;
+export interface ValidatedRequest<Query, Body> {
+  readonly services: RouteServices;
   readonly query: Query;
   readonly body: Body;
   /** The parameters in the path, by name. */
@@ -33,7 +33,7 @@ export interface Asked<Query, Body> {
 }
 
 /** An answer with a status of its own. */
-export interface Answered {
+export interface StatusAnswer {
   readonly status: 200 | 503;
   readonly body: object;
 }
@@ -54,7 +54,7 @@ export interface Route {
   /** Other statuses than 200 whose answers have the same schema. */
   readonly statuses: readonly 503[];
   /** Missing if the server makes the answer. */
-  run?(asked: Asked<unknown, unknown>): object | Promise<object>;
+  run?(asked: ValidatedRequest<unknown, unknown>): object | Promise<object>;
 }
 
 /** A route that still knows the types of its query and body. `run` gets values that these schemas have validated. */
@@ -63,7 +63,7 @@ interface TypedRoute<Query, Body> extends Pick<Route, "kinds" | "summary" | "ans
   readonly query?: z.ZodType<Query>;
   readonly body?: z.ZodType<Body>;
   readonly statuses?: readonly 503[];
-  run?(asked: Asked<Query, Body>): object | Promise<object>;
+  run?(asked: ValidatedRequest<Query, Body>): object | Promise<object>;
 }
 
 /** Makes a route that reads. */

@@ -6,7 +6,7 @@ import { mapKeyOf } from "./map-pages.js";
 import { countsOf, keyOf } from "./peer-pages.js";
 import { queueRoutes } from "./queue-routes.js";
 import { RequestFailure, unknownNameFailure } from "./request-failure.js";
-import { type Backing, get, pageOf, post, type Route } from "./route.js";
+import { get, pageOf, post, type Route, type RouteServices } from "./route.js";
 import * as schemas from "./schemas.js";
 import type { PeerPages, SeedPages, Subject, WriteRequest } from "./subject.js";
 
@@ -27,15 +27,15 @@ const health: readonly Route[] = [
     kinds: everybody,
     summary: "Whether the process runs. Needs no token.",
     answer: schemas.healthSchema,
-    run: ({ backing }) => ({ status: "ok", upMs: now() - backing.startedAt }),
+    run: ({ services }) => ({ status: "ok", upMs: now() - services.startedAt }),
   }),
   get("/readyz", {
     kinds: everybody,
     summary: "Whether it is ready: 200, or 503 with the reasons. Needs no token.",
     answer: schemas.readinessSchema,
     statuses: [503],
-    run({ backing }) {
-      const reasons = backing.subject.notReady();
+    run({ services }) {
+      const reasons = services.subject.notReady();
       const isReady = reasons.length === 0;
       return { status: isReady ? 200 : 503, body: { isReady, reasons } };
     },
@@ -52,7 +52,7 @@ const readings: readonly Route[] = [
     kinds: everybody,
     summary: "The peer, seed or network of this endpoint, and its state.",
     answer: schemas.selfSchema,
-    run({ backing: { subject, version } }) {
+    run({ services: { subject, version } }) {
       const notReady = subject.notReady();
       const isReady = notReady.length === 0;
       return { kind: subject.kind, version, ...subject.self(), now: now(), isReady, notReady };
@@ -63,8 +63,8 @@ const readings: readonly Route[] = [
     summary: "The peers that one peer knows; in pages.",
     query: schemas.directoryQuerySchema,
     answer: schemas.directorySchema,
-    run({ backing, query }) {
-      const { who, directory } = peerOf(backing.subject, query.peer);
+    run({ services, query }) {
+      const { who, directory } = peerOf(services.subject, query.peer);
       const all = directory();
       const matching = all.filter(({ status, tags }) => {
         if (query.status !== undefined && !query.status.includes(status)) return false;
@@ -79,8 +79,8 @@ const readings: readonly Route[] = [
     summary: "The neighbors of one peer, and its links to them.",
     query: schemas.peerQuerySchema,
     answer: schemas.neighborsSchema,
-    run({ backing, query }) {
-      const { who, sendsStraight, neighbors } = peerOf(backing.subject, query.peer);
+    run({ services, query }) {
+      const { who, sendsStraight, neighbors } = peerOf(services.subject, query.peer);
       return { observer: who, sendsStraight: sendsStraight(), neighbors: neighbors() };
     },
   }),
@@ -89,8 +89,8 @@ const readings: readonly Route[] = [
     summary: "The broadcast trees of one peer, the last used first.",
     query: schemas.peerQuerySchema,
     answer: schemas.treesSchema,
-    run({ backing, query }) {
-      const { who, sendsStraight, trees } = peerOf(backing.subject, query.peer);
+    run({ services, query }) {
+      const { who, sendsStraight, trees } = peerOf(services.subject, query.peer);
       return { observer: who, sendsStraight: sendsStraight(), trees: trees() };
     },
   }),
@@ -99,11 +99,11 @@ const readings: readonly Route[] = [
     summary: "The message history of one peer, by publisher; in pages.",
     query: schemas.historyQuerySchema,
     answer: schemas.historySchema,
-    run({ backing, query }) {
-      const { who, kept, marks } = peerOf(backing.subject, query.peer);
+    run({ services, query }) {
+      const { who, kept, marks } = peerOf(services.subject, query.peer);
       const all = marks();
       // Padded, so that their order as text is that of the numbers.
-      const key = ({ origin, epoch }: schemas.MarkAnswer) => `${origin.id}-${String(epoch).padStart(16, "0")}`;
+      const key = ({ origin, epoch }: schemas.WatermarkAnswer) => `${origin.id}-${String(epoch).padStart(16, "0")}`;
       const { page, next } = pageOf(all, key, query);
       return { observer: who, ...kept(), total: all.length, marks: page, next };
     },
@@ -113,8 +113,8 @@ const readings: readonly Route[] = [
     summary: "The shared maps of one peer; in pages.",
     query: schemas.mapsQuerySchema,
     answer: schemas.mapsSchema,
-    run({ backing, query }) {
-      const { who, maps } = peerOf(backing.subject, query.peer);
+    run({ services, query }) {
+      const { who, maps } = peerOf(services.subject, query.peer);
       const all = maps.maps();
       const { page, next } = pageOf(all, mapKeyOf, query);
       return { observer: who, total: all.length, maps: page, next };
@@ -125,8 +125,8 @@ const readings: readonly Route[] = [
     summary: "The current entries of shared maps: values, and who is present where; in pages.",
     query: schemas.entriesQuerySchema,
     answer: schemas.entriesSchema,
-    run({ backing, query }) {
-      const { who, maps } = peerOf(backing.subject, query.peer);
+    run({ services, query }) {
+      const { who, maps } = peerOf(services.subject, query.peer);
       return { observer: who, ...maps.entries(query) };
     },
   }),
@@ -134,14 +134,14 @@ const readings: readonly Route[] = [
     kinds: everybody,
     summary: "Counts since the start.",
     answer: schemas.countersSchema,
-    run: ({ backing }) => backing.subject.counters(),
+    run: ({ services }) => services.subject.counters(),
   }),
   get("/api/v1/config", {
     kinds: everybody,
     summary: "The current tunables.",
     query: schemas.configQuerySchema,
     answer: schemas.configSchema,
-    run({ backing: { subject }, query }) {
+    run({ services: { subject }, query }) {
       const isSeed = query.seed !== undefined || (query.peer === undefined && subject.kind === "seed");
       const { who, config } = isSeed ? seedOf(subject, query.seed) : peerOf(subject, query.peer);
       return { kind: isSeed ? "seed" : "peer", of: who, config: config() };
@@ -152,8 +152,8 @@ const readings: readonly Route[] = [
     summary: "The peers that are registered with a seed; in pages.",
     query: schemas.registrationsQuerySchema,
     answer: schemas.registrationsSchema,
-    run({ backing, query }) {
-      const { who, registrations } = seedOf(backing.subject, query.seed);
+    run({ services, query }) {
+      const { who, registrations } = seedOf(services.subject, query.seed);
       const all = registrations();
       const { page, next } = pageOf(all, ({ address }) => address, query);
       return { seed: who, total: all.length, registrations: page, next };
@@ -164,20 +164,20 @@ const readings: readonly Route[] = [
     summary: "All peers and seeds of this process, the links between them, and the paths of the latest messages.",
     query: schemas.networkQuerySchema,
     answer: schemas.networkSchema,
-    run: ({ backing, query }) => backing.subject.network?.(query.messages) ?? notHere(),
+    run: ({ services, query }) => services.subject.network?.(query.messages) ?? unreachableRoute(),
   }),
   get("/api/v1/overview", {
     kinds: peers,
     summary:
       "The whole network: what all peers report about themselves and each other. Peers are asked at most every few seconds.",
     answer: schemas.overviewSchema,
-    run: ({ backing }) => backing.overview.read(peerOf(backing.subject, undefined)),
+    run: ({ services }) => services.overview.read(peerOf(services.subject, undefined)),
   }),
   get("/api/v1/topics", {
     kinds: peers,
     summary: "The topics of the whole network: who publishes, reads and answers, rates, and slow subscribers.",
     answer: schemas.topicsSchema,
-    run: ({ backing }) => backing.topics.read(peerOf(backing.subject, undefined)),
+    run: ({ services }) => services.topics.read(peerOf(services.subject, undefined)),
   }),
   get("/api/v1/events", {
     kinds: everybody,
@@ -198,15 +198,15 @@ const actions: readonly Route[] = [
     summary: "Publishes a message to all peers. Answers when another peer has it.",
     body: schemas.publishRequestSchema,
     answer: schemas.publishedSchema,
-    run: ({ backing, body }) => backing.subject.publish?.(body) ?? notHere(),
+    run: ({ services, body }) => services.subject.publish?.(body) ?? unreachableRoute(),
   }),
   post("/api/v1/set", {
     kinds: peers,
     summary: "Sets a key of a latest map, for all peers.",
     body: schemas.setRequestSchema,
     answer: schemas.doneSchema,
-    run({ backing, body: { text, base64, ...place } }) {
-      return written(backing, { ...place, payload: text ?? Buffer.from(base64 ?? "", "base64") });
+    run({ services, body: { text, base64, ...place } }) {
+      return written(services, { ...place, payload: text ?? Buffer.from(base64 ?? "", "base64") });
     },
   }),
   post("/api/v1/delete", {
@@ -214,21 +214,21 @@ const actions: readonly Route[] = [
     summary: "Deletes a key of a latest map, for all peers.",
     body: schemas.deleteRequestSchema,
     answer: schemas.doneSchema,
-    run: ({ backing, body }) => written(backing, { ...body, payload: undefined }),
+    run: ({ services, body }) => written(services, { ...body, payload: undefined }),
   }),
   post("/api/v1/ask", {
     kinds: peers,
     summary: "Asks all other peers. Answers when each of them has answered, died or left, or after timeoutMs.",
     body: schemas.askRequestSchema,
     answer: schemas.answersSchema,
-    run: ({ backing, body }) => backing.subject.ask?.(body) ?? notHere(),
+    run: ({ services, body }) => services.subject.ask?.(body) ?? unreachableRoute(),
   }),
   post("/api/v1/peers", {
     kinds: network,
     summary: "Starts more peers.",
     body: schemas.addPeersRequestSchema,
     answer: schemas.addedPeersSchema,
-    run: async ({ backing, body }) => ({ peers: await actionsOf(backing).addPeers(body) }),
+    run: async ({ services, body }) => ({ peers: await actionsOf(services).addPeers(body) }),
   }),
   ...(["kill", "freeze", "thaw", "leave"] as const).map((action) =>
     post(`/api/v1/peers/{name}/${action}`, {
@@ -236,7 +236,7 @@ const actions: readonly Route[] = [
       summary: actionSummaries[action],
       body: schemas.emptyRequestSchema,
       answer: schemas.doneSchema,
-      run: async ({ backing, params }) => ({ done: await actionsOf(backing)[action](params.name!) }),
+      run: async ({ services, params }) => ({ done: await actionsOf(services)[action](params.name!) }),
     }),
   ),
   post("/api/v1/links/cut", {
@@ -244,21 +244,21 @@ const actions: readonly Route[] = [
     summary: "Cuts the path between two peers or seeds. Nothing gets through, and neither side is told.",
     body: schemas.cutRequestSchema,
     answer: schemas.doneSchema,
-    run: ({ backing, body }) => ({ done: actionsOf(backing).cut(body) }),
+    run: ({ services, body }) => ({ done: actionsOf(services).cut(body) }),
   }),
   post("/api/v1/partition", {
     kinds: network,
     summary: "Cuts all paths between groups of peers and seeds. Replaces an earlier partition.",
     body: schemas.partitionRequestSchema,
     answer: schemas.doneSchema,
-    run: ({ backing, body }) => ({ done: actionsOf(backing).partition(body) }),
+    run: ({ services, body }) => ({ done: actionsOf(services).partition(body) }),
   }),
   post("/api/v1/heal", {
     kinds: network,
     summary: "Repairs all paths.",
     body: schemas.emptyRequestSchema,
     answer: schemas.doneSchema,
-    run: ({ backing }) => ({ done: actionsOf(backing).heal() }),
+    run: ({ services }) => ({ done: actionsOf(services).heal() }),
   }),
 ];
 
@@ -298,15 +298,15 @@ function hasTag(tags: Readonly<Record<string, string>>, wanted: string): boolean
   return Object.hasOwn(tags, name) && tags[name] === wanted.slice(at + 1);
 }
 
-function actionsOf({ subject }: Backing): NonNullable<Subject["actions"]> {
-  return subject.actions ?? notHere();
+function actionsOf({ subject }: RouteServices): NonNullable<Subject["actions"]> {
+  return subject.actions ?? unreachableRoute();
 }
 
-async function written({ subject }: Backing, request: WriteRequest): Promise<schemas.DoneAnswer> {
-  return { done: await (subject.write?.(request) ?? notHere()) };
+async function written({ subject }: RouteServices, request: WriteRequest): Promise<schemas.DoneAnswer> {
+  return { done: await (subject.write?.(request) ?? unreachableRoute()) };
 }
 
 /** Never reached: an endpoint has only the routes of its kind. */
-function notHere(): never {
+function unreachableRoute(): never {
   throw new RequestFailure(404, "not-here", "there is no such thing here");
 }

@@ -4,19 +4,19 @@ import type { Address } from "../core/model/address.js";
 import { now } from "../net/platform/clock.js";
 import type { Seed } from "../runtime/create-seed.js";
 import type { SeedEvent } from "../seed/seed-core.js";
-import { nameless, someone } from "./peer-pages.js";
-import type { Someone, StreamEvent } from "./schemas.js";
+import { nameless, peerRefOf } from "./peer-pages.js";
+import type { PeerRef, StreamEvent } from "./schemas.js";
 import { certificateFaults, type SeedPages, type Subject } from "./subject.js";
 
 /** Reads a running seed. */
 export function seedPagesOf(seed: Seed, nameOf = nameless): SeedPages {
   return {
-    who: someone({ id: undefined, address: seed.address }, nameOf),
+    who: peerRefOf({ id: undefined, address: seed.address }, nameOf),
     refusals: () => seed.refusals,
     registrations: () =>
       seed
         .registrations()
-        .map(({ epoch, since, renewedAt, ...one }) => ({ ...someone(one, nameOf), epoch, since, renewedAt }))
+        .map(({ epoch, since, renewedAt, ...one }) => ({ ...peerRefOf(one, nameOf), epoch, since, renewedAt }))
         .sort((a, b) => (a.address < b.address ? -1 : 1)),
     config: () => ({ ...seed.config }),
   };
@@ -78,7 +78,7 @@ export class SeedSubject implements Subject {
 }
 
 /** An event of a seed, in the form of the stream; undefined for events that happen all the time. */
-function registrationEvent(event: SeedEvent, seed: Someone): StreamEvent | undefined {
+function registrationEvent(event: SeedEvent, seed: PeerRef): StreamEvent | undefined {
   const about = (address: Address) => ({
     type: "registration" as const,
     at: now(),

@@ -11,7 +11,7 @@ import type { PeerId } from "../core/model/identity.js";
 import type { PeerCounters } from "../core/peer-events.js";
 import { hasExpired } from "../net/security/security.js";
 import type { CustomMetrics } from "../observe/custom-metrics.js";
-import type { ReportQuestion } from "../observe/peer-report.js";
+import type { ReportRequest } from "../observe/peer-report.js";
 import type { MapPages } from "./map-pages.js";
 import type {
   AddPeersRequest,
@@ -20,22 +20,22 @@ import type {
   CountersAnswer,
   CutRequest,
   DirectoryEntryAnswer,
-  MarkAnswer,
   NeighborAnswer,
   NetworkAnswer,
   PartitionRequest,
+  PeerRef,
   PublishedAnswer,
   PublishRequest,
   RegistrationAnswer,
   SelfAnswer,
-  Someone,
   StreamEvent,
   TreeAnswer,
+  WatermarkAnswer,
 } from "./schemas.js";
 
 /** What the endpoint reads of one native peer. All results are snapshots. */
 export interface PeerPages {
-  readonly who: Someone;
+  readonly who: PeerRef;
   /** For queues, which are built on the public API. */
   readonly peer: Peer;
   readonly connections: number;
@@ -48,7 +48,7 @@ export interface PeerPages {
   /** Number of messages in the history, and their size. */
   kept(): { readonly messages: number; readonly bytes: number };
   /** Sorted by origin and epoch. */
-  marks(): MarkAnswer[];
+  marks(): WatermarkAnswer[];
   readonly maps: MapPages;
   /** What its application does with each topic. */
   topics(): TopicState[];
@@ -63,7 +63,7 @@ export interface PeerPages {
 
 /** What the endpoint reads of one seed. */
 export interface SeedPages {
-  readonly who: Someone;
+  readonly who: PeerRef;
   /** See {@link PeerPages.refusals}. */
   refusals(): ReadonlyMap<string, number>;
   /** Sorted by address. */
@@ -120,14 +120,14 @@ export interface Subject {
   /** Asks all other peers. Throws a RequestFailure if that fails. */
   ask?(request: AskRequest): Promise<AnswersAnswer>;
   /** Asks a peer for its report as JSON. Undefined when it does not answer. */
-  askReport?(peer: PeerId, question: ReportQuestion): Promise<string | undefined>;
+  askReport?(peer: PeerId, request: ReportRequest): Promise<string | undefined>;
   /** The whole network in one process, with at most `messagesMax` of its latest messages. */
   network?(messagesMax: number): NetworkAnswer;
   readonly actions?: NetworkActions;
   /** What other code has added with `addMetrics`. */
   readonly customMetrics?: CustomMetrics;
-  /** Calls `tell` for each event from now on, without messages. The returned function ends this. */
+  /** Calls `emit` for each event from now on, without messages. The returned function ends this. */
   listen(emit: (event: StreamEvent) => void): () => void;
-  /** Calls `tell` for each message and hop, maybe thousands a second. So it is used only while somebody listens. */
+  /** Calls `emit` for each message and hop, maybe thousands a second. So it is used only while somebody listens. */
   listenToMessages?(emit: (event: StreamEvent) => void): () => void;
 }

@@ -3,13 +3,13 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { TopicState } from "../api/topics/topic-counts.js";
 import { now } from "../net/platform/clock.js";
 import { mergeTopics, reportedTopicsMax, type TopicReporter } from "./merge-topics.js";
-import { freshMs, Rounds, rateMaxMs, roundMaxMs } from "./rounds.js";
+import { freshMs, PollCache, rateMaxMs, roundMaxMs } from "./poll-cache.js";
 import type { TopicsAnswer } from "./schemas.js";
 import type { PeerPages } from "./subject.js";
 
 /** Asks all peers for their topics, for all pages of one endpoint. */
 export class Topics {
-  readonly #rounds = new Rounds<TopicsAnswer>(({ asked }) => asked);
+  readonly #rounds = new PollCache<TopicsAnswer>(({ asked }) => asked);
   readonly #reporters = new Map<string | null, TopicReporter>();
 
   /** The latest answers, a few seconds old at most. The peers in the directory of `observer` are asked. */
@@ -24,11 +24,13 @@ export class Topics {
     const asking = askTopics({ limit: reportedTopicsMax, timeoutMs: roundMaxMs });
     // Add our own timeout, because the timers of a frozen peer in `hearsay up` do not run.
     const answers = await Promise.race([asking, pause(2 * roundMaxMs, [], { ref: false })]);
-    const said = new Map<string | null, readonly TopicState[]>(answers.map(({ peer, topics }) => [peer.id, topics]));
+    const topicsByPeer = new Map<string | null, readonly TopicState[]>(
+      answers.map(({ peer, topics }) => [peer.id, topics]),
+    );
     const earlier = new Map(this.#reporters);
     this.#reporters.clear();
     for (const { id, name, address } of there) {
-      const [topics, last] = [said.get(id), earlier.get(id)];
+      const [topics, last] = [topicsByPeer.get(id), earlier.get(id)];
       const ageMs = at - (last?.report.at ?? 0);
       if (topics !== undefined) {
         const report = { at, topics: topics.slice(0, reportedTopicsMax).filter(isPlausible) };

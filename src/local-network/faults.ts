@@ -14,13 +14,13 @@ export class Faults {
   readonly wires = new Wires();
   readonly #names = new Map<number, string>();
   readonly #cuts = new Map<string, Cut>();
-  readonly #tell: (event: NetworkEvent) => void;
+  readonly #emit: (event: NetworkEvent) => void;
   #groups: readonly (readonly string[])[] = [];
   #groupOf = new Map<string, number>();
 
-  /** @param tell - called after each change */
-  constructor(tell: (event: NetworkEvent) => void) {
-    this.#tell = tell;
+  /** @param emit - called after each change */
+  constructor(emit: (event: NetworkEvent) => void) {
+    this.#emit = emit;
   }
 
   /** Registers the port that a peer or seed listens on. */
@@ -53,7 +53,7 @@ export class Faults {
     if (a === b || this.#cuts.has(keyOf(a, b))) return false;
     this.#cuts.set(keyOf(a, b), { a, b });
     this.#changed();
-    this.#tell({ type: "cut", a, b });
+    this.#emit({ type: "cut", a, b });
     return true;
   }
 
@@ -63,7 +63,7 @@ export class Faults {
     this.#groupOf = new Map(groups.flatMap((names, group) => names.map((name) => [name, group] as const)));
     this.#changed();
     const rest = [...this.#names.values()].filter((name) => !this.#groupOf.has(name));
-    this.#tell({ type: "partitioned", groups: rest.length === 0 ? groups : [...groups, rest] });
+    this.#emit({ type: "partitioned", groups: rest.length === 0 ? groups : [...groups, rest] });
   }
 
   /** Restores all paths. Returns false if none was cut. */
@@ -73,7 +73,7 @@ export class Faults {
     this.#groups = [];
     this.#groupOf.clear();
     this.#changed();
-    this.#tell({ type: "healed" });
+    this.#emit({ type: "healed" });
     return true;
   }
 

@@ -21,7 +21,7 @@ import {
   startClassicLocalPeer,
   startNativeLocalPeer,
 } from "./local-peer.js";
-import { type Opinion, Opinions } from "./opinions.js";
+import { type StatusTally, StatusViews } from "./status-views.js";
 
 /** Peers that may run at the same time: all of them share this process. */
 export const peersMax = 500;
@@ -87,13 +87,13 @@ export interface RunningSeed {
 /** Seeds and peers on 127.0.0.1. */
 export class LocalNetwork {
   /** Cut paths and partitions. */
-  readonly faults = new Faults((event) => this.#tell(event));
+  readonly faults = new Faults((event) => this.#emit(event));
   readonly #options: LocalNetworkOptions;
   readonly #seeds: RunningSeed[] = [];
   readonly #peers = new Map<string, RunningPeer>();
   readonly #names = new Map<Address, string>();
   readonly #deliveries = new Deliveries();
-  readonly #opinions = new Opinions();
+  readonly #statusViews = new StatusViews();
   readonly #listeners = new Set<(event: NetworkEvent) => void>();
   #nextPort: number | undefined;
   readonly #redisPorts = new Map<string, number>();
@@ -160,7 +160,7 @@ export class LocalNetwork {
     this.#peers.set(name, running);
     this.#names.set(address, name);
     if (this.#closed) peer.crash();
-    this.#tell({ type: "peer-started", peer: name, address });
+    this.#emit({ type: "peer-started", peer: name, address });
     for (const event of early) this.#peerEvent(running, event);
     await this.#serveRedis(running);
     return name;
@@ -172,7 +172,7 @@ export class LocalNetwork {
     if (running === undefined || running.hasEnded) return false;
     this.#end(running);
     running.peer.crash();
-    this.#tell({ type: "killed", peer: name });
+    this.#emit({ type: "killed", peer: name });
     for (const other of this.#peers.values()) this.#reportDeath(other);
     return true;
   }
@@ -183,7 +183,7 @@ export class LocalNetwork {
     if (running === undefined || running.hasEnded) return false;
     running.hasLeft = true;
     this.#end(running);
-    this.#tell({ type: "left", peer: name });
+    this.#emit({ type: "left", peer: name });
     await running.peer.close();
     return true;
   }
@@ -194,7 +194,7 @@ export class LocalNetwork {
     if (running === undefined || running.hasEnded || running.isFrozen) return false;
     running.isFrozen = true;
     running.peer.freeze();
-    this.#tell({ type: "frozen", peer: name });
+    this.#emit({ type: "frozen", peer: name });
     return true;
   }
 
@@ -204,12 +204,12 @@ export class LocalNetwork {
     if (running === undefined || running.hasEnded || !running.isFrozen) return false;
     running.isFrozen = false;
     running.peer.thaw();
-    this.#tell({ type: "thawed", peer: name });
+    this.#emit({ type: "thawed", peer: name });
     return true;
   }
 
   /** The peer with this name, even after its end. */
-  peerCalled(name: string): RunningPeer | undefined {
+  peerNamed(name: string): RunningPeer | undefined {
     return this.#peers.get(name);
   }
 
@@ -220,7 +220,7 @@ export class LocalNetwork {
 
   /** Whether any directory has a peer as suspect, dead or left. */
   isSuspected(name: string): boolean {
-    return this.#opinions.of(name, () => []) !== undefined;
+    return this.#statusViews.of(name, () => []) !== undefined;
   }
 
   /** Peers that have not ended, and all seeds, in order of starting. */
@@ -251,7 +251,7 @@ export class LocalNetwork {
 
   /** Tells all listeners what the application of `--demo` does on a peer. */
   announce(peer: string, line: string): void {
-    this.#tell({ type: "demo", peer, line });
+    this.#emit({ type: "demo", peer, line });
   }
 
   /** Lets a peer publish its next message. Returns false if no running peer has this name, or it has not joined yet. */
@@ -357,7 +357,7 @@ export class LocalNetwork {
     this.#seeds.push({ name, address, seed });
     this.#names.set(address, name);
     this.faults.add(name, seed.port);
-    this.#tell({ type: "seed-started", seed: name, address });
+    this.#emit({ type: "seed-started", seed: name, address });
   }
 
   /** The server ends with its peer. */
@@ -369,7 +369,7 @@ export class LocalNetwork {
     const onWarning = (line: string) => this.#warning(name, line);
     const { url, port } = await serveRedis(peer.native.peer, { port: wanted, onWarning });
     this.#redisPorts.set(name, port);
-    this.#tell({ type: "redis", peer: name, url });
+    this.#emit({ type: "redis", peer: name, url });
   }
 
   #port(): number {
@@ -400,8 +400,8 @@ export class LocalNetwork {
     const { name } = running;
     if (event.type === "joined") {
       running.joinedAt = Math.min(running.joinedAt, now());
-      this.#tell({ type: "joined", peer: name });
-    } else if (event.type === "heard") this.#heard(name, event);
+      this.#emit({ type: "joined", peer: name });
+    } else if (event.type === "heard") this.#onMessage(name, event);
     else if (event.type === "status") this.#status(name, event);
     else this.#neighborEvent(name, event);
   }
@@ -410,24 +410,24 @@ export class LocalNetwork {
     const neighbor = this.nameOf(event.peer);
     switch (event.type) {
       case "linked":
-        this.#tell({ type: "linked", peer: name, neighbor });
+        this.#emit({ type: "linked", peer: name, neighbor });
         break;
       case "unlinked": {
         const isKilled = event.reason === "gone" && this.#peers.get(neighbor)?.hasEnded === true;
         const reason = isKilled ? "killed" : event.reason;
-        this.#tell({ type: "unlinked", peer: name, neighbor, reason });
+        this.#emit({ type: "unlinked", peer: name, neighbor, reason });
         break;
       }
       case "alive":
-        this.#tested(neighbor, { type: "ok", roundTripMs: event.roundTripMs });
+        this.#onLiveness(neighbor, { type: "ok", roundTripMs: event.roundTripMs });
         break;
       case "silent":
-        this.#tested(neighbor, { type: "silent", silences: event.silences });
-        this.#tell({ type: "silent", peer: neighbor, observer: name, silences: event.silences });
+        this.#onLiveness(neighbor, { type: "silent", silences: event.silences });
+        this.#emit({ type: "silent", peer: neighbor, observer: name, silences: event.silences });
         break;
       case "dead":
-        this.#tested(neighbor, { type: "dead", by: null, of: null });
-        this.#tell({ type: "reported", peer: neighbor, observer: name });
+        this.#onLiveness(neighbor, { type: "dead", by: null, of: null });
+        this.#emit({ type: "reported", peer: neighbor, observer: name });
         break;
     }
   }
@@ -435,8 +435,8 @@ export class LocalNetwork {
   #status(observer: string, { change, peer: state }: Extract<LocalPeerEvent, { type: "status" }>): void {
     const about = this.nameOf(state.address);
     const { status } = state;
-    const isFirst = this.#opinions.record(observer, about, status);
-    this.#tell({ type: "status", peer: about, observer, status, isFirst, change, state });
+    const isFirst = this.#statusViews.record(observer, about, status);
+    this.#emit({ type: "status", peer: about, observer, status, isFirst, change, state });
     const running = this.#peers.get(about);
     if (running !== undefined) this.#reportDeath(running);
   }
@@ -445,44 +445,44 @@ export class LocalNetwork {
   #reportDeath(running: RunningPeer): void {
     const { name, endedAt } = running;
     if (running.isReportedDead || !running.hasEnded || running.hasLeft) return;
-    const opinion = this.#opinionOf(running);
-    if (opinion === undefined || opinion.dead < opinion.of) return;
+    const tally = this.#tallyOf(running);
+    if (tally === undefined || tally.dead < tally.of) return;
     running.isReportedDead = true;
-    this.#tell({ type: "dead", peer: name, afterMs: now() - endedAt });
+    this.#emit({ type: "dead", peer: name, afterMs: now() - endedAt });
   }
 
-  /** The opinion of all native peers that had joined before the end of this one. */
-  #opinionOf({ name, endedAt }: RunningPeer): Opinion | undefined {
+  /** Counts the views of all native peers that joined before this one ended. */
+  #tallyOf({ name, endedAt }: RunningPeer): StatusTally | undefined {
     const isAsked = (other: RunningPeer) =>
       other.peer.native !== undefined && !other.hasEnded && other.name !== name && other.joinedAt < endedAt;
-    return this.#opinions.of(name, () => [...this.#peers.values()].filter(isAsked).map((other) => other.name));
+    return this.#statusViews.of(name, () => [...this.#peers.values()].filter(isAsked).map((other) => other.name));
   }
 
   #livenessOf(running: RunningPeer): LivenessAnswer {
-    const opinion = this.#opinionOf(running);
-    if (opinion !== undefined && opinion.dead > 0) return { type: "dead", by: opinion.dead, of: opinion.of };
-    if (opinion !== undefined && opinion.suspect > 0) return { type: "suspect" };
+    const tally = this.#tallyOf(running);
+    if (tally !== undefined && tally.dead > 0) return { type: "dead", by: tally.dead, of: tally.of };
+    if (tally !== undefined && tally.suspect > 0) return { type: "suspect" };
     const { roundTripMs } = running.peer;
     return roundTripMs === undefined || running.hasEnded ? running.liveness : { type: "ok", roundTripMs };
   }
 
-  #heard(peer: string, heard: Extract<LocalPeerEvent, { type: "heard" }>): void {
+  #onMessage(peer: string, heard: Extract<LocalPeerEvent, { type: "heard" }>): void {
     const { id, topic, body, own, at } = heard;
     const round = heard.round ?? null;
     if (own) {
       const audience = this.living().filter((other) => other !== peer && this.joined(other));
       this.#deliveries.published({ id, origin: peer, topic, body, publishedAt: at }, audience, round);
-      this.#tell({ type: "published", peer, id, topic, body, expected: audience.length, at });
+      this.#emit({ type: "published", peer, id, topic, body, expected: audience.length, at });
       return;
     }
     const from = heard.from === undefined ? null : this.nameOf(heard.from);
     const outcome = this.#deliveries.delivered(id, { peer, from, round, at });
     if (outcome === "unknown") return;
     const origin = this.nameOf(heard.origin);
-    this.#tell({ type: "delivered", peer, origin, id, body, outcome, from, round, at });
+    this.#emit({ type: "delivered", peer, origin, id, body, outcome, from, round, at });
   }
 
-  #tested(name: string, liveness: LivenessAnswer): void {
+  #onLiveness(name: string, liveness: LivenessAnswer): void {
     const tested = this.#peers.get(name);
     // After one neighbor has reported it dead, the others still count silences.
     if (tested === undefined || (tested.liveness.type === "dead" && liveness.type === "silent")) return;
@@ -492,9 +492,9 @@ export class LocalNetwork {
   #seedEvent(seed: string, event: SeedEvent): void {
     if (this.#closed) return;
     if (event.type === "removed") {
-      this.#tell({ type: "removed", seed, peer: this.nameOf(event.peer), evidence: event.evidence });
+      this.#emit({ type: "removed", seed, peer: this.nameOf(event.peer), evidence: event.evidence });
     } else if (event.type === "kept") {
-      this.#tell({ type: "kept", seed, peer: this.nameOf(event.peer) });
+      this.#emit({ type: "kept", seed, peer: this.nameOf(event.peer) });
     }
   }
 
@@ -507,10 +507,10 @@ export class LocalNetwork {
       if (hasEnded && whole.test(line)) return;
       line = line.replace(whole, name);
     }
-    this.#tell({ type: "warning", source, line });
+    this.#emit({ type: "warning", source, line });
   }
 
-  #tell(event: NetworkEvent): void {
+  #emit(event: NetworkEvent): void {
     this.#options.onEvent?.(event);
     for (const listener of this.#listeners) listener(event);
   }
@@ -541,12 +541,12 @@ function twoWayLinks(neighbors: ReadonlyMap<string, ReadonlySet<string>>): [stri
 /** Number of peers that `first` reaches over these links, itself included. */
 function reachableFrom(first: string | undefined, links: readonly (readonly [string, string])[]): number {
   if (first === undefined) return 0;
-  const ways = new Map<string, string[]>();
+  const adjacency = new Map<string, string[]>();
   for (const [a, b] of links) {
-    ways.set(a, [...(ways.get(a) ?? []), b]);
-    ways.set(b, [...(ways.get(b) ?? []), a]);
+    adjacency.set(a, [...(adjacency.get(a) ?? []), b]);
+    adjacency.set(b, [...(adjacency.get(b) ?? []), a]);
   }
   const found = new Set([first]);
-  for (const name of found) for (const next of ways.get(name) ?? []) found.add(next);
+  for (const name of found) for (const next of adjacency.get(name) ?? []) found.add(next);
   return found.size;
 }

@@ -11,9 +11,9 @@ import { type Address, joinAddress, splitAddress } from "../core/model/address.j
 import type { PeerState } from "../core/model/record.js";
 import type { Wires } from "../net/faults/wires.js";
 import { now } from "../net/platform/clock.js";
-import type { ToldEvent } from "../observe/events.js";
+import type { LoggedEvent } from "../observe/events.js";
+import { textOf } from "../observe/format.js";
 import { journalOf } from "../observe/peer-journal.js";
-import { textOf } from "../observe/words.js";
 import { ClassicPeer } from "../runtime/classic-peer.js";
 import { type StartedPeer, startPeer } from "../runtime/create-peer.js";
 
@@ -119,8 +119,8 @@ export async function startNativeLocalPeer(options: LocalPeerOptions): Promise<L
     onWarning,
     onEvent(event) {
       if (event.type === "joined") isJoined = true;
-      const told = fromNative(event);
-      if (told !== undefined) onEvent(told);
+      const localEvent = fromNative(event);
+      if (localEvent !== undefined) onEvent(localEvent);
     },
   });
   await journal.open(`peerlog_${splitAddress(peer.address).port}.txt`);
@@ -213,7 +213,7 @@ async function publish(peer: Peer, text: string, onWarning: (line: string) => vo
   }
 }
 
-function fromNative(event: ToldEvent): LocalPeerEvent | undefined {
+function fromNative(event: LoggedEvent): LocalPeerEvent | undefined {
   switch (event.type) {
     case "joined":
       return { type: "joined" };
@@ -245,8 +245,8 @@ export async function startClassicLocalPeer(options: LocalPeerOptions): Promise<
     wires: options.wires,
     ...(randomSeed === undefined ? {} : { randomSeed }),
     onEvent(event) {
-      const told = fromClassic(event);
-      if (told !== undefined) onEvent(told);
+      const localEvent = fromClassic(event);
+      if (localEvent !== undefined) onEvent(localEvent);
     },
     onWarning,
   });

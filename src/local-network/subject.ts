@@ -14,16 +14,16 @@ import type {
   CountersAnswer,
   NetworkAnswer,
   NetworkLink,
+  PeerRef,
   PublishedAnswer,
   PublishRequest,
-  Someone,
   StreamEvent,
 } from "../http/schemas.js";
 import { actionNames } from "../http/schemas.js";
 import { seedPagesOf } from "../http/seed-subject.js";
 import type { NetworkActions, PeerPages, SeedPages, Subject, WriteRequest } from "../http/subject.js";
 import { now } from "../net/platform/clock.js";
-import type { ReportQuestion } from "../observe/peer-report.js";
+import type { ReportRequest } from "../observe/peer-report.js";
 import { eventLine, type NetworkEvent } from "./events.js";
 import { keyOf } from "./faults.js";
 import { type LocalNetwork, type NetworkDialect, type PeerState, peersMax, type RunningPeer } from "./local-network.js";
@@ -110,7 +110,7 @@ export class NetworkSubject implements Subject {
   }
 
   async publish(request: PublishRequest): Promise<PublishedAnswer> {
-    const running = this.#speaker(request.peer);
+    const running = this.#actingPeer(request.peer);
     const { name, peer } = running;
     if (peer.native !== undefined) return publish(peer.native.peer, name, request);
     if (request.text === undefined)
@@ -124,22 +124,20 @@ export class NetworkSubject implements Subject {
   }
 
   async write(request: WriteRequest): Promise<boolean> {
-    return write(this.#nativeSpeaker(request.peer, "has no shared maps"), request);
+    return write(this.#actingNativePeer(request.peer, "has no shared maps"), request);
   }
 
   async ask(request: AskRequest): Promise<AnswersAnswer> {
-    return ask(this.#nativeSpeaker(request.peer, "can't ask"), request, this.#nameOf);
+    return ask(this.#actingNativePeer(request.peer, "can't ask"), request, this.#nameOf);
   }
 
-  async askReport(id: PeerId, question: ReportQuestion): Promise<string | undefined> {
+  async askReport(id: PeerId, request: ReportRequest): Promise<string | undefined> {
     const asked = this.#network.running.peers.find(({ peer }) => peer.native?.peer.id === id);
-    return asked === undefined || asked.isFrozen
-      ? undefined
-      : JSON.stringify(asked.peer.native!.watch.report(question));
+    return asked === undefined || asked.isFrozen ? undefined : JSON.stringify(asked.peer.native!.watch.report(request));
   }
 
-  #nativeSpeaker(wanted: string | undefined, lack: string): Peer {
-    const { name, peer } = this.#speaker(wanted, ({ peer: one }) => one.native !== undefined);
+  #actingNativePeer(wanted: string | undefined, lack: string): Peer {
+    const { name, peer } = this.#actingPeer(wanted, ({ peer: one }) => one.native !== undefined);
     if (peer.native !== undefined) return peer.native.peer;
     throw new RequestFailure(409, "classic-peer", `${name} is a classic peer: it ${lack}`);
   }
@@ -148,31 +146,29 @@ export class NetworkSubject implements Subject {
     return networkAnswer(this.#network, this.#dialect, messagesMax);
   }
 
-  listen(tell: (event: StreamEvent) => void): () => void {
-    return this.#listenTo((event) => !isMessage(event), tell);
+  listen(emit: (event: StreamEvent) => void): () => void {
+    return this.#listenTo((event) => !isMessage(event), emit);
   }
 
-  listenToMessages(tell: (event: StreamEvent) => void): () => void {
-    return this.#listenTo(isMessage, tell);
+  listenToMessages(emit: (event: StreamEvent) => void): () => void {
+    return this.#listenTo(isMessage, emit);
   }
 
-  #listenTo(isWanted: (event: NetworkEvent) => boolean, tell: (event: StreamEvent) => void): () => void {
+  #listenTo(isWanted: (event: NetworkEvent) => boolean, emit: (event: StreamEvent) => void): () => void {
     const stream = new EventStream(this.#network);
     return this.#network.listen((event) => {
       const streamed = isWanted(event) ? stream.eventOf(event) : undefined;
-      if (streamed !== undefined) tell(streamed);
+      if (streamed !== undefined) emit(streamed);
     });
   }
 
   /** The peer that acts for a request: the named one, or the first that `isFit` accepts. */
-  #speaker(name: string | undefined, isFit: (peer: RunningPeer) => boolean = () => true): RunningPeer {
+  #actingPeer(name: string | undefined, isFit: (peer: RunningPeer) => boolean = () => true): RunningPeer {
     const { peers } = this.#network.running;
-    const canSpeak = (peer: RunningPeer) => !peer.isFrozen && peer.peer.isJoined;
+    const canAct = (peer: RunningPeer) => !peer.isFrozen && peer.peer.isJoined;
     const found =
-      name === undefined
-        ? peers.find((peer) => canSpeak(peer) && isFit(peer))
-        : peers.find((peer) => peer.name === name);
-    if (found !== undefined && canSpeak(found)) return found;
+      name === undefined ? peers.find((peer) => canAct(peer) && isFit(peer)) : peers.find((peer) => peer.name === name);
+    if (found !== undefined && canAct(found)) return found;
     if (name !== undefined && this.#network.find(name) === undefined) throw unknownNameFailure(name);
     const nobody = name === undefined ? "no peer is" : `${name} is not`;
     throw new RequestFailure(409, "cannot-speak", `${nobody} ready to publish or ask`);
@@ -188,8 +184,8 @@ function actionsOn(network: LocalNetwork, onAdded: (name: string) => void): Netw
   const mustExist = (...names: string[]) => {
     for (const name of names) if (network.find(name) === undefined) throw unknownNameFailure(name);
   };
-  const peerCalled = (name: string) => {
-    if (network.peerCalled(name) === undefined) throw unknownNameFailure(name);
+  const peerNamed = (name: string) => {
+    if (network.peerNamed(name) === undefined) throw unknownNameFailure(name);
     return name;
   };
   return {
@@ -205,10 +201,10 @@ function actionsOn(network: LocalNetwork, onAdded: (name: string) => void): Netw
       }
       return names;
     },
-    kill: (name) => network.kill(peerCalled(name)),
-    freeze: (name) => network.freeze(peerCalled(name)),
-    thaw: (name) => network.thaw(peerCalled(name)),
-    leave: (name) => network.leave(peerCalled(name)),
+    kill: (name) => network.kill(peerNamed(name)),
+    freeze: (name) => network.freeze(peerNamed(name)),
+    thaw: (name) => network.thaw(peerNamed(name)),
+    leave: (name) => network.leave(peerNamed(name)),
     cut({ a, b }) {
       mustExist(a, b);
       return network.faults.cut(a, b);
@@ -288,7 +284,7 @@ type Status = Extract<NetworkEvent, { readonly type: "status" }>;
 export class EventStream {
   readonly #network: LocalNetwork;
   /** The last status of each peer that was passed on. */
-  readonly #told = new Map<string, StatusChange>();
+  readonly #emittedStatuses = new Map<string, StatusChange>();
 
   constructor(network: LocalNetwork) {
     this.#network = network;
@@ -349,13 +345,17 @@ export class EventStream {
   }
 
   #status(at: number, { peer, observer, isFirst, change, state }: Status): StreamEvent | undefined {
-    const isNews =
-      change === "alive" ? !this.#network.isSuspected(peer) : change === "join" ? !this.#told.has(peer) : isFirst;
-    const before = this.#told.get(peer);
-    if (!isNews || before === change || (change === "alive" && (before === undefined || before === "join"))) {
+    const isChange =
+      change === "alive"
+        ? !this.#network.isSuspected(peer)
+        : change === "join"
+          ? !this.#emittedStatuses.has(peer)
+          : isFirst;
+    const before = this.#emittedStatuses.get(peer);
+    if (!isChange || before === change || (change === "alive" && (before === undefined || before === "join"))) {
       return undefined;
     }
-    this.#told.set(peer, change);
+    this.#emittedStatuses.set(peer, change);
     const entry = entryOf(state, (address) => nameAt(this.#network, address));
     return { type: change, at, observer: this.#who(observer), peer: entry };
   }
@@ -366,21 +366,21 @@ export class EventStream {
     return { type: "message", at, observer: origin, id, origin, topic, publishedAt: at, ...size, expected };
   }
 
-  #link(peer: string, neighbor: string): { observer: Someone; neighbor: Someone; dialect: "native" | "classic" } {
-    const isNative = (name: string) => this.#network.peerCalled(name)?.peer.native !== undefined;
+  #link(peer: string, neighbor: string): { observer: PeerRef; neighbor: PeerRef; dialect: "native" | "classic" } {
+    const isNative = (name: string) => this.#network.peerNamed(name)?.peer.native !== undefined;
     const dialect = isNative(peer) && isNative(neighbor) ? "native" : "classic";
     return { observer: this.#who(peer), neighbor: this.#who(neighbor), dialect };
   }
 
-  #registration({ seed, peer }: { readonly seed: string; readonly peer: string }): { seed: Someone; peer: Someone } {
+  #registration({ seed, peer }: { readonly seed: string; readonly peer: string }): { seed: PeerRef; peer: PeerRef } {
     return { seed: this.#who(seed), peer: this.#who(peer) };
   }
 
   /** A peer from outside the network has an address, but no name. */
-  #who(name: string): Someone {
+  #who(name: string): PeerRef {
     const found = this.#network.find(name);
     if (found === undefined) return { id: null, name: null, address: name };
-    const id = this.#network.peerCalled(name)?.peer.native?.peer.id ?? null;
+    const id = this.#network.peerNamed(name)?.peer.native?.peer.id ?? null;
     return { id, name, address: found.address };
   }
 }

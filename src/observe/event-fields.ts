@@ -1,10 +1,10 @@
 /** Events as JSON, for structured logs. */
 
 import { stackWith } from "./error-details.js";
-import type { ToldEvent } from "./events.js";
+import type { LoggedEvent } from "./events.js";
 
 /** The JSON fields of an event. A neighbor is given by its address and id. */
-export function eventFields(event: ToldEvent): object {
+export function eventFields(event: LoggedEvent): object {
   const { type: _type, ...fields } = event;
   if ("peer" in fields) {
     const { id, address, dialect, status, epoch, incarnation, tags, isObserver } = fields.peer;

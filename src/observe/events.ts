@@ -5,10 +5,10 @@ import type { Peer } from "../api/peer.js";
 import type { Address } from "../core/model/address.js";
 import type { PeerState, Tags } from "../core/model/record.js";
 import { framesOf } from "./error-details.js";
-import { counted, printable, tagsText } from "./words.js";
+import { counted, printable, tagsText } from "./format.js";
 
 /** All events of a peer, except messages. */
-export type ToldEvent = PeerEventMap[keyof PeerEventMap];
+export type LoggedEvent = PeerEventMap[keyof PeerEventMap];
 
 /** What one log has reported so far, so that it does not repeat itself. */
 export interface Reported {
@@ -120,12 +120,12 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
 };
 
 /** The texts for an event of this type. */
-export function textsOf({ type }: ToldEvent): EventTexts<ToldEvent> {
+export function textsOf({ type }: LoggedEvent): EventTexts<LoggedEvent> {
   return events[type] ?? {};
 }
 
 /** Passes on each event that operators see. The returned function ends this. */
-export function watchEvents(peer: Pick<Peer, "on">, listener: (event: ToldEvent) => void): () => void {
+export function watchEvents(peer: Pick<Peer, "on">, listener: (event: LoggedEvent) => void): () => void {
   const types = Object.keys(events) as (keyof PeerEventMap)[];
   const stops = types.filter((type) => events[type] !== null).map((type) => peer.on(type, listener));
   return () => {

@@ -6,14 +6,14 @@ import { join } from "node:path";
 import type { Refusal } from "../net/connections/refusals.js";
 import type { DriverOwner } from "../net/driver/driver.js";
 import { guarded } from "../net/platform/process-warning.js";
+import { printable } from "./format.js";
 import type { JournalOptions } from "./journal-options.js";
 import { LogFile } from "./log-file.js";
 import { refusalWarning } from "./log-lines.js";
 import { Warnings } from "./warnings.js";
-import { printable } from "./words.js";
 
 /** Turns events into text. */
-export interface JournalWords<Event> {
+export interface JournalFormatter<Event> {
   readonly linesOf: (event: Event) => string[];
   readonly warningOf: (event: Event) => string | undefined;
 }
@@ -21,19 +21,19 @@ export interface JournalWords<Event> {
 /** The journal of one seed or peer. */
 export class Journal<Event> implements DriverOwner<Event> {
   readonly #options: JournalOptions<Event>;
-  readonly #words: JournalWords<Event>;
+  readonly #formatter: JournalFormatter<Event>;
   readonly #warnings: Warnings;
   #log: LogFile | undefined;
   #signature = "";
 
-  constructor(options: JournalOptions<Event>, words: JournalWords<Event>) {
+  constructor(options: JournalOptions<Event>, formatter: JournalFormatter<Event>) {
     this.#options = {
       ...options,
       onEvent: guarded("onEvent", (event, level) => options.onEvent?.(event, level)),
       onLine: guarded("onLine", (line) => options.onLine?.(line)),
       onWarning: guarded("onWarning", (line) => options.onWarning?.(line)),
     };
-    this.#words = words;
+    this.#formatter = formatter;
     this.#warnings = new Warnings((text) => {
       const line = printable(text);
       this.#log?.line(line + this.#signature);
@@ -55,8 +55,8 @@ export class Journal<Event> implements DriverOwner<Event> {
 
   event(event: Event): void {
     // Any line may contain text from another peer, so control characters are escaped.
-    const lines = this.#words.linesOf(event).map(printable);
-    const warning = this.#words.warningOf(event);
+    const lines = this.#formatter.linesOf(event).map(printable);
+    const warning = this.#formatter.warningOf(event);
     this.#options.onEvent?.(event, warning !== undefined ? "warning" : lines.length > 0 ? "info" : "debug");
     for (const line of lines) {
       this.#log?.line(line + this.#signature);

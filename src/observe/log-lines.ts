@@ -11,7 +11,7 @@ import type { Refusal } from "../net/connections/refusals.js";
 import { causeOf, nuisances, seedCauses } from "../net/connections/refusals.js";
 import type { SeedEvent } from "../seed/seed-core.js";
 import { encodeClassic } from "../wire/classic.js";
-import { counted, printable } from "./words.js";
+import { counted, printable } from "./format.js";
 
 /** The log lines for an event of a seed. None for events that happen all the time. */
 export function seedLines(event: SeedEvent): string[] {

@@ -1,25 +1,25 @@
 /** The journal of a native peer: its events as log lines and warnings. */
 import type { Peer } from "../api/peer.js";
-import { type Reported, type ToldEvent, textsOf, watchEvents } from "./events.js";
-import { Journal, type JournalWords } from "./journal.js";
+import { type LoggedEvent, type Reported, textsOf, watchEvents } from "./events.js";
+import { Journal, type JournalFormatter } from "./journal.js";
 import type { JournalOptions } from "./journal-options.js";
-import { isOfVisit } from "./visits.js";
+import { isCausedByObserver } from "./observers.js";
 
 /** Writes the journal of a peer from now on. */
-export function journalOf(peer: Peer, options: JournalOptions<ToldEvent>): Journal<ToldEvent> {
-  const journal = new Journal<ToldEvent>(options, wordsOf(peer));
+export function journalOf(peer: Peer, options: JournalOptions<LoggedEvent>): Journal<LoggedEvent> {
+  const journal = new Journal<LoggedEvent>(options, formatterOf(peer));
   watchEvents(peer, (event) => journal.event(event));
   return journal;
 }
 
 /** The texts for one log of a peer. They remember what they have reported, and do not repeat it. */
-export function wordsOf(peer: Peer): JournalWords<ToldEvent> {
+export function formatterOf(peer: Peer): JournalFormatter<LoggedEvent> {
   const reported: Reported = { seeds: new Set(), strangers: new Set(), isJoined: false };
   return {
     linesOf(event) {
       const line = textsOf(event).line?.(event, reported);
       return line === undefined ? [] : [line];
     },
-    warningOf: (event) => (isOfVisit(event, peer) ? undefined : textsOf(event).warning?.(event, reported)),
+    warningOf: (event) => (isCausedByObserver(event, peer) ? undefined : textsOf(event).warning?.(event, reported)),
   };
 }

@@ -2,12 +2,12 @@
 import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
 import { eventFields } from "./event-fields.js";
-import { type ToldEvent, watchEvents } from "./events.js";
+import { type LoggedEvent, watchEvents } from "./events.js";
+import { printable } from "./format.js";
 import type { Logger } from "./logger.js";
-import { wordsOf } from "./peer-journal.js";
+import { formatterOf } from "./peer-journal.js";
 import type { PeerWatch } from "./peer-watch.js";
 import { Warnings } from "./warnings.js";
-import { printable } from "./words.js";
 
 type Level = keyof Logger;
 
@@ -18,7 +18,7 @@ const levels: readonly Level[] = ["debug", "info", "warn", "error"];
 /** Trouble may last for days, and ten lines of a kind in this time are enough to see it. */
 const limitMs = 60_000;
 /** These events happen all the time in a healthy network, and an application's log has more important lines. */
-const routine: ReadonlySet<ToldEvent["type"]> = new Set(["link", "unlink", "update"]);
+const routine: ReadonlySet<LoggedEvent["type"]> = new Set(["link", "unlink", "update"]);
 
 /** @throws HearsayError `bad-option` if this is neither a logger nor undefined */
 export function checkLogger(logger: Logger | undefined): void {
@@ -39,10 +39,10 @@ export function logTo(logger: Logger, peer: Peer, watch: PeerWatch): (warning: s
     if (!limits.has(key)) limits.set(key, new Warnings((line) => log(level, event, `${line} (${event})`), limitMs));
     return limits.get(key)!;
   };
-  const words = wordsOf(peer);
+  const formatter = formatterOf(peer);
   watchEvents(watch.events, (event) => {
-    const [line] = words.linesOf(event);
-    const warning = words.warningOf(event);
+    const [line] = formatter.linesOf(event);
+    const warning = formatter.warningOf(event);
     if (warning === undefined) {
       log(line === undefined ? "debug" : levelOf(event), event.type, line ?? event.type, eventFields(event));
       return;
@@ -63,13 +63,13 @@ export function logTo(logger: Logger, peer: Peer, watch: PeerWatch): (warning: s
   };
 }
 
-function levelOf(event: ToldEvent): Level {
+function levelOf(event: LoggedEvent): Level {
   if (routine.has(event.type) || ("peer" in event && event.peer.isObserver)) return "debug";
   return event.type === "dead" ? "warn" : "info";
 }
 
 /** Whether data is lost, a job is given up, or the peer can't work. */
-function isLoss(event: ToldEvent): boolean {
+function isLoss(event: LoggedEvent): boolean {
   if (event.type === "unsent" || event.type === "duplicate-identity") return true;
   if (event.type === "attempt-failed") return event.isLast;
   if (event.type === "gap") return event.count > 0;

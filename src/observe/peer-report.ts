@@ -21,7 +21,7 @@ export function shortId(id: PeerId): string {
 }
 
 /** The request, as JSON. */
-export interface ReportQuestion {
+export interface ReportRequest {
   /** Only changes of the last `lastMs` milliseconds are wanted. */
   readonly lastMs: number;
   /** {@link PeerReport.viewSum} of the asking peer. A peer with the same view does not repeat it. */
@@ -147,7 +147,7 @@ export class PeerReporter {
     this.#add("late", self, Math.round(forMs));
   }
 
-  report(question: ReportQuestion, sources: ReportSources): PeerReport {
+  report(request: ReportRequest, sources: ReportSources): PeerReport {
     const at = now();
     const peers = sources.peers();
     const notAlive = peers.filter(({ id, status }) => id !== undefined && status !== "alive");
@@ -159,7 +159,7 @@ export class PeerReporter {
       counters: { ...sources.counters() },
       alive: peers.length - notAlive.length,
       viewSum,
-      ...(viewSum === question.viewSum
+      ...(viewSum === request.viewSum
         ? {}
         : { notAlive: latest.map(({ id, status }) => [shortId(id!), status] as const) }),
       ...(this.#duplicateAt === undefined ? {} : { duplicateAt: this.#duplicateAt }),
@@ -168,7 +168,7 @@ export class PeerReporter {
       processorWaitMs: processorWaitMs() ?? null,
       changes: [...this.#changes, ...this.#trifles]
         .sort((a, b) => a.at - b.at)
-        .filter((change) => at - change.at <= question.lastMs)
+        .filter((change) => at - change.at <= request.lastMs)
         .map(({ at: then, type, peer, more }) => {
           const change = [Math.max(0, at - then), type, shortId(peer)] as const;
           return more === undefined ? change : [...change, more];
@@ -188,8 +188,8 @@ function keep(list: Change[], change: Change, most: number): void {
 }
 
 /** Reads the request of another peer. Missing or invalid fields ask for everything. */
-export function parseQuestion(text: string): ReportQuestion {
-  const { lastMs, viewSum } = JSON.parse(text || "{}") as Partial<Record<keyof ReportQuestion, unknown>>;
+export function parseReportRequest(text: string): ReportRequest {
+  const { lastMs, viewSum } = JSON.parse(text || "{}") as Partial<Record<keyof ReportRequest, unknown>>;
   return {
     lastMs: typeof lastMs === "number" ? lastMs : Number.POSITIVE_INFINITY,
     viewSum: typeof viewSum === "string" ? viewSum : "",

@@ -6,7 +6,7 @@ import type { Batch } from "../core/model/batch.js";
 import type { Contact } from "../core/model/identity.js";
 import type { Wires } from "../net/faults/wires.js";
 import { now } from "../net/platform/clock.js";
-import { type PeerReport, type ReportedLink, type ReportQuestion, shortId } from "./peer-report.js";
+import { type PeerReport, type ReportedLink, type ReportRequest, shortId } from "./peer-report.js";
 
 /** The first arrival of a batch at one peer. */
 export interface Arrival {
@@ -68,7 +68,7 @@ export interface PeerWatch {
   /** The proof of a neighbor's identity; undefined without encryption. */
   proofOf(neighbor: Contact["id"]): LinkProof | undefined;
   /** The report about itself and its view: see {@link PeerReporter}. */
-  report(question: ReportQuestion): PeerReport;
+  report(request: ReportRequest): PeerReport;
   /** Stops the peer like SIGSTOP stops a process. Afterwards, only {@link thaw}, a crash or closing is allowed. */
   freeze(): void;
   /** Continues after {@link freeze}. */

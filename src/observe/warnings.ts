@@ -8,7 +8,7 @@ export class Warnings {
   readonly #say: (line: string) => void;
   readonly #periodMs: number;
   #period = 0;
-  #said = 0;
+  #admitted = 0;
   #unsaid = 0;
   #timer: NodeJS.Timeout | undefined;
 
@@ -27,15 +27,15 @@ export class Warnings {
     const period = Math.floor(now() / this.#periodMs);
     if (period !== this.#period) {
       this.#period = period;
-      this.#said = 0;
+      this.#admitted = 0;
       this.flush();
     }
-    if (this.#said >= perPeriodMax) {
+    if (this.#admitted >= perPeriodMax) {
       // Report the count on a timer, because the flood may end and no later warning would trigger it.
       if (this.#unsaid++ === 0) this.#timer = setTimeout(() => this.flush(), this.#periodMs).unref();
       return false;
     }
-    this.#said++;
+    this.#admitted++;
     return true;
   }
 

@@ -27,11 +27,11 @@ import { createIdentity, type Identity } from "../net/security/keys.js";
 import { securityOf } from "../net/security/options.js";
 import type { Security } from "../net/security/security.js";
 import { signaturesOf } from "../net/security/signatures.js";
+import { printable } from "../observe/format.js";
 import { logTo } from "../observe/peer-logger.js";
-import { PeerReporter, parseQuestion, reportTopic } from "../observe/peer-report.js";
+import { PeerReporter, parseReportRequest, reportTopic } from "../observe/peer-report.js";
 import type { PeerWatch, WatchOptions } from "../observe/peer-watch.js";
 import { reportedLinks, watches } from "../observe/peer-watch.js";
-import { printable } from "../observe/words.js";
 import { nextEpoch } from "../storage/epoch.js";
 import { loadIdentity } from "../storage/identity-file.js";
 import { SnapshotFile } from "../storage/snapshot-file.js";
@@ -254,7 +254,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   }
   services.server.answer(
     reportTopic,
-    (question) => JSON.stringify(watch.report(parseQuestion(question.text()))),
+    (question) => JSON.stringify(watch.report(parseReportRequest(question.text()))),
     "internal",
   );
   return { peer, events: services.events, join, crash, watch };

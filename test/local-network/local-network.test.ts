@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { eventLine, type NetworkEvent } from "../../src/local-network/events.js";
 import { LocalNetwork } from "../../src/local-network/local-network.js";
-import { Opinions } from "../../src/local-network/opinions.js";
+import { StatusViews } from "../../src/local-network/status-views.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { until } from "../cli/running.js";
 
@@ -73,7 +73,7 @@ test("classic peers take part where the environment has a secret", async () => {
 });
 
 test("opinions count those who are asked, and keep nothing of the living", () => {
-  const opinions = new Opinions();
+  const opinions = new StatusViews();
   expect(opinions.of("x", () => ["a", "b"])).toBeUndefined();
   expect(opinions.record("a", "x", "suspect")).toBe(true);
   expect(opinions.record("b", "x", "suspect")).toBe(false);

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { MessagePath, Someone, StreamEvent } from "../../src/http/schemas.js";
+import type { MessagePath, PeerRef, StreamEvent } from "../../src/http/schemas.js";
 import { deliveredOf, Messages, messagesMax } from "../../web/dashboard/messages.js";
 
-const someone = (name: string): Someone => ({ id: null, name, address: "127.0.0.1:1" });
+const someone = (name: string): PeerRef => ({ id: null, name, address: "127.0.0.1:1" });
 const published = (id: string, publishedAt: number): StreamEvent => ({
   type: "message",
   at: publishedAt,

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { DirectoryEntryAnswer, Someone, StreamEvent } from "../../src/http/schemas.js";
+import type { DirectoryEntryAnswer, PeerRef, StreamEvent } from "../../src/http/schemas.js";
 import { linesMax, Timeline } from "../../web/dashboard/timeline.js";
 
-const someone = (name: string): Someone => ({ id: null, name, address: "127.0.0.1:1" });
+const someone = (name: string): PeerRef => ({ id: null, name, address: "127.0.0.1:1" });
 const entry = (name: string): DirectoryEntryAnswer => ({
   ...someone(name),
   dialect: "native",

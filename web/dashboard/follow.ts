@@ -13,10 +13,10 @@ import type {
   NeighborsAnswer,
   NetworkAnswer,
   OverviewAnswer,
+  PeerRef,
   RegistrationAnswer,
   RegistrationsAnswer,
   SelfAnswer,
-  Someone,
   StreamEvent,
 } from "../../src/http/schemas.js";
 import { keyOf } from "../graph/picture.js";
@@ -324,13 +324,13 @@ function isPast({ id, event: { type } }: ReceivedEvent): boolean {
 }
 
 /** The event that led to this entry of the directory. */
-function lastChange(peer: DirectoryEntryAnswer, observer: Someone): StreamEvent {
+function lastChange(peer: DirectoryEntryAnswer, observer: PeerRef): StreamEvent {
   const types = { alive: "join", suspect: "suspect", dead: "dead", left: "leave" } as const;
   return { type: types[peer.status], at: peer.since, observer, peer };
 }
 
 /** The event that led to this registration. */
-function registered({ name, address, since }: RegistrationAnswer, seed: Someone): StreamEvent {
+function registered({ name, address, since }: RegistrationAnswer, seed: PeerRef): StreamEvent {
   return { type: "registration", at: since, seed, peer: { id: null, name, address }, change: "added", reason: null };
 }
 

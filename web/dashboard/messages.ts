@@ -1,11 +1,11 @@
-import type { Hop, MessagePath, Someone, StreamEvent } from "../../src/http/schemas.js";
+import type { Hop, MessagePath, PeerRef, StreamEvent } from "../../src/http/schemas.js";
 
 /** A message, and its path. */
 export interface Message {
   readonly id: string;
   readonly origin: string;
   /** Missing until the event of the message has come. */
-  readonly publisher?: Someone;
+  readonly publisher?: PeerRef;
   readonly topic: string;
   readonly preview: string;
   readonly publishedAt: number;

@@ -6,7 +6,7 @@ import type {
   NeighborsAnswer,
   NetworkPeer,
   NetworkSeed,
-  Someone,
+  PeerRef,
   TreesAnswer,
 } from "../../src/http/schemas.js";
 import { isEnded, keyIn, keyOf, type Point } from "../graph/picture.js";
@@ -390,7 +390,7 @@ function History({ marks, messages, bytes: weight, total }: HistoryAnswer) {
   );
 }
 
-function Name({ of }: { readonly of: Someone }) {
+function Name({ of }: { readonly of: PeerRef }) {
   if (of.address === "" && of.name === null) return <>{nameOf(of)}</>;
   const key = keyIn(directory.value?.entries ?? [], of);
   return (

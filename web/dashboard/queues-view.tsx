@@ -1,6 +1,6 @@
 import { signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
-import type { QueueAnswer, QueueStatusAnswer, QueuesAnswer, Someone } from "../../src/http/schemas.js";
+import type { PeerRef, QueueAnswer, QueueStatusAnswer, QueuesAnswer } from "../../src/http/schemas.js";
 import { keyOf } from "../graph/picture.js";
 import { Deed } from "./actions-view.js";
 import { Deeds, open } from "./deeds.js";
@@ -162,7 +162,7 @@ function KillLeader({ status, deeds }: { readonly status: QueueStatusAnswer; rea
 }
 
 /** A queue knows its replicas by id, but the panels and actions of `hearsay up` go by name. */
-function localNameOf({ id }: Someone): string | undefined {
+function localNameOf({ id }: PeerRef): string | undefined {
   return network.value?.peers.find((peer) => peer.id === id)?.name;
 }
 

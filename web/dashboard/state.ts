@@ -7,9 +7,9 @@ import type {
   NeighborsAnswer,
   NetworkAnswer,
   OverviewAnswer,
+  PeerRef,
   RegistrationsAnswer,
   SelfAnswer,
-  Someone,
 } from "../../src/http/schemas.js";
 import {
   countsOf,
@@ -57,7 +57,7 @@ export interface Note {
 
 /** The directory of one peer: the endpoint's own, or one of its network. */
 export interface DirectoryState {
-  readonly observer: Someone;
+  readonly observer: PeerRef;
   readonly entries: readonly DirectoryEntryAnswer[];
 }
 
@@ -91,7 +91,7 @@ export const labels = computed(() => {
 });
 
 /** The name of a peer or seed on the page. */
-export function nameOf(one: Someone): string {
+export function nameOf(one: PeerRef): string {
   return (one.id === null ? undefined : labels.value.get(shortOf(one.id))) ?? titleOf(one);
 }
 

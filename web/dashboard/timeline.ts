@@ -1,4 +1,4 @@
-import type { Someone, StreamEvent } from "../../src/http/schemas.js";
+import type { PeerRef, StreamEvent } from "../../src/http/schemas.js";
 import { keyOf, titleOf } from "../graph/picture.js";
 
 /** The kinds of lines in the timeline. */
@@ -24,7 +24,7 @@ interface Told {
 }
 
 /** The text of a line. It is made when the line is shown, because the name of a peer may come after its events. */
-type Words = (nameOf: (one: Someone) => string) => string;
+type Words = (nameOf: (one: PeerRef) => string) => string;
 
 interface Line extends Omit<TimelineLine, "text"> {
   readonly words: Words;
@@ -47,7 +47,7 @@ const evidenceWords: Readonly<Record<string, string>> = {
 
 /** Turns events into lines. Reports of several peers about the same thing become one line. */
 export class Timeline {
-  readonly #nameOf: (one: Someone) => string;
+  readonly #nameOf: (one: PeerRef) => string;
   readonly #lines: Line[] = [];
   /** The number of the latest line with the same text. An index would change when old lines are dropped. */
   readonly #open = new Map<string, number>();
@@ -194,7 +194,7 @@ function toldBy(event: StreamEvent): Told | undefined {
   }
 }
 
-function about(kind: TimelineKind, one: Someone, says: string, observer: Someone | null): Told {
+function about(kind: TimelineKind, one: PeerRef, says: string, observer: PeerRef | null): Told {
   const by = observer === null ? null : titleOf(observer);
   return { kind, subject: keyOf(one), words: (nameOf) => `${nameOf(one)} ${says}`, observer: by };
 }

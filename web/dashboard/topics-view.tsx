@@ -1,6 +1,6 @@
 import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { Someone, TopicAnswer, TopicPeers, TopicsAnswer } from "../../src/http/schemas.js";
+import type { PeerRef, TopicAnswer, TopicPeers, TopicsAnswer } from "../../src/http/schemas.js";
 import { keyOf } from "../graph/picture.js";
 import { open } from "./deeds.js";
 import type { Endpoint } from "./endpoint.js";
@@ -164,7 +164,7 @@ function Peers({ does, of: { count, peers } }: { readonly does: string; readonly
   );
 }
 
-function Name({ of }: { readonly of: Someone }) {
+function Name({ of }: { readonly of: PeerRef }) {
   return (
     <button type="button" class="link" onClick={() => open(keyOf(of))}>
       {nameOf(of)}

@@ -6,9 +6,9 @@ import type {
   NetworkAnswer,
   NetworkPeer,
   OverviewAnswer,
+  PeerRef,
   RegistrationsAnswer,
   SelfAnswer,
-  Someone,
 } from "../../src/http/schemas.js";
 
 /** The status of a point. `killed`: the process has ended, but most other peers have not noticed it yet. */
@@ -53,18 +53,18 @@ const endedShownMax = 20;
  * Identifies a peer or seed: by its name, else by its id. The address is not unique, because a new peer may use that of
  * a dead one. Classic peers and seeds have only an address.
  */
-export function keyOf({ name, id, address }: Someone): string {
+export function keyOf({ name, id, address }: PeerRef): string {
   return name ?? id ?? address;
 }
 
 /** The key of a peer in a directory. Also works if only its address is known, as for classic neighbors. */
-export function keyIn(entries: readonly DirectoryEntryAnswer[], one: Someone): string {
+export function keyIn(entries: readonly DirectoryEntryAnswer[], one: PeerRef): string {
   if (one.name !== null || one.id !== null) return keyOf(one);
   return keyOf(entries.find(({ address, status }) => address === one.address && !isEnded(status)) ?? one);
 }
 
 /** The name to show: the name, else the address, else the first digits of the id. */
-export function titleOf({ name, id, address }: Someone): string {
+export function titleOf({ name, id, address }: PeerRef): string {
   return name ?? (address === "" && id !== null ? id.slice(0, 8) : address);
 }
 
@@ -107,7 +107,7 @@ export function pictureOfPeer(
   self: SelfAnswer,
   { observer, neighbors }: NeighborsAnswer,
   entries: readonly DirectoryEntryAnswer[],
-  nameOf: (one: Someone) => string = titleOf,
+  nameOf: (one: PeerRef) => string = titleOf,
 ): Picture {
   const center = keyOf(observer);
   const remark = self.isReady ? "" : self.notReady.join("; ");

@@ -2,7 +2,7 @@
 
 import { Command } from "commander";
 import type { Latest } from "../../api/maps/shared-maps.js";
-import { textOf } from "../../observe/words.js";
+import { textOf } from "../../observe/format.js";
 import { action } from "../action.js";
 import { exitFailed, exitFine } from "../exit-codes.js";
 import { Failure, usageFailure } from "../failure.js";

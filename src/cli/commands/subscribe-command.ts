@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Command } from "commander";
 import type { ReceivedMessage } from "../../api/messages/received-message.js";
 import { deferred } from "../../api/scheduling/waiting.js";
-import { counted, textOf } from "../../observe/words.js";
+import { counted, textOf } from "../../observe/format.js";
 import { action } from "../action.js";
 import { exitFailed, exitFine, exitTimeout } from "../exit-codes.js";
 import { Failure } from "../failure.js";

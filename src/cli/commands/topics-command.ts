@@ -3,7 +3,7 @@ import { Command } from "commander";
 import type { PeerTopics } from "../../api/topics/survey.js";
 import { isWantedTopic } from "../../api/topics/topic.js";
 import type { TopicState } from "../../api/topics/topic-counts.js";
-import { printable } from "../../observe/words.js";
+import { printable } from "../../observe/format.js";
 import { action } from "../action.js";
 import { exitFine, exitTimeout } from "../exit-codes.js";
 import type { ObserverOptions } from "../observer.js";

@@ -1,5 +1,5 @@
 /** Keeps the text of other peers from controlling a terminal, or from imitating other lines. */
-import { printable } from "../../observe/words.js";
+import { printable } from "../../observe/format.js";
 
 /** Makes control characters visible, except line ends and tabs. */
 export function printableLines(text: string): string {

@@ -1,7 +1,7 @@
 /** Formats messages: as JSON fields for programs, as lines for people. */
 
 import type { ReceivedMessage } from "../../api/messages/received-message.js";
-import { printable, textOf } from "../../observe/words.js";
+import { printable, textOf } from "../../observe/format.js";
 
 /** A message, an answer or a shared value. */
 type WithPayload = Pick<ReceivedMessage, "payload" | "text">;

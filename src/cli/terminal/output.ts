@@ -10,8 +10,8 @@
 import { once } from "node:events";
 import { writeSync } from "node:fs";
 import pc from "picocolors";
+import { printable } from "../../observe/format.js";
 import type { LogLevel } from "../../observe/journal-options.js";
-import { printable } from "../../observe/words.js";
 import { exitFailed } from "../exit-codes.js";
 import { Failure } from "../failure.js";
 import { BoundedLog } from "./bounded-log.js";

@@ -1,15 +1,15 @@
 /** The events of the event stream. */
 import { z } from "zod";
-import { count, dialect, milliseconds, someoneSchema, time } from "./parts.js";
+import { count, dialect, milliseconds, peerRefSchema, time } from "./parts.js";
 import { directoryEntrySchema } from "./peer-answers.js";
 
-const observed = { at: time, observer: someoneSchema.describe("the peer or seed that reports it") };
+const observed = { at: time, observer: peerRefSchema.describe("the peer or seed that reports it") };
 
 const directoryEvent = <Type extends string>(type: Type) =>
   z.object({ type: z.literal(type), ...observed, peer: directoryEntrySchema });
 
 const peerAction = <Type extends string>(type: Type) =>
-  z.object({ type: z.literal(type), at: time, peer: someoneSchema });
+  z.object({ type: z.literal(type), at: time, peer: peerRefSchema });
 
 /** All events of `GET /api/v1/events`. This is the `data` of an event. Its `type` is also the event's name. */
 export const streamEventSchema = z
@@ -31,19 +31,19 @@ export const streamEventSchema = z
     directoryEvent("alive"),
     directoryEvent("dead"),
     directoryEvent("leave"),
-    z.object({ type: z.literal("link"), ...observed, neighbor: someoneSchema, dialect }),
-    z.object({ type: z.literal("unlink"), ...observed, neighbor: someoneSchema, dialect, reason: z.string() }),
+    z.object({ type: z.literal("link"), ...observed, neighbor: peerRefSchema, dialect }),
+    z.object({ type: z.literal("unlink"), ...observed, neighbor: peerRefSchema, dialect, reason: z.string() }),
     z.object({
       type: z.literal("slow"),
       ...observed,
-      neighbor: someoneSchema,
+      neighbor: peerRefSchema,
       isSlow: z.boolean().describe("true: the neighbor reads too slowly; false: no longer"),
     }),
     z.object({
       type: z.literal("message"),
       ...observed,
       id: z.string(),
-      origin: someoneSchema,
+      origin: peerRefSchema,
       topic: z.string(),
       publishedAt: time,
       bytes: count.describe("size of the payload"),
@@ -60,7 +60,7 @@ export const streamEventSchema = z
       round: count.nullable(),
       isLast: z.boolean().describe("true: now all expected peers have the message"),
     }),
-    z.object({ type: z.literal("gap"), ...observed, origin: someoneSchema, count }),
+    z.object({ type: z.literal("gap"), ...observed, origin: peerRefSchema, count }),
     z.object({ type: z.literal("joined"), ...observed, isAlone: z.boolean() }),
     z.object({
       type: z.literal("notice"),
@@ -71,8 +71,8 @@ export const streamEventSchema = z
     z.object({
       type: z.literal("registration"),
       at: time,
-      seed: someoneSchema,
-      peer: someoneSchema,
+      seed: peerRefSchema,
+      peer: peerRefSchema,
       change: z.enum(["added", "removed", "kept"]).describe("kept: it was reported dead, but it answers"),
       reason: z.string().nullable(),
     }),

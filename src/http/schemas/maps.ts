@@ -1,7 +1,7 @@
 /** Shared maps: answers of one peer, and requests to write. */
 import { z } from "zod";
 import { topicBytesMax } from "../../api/topics/topic.js";
-import { count, cursor, someoneSchema, time } from "./parts.js";
+import { count, cursor, peerRefSchema, time } from "./parts.js";
 
 /** Kinds of shared maps, as `peer.latest()` and `peer.presence()` make them. */
 export const mapKind = z.enum(["latest", "presence"]);
@@ -25,7 +25,7 @@ export const mapSchema = z
 /** `GET /api/v1/maps`. */
 export const mapsSchema = z
   .object({
-    observer: someoneSchema,
+    observer: peerRefSchema,
     total: count.describe("number of maps on all pages"),
     maps: z.array(mapSchema).describe("maps with entries, sorted by kind and name"),
     next: cursor,
@@ -40,7 +40,7 @@ export const entrySchema = z
     key: z.string(),
     text: z.string().nullable().describe("the value; null if it is not UTF-8"),
     base64: z.string().nullable().describe("the value if it is not UTF-8; else null"),
-    writer: someoneSchema.describe("the peer that wrote the value, or where somebody is present"),
+    writer: peerRefSchema.describe("the peer that wrote the value, or where somebody is present"),
     writtenAt: time,
   })
   .meta({ id: "Entry" });
@@ -48,7 +48,7 @@ export const entrySchema = z
 /** `GET /api/v1/entries`. */
 export const entriesSchema = z
   .object({
-    observer: someoneSchema,
+    observer: peerRefSchema,
     counts: z.object({ latest: count, presence: count }).describe("number of entries in all maps"),
     matching: count.describe("number of entries that match the filter, on all pages"),
     entries: z.array(entrySchema).describe("sorted by kind, map and key; a page ends early after 1 MiB of values"),

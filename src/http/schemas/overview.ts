@@ -1,6 +1,6 @@
 /** Reports of the whole network, collected by one peer. */
 import { z } from "zod";
-import { count, milliseconds, name, peerId, peerStatus, someoneSchema, time } from "./parts.js";
+import { count, milliseconds, name, peerId, peerRefSchema, peerStatus, time } from "./parts.js";
 
 const shortId = z
   .string()
@@ -86,7 +86,7 @@ export const changeSchema = z
 export const overviewSchema = z
   .object({
     at: time,
-    observer: someoneSchema.describe("the peer that asked the others"),
+    observer: peerRefSchema.describe("the peer that asked the others"),
     peers: z.array(overviewPeerSchema),
     disagreements: z.array(disagreementSchema).describe("peers that others see differently; empty if all agree"),
     changes: z.array(changeSchema).describe("the latest 1,000 changes, oldest first"),

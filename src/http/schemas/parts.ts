@@ -24,7 +24,7 @@ export const peerStatus = z.enum(["alive", "suspect", "dead", "left"]);
 export const cursor = z.string().nullable().describe("the value of `after` for the next page; null on the last page");
 
 /** A peer or seed. */
-export const someoneSchema = z
+export const peerRefSchema = z
   .object({ id: peerId.nullable(), name, address })
   .meta({ id: "Someone", description: "A peer or seed. The id is null for classic peers and for seeds." });
 
@@ -38,7 +38,7 @@ export const errorSchema = z
   })
   .meta({ id: "Error" });
 
-/** See {@link someoneSchema}. */
-export type Someone = z.infer<typeof someoneSchema>;
+/** See {@link peerRefSchema}. */
+export type PeerRef = z.infer<typeof peerRefSchema>;
 /** See {@link errorSchema}. */
 export type ErrorAnswer = z.infer<typeof errorSchema>;

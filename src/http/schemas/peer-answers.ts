@@ -8,8 +8,8 @@ import {
   milliseconds,
   name,
   peerId,
+  peerRefSchema,
   peerStatus,
-  someoneSchema,
   time,
 } from "./parts.js";
 
@@ -81,7 +81,7 @@ export const statusCounts = z
 /** `GET /api/v1/directory`: the peers that one peer knows. */
 export const directorySchema = z
   .object({
-    observer: someoneSchema.describe("the peer whose directory this is"),
+    observer: peerRefSchema.describe("the peer whose directory this is"),
     counts: statusCounts.describe("number of peers with each status, in the whole directory"),
     matching: count.describe("number of peers that match the filter, on all pages"),
     peers: z.array(directoryEntrySchema).describe("sorted by id; classic peers come last, sorted by address"),
@@ -118,32 +118,32 @@ const sendsStraight = z
 
 /** `GET /api/v1/neighbors`. */
 export const neighborsSchema = z
-  .object({ observer: someoneSchema, sendsStraight, neighbors: z.array(neighborSchema) })
+  .object({ observer: peerRefSchema, sendsStraight, neighbors: z.array(neighborSchema) })
   .meta({ id: "Neighbors" });
 
 /** One peer's place in one broadcast tree. */
 export const treeSchema = z
   .object({
-    root: someoneSchema.describe("the peer at the root of the tree; its address is empty if unknown"),
+    root: peerRefSchema.describe("the peer at the root of the tree; its address is empty if unknown"),
     isOwn: z.boolean(),
     isInUse: z.boolean().describe("true: it carried a message in the last minute"),
     distance: count.nullable().describe("milliseconds from the root, at least one for each hop"),
-    parent: someoneSchema.nullable().describe("the next neighbor on the path to the root"),
-    eager: z.array(someoneSchema).describe("neighbors that get every message of this tree"),
-    lazy: z.array(someoneSchema).describe("neighbors that get only announcements"),
+    parent: peerRefSchema.nullable().describe("the next neighbor on the path to the root"),
+    eager: z.array(peerRefSchema).describe("neighbors that get every message of this tree"),
+    lazy: z.array(peerRefSchema).describe("neighbors that get only announcements"),
     activeAt: time.nullable().describe("when it last carried a message"),
   })
   .meta({ id: "Tree" });
 
 /** `GET /api/v1/trees`. */
 export const treesSchema = z
-  .object({ observer: someoneSchema, sendsStraight, trees: z.array(treeSchema) })
+  .object({ observer: peerRefSchema, sendsStraight, trees: z.array(treeSchema) })
   .meta({ id: "Trees" });
 
 /** The history of one process of a publisher. */
-export const markSchema = z
+export const watermarkSchema = z
   .object({
-    origin: someoneSchema,
+    origin: peerRefSchema,
     epoch: time.describe("when that process started"),
     contiguous: count.describe("every message from number 1 to this one was received, or is lost"),
     last: count.describe("the highest message number seen"),
@@ -156,11 +156,11 @@ export const markSchema = z
 /** `GET /api/v1/history`. */
 export const historySchema = z
   .object({
-    observer: someoneSchema,
+    observer: peerRefSchema,
     messages: count.describe("number of messages in the history"),
     bytes: count.describe("size of the history: payloads, and 100 bytes for each message"),
     total: count.describe("number of marks on all pages"),
-    marks: z.array(markSchema).describe("one for each process of each publisher, sorted by origin and epoch"),
+    marks: z.array(watermarkSchema).describe("one for each process of each publisher, sorted by origin and epoch"),
     next: cursor,
   })
   .meta({ id: "History" });
@@ -228,7 +228,7 @@ export const countersSchema = z
 export const configSchema = z
   .object({
     kind: z.enum(["peer", "seed"]),
-    of: someoneSchema,
+    of: peerRefSchema,
     config: z
       .record(z.string(), z.unknown())
       .describe("docs/api/tunables.md explains each tunable; null stands for Infinity"),
@@ -250,7 +250,7 @@ export const registrationSchema = z
 /** `GET /api/v1/registrations`: the peers that are registered with a seed. */
 export const registrationsSchema = z
   .object({
-    seed: someoneSchema,
+    seed: peerRefSchema,
     total: count,
     registrations: z.array(registrationSchema).describe("sorted by address"),
     next: cursor,
@@ -283,8 +283,8 @@ export type NeighborsAnswer = z.infer<typeof neighborsSchema>;
 export type TreeAnswer = z.infer<typeof treeSchema>;
 /** See {@link treesSchema}. */
 export type TreesAnswer = z.infer<typeof treesSchema>;
-/** See {@link markSchema}. */
-export type MarkAnswer = z.infer<typeof markSchema>;
+/** See {@link watermarkSchema}. */
+export type WatermarkAnswer = z.infer<typeof watermarkSchema>;
 /** See {@link historySchema}. */
 export type HistoryAnswer = z.infer<typeof historySchema>;
 /** See {@link countersSchema}. */

@@ -1,7 +1,7 @@
 /** Durable queues: their status, their jobs, and the requests that change them. */
 import { z } from "zod";
 import { boundedName } from "./maps.js";
-import { count, milliseconds, someoneSchema, time } from "./parts.js";
+import { count, milliseconds, peerRefSchema, time } from "./parts.js";
 
 /** Longest part of a job's payload, progress, result or log line in a response. */
 export const payloadPreviewBytes = 1_024;
@@ -36,7 +36,7 @@ export const queueStatusSchema = z
     workers: count.describe("processes that can be given jobs"),
     replicas: z.array(
       z.object({
-        peer: someoneSchema,
+        peer: peerRefSchema,
         role: z.enum(["leader", "follower", "standby"]),
         hasFile: z.boolean(),
         isSynced: z.boolean().describe("it has caught up with the leader, and can write its file"),
@@ -68,7 +68,7 @@ export const queueSchema = z
 export const queuesSchema = z
   .object({
     at: time,
-    observer: someoneSchema.describe("the peer that asked the leaders"),
+    observer: peerRefSchema.describe("the peer that asked the leaders"),
     total: count.describe("number of queues with a replica or a worker"),
     queues: z.array(queueSchema).describe("the first 500, sorted by name"),
   })

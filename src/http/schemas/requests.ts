@@ -1,6 +1,6 @@
 /** Requests of actions, and their answers. */
 import { z } from "zod";
-import { count, name, someoneSchema } from "./parts.js";
+import { count, name, peerRefSchema } from "./parts.js";
 
 /** `POST /api/v1/publish`. */
 export const publishRequestSchema = z
@@ -39,7 +39,7 @@ export const answersSchema = z
     answers: z
       .array(
         z.object({
-          peer: someoneSchema,
+          peer: peerRefSchema,
           text: z.string().nullable().describe("the answer; null if it is not UTF-8"),
           base64: z.string().nullable().describe("the answer if it is not UTF-8; else null"),
         }),
@@ -48,7 +48,7 @@ export const answersSchema = z
     missing: z
       .array(
         z.object({
-          peer: someoneSchema,
+          peer: peerRefSchema,
           reason: z.enum(["dead", "left", "timeout", "no-handler", "failed"]),
           message: z.string().describe("the reason, for people"),
         }),

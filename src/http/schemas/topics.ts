@@ -1,18 +1,18 @@
 /** The topics of the whole network, collected by one peer. */
 import { z } from "zod";
-import { count, someoneSchema, time } from "./parts.js";
+import { count, peerRefSchema, time } from "./parts.js";
 
 const perS = z.number().min(0).nullable();
 
 /** The peers that do one thing with a topic. */
 export const topicPeersSchema = z
-  .object({ count, peers: z.array(someoneSchema).describe("the first 10 of them") })
+  .object({ count, peers: z.array(peerRefSchema).describe("the first 10 of them") })
   .meta({ id: "TopicPeers" });
 
 /** A subscriber that falls behind. */
 export const slowSubscriberSchema = z
   .object({
-    peer: someoneSchema,
+    peer: peerRefSchema,
     buffered: count.describe("messages that wait in its subscriptions"),
     dropped: count.describe("messages that its open subscriptions have lost because they were full"),
   })
@@ -49,7 +49,7 @@ export const topicSchema = z
 export const topicsSchema = z
   .object({
     at: time,
-    observer: someoneSchema.describe("the peer that asked the others"),
+    observer: peerRefSchema.describe("the peer that asked the others"),
     asked: count.describe("number of peers that were asked"),
     answering: count.describe("number of peers that answered in this round; peers of release 0.2 never do"),
     isCut: z.boolean().describe("true: topics may be missing, since a peer reports 100 at most, and this list has 500"),

@@ -1,6 +1,6 @@
 /** What `hearsay doctor` finds, and how it prints that. */
 import pc from "picocolors";
-import { counted, printable } from "../../../observe/words.js";
+import { counted, printable } from "../../../observe/format.js";
 import { type Output, type OutputOptions, wantsColor } from "../../terminal/output.js";
 
 /** The subjects of findings, in the order of the output. */

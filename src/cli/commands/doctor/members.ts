@@ -5,7 +5,7 @@ import { type DirectoryEntry, seedCapability } from "../../../core/model/message
 import { isObserver, isUndialable } from "../../../core/model/reserved-tags.js";
 import { isLocalIp } from "../../../net/addresses/socket-address.js";
 import { queryDirectory } from "../../../net/diagnostics/directory-query.js";
-import { counted } from "../../../observe/words.js";
+import { counted } from "../../../observe/format.js";
 import type { Fault, Findings } from "./findings.js";
 import { type Answer, isAbsent, reach } from "./reach.js";
 import type { Service } from "./service.js";

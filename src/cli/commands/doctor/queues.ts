@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
+import { counted } from "../../../observe/format.js";
 import { confirmationMs, knownQueues, surveyedTroubles, surveyQueue } from "../../../observe/queue-survey.js";
-import { counted } from "../../../observe/words.js";
 import type { Findings } from "./findings.js";
 
 /** Reports the queues that need an operator. A network without queues gets no finding. */

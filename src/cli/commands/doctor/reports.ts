@@ -4,9 +4,9 @@ import type { Peer } from "../../../api/peer.js";
 import { parseAddress } from "../../../core/model/address.js";
 import type { Contact } from "../../../core/model/identity.js";
 import type { PeerState } from "../../../core/model/record.js";
-import { type PeerReport, type ReportQuestion, reportTopic } from "../../../observe/peer-report.js";
+import { counted } from "../../../observe/format.js";
+import { type PeerReport, type ReportRequest, reportTopic } from "../../../observe/peer-report.js";
 import { version } from "../../../observe/version.js";
-import { counted } from "../../../observe/words.js";
 import type { Findings } from "./findings.js";
 
 /** What one peer has answered. */
@@ -48,10 +48,10 @@ export function skipReports(reason: string, findings: Findings): void {
 }
 
 async function sampleOf(peer: Peer, { id, address }: PeerState, timeoutMs: number): Promise<Sample | undefined> {
-  const question: ReportQuestion = { lastMs: 0, viewSum: "" };
+  const request: ReportRequest = { lastMs: 0, viewSum: "" };
   const askedAt = Date.now();
   try {
-    const { answers } = await peer.ask(reportTopic, JSON.stringify(question), { to: id!, timeoutMs });
+    const { answers } = await peer.ask(reportTopic, JSON.stringify(request), { to: id!, timeoutMs });
     const { at, version: theirs, duplicateAt = "" } = JSON.parse(answers[0]!.text()) as Partial<PeerReport>;
     if (typeof at !== "number" || typeof theirs !== "string") return undefined;
     const other = parseAddress(duplicateAt);

@@ -12,7 +12,7 @@ import type { PeerStatus } from "../../../core/model/record.js";
 import { isUndialable, withRelays } from "../../../core/model/reserved-tags.js";
 import { type DirectoryAnswer, queryDirectory } from "../../../net/diagnostics/directory-query.js";
 import type { Security } from "../../../net/security/security.js";
-import { printable, tagsText } from "../../../observe/words.js";
+import { printable, tagsText } from "../../../observe/format.js";
 import { environment } from "../../../runtime/environment.js";
 import { exitFine } from "../../exit-codes.js";
 import { type ContactOptions, contactsText, readSomeContacts } from "../../options/contacts.js";

@@ -1,5 +1,5 @@
 /** `hearsay queue jobs`, `show` and `schedules`. */
-import { printable } from "../../../observe/words.js";
+import { printable } from "../../../observe/format.js";
 import type { JobListState, ScheduleInfo } from "../../../queue/index.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";

@@ -1,5 +1,5 @@
 /** `hearsay queue add`, `retry`, `remove`, `pause` and `resume`. */
-import { counted, printable } from "../../../observe/words.js";
+import { counted, printable } from "../../../observe/format.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { usageFailure } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";

@@ -1,5 +1,5 @@
 /** Reads an export from a stream of bytes, in the encodings and with the line ends that people save. */
-import { counted } from "../../../observe/words.js";
+import { counted } from "../../../observe/format.js";
 import { type Item, scheduleIn, type WholeJob } from "../../../queue/backup/items.js";
 import { type AttributeRecord, type EntryRecord, idOf } from "../../../queue/records.js";
 import { usageFailure } from "../../failure.js";

@@ -1,6 +1,7 @@
 /** `hearsay queue list`, `status` and `failed`. */
+
+import { counted, printable } from "../../../observe/format.js";
 import { knownQueues, surveyQueue, usageOf } from "../../../observe/queue-survey.js";
-import { counted, printable } from "../../../observe/words.js";
 import type { QueueSettings, QueueStatus, ReplicaStatus, Retention } from "../../../queue/index.js";
 import { exitFine, exitTimeout } from "../../exit-codes.js";
 import { type ObserverOptions, withObserver } from "../../observer.js";

@@ -1,6 +1,6 @@
 /** Jobs as the command line prints them. */
 import type { WithPayload } from "../../../api/messages/payload.js";
-import { counted, printable, textOf } from "../../../observe/words.js";
+import { counted, printable, textOf } from "../../../observe/format.js";
 import type { JobInfo } from "../../../queue/index.js";
 import { payloadFields } from "../../terminal/message-print.js";
 

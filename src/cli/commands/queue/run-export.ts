@@ -1,7 +1,7 @@
 /** `hearsay queue export`. */
 import { type FileHandle, open, rename, stat } from "node:fs/promises";
 import type { Peer } from "../../../api/peer.js";
-import { counted } from "../../../observe/words.js";
+import { counted } from "../../../observe/format.js";
 import { isJob } from "../../../queue/backup/items.js";
 import { Transfer } from "../../../queue/backup/transfer.js";
 import { storedJobsOf } from "../../../queue/health/troubles.js";

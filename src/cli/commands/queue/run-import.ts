@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import type { Peer } from "../../../api/peer.js";
-import { counted } from "../../../observe/words.js";
+import { counted } from "../../../observe/format.js";
 import { type Item, withProducers } from "../../../queue/backup/items.js";
 import { Transfer } from "../../../queue/backup/transfer.js";
 import type { ImportCounts } from "../../../queue/messages.js";

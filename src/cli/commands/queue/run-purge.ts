@@ -1,7 +1,7 @@
 /** `hearsay queue purge`. */
 import type { Peer } from "../../../api/peer.js";
+import { counted } from "../../../observe/format.js";
 import { purgeInPages } from "../../../observe/queue-pages.js";
-import { counted } from "../../../observe/words.js";
 import type { JobListState, Queue } from "../../../queue/index.js";
 import { exitFine } from "../../exit-codes.js";
 import type { ObserverOptions } from "../../observer.js";

@@ -1,5 +1,5 @@
 /** Formats events of the admin endpoint for `hearsay top`. */
-import type { Someone, StreamEvent } from "../../../http/schemas.js";
+import type { PeerRef, StreamEvent } from "../../../http/schemas.js";
 
 /** The event as a line of text. Undefined for events that are too frequent. */
 export function streamEventLine(event: StreamEvent): string | undefined {
@@ -50,6 +50,6 @@ export function streamEventLine(event: StreamEvent): string | undefined {
   }
 }
 
-function labelOf({ name, address }: Someone): string {
+function labelOf({ name, address }: PeerRef): string {
   return name ?? address;
 }

@@ -3,7 +3,7 @@
  * terminal.
  */
 
-import { printable, tagsText } from "../../../observe/words.js";
+import { printable, tagsText } from "../../../observe/format.js";
 import {
   type Colors,
   column,

@@ -5,7 +5,7 @@ import { eventLine, type NetworkEvent } from "../../../local-network/events.js";
 import type { LocalNetwork } from "../../../local-network/local-network.js";
 import type { Publisher } from "../../../local-network/publisher.js";
 import { now } from "../../../net/platform/clock.js";
-import { counted } from "../../../observe/words.js";
+import { counted } from "../../../observe/format.js";
 import type { Output } from "../../terminal/output.js";
 
 const plainProgressMs = 3_000;

@@ -12,7 +12,7 @@ export const freshMs = 20_000;
 export const rateMaxMs = 60_000;
 
 /** Caches the latest round of one kind of request. */
-export class Rounds<Answer> {
+export class PollCache<Answer> {
   readonly #peersOf: (answer: Answer) => number;
   #round: Promise<Answer> | undefined;
 

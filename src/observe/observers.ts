@@ -2,7 +2,7 @@
 
 import type { Peer } from "../api/peer.js";
 import type { PeerState, PeerStatus } from "../core/model/record.js";
-import type { ToldEvent } from "./events.js";
+import type { LoggedEvent } from "./events.js";
 
 /** The status that operators see. An observer is there, or has left. */
 export function shownStatusOf({ status, isObserver }: PeerState): PeerStatus {
@@ -11,7 +11,7 @@ export function shownStatusOf({ status, isObserver }: PeerState): PeerStatus {
 }
 
 /** Whether an event would report trouble, and its only cause is an observer. */
-export function isOfVisit(event: ToldEvent, peer: Peer): boolean {
+export function isCausedByObserver(event: LoggedEvent, peer: Peer): boolean {
   switch (event.type) {
     case "suspect":
       return event.peer.isObserver;
