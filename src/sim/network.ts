@@ -268,8 +268,8 @@ export class VirtualNetwork<Message> {
   }
 
   /** Holds back all packets from one address to another. */
-  clogWay(from: Address, to: Address, forMs: number): void {
-    this.#paths.clogWay(from, to, this.#tcp.queue.now + forMs);
+  clogOneWay(from: Address, to: Address, forMs: number): void {
+    this.#paths.clogOneWay(from, to, this.#tcp.queue.now + forMs);
   }
 
   /** Suspends the machine at this address, like a closed laptop: its process and its kernel stop. */

@@ -22,7 +22,7 @@ export class Paths {
   readonly #suspended = new Set<Address>();
   /** End of the clog of a peer's paths. */
   readonly #cloggedPeers = new Map<Address, number>();
-  readonly #cloggedWays = new Map<Address, Map<Address, number>>();
+  readonly #oneWayClogs = new Map<Address, Map<Address, number>>();
   #isAnyClogged = false;
   #whole = true;
   #latencyMin = 0;
@@ -78,7 +78,7 @@ export class Paths {
     }
     this.#parts.clear();
     for (const [address, part] of parts) this.#parts.set(address, part);
-    this.#lookWhole();
+    this.#updateWhole();
   }
 
   /** Closes the path from one address to another. The reverse path stays open. */
@@ -93,14 +93,14 @@ export class Paths {
   heal(): void {
     this.#parts.clear();
     this.#cuts.clear();
-    this.#lookWhole();
+    this.#updateWhole();
   }
 
   /** Closes all paths to and from an address, or removes this block. */
   setSuspended(address: Address, isSuspended: boolean): void {
     if (isSuspended) this.#suspended.add(address);
     else this.#suspended.delete(address);
-    this.#lookWhole();
+    this.#updateWhole();
   }
 
   /** Holds packets to and from an address until this time. A longer clog stays. */
@@ -110,10 +110,10 @@ export class Paths {
   }
 
   /** Holds packets from one address to another until this time. */
-  clogWay(from: Address, to: Address, until: number): void {
-    const ways = this.#cloggedWays.get(from) ?? new Map<Address, number>();
+  clogOneWay(from: Address, to: Address, until: number): void {
+    const ways = this.#oneWayClogs.get(from) ?? new Map<Address, number>();
     ways.set(to, Math.max(until, ways.get(to) ?? 0));
-    this.#cloggedWays.set(from, ways);
+    this.#oneWayClogs.set(from, ways);
     this.#isAnyClogged = true;
   }
 
@@ -123,7 +123,7 @@ export class Paths {
     return Math.max(
       this.#cloggedPeers.get(from) ?? 0,
       this.#cloggedPeers.get(to) ?? 0,
-      this.#cloggedWays.get(from)?.get(to) ?? 0,
+      this.#oneWayClogs.get(from)?.get(to) ?? 0,
     );
   }
 
@@ -175,7 +175,7 @@ export class Paths {
     return this.#latencySpread === 1 ? this.#latencyMin : this.#latencyMin + this.#random.below(this.#latencySpread);
   }
 
-  #lookWhole(): void {
+  #updateWhole(): void {
     this.#whole = this.#parts.size === 0 && this.#cuts.size === 0 && this.#suspended.size === 0;
   }
 

@@ -18,14 +18,14 @@ export class Pipe<End, Event extends { readonly bytes: number }> {
   /** The event for the moment when the first item has been transmitted. Other events are stale. */
   timer: Event | undefined;
   #bytesPerMs = Number.POSITIVE_INFINITY;
-  #parcels: PipeItem<End, Event>[] = [];
+  #items: PipeItem<End, Event>[] = [];
   /** Index of the first item in the list. */
   #first = 0;
   /** When the first item will have been transmitted. */
   #throughAt = 0;
 
   get size(): number {
-    return this.#parcels.length - this.#first;
+    return this.#items.length - this.#first;
   }
 
   /** When the first item will have been transmitted, rounded up to a whole millisecond. */
@@ -36,7 +36,7 @@ export class Pipe<End, Event extends { readonly bytes: number }> {
   /** Changes the speed, also for waiting items. */
   setPace(now: number, bytesPerMs: number): void {
     if (this.size > 0 && bytesPerMs !== this.#bytesPerMs) {
-      const { bytes } = this.#parcels[this.#first]!.event;
+      const { bytes } = this.#items[this.#first]!.event;
       const isUnlimited = this.#bytesPerMs === Number.POSITIVE_INFINITY;
       const leftBytes = isUnlimited ? bytes : Math.max(0, this.#throughAt - now) * this.#bytesPerMs;
       this.#throughAt = now + leftBytes / bytesPerMs;
@@ -46,7 +46,7 @@ export class Pipe<End, Event extends { readonly bytes: number }> {
 
   /** Adds an item behind all others. */
   push(item: PipeItem<End, Event>, now: number): void {
-    this.#parcels.push(item);
+    this.#items.push(item);
     if (this.size === 1) this.#begin(now);
   }
 
@@ -58,13 +58,13 @@ export class Pipe<End, Event extends { readonly bytes: number }> {
   /** Takes the first item, if it has been transmitted. */
   shift(now: number): PipeItem<End, Event> | undefined {
     if (this.size === 0 || this.dueAt > now) return undefined;
-    const item = this.#parcels[this.#first++];
-    if (this.#first === this.#parcels.length) {
-      this.#parcels = [];
+    const item = this.#items[this.#first++];
+    if (this.#first === this.#items.length) {
+      this.#items = [];
       this.#first = 0;
     } else {
-      if (this.#first >= gapMax && this.#first * 2 >= this.#parcels.length) {
-        this.#parcels = this.#parcels.slice(this.#first);
+      if (this.#first >= gapMax && this.#first * 2 >= this.#items.length) {
+        this.#items = this.#items.slice(this.#first);
         this.#first = 0;
       }
       this.#begin(this.#throughAt);
@@ -74,24 +74,24 @@ export class Pipe<End, Event extends { readonly bytes: number }> {
 
   /** Replaces each item with its parts. The first one has begun, and stays whole. @returns the ends that have items */
   split(partsOf: (item: PipeItem<End, Event>) => PipeItem<End, Event>[]): Set<End> {
-    this.#parcels = this.#parcels.slice(this.#first).flatMap((one, index) => (index === 0 ? one : partsOf(one)));
+    this.#items = this.#items.slice(this.#first).flatMap((one, index) => (index === 0 ? one : partsOf(one)));
     this.#first = 0;
-    return new Set(this.#parcels.map(({ end }) => end));
+    return new Set(this.#items.map(({ end }) => end));
   }
 
   /** Removes all items of a connection, and returns them in order. */
   remove(end: End, now: number): PipeItem<End, Event>[] {
-    const parcels = this.#parcels.slice(this.#first);
-    const removed = parcels.filter((item) => item.end === end);
+    const items = this.#items.slice(this.#first);
+    const removed = items.filter((item) => item.end === end);
     if (removed.length === 0) return removed;
-    const isFirst = parcels[0]!.end === end;
-    this.#parcels = parcels.filter((item) => item.end !== end);
+    const isFirst = items[0]!.end === end;
+    this.#items = items.filter((item) => item.end !== end);
     this.#first = 0;
-    if (isFirst && this.#parcels.length > 0) this.#begin(now);
+    if (isFirst && this.#items.length > 0) this.#begin(now);
     return removed;
   }
 
   #begin(at: number): void {
-    this.#throughAt = at + this.#parcels[this.#first]!.event.bytes / this.#bytesPerMs;
+    this.#throughAt = at + this.#items[this.#first]!.event.bytes / this.#bytesPerMs;
   }
 }

@@ -19,14 +19,14 @@ export interface Queued<E> {
 }
 
 /** An event in the heap. `order` breaks ties by the order of scheduling. */
-type Far<E> = { readonly event: E; readonly at: number; readonly order: number; place: number };
+type HeapEntry<E> = { readonly event: E; readonly at: number; readonly order: number; place: number };
 
 /** Events ordered by due time, then by order of scheduling. An event can wait only once at a time. */
 export class EventQueue<E extends Queued<E>> {
   readonly #mask: number;
   readonly #first: (E | undefined)[];
   readonly #last: (E | undefined)[];
-  readonly #far = new Heap<Far<E>>((a, b) => a.at < b.at || (a.at === b.at && a.order < b.order));
+  readonly #far = new Heap<HeapEntry<E>>((a, b) => a.at < b.at || (a.at === b.at && a.order < b.order));
   #inRing = 0;
   #scheduled = 0;
   #now = 0;

@@ -35,12 +35,12 @@ import type { Tags } from "../core/model/record.js";
 import { type Random, seededRandom } from "../core/random.js";
 import { SeedCore, type SeedEvent, seedDefaults } from "../seed/seed-core.js";
 import { SimulationError } from "./errors.js";
-import { Goal } from "./goal.js";
 import { messageBytes } from "./message-bytes.js";
 import { VirtualNetwork } from "./network.js";
 import type { LatencyRange } from "./paths.js";
 import type { ProcessorModel } from "./processors/model.js";
 import { type AnyMessage, VirtualPeer } from "./virtual-peer.js";
+import { WaitCondition } from "./wait-condition.js";
 
 /** Options of a test network. */
 export interface TestNetworkOptions {
@@ -208,7 +208,7 @@ export class TestNetwork implements AsyncDisposable {
       self,
       config: this.#config,
       makeClassic: bridgeWith((bytes) => createHash("sha256").update(bytes).digest("hex")),
-      beginning: { seeds: this.#seeds, peers: this.#seeds.length > 0 ? [] : this.#entrance() },
+      beginning: { seeds: this.#seeds, peers: this.#seeds.length > 0 ? [] : this.#joinAddresses() },
       onActivity: () => {
         this.#activity++;
       },
@@ -248,7 +248,7 @@ export class TestNetwork implements AsyncDisposable {
     warnOfUnknown("until", options, { limitMs: true } satisfies OptionNames<UntilOptions>);
     const { limitMs = untilLimitMs } = options;
     const end = this.#endOf(limitMs);
-    const goal = new Goal<T>(what);
+    const goal = new WaitCondition<T>(what);
     this.#activity++;
     this.#runs++;
     try {
@@ -260,7 +260,7 @@ export class TestNetwork implements AsyncDisposable {
           await this.#letRun();
         }
         if (goal.isReached) return goal.result();
-        if (isLate) throw this.#outOfTime(goal.failure, limitMs);
+        if (isLate) throw this.#timeoutError(goal.failure, limitMs);
         isLate = !this.#step(end);
         await this.#letRun();
       }
@@ -393,7 +393,7 @@ export class TestNetwork implements AsyncDisposable {
     return this.now + forMs;
   }
 
-  #outOfTime(what: string, limitMs: number): SimulationError {
+  #timeoutError(what: string, limitMs: number): SimulationError {
     const text = `${what} within ${limitMs} virtual ms; reproduce this with randomSeed ${this.#randomSeed}`;
     return new SimulationError("out-of-time", text);
   }
@@ -405,7 +405,7 @@ export class TestNetwork implements AsyncDisposable {
   }
 
   /** The address of the first running peer that can be dialed, for new peers to join through. */
-  #entrance(): Address[] {
+  #joinAddresses(): Address[] {
     for (const { process } of this.#virtual.values())
       if (process.alive && !process.core.self.testsAddress) return [process.address];
     return [];

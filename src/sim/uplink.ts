@@ -36,7 +36,7 @@ const stepMs = 50;
 /** If packets wait longer than this, the network does not count as calm. */
 const lateMs = 500;
 
-type LinkParcel<Message> = PipeItem<LinkEnd<Message>, SimEvent<Message>>;
+type LinkItem<Message> = PipeItem<LinkEnd<Message>, SimEvent<Message>>;
 type LinkPipe<Message> = Pipe<LinkEnd<Message>, SimEvent<Message>>;
 
 /** All bandwidth limits of a network. */
@@ -101,7 +101,7 @@ export class Uplinks<Message> {
     this.#incoming.set(address, bytesPerS);
   }
 
-  #inSteps(item: LinkParcel<Message>): LinkParcel<Message>[] {
+  #inSteps(item: LinkItem<Message>): LinkItem<Message>[] {
     const { end } = item;
     const slices = this.takeSlices(end, item.event);
     if (end.sureLeft > 0) end.sureLeft += slices.length;
@@ -219,7 +219,7 @@ export class Uplinks<Message> {
     if (pipe.size === 1) this.#await(pipe, end);
   }
 
-  #shift(pipe: LinkPipe<Message>, now: number): LinkParcel<Message> | undefined {
+  #shift(pipe: LinkPipe<Message>, now: number): LinkItem<Message> | undefined {
     const item = pipe.shift(now);
     if (item !== undefined && now - item.since > lateMs) {
       this.lateAt = now;

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { Stepper } from "../../src/cli/commands/sim/stepper.js";
 import { readTrace } from "../../src/cli/commands/sim/trace-file.js";
-import { isWanted, lineText, TraceNames, type TraceWanted } from "../../src/sim/trace/trace-filter.js";
+import { isWanted, lineText, type TraceFilter, TraceNames } from "../../src/sim/trace/trace-filter.js";
 import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 import { refused } from "./refused.js";
 import { Workshop } from "./running.js";
@@ -28,7 +28,7 @@ function written(name: string, lines: readonly object[]): string {
   return path;
 }
 
-function wantedOf(wanted: TraceWanted): number[] {
+function wantedOf(wanted: TraceFilter): number[] {
   const names = new TraceNames();
   return short
     .filter((line) => {
@@ -108,7 +108,7 @@ describe("a trace", () => {
 
 describe("stepping", () => {
   const lines = Array.from({ length: 5_000 }, (_, n) => ({ at: n * 10, peer: n % 3, event: "tick", n }));
-  const steps = (wanted: TraceWanted = {}) => new Stepper(written("long.ndjson", lines), wanted);
+  const steps = (wanted: TraceFilter = {}) => new Stepper(written("long.ndjson", lines), wanted);
   const shown = (stepper: Stepper, rows: number) => stepper.view(rows).map((line) => line.n);
 
   test("goes on and back, over any distance, and keeps what stands above the present line", () => {

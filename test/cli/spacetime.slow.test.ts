@@ -12,7 +12,7 @@ import {
   scenario,
   these,
 } from "../../src/sim/scenario/scenario.js";
-import { type Spacetime, SpacetimeRecorder, type SpacetimeWanted } from "../../src/sim/trace/spacetime.js";
+import { type Spacetime, type SpacetimeOptions, SpacetimeRecorder } from "../../src/sim/trace/spacetime.js";
 import { spacetimeSvg } from "../../src/sim/trace/spacetime-svg.js";
 import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 
@@ -29,7 +29,7 @@ const eight: ScenarioParts = {
   ],
 };
 
-function recorded(parts: ScenarioParts, wanted: SpacetimeWanted = {}): Spacetime {
+function recorded(parts: ScenarioParts, wanted: SpacetimeOptions = {}): Spacetime {
   const chosen = scenario(parts);
   const recorder = new SpacetimeRecorder(chosen, wanted);
   const report = runScenario(chosen, {
@@ -41,8 +41,8 @@ function recorded(parts: ScenarioParts, wanted: SpacetimeWanted = {}): Spacetime
 
 describe("a spacetime diagram", () => {
   test("follows one message from peer to peer: as many arrows and marks as there were", () => {
-    const { arrows, marks, highlight, fromMs, toMs, peers } = recorded(eight);
-    const published = marks.find(({ kind }) => kind === "published")!;
+    const { arrows, markers, highlight, fromMs, toMs, peers } = recorded(eight);
+    const published = markers.find(({ kind }) => kind === "published")!;
     expect(highlight).toBe(`#1 of peer ${published.peer}`);
     expect([fromMs, toMs]).toEqual([published.at - 100, published.at + 900]);
     expect(peers).toHaveLength(8);
@@ -50,7 +50,7 @@ describe("a spacetime diagram", () => {
     expect(copies.length).toBeGreaterThanOrEqual(7);
     for (const { sentAt, at: arrived } of arrows) expect(arrived - sentAt).toBeGreaterThanOrEqual(20);
     // Each peer but the origin has it when the first copy comes.
-    const delivered = new Map(marks.filter(({ kind }) => kind === "delivered").map(({ peer, at }) => [peer, at]));
+    const delivered = new Map(markers.filter(({ kind }) => kind === "delivered").map(({ peer, at }) => [peer, at]));
     expect(delivered.size).toBe(8);
     for (const [peer, when] of delivered) {
       if (peer === published.peer) continue;
@@ -59,20 +59,23 @@ describe("a spacetime diagram", () => {
   });
 
   test("shows in a window who was frozen, cut off and killed, from when to when", () => {
-    const { spells, marks, lives, arrows } = recorded(eight, { window: [6_000, 6_600] });
-    expect(spells).toContainEqual({ peer: 2, kind: "freeze", from: 6_050, to: 6_450 });
-    expect(spells).toContainEqual({ peer: 4, kind: "cut off", from: 6_200, to: 6_500 });
-    expect(spells).toContainEqual({ peer: 0, kind: "partition", from: 6_200, to: 6_500 });
-    expect(marks).toContainEqual({ peer: 3, kind: "crash", at: 6_100 });
-    expect(lives.find(({ peer }) => peer === 3)!.to).toBe(6_100);
+    const { intervals, markers, lifelines, arrows } = recorded(eight, { window: [6_000, 6_600] });
+    expect(intervals).toContainEqual({ peer: 2, kind: "freeze", from: 6_050, to: 6_450 });
+    expect(intervals).toContainEqual({ peer: 4, kind: "cut off", from: 6_200, to: 6_500 });
+    expect(intervals).toContainEqual({ peer: 0, kind: "partition", from: 6_200, to: 6_500 });
+    expect(markers).toContainEqual({ peer: 3, kind: "crash", at: 6_100 });
+    expect(lifelines.find(({ peer }) => peer === 3)!.to).toBe(6_100);
     for (const arrow of arrows) expect(arrow.at >= 6_000 && arrow.sentAt <= 6_600).toBe(true);
     expect(arrows.filter(({ from, sentAt }) => from === 3 && sentAt > 6_100)).toEqual([]);
   });
 
   test("shows the end of a partition that has a length", () => {
-    const { spells } = recorded({ ...eight, steps: [at(6_200, partition(these(4), 300))] }, { window: [6_000, 6_600] });
-    expect(spells).toContainEqual({ peer: 4, kind: "cut off", from: 6_200, to: 6_500 });
-    expect(spells.filter(({ kind }) => kind === "partition")).toEqual([
+    const { intervals } = recorded(
+      { ...eight, steps: [at(6_200, partition(these(4), 300))] },
+      { window: [6_000, 6_600] },
+    );
+    expect(intervals).toContainEqual({ peer: 4, kind: "cut off", from: 6_200, to: 6_500 });
+    expect(intervals.filter(({ kind }) => kind === "partition")).toEqual([
       { peer: 0, kind: "partition", from: 6_200, to: 6_500 },
     ]);
   });
@@ -136,10 +139,10 @@ describe("a spacetime diagram", () => {
 
   test("follows the first message after all have joined, however soon or late that is", () => {
     const base: ScenarioParts = { peers: 6, joinEveryMs: 50, forMs: 6_000, calmMs: 2_000 };
-    const publishedAt = (parts: ScenarioParts, wanted?: SpacetimeWanted) => {
-      const { marks, highlight } = recorded(parts, wanted);
-      expect(highlight === undefined).toBe(marks.every(({ kind }) => kind !== "published"));
-      return marks.find(({ kind }) => kind === "published")?.at;
+    const publishedAt = (parts: ScenarioParts, wanted?: SpacetimeOptions) => {
+      const { markers, highlight } = recorded(parts, wanted);
+      expect(highlight === undefined).toBe(markers.every(({ kind }) => kind !== "published"));
+      return markers.find(({ kind }) => kind === "published")?.at;
     };
     expect(publishedAt(base)).toBe(1_000);
     // The last ones come at 2.1 s.
@@ -157,9 +160,9 @@ describe("a spacetime diagram", () => {
   test("of a message that is the last before all have joined shows all copies, and of a silent run the beginning", () => {
     // More than are kept of a whole run.
     const long: ScenarioParts = { ...eight, peers: 12, joinEveryMs: 5_000, forMs: 56_000, steps: [] };
-    const { arrows, marks, fromMs } = recorded(long);
+    const { arrows, markers, fromMs } = recorded(long);
     expect(fromMs).toBe(54_900);
-    expect(marks.filter(({ kind }) => kind === "delivered")).toHaveLength(12);
+    expect(markers.filter(({ kind }) => kind === "delivered")).toHaveLength(12);
     expect(arrows.filter(({ isHighlighted }) => isHighlighted).length).toBeGreaterThanOrEqual(10);
     const silent = recorded({ ...eight, forMs: 60_000, steps: [], workload: { everyMs: 0 } });
     expect([silent.fromMs, silent.toMs, silent.highlight]).toEqual([0, 1_000, undefined]);

@@ -154,7 +154,7 @@ describe("clogging", () => {
   test("a one-way clog does not delay the opposite direction", () => {
     const stage = new Stage();
     const { a, b, toB, toA } = stage.pair();
-    stage.network.clogWay(a.address, b.address, 300);
+    stage.network.clogOneWay(a.address, b.address, 300);
     say(a, toB, "1");
     say(b, toA, "2");
     stage.network.run(1_000);

@@ -33,7 +33,7 @@ export class App {
     this.#concurrency = concurrency;
     this.#client = new Client(peer, host, () => this.#reload());
     for (const event of ["join", "alive", "dead", "leave"] as const) {
-      peer.on(event, (told) => host.record({ event, subject: nameOf(told.peer) }));
+      peer.on(event, (change) => host.record({ event, subject: nameOf(change.peer) }));
     }
     peer.on("gap", ({ origin: id, epoch, first, last, count }) => {
       host.record({ event: "gap", subject: nameOf({ id, epoch }), first, last, count });

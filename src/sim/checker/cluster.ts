@@ -15,7 +15,7 @@ export interface Cluster {
   /** Starts a process, and records `spawned`. */
   spawn(slot: number, volume: number): void;
   /** The command waits while the process starts, computes or is frozen. */
-  tell(process: number, command: Command): void;
+  sendCommand(process: number, command: Command): void;
   kill(process: number): void;
   /** The queue's file on a volume. Each slot has one with its number. */
   diskOf(volume: number): Disk;

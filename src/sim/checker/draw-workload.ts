@@ -6,7 +6,7 @@ import {
   type CallKind,
   messageKinds,
   type Plan,
-  questionKinds,
+  requestKinds,
   type Script,
   type Step,
   writeKinds,
@@ -116,7 +116,7 @@ class CallGenerator {
   constructor(dice: Dice, slots: number, mayCrash: boolean) {
     this.#dice = dice;
     this.#slots = slots;
-    const main = [...messageKinds, ...questionKinds];
+    const main = [...messageKinds, ...requestKinds];
     const weighted = main.flatMap((kind) => dice.repeat(1, dice.pick([2, 2, 12]), () => kind));
     // Other traffic often repairs what a bug has broken, so some runs have only one or two kinds.
     this.isFocused = dice.oneIn(2);
@@ -149,7 +149,7 @@ class CallGenerator {
       case "ask":
       case "job":
       case "stream":
-        return this.#question(kind);
+        return this.#request(kind);
       default:
         return this.#message(kind);
     }
@@ -171,7 +171,7 @@ class CallGenerator {
     };
   }
 
-  #question(kind: CallKind): Call {
+  #request(kind: CallKind): Call {
     const dice = this.#dice;
     const [bytes, resultBytes] = [this.#bytes(), this.#bytes()];
     const isSmall = bytes + resultBytes <= 2_000;

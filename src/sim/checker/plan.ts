@@ -6,7 +6,7 @@ import type { QueueSettings } from "../../queue/types.js";
 /** The ways to send a message. `live` is `publish` with `retain: false`, and `enqueue-to` has a receiver. */
 export const messageKinds = ["publish", "live", "enqueue", "send", "enqueue-to"] as const;
 /** The calls that a handler answers. */
-export const questionKinds = ["request", "stream", "ask", "job"] as const;
+export const requestKinds = ["request", "stream", "ask", "job"] as const;
 /** The writes to shared maps. Each is followed by `flush`. */
 export const writeKinds = ["set", "delete", "track", "untrack"] as const;
 /**
@@ -32,7 +32,7 @@ export type QueueKind =
  * listener, as a hot reload does.
  */
 export type CallKind =
-  | (typeof messageKinds | typeof questionKinds | typeof writeKinds)[number]
+  | (typeof messageKinds | typeof requestKinds | typeof writeKinds)[number]
   | QueueKind
   | "poll"
   | "reload";

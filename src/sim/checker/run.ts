@@ -140,7 +140,7 @@ async function waitFor(
   let [progressAt, runs] = [cluster.now, progressOf(history)];
   while (history.failures.length === 0) {
     const askedAt = cluster.now;
-    for (const { number } of history.survivors) cluster.tell(number, { do: "report" });
+    for (const { number } of history.survivors) cluster.sendCommand(number, { do: "report" });
     await supervisor.advance(Math.max(1_000, Math.floor((cluster.now - progressAt) / 4)));
     const haveReported = history.survivors.every(({ state }) => state !== undefined && state.at >= askedAt);
     if (haveReported && supervisor.isSteady && checks.every((check) => check(history)[Symbol.iterator]().next().done))
@@ -162,9 +162,9 @@ function probe(cluster: Cluster): void {
   const { survivors } = cluster.history;
   cluster.record(0, { event: "phase", phase: "probe" });
   const calls = (["publish", "live", "request", "ask"] as const).map((kind): Call => ({ kind, allowAlone: true }));
-  for (const { number } of survivors) cluster.tell(number, { do: "calls", stages: [calls] });
+  for (const { number } of survivors) cluster.sendCommand(number, { do: "calls", stages: [calls] });
   const times = survivors.reduce((sum, { slot }) => sum + slot.concurrency, 0);
   // The answers show that no connection still waits for a retransmission, which would look like a lost slot.
   const stages = [[{ kind: "ask" }], [{ kind: "job", times, waitMs: probeJobMs }]] as const;
-  cluster.tell(survivors.find(({ slot }) => !slot.isBystander)!.number, { do: "calls", stages });
+  cluster.sendCommand(survivors.find(({ slot }) => !slot.isBystander)!.number, { do: "calls", stages });
 }

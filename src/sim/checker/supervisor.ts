@@ -148,7 +148,7 @@ export class Supervisor {
     }
     const process = this.#current.get(step.slot);
     if (process === undefined || process.ending !== undefined) return;
-    if (step.do === "calls") cluster.tell(process.number, step);
+    if (step.do === "calls") cluster.sendCommand(process.number, step);
     else if (step.do === "backup") this.#backups.set(step.slot, cluster.diskOf(this.#volumes[step.slot]!).content);
     else if (step.do === "swap") this.#swap(step.slot, step.other);
     else {
@@ -166,7 +166,7 @@ export class Supervisor {
   #end({ number }: ProcessRecord, how: Ending, disk?: DiskFault): void {
     this.#cluster.record(number, { event: "ending", how, ...(disk && { disk }) });
     if (how === "crash") this.#cluster.kill(number);
-    else this.#cluster.tell(number, { do: how });
+    else this.#cluster.sendCommand(number, { do: how });
   }
 
   #applyOutages(): void {

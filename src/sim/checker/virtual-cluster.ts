@@ -144,8 +144,8 @@ class VirtualCluster implements Cluster {
     this.#running.push(host);
   }
 
-  tell(process: number, command: Command): void {
-    this.hosts[process - 1]!.tell(command);
+  sendCommand(process: number, command: Command): void {
+    this.hosts[process - 1]!.sendCommand(command);
   }
 
   kill(process: number): void {

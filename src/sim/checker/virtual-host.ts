@@ -111,7 +111,7 @@ export class VirtualHost implements Host {
     this.#mustExit = true;
   }
 
-  tell(command: Command): void {
+  sendCommand(command: Command): void {
     this.#commands.push(command);
   }
 

@@ -27,19 +27,20 @@ export class DuplicateDials {
   hello: Hello | undefined;
   readonly #effects: DuplicateDialEffects;
   /** Number of received messages, by link. */
-  readonly #heard = new Map<LinkId, number>();
+  readonly #receivedCounts = new Map<LinkId, number>();
 
   constructor(effects: DuplicateDialEffects) {
     this.#effects = effects;
   }
 
   dial(addresses: readonly Address[]): void {
-    if (this.hello !== undefined) for (const address of addresses) this.#heard.set(this.#effects.dial(address), 0);
+    if (this.hello !== undefined)
+      for (const address of addresses) this.#receivedCounts.set(this.#effects.dial(address), 0);
   }
 
   /** Whether a link belongs here. */
   owns(link: LinkId): boolean {
-    return this.#heard.size > 0 && this.#heard.has(link);
+    return this.#receivedCounts.size > 0 && this.#receivedCounts.has(link);
   }
 
   up(link: LinkId): void {
@@ -50,20 +51,20 @@ export class DuplicateDials {
 
   /** The other side has sent a message. */
   receive(link: LinkId, message: Message): void {
-    const heard = this.#heard.get(link)! + 1;
-    this.#heard.set(link, heard);
+    const received = this.#receivedCounts.get(link)! + 1;
+    this.#receivedCounts.set(link, received);
     if (message.type === "probe") this.#effects.send(link, { type: "ack", nonce: message.nonce });
     const isRefused = message.type === "neighbor-reply" && !message.accepted;
-    if (heard < messagesMax && !isRefused && message.type !== "disconnect") return;
+    if (received < messagesMax && !isRefused && message.type !== "disconnect") return;
     this.ended(link);
   }
 
   ended(link: LinkId): void {
-    this.#heard.delete(link);
+    this.#receivedCounts.delete(link);
     this.#effects.close(link);
   }
 
   gone(link: LinkId): void {
-    this.#heard.delete(link);
+    this.#receivedCounts.delete(link);
   }
 }

@@ -135,7 +135,7 @@ export class Faults {
       ...(peers === undefined ? {} : { peers: numbersOf(peers) }),
       ...(to === undefined ? {} : { toPeers: numbersOf(to) }),
     });
-    this.#carryOut(fault, chosen);
+    this.#inject(fault, chosen);
   }
 
   #choose(fault: Fault): Chosen {
@@ -152,7 +152,7 @@ export class Faults {
     return { peers, to: population.chosen(to, undefined, peers.length === 1 ? peers[0] : undefined) };
   }
 
-  #carryOut(fault: Fault, { peers, to }: Chosen): void {
+  #inject(fault: Fault, { peers, to }: Chosen): void {
     const { network, population } = this.#world;
     const chosen = peers ?? [];
     switch (fault.do) {
@@ -197,7 +197,7 @@ export class Faults {
         this.#split(chosen, fault.forMs);
         break;
       case "cut":
-        forEachWay(chosen, to ?? [], (one, other) => {
+        forEachDirection(chosen, to ?? [], (one, other) => {
           other.wasUnresponsive = true;
           network.cut(one.address, other.address);
         });
@@ -213,13 +213,13 @@ export class Faults {
         this.#clog(chosen, to, Math.min(fault.forMs, this.#world.scenario.forMs - this.#world.at));
         break;
       case "loss":
-        this.#lose(fault.rate, peers, fault.forMs);
+        this.#dropPackets(fault.rate, peers, fault.forMs);
         break;
       case "latency":
         this.#slowDown(fault.latency, fault.forMs);
         break;
       case "bandwidth":
-        this.#narrow(fault, peers);
+        this.#limitBandwidth(fault, peers);
         break;
       case "reset":
         for (const peer of chosen) network.resetLinks(peer.address);
@@ -317,11 +317,11 @@ export class Faults {
     const { network } = this.#world;
     for (const peer of to ?? peers) peer.wasUnresponsive = true;
     if (to === undefined) network.clog(addressesOf(peers), forMs);
-    else forEachWay(peers, to, (one, other) => network.clogWay(one.address, other.address, forMs));
+    else forEachDirection(peers, to, (one, other) => network.clogOneWay(one.address, other.address, forMs));
     this.#disturbAll(forMs, () => {});
   }
 
-  #lose(rate: number, victims: readonly SimulatedPeer[] | undefined, forMs: number): void {
+  #dropPackets(rate: number, victims: readonly SimulatedPeer[] | undefined, forMs: number): void {
     const { network, population } = this.#world;
     if (rate >= unresponsiveLossRate) for (const peer of victims ?? population.processes) peer.wasUnresponsive = true;
     if (victims === undefined) {
@@ -337,7 +337,7 @@ export class Faults {
     });
   }
 
-  #narrow(
+  #limitBandwidth(
     { forMs, linkBytesPerS, peerBytesPerS }: Extract<Fault, { do: "bandwidth" }>,
     who: readonly SimulatedPeer[] | undefined,
   ): void {
@@ -371,7 +371,7 @@ function numbersOf(processes: readonly SimulatedPeer[]): number[] {
   return processes.map(({ number }) => number);
 }
 
-function forEachWay(
+function forEachDirection(
   from: readonly SimulatedPeer[],
   to: readonly SimulatedPeer[],
   call: (one: SimulatedPeer, other: SimulatedPeer) => void,

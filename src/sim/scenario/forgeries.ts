@@ -13,17 +13,17 @@ import type { Random } from "../../core/random.js";
 import { trustingSignatures } from "../trusting-signatures.js";
 
 /** The topic of a forged message or page, and the name of a tag in a forged record. */
-export const forgeryMark = "forged";
+export const forgeryMarker = "forged";
 
 /** Accepts every statement that lacks the forgery marker. */
 export const simulatedSignatures: Signatures = {
   ...trustingSignatures,
   verify(statement) {
-    if ("entries" in statement) return statement.entries[0]?.topic === forgeryMark ? "forged" : "believed";
+    if ("entries" in statement) return statement.entries[0]?.topic === forgeryMarker ? "forged" : "believed";
     const isForged =
       "topics" in statement
-        ? statement.topics[0] === forgeryMark
-        : "tags" in statement && forgeryMark in statement.tags;
+        ? statement.topics[0] === forgeryMarker
+        : "tags" in statement && forgeryMarker in statement.tags;
     return isForged ? "forged" : "believed";
   },
 };
@@ -52,7 +52,7 @@ export function forgedMessage({ id, epoch, address, published }: Victim, random:
     publishedAt: epoch,
     address,
   };
-  const batch = new NewBatch(head, [{ topic: forgeryMark, payload: new Uint8Array(8) }]);
+  const batch = new NewBatch(head, [{ topic: forgeryMarker, payload: new Uint8Array(8) }]);
   if (way === 0) return { type: "gossip", tree: id, round: 1, batch };
   if (way === 1) return { type: "repair", ageMs: 0, round: 1, batch };
   return { type: "straight", number: 2 ** 30, heard: 0, ageMs: 0, audience: 0, isRetained, wantsReceipt: false, batch };
@@ -70,7 +70,7 @@ export function forgedRecord({ id, epoch }: Victim, { address }: Contact, random
     incarnation: epoch + 10_000_000,
     hasLeft,
     ...emptyProfile,
-    tags: { [forgeryMark]: "" },
+    tags: { [forgeryMarker]: "" },
   };
   const hasEnded = hasLeft && random.below(2) === 0;
   return {
@@ -85,7 +85,7 @@ export function forgedRecord({ id, epoch }: Victim, { address }: Contact, random
  * A claim that the victim has used sequence numbers that lie far ahead. Announcements and inventories have no
  * signature.
  */
-export function grabbedNumbers(victim: Victim, random: Random): Message {
+export function forgedSequenceClaim(victim: Victim, random: Random): Message {
   const { id: origin, epoch, published } = victim;
   const seen = [1, published + grabbed];
   const claims: Message[] = [

@@ -12,7 +12,7 @@ import type { PeerId } from "../../core/model/identity.js";
 import type { PeerEvent } from "../../core/peer-events.js";
 import { fieldsOf, type TraceLine } from "../trace/trace-lines.js";
 import { entryOf } from "./entry-of.js";
-import { forgeryMark } from "./forgeries.js";
+import { forgeryMarker } from "./forgeries.js";
 import { type OverloadMonitor, recoveryGraceMs } from "./overload-monitor.js";
 import { type ProcessKey, processKeyOf, type SimulatedPeer } from "./simulated-peer.js";
 
@@ -35,7 +35,7 @@ export type PromiseName =
 export interface Violation {
   readonly promise: PromiseName;
   readonly message: string;
-  /** The two contradicting lines of the trace. A line shows an event, or a state that the judge has read. */
+  /** The two contradicting lines of the trace. A line shows an event, or a state that the monitor has read. */
   readonly lines: readonly [TraceLine, TraceLine];
 }
 
@@ -44,8 +44,8 @@ export const calmNeededMs = 30_000;
 /** Maximum number of violations that are kept. */
 const violationsMax = 20;
 
-/** Parts of the run that the judge needs. */
-export interface JudgeWorld {
+/** Parts of the run that the monitor needs. */
+export interface GuaranteeWorld {
   /** Virtual milliseconds since the start of the run. */
   readonly at: number;
   /** Whether packets are lost until the end of the run. */
@@ -59,7 +59,7 @@ export interface JudgeWorld {
   readonly now: number;
   /** All processes of peers so far. */
   readonly processes: readonly SimulatedPeer[];
-  readonly sharing: {
+  readonly mapWorkload: {
     /** The first violated guarantee of shared maps or requests. */
     violation(at: number, honest: readonly SimulatedPeer[], calmSince: number): Violation | undefined;
   };
@@ -109,21 +109,21 @@ const replayedGraceMs = 30_000;
  * The final checks follow the recovery period, which is the scenario's `calmMs` without faults. Some backoffs in the
  * protocol can outlast it, so {@link graceMs} extends the run while one of them explains what is still wrong.
  */
-export class Judge {
+export class GuaranteeMonitor {
   readonly violations: Violation[] = [];
-  readonly #world: JudgeWorld;
+  readonly #world: GuaranteeWorld;
   readonly #config: PeerConfig;
   readonly #promises: readonly PromiseName[] | undefined;
   /** Trace line of each publication, for later violations. */
   readonly #publishedAt = new Map<string, TraceLine>();
   readonly #backdatedMs = new Map<string, number>();
-  /** How long after the recovery period the judge first saw a running peer under suspicion. */
+  /** How long after the recovery period the monitor first saw a running peer under suspicion. */
   #suspectAfterMs: number | undefined;
   /** How long after the recovery period it last saw the peers disagree. */
   #disagreedAfterMs = 0;
 
   /** @param promises - the guarantees to check. Default: all */
-  constructor(world: JudgeWorld, config: PeerConfig, promises?: readonly PromiseName[]) {
+  constructor(world: GuaranteeWorld, config: PeerConfig, promises?: readonly PromiseName[]) {
     this.#promises = promises;
     this.#world = world;
     this.#config = config;
@@ -144,12 +144,17 @@ export class Judge {
 
   /** A peer reports the first arrival of a message. */
   arrived(peer: SimulatedPeer, envelope: Envelope): void {
-    if (envelope.topic === forgeryMark) {
-      this.#broken("own name only", `peer ${peer.number} was given the forged ${nameOf(envelope)}`, peer, envelope);
+    if (envelope.topic === forgeryMarker) {
+      this.#reportBadDelivery(
+        "own name only",
+        `peer ${peer.number} was given the forged ${nameOf(envelope)}`,
+        peer,
+        envelope,
+      );
     }
     const received = entryOf(peer.received, processKeyOf(envelope), () => new Set<number>());
     if (received.has(envelope.seq))
-      this.#broken("once", `peer ${peer.number} was given ${nameOf(envelope)} twice`, peer, envelope);
+      this.#reportBadDelivery("once", `peer ${peer.number} was given ${nameOf(envelope)} twice`, peer, envelope);
     received.add(envelope.seq);
   }
 
@@ -160,11 +165,16 @@ export class Judge {
     const { seq } = envelope;
     peer.lastDeliveredSeq.set(key, seq);
     if (before !== undefined && seq <= before) {
-      this.#broken("in order", `peer ${peer.number} was given ${nameOf(envelope)} after #${before}`, peer, envelope);
+      this.#reportBadDelivery(
+        "in order",
+        `peer ${peer.number} was given ${nameOf(envelope)} after #${before}`,
+        peer,
+        envelope,
+      );
     }
     for (let missing = (before ?? seq - 1) + 1; missing < seq; missing++) {
       if (isGap(peer, key, missing)) continue;
-      this.#broken(
+      this.#reportBadDelivery(
         "all of it, or told",
         `peer ${peer.number} was given ${nameOf(envelope)}, and #${missing} not`,
         peer,
@@ -184,15 +194,15 @@ export class Judge {
       // which is harmless, because it still accepts those sequence numbers later.
       const wasAdvertised = !peer.hasReportedCaughtUp && this.#hasMisdeed("number-grabber");
       if (origin !== undefined && event.last > origin.published && !wasAdvertised)
-        this.#deceived(peer, event, "gave up messages that were never published");
+        this.#reportForgery(peer, event, "gave up messages that were never published");
       if ([...(peer.received.get(key) ?? [])].some((seq) => event.first <= seq && seq <= event.last)) {
         const line = this.#line(peer, "gap", fieldsOf(event));
         const message = `peer ${peer.number} reports messages as lost that it was given`;
         this.#note({ promise: "all of it, or told", message, lines: [line, line] }, []);
       }
-    } else if ("peer" in event && forgeryMark in event.peer.tags)
-      this.#deceived(peer, event, "believes a forged record");
-    else if (event.type === "dead") this.#died(peer, event.peer.id!, event.peer.epoch, fieldsOf(event));
+    } else if ("peer" in event && forgeryMarker in event.peer.tags)
+      this.#reportForgery(peer, event, "believes a forged record");
+    else if (event.type === "dead") this.#onDeclaredDead(peer, event.peer.id!, event.peer.epoch, fieldsOf(event));
   }
 
   /**
@@ -204,7 +214,7 @@ export class Judge {
     const honest = this.#world.processes.filter((peer) => peer.isHonest);
     const isSplit = this.#cutOff(honest) !== undefined;
     let graceMs = this.#disagreement(honest)?.graceMs ?? 0;
-    // Packet loss continues after the recovery period, so this grace starts when the judge first sees a suspect.
+    // Packet loss continues after the recovery period, so this grace starts when the monitor first sees a suspect.
     if (graceMs === suspectGraceMs) {
       this.#suspectAfterMs ??= overdueMs;
       graceMs += this.#suspectAfterMs;
@@ -234,8 +244,8 @@ export class Judge {
     this.#catchingUp(honest);
     this.#connection(honest);
     this.#bounds(honest);
-    const { at, now, calmSince, sharing } = this.#world;
-    const unshared = sharing.violation(at, honest, calmSince - now + at);
+    const { at, now, calmSince, mapWorkload } = this.#world;
+    const unshared = mapWorkload.violation(at, honest, calmSince - now + at);
     if (unshared !== undefined) this.#note(unshared);
     const unretained = this.#world.unretained?.violation(honest);
     if (unretained !== undefined) this.#note(unretained);
@@ -245,12 +255,12 @@ export class Judge {
     return this.#world.processes.some((peer) => peer.misdeed === misdeed);
   }
 
-  #deceived(peer: SimulatedPeer, event: PeerEvent, what: string): void {
+  #reportForgery(peer: SimulatedPeer, event: PeerEvent, what: string): void {
     const line = this.#line(peer, event.type, fieldsOf(event));
     this.#note({ promise: "own name only", message: `peer ${peer.number} ${what}`, lines: [line, line] }, []);
   }
 
-  #died(observer: SimulatedPeer, id: string, epoch: number, fields: object): void {
+  #onDeclaredDead(observer: SimulatedPeer, id: string, epoch: number, fields: object): void {
     const { processes, overloadMonitor } = this.#world;
     const subject = processes.find((peer) => peer.id === id && peer.epoch === epoch);
     if (subject === undefined || !subject.isHonest || !observer.isHonest) return;
@@ -285,7 +295,7 @@ export class Judge {
    */
   #wereHealthy(subject: SimulatedPeer, observer: SimulatedPeer, overloadMonitor: OverloadMonitor): boolean {
     const { at, now, processes, calmSince, faultlessSince = calmSince } = this.#world;
-    for (const peer of processes) overloadMonitor.look(peer);
+    for (const peer of processes) overloadMonitor.checkStarvation(peer);
     const longAgo = now - calmNeededMs;
     const isHealthy = (peer: SimulatedPeer) => peer.calmSince <= Math.max(peer.startedAt, longAgo);
     const needsRelays = subject.core.self.testsAddress === true && !processes.every(isHealthy);
@@ -318,7 +328,7 @@ export class Judge {
       const alive = new Set<string>();
       for (const { id, status } of peer.core.peers()) if (status === "alive" && id !== undefined) alive.add(id);
       for (const [id, other] of there) {
-        // Any opinion about a corrupted peer is allowed.
+        // Any view of a corrupted peer is allowed.
         if (other.misdeed !== undefined || alive.has(id)) continue;
         // A peer that was unresponsive may be dead to all others, but not to some of them only.
         if (other.seemedUnresponsive && this.#isDeadToAll(other)) continue;
@@ -376,7 +386,7 @@ export class Judge {
           const [origin, epoch] = key.split("/");
           const lacking = this.#line(peer, "lacks", { origin, epoch: Number(epoch), seq, keeper: keeper.number });
           const message = `peer ${peer.number} has neither #${seq} of ${key} nor a word of it, and peer ${keeper.number} keeps it`;
-          this.#contradicted("all of it, or told", message, `${key}/${seq}`, lacking);
+          this.#reportWithPublication("all of it, or told", message, `${key}/${seq}`, lacking);
           return;
         }
       }
@@ -403,7 +413,7 @@ export class Judge {
       if (peer === undefined) continue;
       const lacking = this.#line(peer, "lacks", { origin, epoch: Number(epoch), seq });
       const message = `peer ${peer.number} has neither #${seq} of ${key} nor a word of it, and nobody keeps it`;
-      this.#contradicted("all of it, or told", message, name, lacking);
+      this.#reportWithPublication("all of it, or told", message, name, lacking);
       return;
     }
   }
@@ -486,14 +496,14 @@ export class Judge {
     }
   }
 
-  #broken(promise: PromiseName, message: string, peer: SimulatedPeer, envelope: Envelope): void {
+  #reportBadDelivery(promise: PromiseName, message: string, peer: SimulatedPeer, envelope: Envelope): void {
     const { origin, epoch, seq } = envelope;
     const given = this.#line(peer, "given", { origin, epoch, seq });
-    this.#contradicted(promise, message, `${origin}/${epoch}/${seq}`, given);
+    this.#reportWithPublication(promise, message, `${origin}/${epoch}/${seq}`, given);
   }
 
   /** Reports a violation, with the line of the publication if there is one. */
-  #contradicted(promise: PromiseName, message: string, key: string, seen: TraceLine): void {
+  #reportWithPublication(promise: PromiseName, message: string, key: string, seen: TraceLine): void {
     const published = this.#publishedAt.get(key);
     // A corrupted peer has made this message up.
     if (published === undefined) this.#note({ promise, message, lines: [seen, seen] }, [seen]);

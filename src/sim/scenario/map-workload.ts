@@ -47,7 +47,8 @@ export class MapWorkload {
   askAll(at: number, honest: readonly SimulatedPeer[]): number {
     const endAt = this.requests.beginFinal(at);
     for (const peer of honest) {
-      for (const other of honest) if (isThere(peer, other) && isThere(other, peer)) this.requests.ask(at, peer, other);
+      for (const other of honest)
+        if (considersLive(peer, other) && considersLive(other, peer)) this.requests.ask(at, peer, other);
     }
     return endAt;
   }
@@ -78,17 +79,17 @@ export class MapWorkload {
       entryOf(seen, entry.origin, () => new Set<string>()).add(entry.key);
     }
     for (const other of honest) {
-      if (!isThere(peer, other)) continue;
-      const [said, heard] = [this.#present.get(other), seen.get(other.id)];
-      const key = keys.find((one) => (said?.has(one) ?? false) !== (heard?.has(one) ?? false));
+      if (!considersLive(peer, other)) continue;
+      const [written, observed] = [this.#present.get(other), seen.get(other.id)];
+      const key = keys.find((one) => (written?.has(one) ?? false) !== (observed?.has(one) ?? false));
       if (key === undefined) continue;
-      const how = heard?.has(key) ? "says no more" : "says";
+      const how = observed?.has(key) ? "says no more" : "says";
       return {
         promise: "presence is true",
         message: `peer ${peer.number} is wrong about the key ${key}, which peer ${other.number} ${how} to be present`,
         lines: [
-          { at, peer: other.number, event: "present", keys: [...(said ?? [])] },
-          { at, peer: peer.number, event: "presence", subject: other.id, keys: [...(heard ?? [])] },
+          { at, peer: other.number, event: "present", keys: [...(written ?? [])] },
+          { at, peer: peer.number, event: "presence", subject: other.id, keys: [...(observed ?? [])] },
         ],
       };
     }
@@ -97,7 +98,7 @@ export class MapWorkload {
 }
 
 /** Whether a peer considers another one alive or suspect. */
-function isThere({ core }: SimulatedPeer, { id }: SimulatedPeer): boolean {
+function considersLive({ core }: SimulatedPeer, { id }: SimulatedPeer): boolean {
   const status = core.peer(id)?.status;
   return status === "alive" || status === "suspect";
 }

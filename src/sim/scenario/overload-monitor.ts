@@ -83,12 +83,12 @@ export class OverloadMonitor {
 
   /** Samples the lag of all processes, and the network's counters. */
   watch(): void {
-    for (const peer of this.#world.processes) this.look(peer);
+    for (const peer of this.#world.processes) this.checkStarvation(peer);
     if (!this.#hasRecovered && this.#world.at >= this.#world.scenario.forMs) this.#count();
   }
 
   /** Marks a process as disturbed if it is starved, or has been since the last call. */
-  look(peer: SimulatedPeer): void {
+  checkStarvation(peer: SimulatedPeer): void {
     if (!peer.isUp) return;
     const { at, now } = this.#world;
     const lagMs = peer.process.work!.takeLagMs();

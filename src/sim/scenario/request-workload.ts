@@ -8,11 +8,11 @@ import type { PeerEvent } from "../../core/peer-events.js";
 import type { DirectRequest } from "../../core/session/sessions.js";
 import type { TraceLine } from "../trace/trace-lines.js";
 import { entryOf } from "./entry-of.js";
-import { calmNeededMs, type JudgeWorld, type Violation } from "./guarantees.js";
+import { calmNeededMs, type GuaranteeWorld, type Violation } from "./guarantees.js";
 import type { SimulatedPeer } from "./simulated-peer.js";
 
 /** The state of the run that decides whether a fault explains a timeout. */
-export type RequestWorld = Pick<JudgeWorld, "at" | "now" | "calmSince" | "processes" | "write">;
+export type RequestWorld = Pick<GuaranteeWorld, "at" | "now" | "calmSince" | "processes" | "write">;
 
 const answerWithinMs = 10_000;
 /** How late a request may time out, because peers check their deadlines only when they wake up. */
@@ -49,7 +49,7 @@ export class RequestWorkload {
   /** The first token of the final requests. They are sent after all faults have ended, so they must succeed. */
   #firstFinalToken = Number.POSITIVE_INFINITY;
   /** The first wrong outcome of a request at each peer. */
-  readonly #broken = new Map<SimulatedPeer, Violation>();
+  readonly #reportBadDelivery = new Map<SimulatedPeer, Violation>();
 
   /** @param world - without it, only the final requests must not time out */
   constructor(world?: RequestWorld) {
@@ -111,8 +111,8 @@ export class RequestWorkload {
       fault = `got a timeout from peer ${other.number}, though both were healthy`;
     }
     this.#open.get(peer)!.delete(token);
-    if (fault === undefined || this.#broken.has(peer)) return;
-    this.#broken.set(peer, violationOf(fault, line, this.#world?.at ?? line.at, event.type));
+    if (fault === undefined || this.#reportBadDelivery.has(peer)) return;
+    this.#reportBadDelivery.set(peer, violationOf(fault, line, this.#world?.at ?? line.at, event.type));
   }
 
   /**
@@ -120,7 +120,7 @@ export class RequestWorkload {
    * because that can get a peer declared dead.
    */
   violation(at: number, peer: SimulatedPeer, calmSince: number): Violation | undefined {
-    if (this.#broken.has(peer)) return this.#broken.get(peer);
+    if (this.#reportBadDelivery.has(peer)) return this.#reportBadDelivery.get(peer);
     for (const [token, { line }] of this.#open.get(peer) ?? []) {
       if (at < line.at + answerWithinMs + lateMs || (token >= this.#firstFinalToken && calmSince > line.at)) continue;
       const how =

@@ -14,7 +14,7 @@ import { fieldsOf, type TraceLine, type TraceWriter } from "../trace/trace-lines
 import type { AnyMessage } from "../virtual-peer.js";
 import { entryOf } from "./entry-of.js";
 import { Faults, type FaultsWorld } from "./faults.js";
-import { Judge, type JudgeWorld, type PromiseName, type Violation } from "./guarantees.js";
+import { GuaranteeMonitor, type GuaranteeWorld, type PromiseName, type Violation } from "./guarantees.js";
 import { MapWorkload } from "./map-workload.js";
 import { OverloadMonitor, type WorkReport } from "./overload-monitor.js";
 import { Population } from "./population.js";
@@ -99,15 +99,15 @@ export function runScenario(scenario: Scenario, options: RunOptions = {}): Scena
 }
 
 /** A running scenario. */
-export class ScenarioRun implements JudgeWorld {
+export class ScenarioRun implements GuaranteeWorld {
   readonly network: VirtualNetwork<AnyMessage>;
   #scenario: Scenario;
   readonly #options: RunOptions;
   readonly #random: Random;
   readonly #config: PeerConfig;
-  readonly #judge: Judge;
+  readonly #guaranteeMonitor: GuaranteeMonitor;
   /** Shared maps, and requests between peers. */
-  readonly sharing: MapWorkload;
+  readonly mapWorkload: MapWorkload;
   /** Subscriptions, and messages with `retain: false`. */
   readonly unretained: UnretainedWorkload;
   /** Undefined unless CPU time is simulated. */
@@ -120,7 +120,7 @@ export class ScenarioRun implements JudgeWorld {
   /** Receives the events of all peers. */
   readonly owner: PeerListener = {
     arrived: (peer, envelope, round) => {
-      this.#judge.arrived(peer, envelope);
+      this.#guaranteeMonitor.arrived(peer, envelope);
       const coverage = this.#coverageOf.get(processKeyOf(envelope))?.get(envelope.seq);
       if (coverage !== undefined) {
         if (peer.startedAt - originMs <= coverage.publishedAt) coverage.reachedMs.push(this.at - coverage.publishedAt);
@@ -129,7 +129,7 @@ export class ScenarioRun implements JudgeWorld {
       if (this.#options.trace === undefined) return;
       this.#trace(peer.number, "arrived", { origin: envelope.origin, epoch: envelope.epoch, seq: envelope.seq, round });
     },
-    ordered: (peer, envelope) => this.#judge.ordered(peer, envelope),
+    ordered: (peer, envelope) => this.#guaranteeMonitor.ordered(peer, envelope),
     readsWorkload: () => !this.scenario.workload.unretainedEveryMs,
     unretained: (peer, batch) => this.unretained.arrived(peer, batch),
     onEvent: (peer, event) => this.#onEvent(peer, event),
@@ -173,11 +173,11 @@ export class ScenarioRun implements JudgeWorld {
       travelled: sinceStart(travelled),
       departed: sinceStart(departed),
     });
-    this.sharing = new MapWorkload(randomSeed, this);
+    this.mapWorkload = new MapWorkload(randomSeed, this);
     this.unretained = new UnretainedWorkload(randomSeed, this);
     this.#unretainedAt = scenario.workload.unretainedEveryMs || Number.POSITIVE_INFINITY;
     this.overloadMonitor = scenario.processors && new OverloadMonitor(this, this.#config);
-    this.#judge = new Judge(this, this.#config, options.promises);
+    this.#guaranteeMonitor = new GuaranteeMonitor(this, this.#config, options.promises);
     this.#steps = scenario.steps;
     this.#endAt = scenario.forMs + scenario.calmMs;
     this.#joinsLeft = scenario.peers;
@@ -207,7 +207,7 @@ export class ScenarioRun implements JudgeWorld {
   }
 
   get violations(): readonly Violation[] {
-    return this.#judge.violations;
+    return this.#guaranteeMonitor.violations;
   }
 
   /** All processes of peers so far, in order of their start. */
@@ -253,16 +253,16 @@ export class ScenarioRun implements JudgeWorld {
     const calmEnd = this.scenario.forMs + this.scenario.calmMs;
     const isFlowing = this.#isFlowing();
     if (isFlowing) this.#flowedMs = Math.min(this.at - calmEnd, flowGraceMs);
-    const graceMs = this.#judge.graceMs(this.at - calmEnd, this.#flowedMs);
+    const graceMs = this.#guaranteeMonitor.graceMs(this.at - calmEnd, this.#flowedMs);
     const latest = calmEnd + Math.max(graceMs, isFlowing ? flowGraceMs : 0);
     if (this.#endAt < latest) this.#endAt = Math.min(latest, this.#endAt + graceStepMs);
     else if (this.#shareAt < Number.POSITIVE_INFINITY) {
       this.#shareAt = Number.POSITIVE_INFINITY;
       const honest = this.processes.filter(({ isHonest }) => isHonest);
-      this.#endAt = this.sharing.askAll(this.at, honest);
+      this.#endAt = this.mapWorkload.askAll(this.at, honest);
     } else {
       this.#isOver = true;
-      this.#judge.end();
+      this.#guaranteeMonitor.end();
     }
   }
 
@@ -277,7 +277,7 @@ export class ScenarioRun implements JudgeWorld {
 
   /** Whether the run has ended, or a guarantee is violated. */
   get isOver(): boolean {
-    return this.#isOver || this.#judge.violations.length > 0;
+    return this.#isOver || this.#guaranteeMonitor.violations.length > 0;
   }
 
   /** Runs for 100 ms. */
@@ -302,7 +302,7 @@ export class ScenarioRun implements JudgeWorld {
     for (const one of coverage) one.reachedMs.sort((a, b) => a - b);
     return {
       scenario: this.scenario,
-      violations: this.#judge.violations,
+      violations: this.#guaranteeMonitor.violations,
       hash: this.network.traceHash.toString(16).padStart(8, "0"),
       lastedMs: this.at,
       counters: this.network.counters,
@@ -342,9 +342,9 @@ export class ScenarioRun implements JudgeWorld {
       this.#steps = [];
       this.#faults.endAll(hadMore);
     }
-    if (this.#publishAt <= this.at) this.#talk();
-    this.sharing.requests.answer();
-    if (this.#shareAt <= this.at) this.#share();
+    if (this.#publishAt <= this.at) this.#publishNext();
+    this.mapWorkload.requests.answer();
+    if (this.#shareAt <= this.at) this.#actOnMaps();
     if (this.#unretainedAt <= this.at) this.#actUnretained();
     if (this.#misdeedAt <= this.at) {
       this.#misdeedAt += misdeedEveryMs;
@@ -354,7 +354,7 @@ export class ScenarioRun implements JudgeWorld {
     }
   }
 
-  #talk(): void {
+  #publishNext(): void {
     const { everyMs, bytes, from, atOnceMax = 1, messagesMax = Number.POSITIVE_INFINITY } = this.scenario.workload;
     this.#publishAt += everyMs;
     if (this.#publishedCount >= messagesMax) return;
@@ -369,10 +369,10 @@ export class ScenarioRun implements JudgeWorld {
     this.#publish(speaker, bytes, count);
   }
 
-  #share(): void {
+  #actOnMaps(): void {
     this.#shareAt += this.scenario.workload.shareEveryMs!;
     const running = this.#population.running();
-    if (running.length > 0 && this.at < this.scenario.forMs) this.write(this.sharing.act(this.at, running));
+    if (running.length > 0 && this.at < this.scenario.forMs) this.write(this.mapWorkload.act(this.at, running));
   }
 
   #actUnretained(): void {
@@ -403,12 +403,12 @@ export class ScenarioRun implements JudgeWorld {
     for (let i = 1; i <= count; i++) {
       const seq = peer.published + i;
       const line = { at: this.at, peer: number, event: "published", id, epoch, seq, bytes };
-      this.#judge.published(peer, line);
+      this.#guaranteeMonitor.published(peer, line);
       this.write(line);
     }
     peer.published += count;
     const lagMs = peer.publish(++this.#token, new Array(count).fill(bytes));
-    for (let i = 0; lagMs > 0 && i < count; i++) this.#judge.backdated(peer, peer.published - i, lagMs);
+    for (let i = 0; lagMs > 0 && i < count; i++) this.#guaranteeMonitor.backdated(peer, peer.published - i, lagMs);
   }
 
   #faultsWorld(): FaultsWorld {
@@ -437,8 +437,8 @@ export class ScenarioRun implements JudgeWorld {
 
   #onEvent(peer: SimulatedPeer, event: PeerEvent): void {
     if (!this.unretained.onEvent(peer, event)) {
-      this.#judge.onEvent(peer, event);
-      this.sharing.requests.onEvent(peer, event);
+      this.#guaranteeMonitor.onEvent(peer, event);
+      this.mapWorkload.requests.onEvent(peer, event);
     }
     if (this.#options.trace === undefined) return;
     if (event.type === "published" || event.type === "publish-failed") return;

@@ -15,7 +15,7 @@ import type { VirtualProcess } from "../process.js";
 import { chargedSignatures } from "../processors/work.js";
 import type { AnyMessage } from "../virtual-peer.js";
 import { DuplicateDials } from "./duplicate-dials.js";
-import { forgedMessage, forgedRecord, grabbedNumbers, simulatedSignatures } from "./forgeries.js";
+import { forgedMessage, forgedRecord, forgedSequenceClaim, simulatedSignatures } from "./forgeries.js";
 import type { Misdeed } from "./scenario.js";
 import { SkewedCore } from "./skewed-core.js";
 
@@ -252,7 +252,7 @@ export class SimulatedPeer {
     if (victim === this) return undefined;
     if (this.misdeed === "forger") return forgedMessage(victim, this.#random);
     if (this.misdeed === "impostor") return forgedRecord(victim, this, this.#random);
-    if (this.misdeed === "number-grabber") return grabbedNumbers(victim, this.#random);
+    if (this.misdeed === "number-grabber") return forgedSequenceClaim(victim, this.#random);
     return sample(this.#random, this.#recorded, 1)[0];
   }
 

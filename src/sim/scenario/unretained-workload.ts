@@ -8,8 +8,8 @@ import { type Batch, unretainedSeqMin } from "../../core/model/batch.js";
 import type { Gap, PeerEvent } from "../../core/peer-events.js";
 import { type Random, seededRandom } from "../../core/random.js";
 import { entryOf } from "./entry-of.js";
-import { forgeryMark } from "./forgeries.js";
-import type { JudgeWorld, PromiseName, Violation } from "./guarantees.js";
+import { forgeryMarker } from "./forgeries.js";
+import type { GuaranteeWorld, PromiseName, Violation } from "./guarantees.js";
 import { type ProcessKey, processKeyOf, type SimulatedPeer, workloadTopic } from "./simulated-peer.js";
 
 const topics = ["a/1", "a/2", "b"];
@@ -36,15 +36,15 @@ interface Stream {
 
 /** Subscribes, publishes, and checks what arrives. */
 export class UnretainedWorkload {
-  readonly #world: Pick<JudgeWorld, "at" | "processes">;
+  readonly #world: Pick<GuaranteeWorld, "at" | "processes">;
   readonly #random: Random;
   readonly #subscriptions = new Map<SimulatedPeer, Map<string, Subscription>>();
   readonly #streams = new Map<SimulatedPeer, Map<ProcessKey, Stream>>();
   readonly #counts = new Map<ProcessKey, number>();
-  readonly #broken = new Map<SimulatedPeer, Violation>();
+  readonly #reportBadDelivery = new Map<SimulatedPeer, Violation>();
   #token = tokenMin;
 
-  constructor(randomSeed: number, world: Pick<JudgeWorld, "at" | "processes">) {
+  constructor(randomSeed: number, world: Pick<GuaranteeWorld, "at" | "processes">) {
     this.#world = world;
     this.#random = seededRandom(randomSeed + 0x0e7a);
   }
@@ -65,7 +65,7 @@ export class UnretainedWorkload {
     const { topic, payload, seq } = batch.messages[0]!;
     const token = Number(new TextDecoder().decode(payload));
     const stream = this.#streamOf(peer, processKeyOf(batch));
-    if (topic === forgeryMark) this.#break(peer, "own name only", "was given a forged unretained message");
+    if (topic === forgeryMarker) this.#break(peer, "own name only", "was given a forged unretained message");
     else if (stream.tokens.has(token)) this.#break(peer, "once", "was given an unretained message twice");
     else if (token < stream.last) this.#break(peer, "in order", "was given an unretained message after a later one");
     stream.last = token;
@@ -88,7 +88,9 @@ export class UnretainedWorkload {
 
   /** The first violated guarantee. */
   violation(honest: readonly SimulatedPeer[]): Violation | undefined {
-    return honest.map((peer) => this.#broken.get(peer)).find((one) => one !== undefined) ?? this.unsettled(honest);
+    return (
+      honest.map((peer) => this.#reportBadDelivery.get(peer)).find((one) => one !== undefined) ?? this.unsettled(honest)
+    );
   }
 
   /** The first thing that a peer still waits for. */
@@ -156,7 +158,7 @@ export class UnretainedWorkload {
   }
 
   #break(peer: SimulatedPeer, promise: PromiseName, what: string): void {
-    if (!this.#broken.has(peer)) this.#broken.set(peer, this.#violation(peer, promise, what));
+    if (!this.#reportBadDelivery.has(peer)) this.#reportBadDelivery.set(peer, this.#violation(peer, promise, what));
   }
 
   #violation({ number: peer, startedAt: since }: SimulatedPeer, promise: PromiseName, what: string): Violation {

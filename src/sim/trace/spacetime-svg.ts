@@ -1,5 +1,5 @@
 /** Draws a spacetime diagram as SVG: a row for each peer, time from left to right, an arrow for each message. */
-import type { Arrow, Mark, Spacetime, StateInterval } from "./spacetime.js";
+import type { Arrow, Marker, Spacetime, StateInterval } from "./spacetime.js";
 
 const width = 1_280;
 const left = 84;
@@ -12,14 +12,14 @@ const ticksMax = 11;
 
 const ink = { text: "#1f2937", faint: "#6b7280", line: "#9ca3af", payload: "#64748b", word: "#c3cad6", hot: "#d9480f" };
 /** The color and the legend's label for each kind of interval. */
-const spellLooks: Readonly<Record<string, { readonly fill: string; readonly words: string }>> = {
-  freeze: { fill: "#93c5fd", words: "frozen" },
-  suspend: { fill: "#a5b4fc", words: "suspended" },
-  slow: { fill: "#fcd34d", words: "slow" },
-  clog: { fill: "#d8b4fe", words: "clogged" },
-  overload: { fill: "#fca5a5", words: "overloaded" },
-  bandwidth: { fill: "#fdba74", words: "narrow line" },
-  "cut off": { fill: "#86efac", words: "in the smaller part of a partition" },
+const intervalStyles: Readonly<Record<string, { readonly fill: string; readonly label: string }>> = {
+  freeze: { fill: "#93c5fd", label: "frozen" },
+  suspend: { fill: "#a5b4fc", label: "suspended" },
+  slow: { fill: "#fcd34d", label: "slow" },
+  clog: { fill: "#d8b4fe", label: "clogged" },
+  overload: { fill: "#fca5a5", label: "overloaded" },
+  bandwidth: { fill: "#fdba74", label: "narrow line" },
+  "cut off": { fill: "#86efac", label: "in the smaller part of a partition" },
 };
 
 /** The diagram as SVG, with `title` above it. */
@@ -31,8 +31,8 @@ export function spacetimeSvg(spacetime: Spacetime, title: string): string {
   const rows = new Map(peers.map((peer, index) => [peer, top + (index + 0.5) * rowHeight]));
   const y = (peer: number) => rows.get(peer)!;
   const inside = (at: number) => Math.min(width - right, Math.max(left, x(at)));
-  const spells = spacetime.spells.map((spell) => drawnSpell(spell, inside, y, bottom));
-  const lives = spacetime.lives
+  const intervals = spacetime.intervals.map((interval) => drawnInterval(interval, inside, y, bottom));
+  const lifelines = spacetime.lifelines
     .filter(({ from, to }) => to >= fromMs && from <= toMs)
     .map(({ peer, from, to }) => stroke([inside(from), y(peer)], [inside(to), y(peer)], ink.line, 1.5));
   const labels = peers.map((peer) => text(left - 12, y(peer) + 4, `peer ${peer}`, "end"));
@@ -52,12 +52,12 @@ export function spacetimeSvg(spacetime: Spacetime, title: string): string {
     `<text x="24" y="32" font-size="17" font-weight="600">${escaped(title)}</text>`,
     `<text x="24" y="54" fill="${ink.faint}">${escaped(subtitleOf(spacetime))}</text>`,
     ...axis(fromMs, toMs, x, bottom),
-    ...spells,
-    ...lives,
+    ...intervals,
+    ...lifelines,
     `<g clip-path="url(#plot)">`,
     ...arrows,
     "</g>",
-    ...spacetime.marks.map((mark) => drawnMark(mark, x, y)),
+    ...spacetime.markers.map((marker) => drawnMarker(marker, x, y)),
     ...labels,
     ...legend(spacetime, bottom + 54),
     "</svg>",
@@ -65,12 +65,12 @@ export function spacetimeSvg(spacetime: Spacetime, title: string): string {
   ].join("\n");
 }
 
-function subtitleOf({ arrows, highlight, marks }: Spacetime): string {
-  const words = `${arrows.length} messages between peers`;
-  if (highlight === undefined) return words;
+function subtitleOf({ arrows, highlight, markers }: Spacetime): string {
+  const label = `${arrows.length} messages between peers`;
+  if (highlight === undefined) return label;
   const copies = arrows.filter((arrow) => arrow.isHighlighted).length;
-  const delivered = marks.filter(({ kind }) => kind === "delivered").length;
-  return `${words}; message ${highlight}: ${copies} copies on the way, ${delivered} peers have it`;
+  const delivered = markers.filter(({ kind }) => kind === "delivered").length;
+  return `${label}; message ${highlight}: ${copies} copies on the way, ${delivered} peers have it`;
 }
 
 function axis(fromMs: number, toMs: number, x: (at: number) => number, bottom: number): string[] {
@@ -89,7 +89,7 @@ function axis(fromMs: number, toMs: number, x: (at: number) => number, bottom: n
   return lines;
 }
 
-function drawnSpell(
+function drawnInterval(
   { peer, kind, from, to }: StateInterval,
   x: (at: number) => number,
   y: (peer: number) => number,
@@ -100,7 +100,7 @@ function drawnSpell(
     const band = `<rect x="${fixed(start)}" y="${top}" width="${fixed(length)}" height="${bottom - top}" fill="#16a34a" fill-opacity="0.07"/>`;
     return `${band}\n${text(start + 6, top - 6, "partition", "start", "#15803d")}`;
   }
-  return `<rect x="${fixed(start)}" y="${fixed(y(peer) - 9)}" width="${fixed(length)}" height="18" rx="3" fill="${spellLooks[kind]!.fill}" fill-opacity="0.6"/>`;
+  return `<rect x="${fixed(start)}" y="${fixed(y(peer) - 9)}" width="${fixed(length)}" height="18" rx="3" fill="${intervalStyles[kind]!.fill}" fill-opacity="0.6"/>`;
 }
 
 function drawnArrow(
@@ -114,7 +114,7 @@ function drawnArrow(
   return `<line ${ends} stroke="${ink[name]}" stroke-width="${thickness}" marker-end="url(#${name})"/>`;
 }
 
-function drawnMark({ peer, kind, at }: Mark, x: (at: number) => number, y: (peer: number) => number): string {
+function drawnMarker({ peer, kind, at }: Marker, x: (at: number) => number, y: (peer: number) => number): string {
   const [cx, cy] = [fixed(x(at)), fixed(y(peer))];
   switch (kind) {
     case "published":
@@ -128,7 +128,7 @@ function drawnMark({ peer, kind, at }: Mark, x: (at: number) => number, y: (peer
   }
 }
 
-function legend({ spells, marks }: Spacetime, y: number): string[] {
+function legend({ intervals, markers }: Spacetime, y: number): string[] {
   const line = (color: string, thickness: number) => (x: number) =>
     stroke([x, y - 4], [x + 22, y - 4], color, thickness);
   const dot = (radius: number) => (x: number) =>
@@ -139,20 +139,20 @@ function legend({ spells, marks }: Spacetime, y: number): string[] {
     [line(ink.payload, 1.2), "other messages"],
     [line(ink.word, 1.2), "probes, announcements, …"],
   ];
-  if (marks.some(({ kind }) => kind === "crash")) entries.push([(x) => cross(x + 11, y - 4, "crash"), "killed"]);
-  if (marks.some(({ kind }) => kind === "leave")) entries.push([(x) => cross(x + 11, y - 4, "leave"), "left"]);
-  for (const kind of new Set(spells.map((spell) => spell.kind))) {
-    const look = spellLooks[kind];
+  if (markers.some(({ kind }) => kind === "crash")) entries.push([(x) => cross(x + 11, y - 4, "crash"), "killed"]);
+  if (markers.some(({ kind }) => kind === "leave")) entries.push([(x) => cross(x + 11, y - 4, "leave"), "left"]);
+  for (const kind of new Set(intervals.map((interval) => interval.kind))) {
+    const look = intervalStyles[kind];
     if (look === undefined) continue;
     const box = (x: number) =>
       `<rect x="${x}" y="${y - 12}" width="22" height="16" rx="3" fill="${look.fill}" fill-opacity="0.6"/>`;
-    entries.push([box, look.words]);
+    entries.push([box, look.label]);
   }
   const drawn: string[] = [];
   let x = 24;
-  for (const [draw, words] of entries) {
-    drawn.push(draw(x), text(x + 28, y, words, "start", ink.faint));
-    x += 28 + words.length * 7 + 24;
+  for (const [draw, label] of entries) {
+    drawn.push(draw(x), text(x + 28, y, label, "start", ink.faint));
+    x += 28 + label.length * 7 + 24;
   }
   return drawn;
 }
@@ -175,11 +175,11 @@ function stroke(
 function text(
   x: number,
   y: number,
-  words: string,
+  label: string,
   anchor: "start" | "middle" | "end",
   color: string = ink.text,
 ): string {
-  return `<text x="${fixed(x)}" y="${fixed(y)}" text-anchor="${anchor}" fill="${color}">${escaped(words)}</text>`;
+  return `<text x="${fixed(x)}" y="${fixed(y)}" text-anchor="${anchor}" fill="${color}">${escaped(label)}</text>`;
 }
 
 function fixed(value: number): string {

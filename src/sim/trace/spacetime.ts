@@ -37,7 +37,7 @@ export interface StateInterval {
 }
 
 /** An event of a peer at one moment. */
-export interface Mark {
+export interface Marker {
   readonly peer: number;
   readonly kind: "published" | "delivered" | "started" | "crash" | "leave";
   readonly at: number;
@@ -49,15 +49,15 @@ export interface Spacetime {
   readonly fromMs: number;
   readonly toMs: number;
   readonly arrows: readonly Arrow[];
-  readonly spells: readonly StateInterval[];
-  readonly marks: readonly Mark[];
-  readonly lives: readonly { readonly peer: number; readonly from: number; readonly to: number }[];
+  readonly intervals: readonly StateInterval[];
+  readonly markers: readonly Marker[];
+  readonly lifelines: readonly { readonly peer: number; readonly from: number; readonly to: number }[];
   /** The highlighted message as text. */
   readonly highlight: string | undefined;
 }
 
 /** Options of a diagram. */
-export interface SpacetimeWanted {
+export interface SpacetimeOptions {
   readonly window?: readonly [fromMs: number, toMs: number] | undefined;
   readonly highlight?: MessageName | undefined;
 }
@@ -72,7 +72,7 @@ interface Sent {
 }
 
 /** The message to highlight. */
-interface Followed {
+interface HighlightedMessage {
   /** Id and epoch of its publisher. */
   readonly life: string;
   readonly peer: number;
@@ -83,7 +83,7 @@ interface Followed {
 /** Collects the arrows to draw. Until the highlighted message is known, these are the arrows of the last moments. */
 export class SpacetimeRecorder {
   readonly #scenario: Scenario;
-  readonly #wanted: SpacetimeWanted;
+  readonly #wanted: SpacetimeOptions;
   readonly #names = new TraceNames();
   /** Initial peers that are running but have not joined yet. */
   readonly #awaited = new Set<number>();
@@ -95,12 +95,12 @@ export class SpacetimeRecorder {
   #sent: Sent[] = [];
   #sentMax = arrowsMax;
   #isTooMuch = false;
-  readonly #spells: StateInterval[] = [];
-  readonly #marks: Mark[] = [];
-  #delivered: Mark[] = [];
-  readonly #lives: { peer: number; from: number; to: number }[] = [];
+  readonly #intervals: StateInterval[] = [];
+  readonly #markers: Marker[] = [];
+  #delivered: Marker[] = [];
+  readonly #lifelines: { peer: number; from: number; to: number }[] = [];
   /** The highlighted message. While it is only a candidate, the next message replaces it. */
-  #followed: Followed | undefined;
+  #followed: HighlightedMessage | undefined;
   /** Time range of the diagram. Without any message, the beginning of the run. */
   #window: readonly [fromMs: number, toMs: number];
   /** Whether the window is final. */
@@ -108,7 +108,7 @@ export class SpacetimeRecorder {
   #openSplit: number | undefined;
 
   /** @throws HearsayError `bad-option` if there are too many peers to draw */
-  constructor(scenario: Scenario, wanted: SpacetimeWanted) {
+  constructor(scenario: Scenario, wanted: SpacetimeOptions) {
     this.#scenario = scenario;
     this.#wanted = wanted;
     this.#toStart = scenario.peers;
@@ -130,8 +130,8 @@ export class SpacetimeRecorder {
     if (peer === 0) this.#fault(line);
     else if (event === "started") {
       this.#started(peer);
-      this.#marks.push({ peer, kind: "started", at });
-      this.#lives.push({ peer, from: at, to: Number.POSITIVE_INFINITY });
+      this.#markers.push({ peer, kind: "started", at });
+      this.#lifelines.push({ peer, from: at, to: Number.POSITIVE_INFINITY });
     } else if (event === "joined") this.#awaited.delete(peer);
     else if (event === "published") this.#published(line);
     else if (
@@ -168,7 +168,7 @@ export class SpacetimeRecorder {
       );
     }
     if (this.#openSplit !== undefined)
-      this.#spells.push({ peer: 0, kind: "partition", from: this.#openSplit, to: toMs });
+      this.#intervals.push({ peer: 0, kind: "partition", from: this.#openSplit, to: toMs });
     const arrows: Arrow[] = [];
     for (const { from, to, sentAt, at, batch } of inWindow) {
       const [sender, receiver] = [this.#names.numberAt(from), this.#names.numberAt(to)];
@@ -178,17 +178,17 @@ export class SpacetimeRecorder {
     }
     const isShown = (from: number, to: number) => to >= fromMs && from <= toMs;
     const followed = this.#followed;
-    const published: Mark[] =
+    const published: Marker[] =
       followed === undefined ? [] : [{ peer: followed.peer, kind: "published", at: followed.at }];
-    const peers = [...new Set(this.#lives.map(({ peer }) => peer))].sort((a, b) => a - b);
+    const peers = [...new Set(this.#lifelines.map(({ peer }) => peer))].sort((a, b) => a - b);
     return {
       peers,
       fromMs,
       toMs,
       arrows,
-      spells: this.#spells.filter(({ from, to }) => isShown(from, to)),
-      marks: [...this.#marks, ...published, ...this.#delivered].filter(({ at }) => isShown(at, at)),
-      lives: this.#lives.map((life) => ({ ...life, to: Math.min(life.to, lastedMs) })),
+      intervals: this.#intervals.filter(({ from, to }) => isShown(from, to)),
+      markers: [...this.#markers, ...published, ...this.#delivered].filter(({ at }) => isShown(at, at)),
+      lifelines: this.#lifelines.map((life) => ({ ...life, to: Math.min(life.to, lastedMs) })),
       highlight: followed === undefined ? undefined : `#${followed.seq} of peer ${followed.peer}`,
     };
   }
@@ -252,23 +252,23 @@ export class SpacetimeRecorder {
     else if (event === "crash" || event === "leave") {
       for (const peer of peers) {
         this.#awaited.delete(peer);
-        this.#marks.push({ peer, kind: event, at });
-        const life = this.#lives.findLast((one) => one.peer === peer);
+        this.#markers.push({ peer, kind: event, at });
+        const life = this.#lifelines.findLast((one) => one.peer === peer);
         if (life !== undefined) life.to = at;
       }
     } else if (event === "partition" || event === "heal") {
       if (this.#openSplit !== undefined)
-        this.#spells.push({ peer: 0, kind: "partition", from: this.#openSplit, to: at });
-      for (const [index, spell] of this.#spells.entries()) {
-        if (spell.kind === "cut off" && spell.to > at) this.#spells[index] = { ...spell, to: at };
+        this.#intervals.push({ peer: 0, kind: "partition", from: this.#openSplit, to: at });
+      for (const [index, interval] of this.#intervals.entries()) {
+        if (interval.kind === "cut off" && interval.to > at) this.#intervals[index] = { ...interval, to: at };
       }
       // A partition without peers ends the current one.
       this.#openSplit = event === "heal" || peers.length === 0 ? undefined : at;
       if (event === "partition") {
-        for (const peer of peers) this.#spells.push({ peer, kind: "cut off", from: at, to: this.#scenario.forMs });
+        for (const peer of peers) this.#intervals.push({ peer, kind: "cut off", from: at, to: this.#scenario.forMs });
       }
     } else if (["freeze", "suspend", "slow", "overload", "clog", "bandwidth"].includes(event)) {
-      for (const peer of peers) this.#spells.push({ peer, kind: event, from: at, to: until });
+      for (const peer of peers) this.#intervals.push({ peer, kind: event, from: at, to: until });
     }
   }
 }

@@ -2,7 +2,7 @@
 import type { TraceLine } from "./trace-lines.js";
 
 /** Conditions for the lines. An undefined one accepts all lines. */
-export interface TraceWanted {
+export interface TraceFilter {
   /** Numbers of peers. 0 means the network itself. */
   readonly peers?: readonly number[] | undefined;
   /** First time, in virtual milliseconds. */
@@ -51,7 +51,7 @@ export class TraceNames {
 }
 
 /** Whether a line meets all conditions. */
-export function isWanted(line: TraceLine, wanted: TraceWanted, names: TraceNames): boolean {
+export function isWanted(line: TraceLine, wanted: TraceFilter, names: TraceNames): boolean {
   const { peers, fromMs = 0, toMs = Number.POSITIVE_INFINITY, kinds, message } = wanted;
   if (line.at < fromMs || line.at > toMs) return false;
   if (peers !== undefined && !peers.includes(line.peer)) return false;
@@ -72,10 +72,10 @@ export function lineText(line: TraceLine, names: TraceNames): string {
   const { at, peer, event, ...fields } = line;
   const time = `${(at / 1_000).toFixed(3).padStart(9)} s`;
   const who = peer === 0 ? "network" : `peer ${peer}`;
-  return `${time}  ${who.padEnd(10)}${event.padEnd(12)}${wordsOf(line, fields, names)}`.trimEnd();
+  return `${time}  ${who.padEnd(10)}${event.padEnd(12)}${describeEvent(line, fields, names)}`.trimEnd();
 }
 
-function wordsOf(line: TraceLine, fields: Readonly<Record<string, unknown>>, names: TraceNames): string {
+function describeEvent(line: TraceLine, fields: Readonly<Record<string, unknown>>, names: TraceNames): string {
   switch (line.event) {
     case "published":
       return `#${fields.seq}, ${fields.bytes} bytes`;

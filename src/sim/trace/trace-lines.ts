@@ -15,16 +15,16 @@ export interface TraceLine {
 export type TraceWriter = (line: TraceLine) => void;
 
 /** The fields of a line for an event that a peer has sent to its application. */
-export function fieldsOf(told: PeerEvent): object {
-  if (told.type === "entry") {
-    const { kind, key, origin, time } = told.entry;
+export function fieldsOf(peerEvent: PeerEvent): object {
+  if (peerEvent.type === "entry") {
+    const { kind, key, origin, time } = peerEvent.entry;
     return { kind, key, origin, time };
   }
-  if (told.type === "direct" || told.type === "answered") {
-    const { kind, about, batch } = told.message;
+  if (peerEvent.type === "direct" || peerEvent.type === "answered") {
+    const { kind, about, batch } = peerEvent.message;
     return { kind, about, origin: batch.origin, seq: batch.seq };
   }
-  const { type: _type, ...fields } = told;
+  const { type: _type, ...fields } = peerEvent;
   if ("peer" in fields) {
     const { id, address, epoch, status } = fields.peer;
     return { subject: id, address, epoch, status };

@@ -4,7 +4,7 @@ import type { Peer } from "../../../src/api/peer.js";
 import type { PeerTuning } from "../../../src/core/config.js";
 import { seededRandom } from "../../../src/core/random.js";
 import { workersMax } from "../../../src/core/topics/own-topics.js";
-import { forgeryMark } from "../../../src/sim/scenario/forgeries.js";
+import { forgeryMarker } from "../../../src/sim/scenario/forgeries.js";
 import { seededRuns } from "../../support/seeded.js";
 import { codeOf } from "../calls/scene.js";
 import { idsOf, settled, type TopicsWorld } from "./scene.js";
@@ -86,11 +86,11 @@ test("a page that came before its record is fetched when the record is there", a
 test("a page with a wrong signature is not used, and its sender is dropped", async () => {
   const { world, peers } = await settled(2);
   const unlinked = peers[0].once("unlink");
-  const entries = [{ role: "works", topic: forgeryMark, value: 1 } as const];
+  const entries = [{ role: "works", topic: forgeryMarker, value: 1 } as const];
   world.alterNews(({ pages }) => ({ pages: pages.map((page) => ({ ...page, entries })) }));
   peers[1].work("t", nothing);
   expect(await world.until(unlinked)).toMatchObject({ reason: "misbehaved" });
-  expect(worksFor(world, peers[0], peers[1], forgeryMark)).toBe(0);
+  expect(worksFor(world, peers[0], peers[1], forgeryMarker)).toBe(0);
 });
 
 describe("many topics of one peer", () => {

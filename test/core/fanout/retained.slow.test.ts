@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from "vitest";
 import { NewBatch } from "../../../src/core/model/batch.js";
-import { forgeryMark } from "../../../src/sim/scenario/forgeries.js";
+import { forgeryMarker } from "../../../src/sim/scenario/forgeries.js";
 import { stateOf } from "../../support/api/api-world.js";
 import { settled, trees, upTo } from "./streams.js";
 
@@ -173,13 +173,13 @@ describe("the fallback to gossip", () => {
 
   test("a direct batch with a bad signature is not forwarded, so no honest peer is disconnected", async () => {
     const { world, publisher } = await settled(4);
-    for (const topic of [forgeryMark, "news"]) await world.publish(publisher, topic, { ack: false });
+    for (const topic of [forgeryMarker, "news"]) await world.publish(publisher, topic, { ack: false });
     await world.run(300);
     world.of(publisher).crash();
     const newcomer = world.add();
     const reasons: string[] = [];
     newcomer.on("unlink", ({ reason }) => reasons.push(reason));
-    const [forged, genuine] = [world.read(newcomer, forgeryMark), world.read(newcomer)];
+    const [forged, genuine] = [world.read(newcomer, forgeryMarker), world.read(newcomer)];
     await world.run(30_000);
     expect(reasons).not.toContain("misbehaved");
     expect([forged.got, genuine.got]).toEqual([[], [2]]);

@@ -24,8 +24,8 @@ describe("shared maps and requests in a scenario", () => {
     const found = (spoil: (one: SimulatedPeer, sharing: MapWorkload) => void) => {
       const run = new ScenarioRun({ ...shared, workload: { ...shared.workload, shareEveryMs: 0 } });
       run.to(5_000);
-      spoil(run.processes[0]!, run.sharing);
-      return run.sharing.violation(run.at + 20_000, run.processes, 0)?.promise;
+      spoil(run.processes[0]!, run.mapWorkload);
+      return run.mapWorkload.violation(run.at + 20_000, run.processes, 0)?.promise;
     };
     const entry = { map: "shared", key: "a", value: new Uint8Array(1) };
     expect(found(() => {})).toBeUndefined();

@@ -149,7 +149,7 @@ class RealCluster implements Cluster {
     );
   }
 
-  tell(process: number, command: Instruction): void {
+  sendCommand(process: number, command: Instruction): void {
     // It fails if the process has just ended, which is recorded elsewhere.
     this.#peers[process - 1]!.send(command, () => {});
   }
@@ -166,7 +166,11 @@ class RealCluster implements Cluster {
     this.#outages = outages;
     for (const { number, spawned } of this.history.processes) {
       const isFrozen = outages.some((one) => one.do === "freeze" && one.slot === spawned.slot);
-      this.tell(number, { do: "outages", outages, clockAheadMs: clockAheadMsOf(this.history, spawned.slot, outages) });
+      this.sendCommand(number, {
+        do: "outages",
+        outages,
+        clockAheadMs: clockAheadMsOf(this.history, spawned.slot, outages),
+      });
       this.#peers[number - 1]!.kill(isFrozen ? "SIGSTOP" : "SIGCONT");
     }
   }

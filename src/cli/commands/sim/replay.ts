@@ -2,7 +2,7 @@
 
 import { createLogUpdate } from "log-update";
 import pc from "picocolors";
-import { isWanted, lineText, type MessageName, TraceNames, type TraceWanted } from "../../../sim/trace/trace-filter.js";
+import { isWanted, lineText, type MessageName, type TraceFilter, TraceNames } from "../../../sim/trace/trace-filter.js";
 import { exitFine } from "../../exit-codes.js";
 import { durationValue } from "../../options/values.js";
 import { type OutputOptions, wantsColor } from "../../terminal/output.js";
@@ -32,7 +32,7 @@ const timeValue = durationValue(0, 365 * 86_400_000);
 export async function runReplay(path: string, options: ReplayOptions): Promise<number> {
   const { output, shutdown } = takeTerminal(options);
   const { peer: peers, from: fromMs, to: toMs, kind: kinds, message } = options;
-  const wanted: TraceWanted = { peers, fromMs, toMs, kinds, message };
+  const wanted: TraceFilter = { peers, fromMs, toMs, kinds, message };
   const isShown = process.stdout.isTTY && process.stdin.isTTY && !output.json && options.keys !== false;
   if (isShown) return new TraceViewer(path, wanted, options, shutdown).run();
   const names = new TraceNames();
@@ -63,7 +63,7 @@ class TraceViewer {
   #notice = "";
   #failure: unknown;
 
-  constructor(path: string, wanted: TraceWanted, options: ReplayOptions, shutdown: ShutdownSignal) {
+  constructor(path: string, wanted: TraceFilter, options: ReplayOptions, shutdown: ShutdownSignal) {
     this.#stepper = new Stepper(path, wanted);
     this.#shutdown = shutdown;
     this.#colors = pc.createColors(wantsColor(process.stdout, options));

@@ -5,7 +5,7 @@
  * little memory.
  */
 
-import { isWanted, TraceNames, type TraceWanted } from "../../../sim/trace/trace-filter.js";
+import { isWanted, type TraceFilter, TraceNames } from "../../../sim/trace/trace-filter.js";
 import type { TraceLine } from "../../../sim/trace/trace-lines.js";
 import { type PositionedLine, readTrace, type TracePosition, traceStart } from "./trace-file.js";
 
@@ -18,7 +18,7 @@ const keptMax = 2 * checkpointEvery;
 export class Stepper {
   readonly names = new TraceNames();
   readonly #path: string;
-  readonly #wanted: TraceWanted;
+  readonly #wanted: TraceFilter;
   #lines: Generator<PositionedLine, void>;
   /** Checkpoints: the file positions of the matching lines number 0, 256, 512, … */
   readonly #places: TracePosition[] = [];
@@ -30,7 +30,7 @@ export class Stepper {
   /** Number of all matching lines. Undefined before the end was read. */
   #count: number | undefined;
 
-  constructor(path: string, wanted: TraceWanted) {
+  constructor(path: string, wanted: TraceFilter) {
     this.#path = path;
     this.#wanted = wanted;
     this.#lines = readTrace(path);

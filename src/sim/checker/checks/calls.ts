@@ -1,6 +1,6 @@
 /** Checks of how calls end: each result comes from a handler, and each error has a cause. */
 import { type CallRecord, type HandlerRun, type History, isBefore, type ProcessRecord } from "../history.js";
-import { isKind, messageKinds, modelOf, questionKinds } from "../plan.js";
+import { isKind, messageKinds, modelOf, requestKinds } from "../plan.js";
 import { areCurrent, detectionMs, endedAbruptly, hadEnding, listedSince, steadyMembers } from "./conditions.js";
 import { blockedMs, bytesOf, queuedMs, transitMs } from "./delays.js";
 import { runningDuring, wasDisconnected } from "./outages.js";
@@ -14,7 +14,7 @@ const queueMaxBytes = 16_777_216;
 /** A request without `retry` runs at most once, as does a job with one attempt, and `ask` at each peer. */
 export function* atMostOnce({ calls }: History): Iterable<Violation> {
   for (const { name, plan, runs } of calls.values()) {
-    if (!isKind(plan, ...questionKinds) || plan.retry || (plan.attempts ?? 1) > 1) continue;
+    if (!isKind(plan, ...requestKinds) || plan.retry || (plan.attempts ?? 1) > 1) continue;
     const allowed = plan.kind === "ask" ? new Set(runs.map(({ process }) => process)).size : 1;
     if (runs.length > allowed)
       yield violation("at most once", `${name} ran ${runs.length} times`, runs[0]!.began, runs.at(-1)!.began);
@@ -65,7 +65,7 @@ function hasCause(history: History, call: CallRecord): boolean {
   const steady = steadyMembers(history, caller, called, settled);
   const isCutOff = (one: ProcessRecord): boolean => wasDisconnected(history, caller, one, called.at, settled.at);
   const partners = partnersOf(history, call);
-  const isQuestion = isKind(plan, ...questionKinds);
+  const isRequest = isKind(plan, ...requestKinds);
   const isLate = (one: ProcessRecord): boolean => isCutOff(one) || wasTooSlow(history, call, one);
   // A responder refuses a request as soon as it expects to miss the timeout.
   const isOverloaded = (): boolean =>
@@ -84,18 +84,18 @@ function hasCause(history: History, call: CallRecord): boolean {
       return isExcused(history, call) || runs.some(({ ended }) => ended?.event === "threw");
     case "busy":
       if (isExcused(history, call) || plan.timeoutMs !== undefined) return true;
-      return (isQuestion && isOverloaded()) || hadFullQueue(history, call, partners);
+      return (isRequest && isOverloaded()) || hadFullQueue(history, call, partners);
     case "timeout":
       if (isExcused(history, call) || plan.timeoutMs !== undefined) return true;
       if (plan.retry && hasFailedOverUntil(runs, settled.at)) return true;
-      if (isQuestion || called.to !== undefined) return partners.some(isLate);
+      if (isRequest || called.to !== undefined) return partners.some(isLate);
       if (partners.length > 0) return partners.every(isLate);
       // A message or write is never acknowledged if the last other peer leaves while it is in flight.
       return hadEnding(history, called.at, settled.at);
     case "gone":
       if (isExcused(history, call)) return true;
       // A successful drain fails no request and no job.
-      if (isQuestion) return lostPartner(history, call);
+      if (isRequest) return lostPartner(history, call);
       return !steady.some(({ started }) => started!.name === called.to);
     default:
       return false;
@@ -111,7 +111,7 @@ export function isExcused(history: History, call: CallRecord): boolean {
   const isCutOff = (one: ProcessRecord): boolean => wasDisconnected(history, caller, one, called.at, settled.at);
   const partners = partnersOf(history, call);
   if (isCutOff(caller)) return true;
-  if (called.to !== undefined || isKind(plan, ...questionKinds)) return partners.some(isCutOff);
+  if (called.to !== undefined || isKind(plan, ...requestKinds)) return partners.some(isCutOff);
   if (partners.length > 0) return partners.every(isCutOff);
   // Without a steady member, the call may have gone to any peer that had a connection for a moment.
   return runningDuring(history, called.at, settled.at).some(isCutOff);
@@ -121,7 +121,7 @@ export function isExcused(history: History, call: CallRecord): boolean {
 function partnersOf(history: History, call: CallRecord): ProcessRecord[] {
   const { plan, caller, called, runs, settled = history.last } = call;
   if (called.to !== undefined) return history.processes.filter(({ started }) => started?.name === called.to);
-  if (!isKind(plan, ...questionKinds)) {
+  if (!isKind(plan, ...requestKinds)) {
     const mayAcknowledge = (one: ProcessRecord): boolean =>
       one !== caller && !(plan.kind === "live" && one.slot.isBystander);
     return steadyMembers(history, caller, called, settled).filter(mayAcknowledge);
@@ -145,7 +145,7 @@ function listedDuring(history: History, { caller, called, settled }: CallRecord)
 function wasTooSlow(history: History, call: CallRecord, partner: ProcessRecord): boolean {
   const { plan, caller, called } = call;
   const { at } = call.settled!;
-  const handlersMs = isKind(plan, ...questionKinds)
+  const handlersMs = isKind(plan, ...requestKinds)
     ? (plan.waitMs ?? 0) + queuedMs(partner, called.at, at) + queuedMs(caller, called.at, at)
     : 0;
   return transitMs(history, call, partner, at) + handlersMs >= at - called.at;

@@ -45,8 +45,10 @@ export function endedAbruptly({ ending, killed, closed }: ProcessRecord): boolea
 export function listedSince(observer: ProcessRecord, subject: ProcessRecord, line: LineOf): number | undefined {
   const { started } = subject;
   if (observer === subject || started === undefined) return started?.at;
-  const told = observer.memberEvents.findLast((one) => one.subject === started.name && isBefore(one, line));
-  return told?.event === "join" || told?.event === "alive" ? Math.max(told.at, started.at) : undefined;
+  const memberEvent = observer.memberEvents.findLast((one) => one.subject === started.name && isBefore(one, line));
+  return memberEvent?.event === "join" || memberEvent?.event === "alive"
+    ? Math.max(memberEvent.at, started.at)
+    : undefined;
 }
 
 /** The processes that an observer had listed for some time at one line, and that were still running at another. */

@@ -26,13 +26,13 @@ interface Failure {
 export function* failuresAreNoticed(history: History): Iterable<Violation> {
   for (const failure of failuresOf(history)) {
     const { observer, subject, cause } = failure;
-    const told = observer.memberEvents.find(
+    const memberEvent = observer.memberEvents.find(
       (line) =>
         line.subject === subject.started!.name &&
         isBefore(cause, line) &&
         (line.event === "dead" || line.event === "leave"),
     );
-    const end = told ?? observer.ending ?? history.last;
+    const end = memberEvent ?? observer.ending ?? history.last;
     if (end.at - cause.at <= detectionMs) continue;
     const dueMs = deadlineOf(history, failure, end.at);
     if (end.at <= dueMs || !couldNotice(history, failure, dueMs)) continue;

@@ -44,7 +44,7 @@ export class QueueApp<File> implements Application {
     this.#local = () => (slot.isBystander ? undefined : library.localQueues(peer)[0]);
     host.record({ event: "started", name: nameOf(peer.peers().find(({ isSelf }) => isSelf)!), address: peer.address });
     for (const event of ["join", "alive", "dead", "leave"] as const)
-      peer.on(event, (told) => host.record({ event, subject: nameOf(told.peer) }));
+      peer.on(event, (change) => host.record({ event, subject: nameOf(change.peer) }));
     const open = async (): Promise<QueueClient | undefined> => {
       if (slot.isBystander) return this.#strayFrom(slot, () => library.openQueue(peer, "jobs", { copies: 1, file }));
       peer.on("storage", ({ message, lost }) =>

@@ -40,7 +40,7 @@ export function steadyReplicas(history: History, fromMs: number, toMs: number): 
 }
 
 /** The replicas that a draining process could hand its jobs to. */
-export function heirsOf(history: History, process: ProcessRecord): ProcessRecord[] {
+export function handoverTargetsOf(history: History, process: ProcessRecord): ProcessRecord[] {
   const [ending, end] = [process.ending!, process.closed ?? process.exited ?? history.last];
   if (hadOutage(history, ending.at, end.at)) return [];
   const knownBy = ending.at - transitMs(history);
@@ -81,7 +81,7 @@ export function mayHaveLostAllCopies(history: History, from: LineOf, to: LineOf)
     holders.add(overlaps ? process : slot);
     hadDestruction ||= ending!.how === "crash" || ending!.how === "close" || (killed !== undefined && copies === 1);
     hadDestruction ||=
-      slot.store === "file" && heirsOf(history, process).length === 0 && isDeletedWith(history, process);
+      slot.store === "file" && handoverTargetsOf(history, process).length === 0 && isDeletedWith(history, process);
     if (hadDestruction && holders.size >= copies) return true;
   }
   return false;
@@ -92,7 +92,7 @@ function losesCopy(history: History, process: ProcessRecord): boolean {
   if (slot.store === "file" && isDamaged(process)) return true;
   if (slot.store === "file" && !isDeletedWith(history, process)) return false;
   if (slot.store === undefined || process.started === undefined) return false;
-  return endedAbruptly(process) || heirsOf(history, process).length < copiesOf(history).max;
+  return endedAbruptly(process) || handoverTargetsOf(history, process).length < copiesOf(history).max;
 }
 
 /** A replica that is down may have the only copy in its file, so a repair also needs all files. */

@@ -3,7 +3,7 @@
 import { detectionMs, hadEnding } from "../checks/conditions.js";
 import { type Violation, violation } from "../checks/violation.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
-import { drainMsOf, heirsOf, mayHaveLostAllCopies, replicasOf, transitMs } from "./conditions.js";
+import { drainMsOf, handoverTargetsOf, mayHaveLostAllCopies, replicasOf, transitMs } from "./conditions.js";
 import { unexplainedCopy } from "./copies.js";
 import { auditOf, callsOf, isSuccess, type JobRecord, jobsOf } from "./jobs.js";
 import { hadOutage } from "./outages.js";
@@ -97,7 +97,7 @@ export function* drainReportsLosses(history: History): Iterable<Violation> {
         report,
         closed,
       );
-    else if (hasFile || heirsOf(history, process).length > 0)
+    else if (hasFile || handoverTargetsOf(history, process).length > 0)
       yield violation("drain reports losses", `peer ${number} gave up jobs that it could have saved`, ending, report);
     else if (hasLeftEarly(history, process))
       yield violation("drain reports losses", `peer ${number} did not wait for its replacement`, ending, report);

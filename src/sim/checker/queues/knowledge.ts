@@ -4,7 +4,7 @@ import { type CallRecord, type History, isBefore, type LineOf } from "../history
 import {
   copiesOf,
   hadRepair,
-  heirsOf,
+  handoverTargetsOf,
   mayHaveForgotten,
   mayHaveLostAllCopies,
   repairMs,
@@ -25,7 +25,7 @@ export function mayBeErased(history: History, from: LineOf, to: LineOf): boolean
     leavers.some(
       (one) =>
         (one.slot.store === "memory" || isDamaged(one) || isDeletedWith(history, one)) &&
-        heirsOf(history, one).length === 0,
+        handoverTargetsOf(history, one).length === 0,
     )
   );
 }

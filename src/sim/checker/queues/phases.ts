@@ -61,8 +61,8 @@ const dayMs = 86_400_000;
 /** Waits until the queue has done its work, adds a job from each process, and reads the failed list. */
 export function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[] {
   const { history } = cluster;
-  const tell = ({ number }: ProcessRecord, ...calls: Call[]): void =>
-    cluster.tell(number, { do: "calls", stages: calls.map((call) => [call]) });
+  const sendCommand = ({ number }: ProcessRecord, ...calls: Call[]): void =>
+    cluster.sendCommand(number, { do: "calls", stages: calls.map((call) => [call]) });
   const settle = async (...more: Check[]): Promise<Violation[]> => {
     const checks = [callsSettle, membersConverge, replicasConverge, ...more];
     const stalled = await eventually([
@@ -75,12 +75,12 @@ export function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[]
   const endSchedules: Phase[] = [
     () => settle(),
     () => {
-      tell(usersOf(history)[0]!, { kind: "schedules" });
+      sendCommand(usersOf(history)[0]!, { kind: "schedules" });
       return settle(() => (isPaused() ? [] : schedulesGoOn(history)));
     },
     async () => {
       const names = callsOf(history, "schedules").at(-1)?.settled?.schedules ?? [];
-      tell(usersOf(history)[0]!, ...names.map((key): Call => ({ kind: "unschedule", key })));
+      sendCommand(usersOf(history)[0]!, ...names.map((key): Call => ({ kind: "unschedule", key })));
       return [];
     },
   ];
@@ -91,20 +91,24 @@ export function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[]
     async () => [...resumeHolds(history)],
     async () => {
       if (!isPaused()) return [];
-      tell(usersOf(history)[0]!, { kind: "resume" });
+      sendCommand(usersOf(history)[0]!, { kind: "resume" });
       return settle(workIsDone);
     },
     () => {
       cluster.record(0, { event: "phase", phase: "probe" });
-      for (const process of usersOf(history)) tell(process, { kind: "add" });
+      for (const process of usersOf(history)) sendCommand(process, { kind: "add" });
       return settle(workIsDone);
     },
     () => {
       // The delayed job is left for the last drains to save or report.
       // Today's leader does not show its doubtful jobs to an earlier release.
       const users = usersOf(history);
-      if (features) tell(users[0]!, { kind: "completed" });
-      tell(users.find((one) => areCurrent(one)) ?? users[0]!, { kind: "failed" }, { kind: "add", delayMs: dayMs });
+      if (features) sendCommand(users[0]!, { kind: "completed" });
+      sendCommand(
+        users.find((one) => areCurrent(one)) ?? users[0]!,
+        { kind: "failed" },
+        { kind: "add", delayMs: dayMs },
+      );
       return settle();
     },
   ];

@@ -22,7 +22,7 @@ export function watchHoldings(peer: Peer, host: Host, queue: string): () => void
     for (let endpoint = byName.get(queue); endpoint !== undefined; endpoint = byName.get(queue)) {
       const ids = new Set(endpoint.storedIds());
       const [stored, deleted] = [[...ids].filter((id) => !held.has(id)), [...held].filter((id) => !ids.has(id))];
-      if (stored.length + deleted.length > 0 || receivedBytes.isNews)
+      if (stored.length + deleted.length > 0 || receivedBytes.isWorthReporting)
         host.record({ event: "holds", stored, deleted, receivedBytes: receivedBytes.take() });
       held = ids;
       await host.sleep(pollMs);
@@ -32,10 +32,10 @@ export function watchHoldings(peer: Peer, host: Host, queue: string): () => void
 }
 
 /** Less than this is not worth a line of its own. */
-const newsMinBytes = 50_000;
+const reportMinBytes = 50_000;
 
 /** All of a queue's requests and replies pass through these two hooks. */
-function countReceivedBytes(hooks: ExtensionHooks): { readonly isNews: boolean; take(): number } {
+function countReceivedBytes(hooks: ExtensionHooks): { readonly isWorthReporting: boolean; take(): number } {
   const [answer, ask] = [hooks.answer.bind(hooks), hooks.ask.bind(hooks)];
   let [bytes, takenBytes] = [0, 0];
   hooks.answer = (topic, responder) =>
@@ -51,8 +51,8 @@ function countReceivedBytes(hooks: ExtensionHooks): { readonly isNews: boolean; 
     return asking;
   };
   return {
-    get isNews(): boolean {
-      return bytes - takenBytes >= newsMinBytes;
+    get isWorthReporting(): boolean {
+      return bytes - takenBytes >= reportMinBytes;
     },
     take(): number {
       takenBytes = bytes;

@@ -1,5 +1,5 @@
 /** What `TestNetwork.until` waits for: a promise, or a condition that may be async. */
-export class Goal<T> {
+export class WaitCondition<T> {
   readonly #condition: (() => unknown) | undefined;
   #outcome: PromiseSettledResult<T | undefined> | undefined;
   #isPending = false;
