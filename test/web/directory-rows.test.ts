@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { DirectoryEntryAnswer } from "../../src/http/schemas.js";
-import { type Look, rowsOf, type SortKey } from "../../web/dashboard/directory-rows.js";
+import { rowsOf, type SortKey, type TableSettings } from "../../web/dashboard/directory-rows.js";
 
 const entry = (name: string, change: Partial<DirectoryEntryAnswer> = {}): DirectoryEntryAnswer => ({
   id: null,
@@ -22,13 +22,13 @@ const all = [
   entry("p2", { status: "dead", address: "10.0.0.2:9000", tags: { zone: "us" }, since: 9 }),
   entry("p1", { status: "suspect", rttMs: 1, since: 7, tags: { leader: "" } }),
 ];
-const everything: Look = {
+const everything: TableSettings = {
   text: "",
   statuses: new Set(["alive", "suspect", "dead", "left"]),
   sort: "name",
   isDescending: false,
 };
-const names = (change: Partial<Look>) => rowsOf(all, { ...everything, ...change }).map(({ name }) => name);
+const names = (change: Partial<TableSettings>) => rowsOf(all, { ...everything, ...change }).map(({ name }) => name);
 
 describe("the rows of the directory", () => {
   test("are found by name, address and tag, all words together", () => {

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Change, OverviewAnswer, OverviewPeer } from "../../src/http/schemas.js";
-import { incidentsOf, wordsOf } from "../../web/dashboard/incidents.js";
+import { describeIncident, incidentsOf } from "../../web/dashboard/incidents.js";
 
 const start = 1_700_000_000_000;
 /** p1 is 000000000001… */
@@ -29,7 +29,7 @@ function seen(lines: readonly Line[], ports: Readonly<Record<string, OverviewPee
 }
 
 const told = (overview: ReturnType<typeof seen>) =>
-  incidentsOf(overview).map((incident) => wordsOf(incident, nameOf).join(" → "));
+  incidentsOf(overview).map((incident) => describeIncident(incident, nameOf).join(" → "));
 /** Accusations of several, each by these. */
 const silent = (atMs: number, peers: string, by: string): Line[] =>
   peers.split(" ").flatMap((peer, i): Line[] => [

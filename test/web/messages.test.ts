@@ -22,10 +22,10 @@ const hop = (message: string, from: string, to: string, at: number): StreamEvent
 describe("the latest messages", () => {
   test("hops that come before their message wait for it; each peer counts once, and the origin not at all", () => {
     const messages = new Messages();
-    messages.happen(hop("m", "p1", "p2", 12));
-    messages.happen(published("m", 10));
-    messages.happen(hop("m", "p3", "p2", 13));
-    messages.happen(hop("m", "p2", "p3", 14));
+    messages.onEvent(hop("m", "p1", "p2", 12));
+    messages.onEvent(published("m", 10));
+    messages.onEvent(hop("m", "p3", "p2", 13));
+    messages.onEvent(hop("m", "p2", "p3", 14));
     const [message] = messages.latest;
     expect(message).toMatchObject({ preview: "hi", expected: 2, publishedAt: 10 });
     expect(message!.hops.map(({ from, peer }) => [from, peer])).toEqual([
@@ -38,8 +38,8 @@ describe("the latest messages", () => {
 
   test("what the endpoint answers is joined with what was told meanwhile", () => {
     const messages = new Messages();
-    messages.happen(published("m", 10));
-    messages.happen(hop("m", "p1", "p3", 15));
+    messages.onEvent(published("m", 10));
+    messages.onEvent(hop("m", "p1", "p3", 15));
     const path: MessagePath = {
       id: "m",
       origin: "p1",
@@ -59,7 +59,7 @@ describe("the latest messages", () => {
 
   test("only so many are remembered, the newest first", () => {
     const messages = new Messages();
-    for (let i = 0; i < messagesMax + 7; i++) messages.happen(published(`m${i}`, i));
+    for (let i = 0; i < messagesMax + 7; i++) messages.onEvent(published(`m${i}`, i));
     expect(messages.latest.length).toBe(messagesMax);
     expect(messages.latest[0]!.id).toBe(`m${messagesMax + 6}`);
   });

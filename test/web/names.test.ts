@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
+import { formatTransit } from "../../web/dashboard/format.js";
 import { labelsOf, type Named } from "../../web/dashboard/names.js";
-import { onTheWay } from "../../web/dashboard/words.js";
 
 function names(...peers: readonly (readonly [tag: string | undefined, status?: Named["status"]])[]): string[] {
   const named = peers.map(([tag, status = "alive"], at): Named => {
@@ -29,5 +29,5 @@ test("a restarted peer has the name, and a dead one keeps it while it has no suc
 
 test("the time that a message took is never negative", () => {
   const texts = ["", "under 1 ms in flight", "under 1 ms in flight", "3 ms in flight", "1.2 s in flight"];
-  expect([-250, -1, 0, 3, 1_200].map(onTheWay)).toEqual(texts);
+  expect([-250, -1, 0, 3, 1_200].map(formatTransit)).toEqual(texts);
 });

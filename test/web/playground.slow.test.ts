@@ -42,7 +42,7 @@ describe("a scenario as the fragment of an address", () => {
 });
 
 describe("the stage, in Node.js", () => {
-  test("makes the same run as the simulator, in whatever steps it is played, with deeds done meanwhile", () => {
+  test("makes the same run as the simulator, in whatever steps it is played, with faults injected meanwhile", () => {
     const stage = new LiveStage(small);
     for (let time = 7; !stage.isOver; time += 7) {
       stage.to(time);
@@ -70,7 +70,7 @@ describe("the stage, in Node.js", () => {
     expect([...seen].sort()).toEqual(["at all true", "under way false"]);
   });
 
-  test("what befalls ours befalls the classic network beside it, which loses what ours delivers", () => {
+  test("the classic network gets the same faults as ours, and loses what ours delivers", () => {
     const scene = scenes.find(({ name }) => name === "beside-classic")!;
     for (const randomSeed of process.env.HEARSAY_LONG ? [1, 2, 3] : [1]) {
       const stage = new LiveStage(ofScene(scene, randomSeed));

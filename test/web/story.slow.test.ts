@@ -21,7 +21,7 @@ function outcome(number: number, ...choices: number[]): Outcome {
   const { scenario, toMs } = runOf(step, choices);
   const shown = shownOf(step, choices, recordingOf(scenario, toMs));
   shown.ours.to(toMs);
-  shown.beside?.to(toMs);
+  shown.classic?.to(toMs);
   return outcomeOf(shown);
 }
 

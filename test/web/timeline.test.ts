@@ -29,9 +29,9 @@ describe("the timeline", () => {
       ["p4", 4_000],
       ["p1", 60_000],
     ] as const) {
-      timeline.happen(dead(observer, "p3", at));
+      timeline.onEvent(dead(observer, "p3", at));
     }
-    timeline.happen(dead("p1", "p7", 61_000));
+    timeline.onEvent(dead("p1", "p7", 61_000));
     expect(timeline.latest.map(({ text, observers }) => [text, observers])).toEqual([
       ["p7 is dead", ["p1"]],
       ["p3 is dead", ["p1"]],
@@ -42,7 +42,7 @@ describe("the timeline", () => {
   test("a line gets a name that comes after its event", () => {
     let name = "10.0.0.3:7946";
     const timeline = new Timeline(() => name);
-    timeline.happen(dead("p1", "p3", 0));
+    timeline.onEvent(dead("p1", "p3", 0));
     name = "cart";
     expect(timeline.latest.map(({ text }) => text)).toEqual(["cart is dead"]);
   });
@@ -53,22 +53,22 @@ describe("the timeline", () => {
       ["p1", "p2"],
       ["p2", "p1"],
     ] as const) {
-      timeline.happen({ type: "link", at: 0, observer: someone(a), neighbor: someone(b), dialect: "native" });
+      timeline.onEvent({ type: "link", at: 0, observer: someone(a), neighbor: someone(b), dialect: "native" });
     }
     expect(timeline.latest.map(({ text }) => text)).toEqual(["p1 and p2 are linked"]);
   });
 
   test("remembers only so much, and joins lines all the same", () => {
     const timeline = new Timeline();
-    for (let i = 0; i < linesMax + 5; i++) timeline.happen(dead("p1", `p${i}`, i));
-    timeline.happen(dead("p2", `p${linesMax}`, linesMax + 10));
+    for (let i = 0; i < linesMax + 5; i++) timeline.onEvent(dead("p1", `p${i}`, i));
+    timeline.onEvent(dead("p2", `p${linesMax}`, linesMax + 10));
     expect(timeline.latest.length).toBe(linesMax);
     expect(timeline.latest.find(({ text }) => text === `p${linesMax} is dead`)!.observers).toEqual(["p1", "p2"]);
   });
 
   test("the directory tells of what no event was kept of, at the time when it happened", () => {
     const timeline = new Timeline();
-    timeline.happen(dead("p1", "p3", 9_000));
+    timeline.onEvent(dead("p1", "p3", 9_000));
     const recalled = [dead("p1", "p3", 8_990), dead("p1", "p2", 1_000), dead("p1", "p4", 5_000)];
     timeline.recall(recalled);
     // Read again, it says the same again.
@@ -83,8 +83,8 @@ describe("the timeline", () => {
   test("whoever was there before the observer has not joined when it hears of them", () => {
     const timeline = new Timeline();
     const join = { type: "join", observer: someone("p1") } as const;
-    timeline.happen({ ...join, at: 100_000, peer: { ...entry("p2"), since: 10_000 } });
-    timeline.happen({ ...join, at: 100_000, peer: { ...entry("p3"), since: 99_000 } });
+    timeline.onEvent({ ...join, at: 100_000, peer: { ...entry("p2"), since: 10_000 } });
+    timeline.onEvent({ ...join, at: 100_000, peer: { ...entry("p3"), since: 99_000 } });
     expect(timeline.latest.map(({ text }) => text)).toEqual(["p3 has joined"]);
   });
 
@@ -92,7 +92,7 @@ describe("the timeline", () => {
     const timeline = new Timeline();
     for (const id of ["a", "b"]) {
       const peer = { ...entry("p3"), id, name: null };
-      timeline.happen({ type: "dead", at: 1, observer: someone("p1"), peer });
+      timeline.onEvent({ type: "dead", at: 1, observer: someone("p1"), peer });
     }
     expect(timeline.latest.map(({ subject, text }) => [subject, text])).toEqual([
       ["b", "127.0.0.1:1 is dead"],
@@ -103,7 +103,7 @@ describe("the timeline", () => {
   test("messages and their hops are told elsewhere", () => {
     const timeline = new Timeline();
     const hop = { message: "m", origin: "p1", from: "p1", to: "p2", round: 1, isLast: false } as const;
-    expect(timeline.happen({ type: "hop", at: 0, ...hop })).toBe(false);
+    expect(timeline.onEvent({ type: "hop", at: 0, ...hop })).toBe(false);
     expect(timeline.latest).toEqual([]);
   });
 });

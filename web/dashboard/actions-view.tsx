@@ -1,68 +1,68 @@
 import { useState } from "preact/hooks";
 import type { ActionName } from "../../src/http/schemas.js";
 import { isEnded } from "../graph/picture.js";
-import type { Deeds } from "./deeds.js";
-import { actions, network, picture, selected, self, whyNot } from "./state.js";
+import type { ActionClient } from "./action-client.js";
+import { actions, disabledReason, network, picture, selected, self } from "./state.js";
 
 /** Actions on the whole network, as far as this endpoint has them. Without a connection, they are disabled. */
-export function ActionsView({ deeds }: { readonly deeds: Deeds }) {
-  const why = whyNot("publish");
+export function ActionsView({ actionClient }: { readonly actionClient: ActionClient }) {
+  const why = disabledReason("publish");
   return (
     <section class="card actions" aria-label="Actions">
       <h2>Actions</h2>
-      {actions.value.has("publish") ? <PublishForm deeds={deeds} /> : null}
+      {actions.value.has("publish") ? <PublishForm actionClient={actionClient} /> : null}
       <div class="buttons">
-        <Deed action="add-peer" words="Add a peer" run={() => deeds.addPeers(1)} />
-        <Deed
+        <ActionButton action="add-peer" label="Add a peer" run={() => actionClient.addPeers(1)} />
+        <ActionButton
           action="partition"
-          words="Partition"
-          run={() => deeds.partition({ groups: [half()] })}
+          label="Partition"
+          run={() => actionClient.partition({ groups: [half()] })}
           title="Split the network into two halves"
         />
-        <Deed action="heal" words="Heal" run={() => deeds.heal()} title="Restore all cut paths" />
+        <ActionButton action="heal" label="Heal" run={() => actionClient.heal()} title="Restore all cut paths" />
       </div>
       {why === undefined ? null : <p class="why">{why}</p>}
     </section>
   );
 }
 
-interface DeedProps {
+interface ActionButtonProps {
   readonly action: ActionName;
-  readonly words: string;
+  readonly label: string;
   readonly title?: string;
   readonly run: () => Promise<boolean>;
 }
 
 /** A button for an action, if the endpoint has it. It is disabled while the action runs. */
-export function Deed({ action, words, title, run }: DeedProps) {
+export function ActionButton({ action, label, title, run }: ActionButtonProps) {
   const [isBusy, setBusy] = useState(false);
   if (!actions.value.has(action)) return null;
-  const why = whyNot(action);
+  const why = disabledReason(action);
   const onClick = async () => {
     setBusy(true);
     await run();
     setBusy(false);
   };
   return (
-    <button type="button" disabled={why !== undefined || isBusy} title={why ?? title ?? words} onClick={onClick}>
-      {words}
+    <button type="button" disabled={why !== undefined || isBusy} title={why ?? title ?? label} onClick={onClick}>
+      {label}
     </button>
   );
 }
 
-function PublishForm({ deeds }: { readonly deeds: Deeds }) {
+function PublishForm({ actionClient }: { readonly actionClient: ActionClient }) {
   // In an application, a message may start real work, so its topic is never a default.
   const [topic, setTopic] = useState(self.value?.kind === "network" ? "demo" : "");
   const [text, setText] = useState("");
   const [isBusy, setBusy] = useState(false);
-  const why = whyNot("publish");
+  const why = disabledReason("publish");
   const speaker = publisherOf();
   const isComplete = topic.trim() !== "" && text.trim() !== "";
   const onSubmit = async (event: Event) => {
     event.preventDefault();
     if (!isComplete) return;
     setBusy(true);
-    if (await deeds.publish(topic.trim(), text, speaker)) setText("");
+    if (await actionClient.publish(topic.trim(), text, speaker)) setText("");
     setBusy(false);
   };
   return (

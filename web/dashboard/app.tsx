@@ -1,12 +1,13 @@
 import { useEffect } from "preact/hooks";
 import type { SelfAnswer } from "../../src/http/schemas.js";
-import { StatusIcon, statusWords } from "../graph/status-icon.js";
+import { StatusIcon, statusLabels } from "../graph/status-icon.js";
 import { theme, toggleTheme } from "../graph/theme.js";
+import type { ActionClient } from "./action-client.js";
 import { ActionsView } from "./actions-view.js";
 import { CustomMetrics } from "./custom-metrics.js";
-import type { Deeds } from "./deeds.js";
 import { DirectoryView } from "./directory-view.js";
 import type { Endpoint } from "./endpoint.js";
+import { formatDuration, formatNumber } from "./format.js";
 import { GraphView } from "./graph-view.js";
 import { Help } from "./help.js";
 import { listenToKeys } from "./keys.js";
@@ -37,12 +38,11 @@ import { TokenForm } from "./token-form.js";
 import { TopicsView } from "./topics-view.js";
 import { ValuesView } from "./values-view.js";
 import { WallView } from "./wall-view.js";
-import { lasting, many } from "./words.js";
 
 /** The endpoint that the page shows, and its actions. */
 export interface AppProps {
   readonly endpoint: Endpoint;
-  readonly deeds: Deeds;
+  readonly actionClient: ActionClient;
   readonly onToken: (token: string) => void;
 }
 
@@ -67,20 +67,20 @@ const views: readonly (readonly [view: View, words: string, path: string])[] = [
 ];
 
 /** The whole dashboard. */
-export function App({ endpoint, deeds, onToken }: AppProps) {
+export function App({ endpoint, actionClient, onToken }: AppProps) {
   useEffect(() => listenToKeys(), []);
   const { type } = connection.value;
   const isThere = self.value !== undefined && type !== "token-wanted" && type !== "failed";
   return (
     <div class="page" data-kind={self.value?.kind} data-view={view.value} data-connection={type}>
       <Header />
-      {type === "lost" && isThere ? <Lost /> : null}
-      {self.value?.isExposed === true && isThere ? <Exposed kind={self.value.kind} /> : null}
+      {type === "lost" && isThere ? <ConnectionLost /> : null}
+      {self.value?.isExposed === true && isThere ? <ExposureWarning kind={self.value.kind} /> : null}
       {isThere ? (
-        <Parts endpoint={endpoint} deeds={deeds} />
+        <Parts endpoint={endpoint} actionClient={actionClient} />
       ) : (
         <main class="alone">
-          <Alone onToken={onToken} />
+          <Placeholder onToken={onToken} />
         </main>
       )}
       <ul class="notes" aria-live="polite">
@@ -95,7 +95,7 @@ export function App({ endpoint, deeds, onToken }: AppProps) {
   );
 }
 
-function Parts({ endpoint, deeds }: Pick<AppProps, "endpoint" | "deeds">) {
+function Parts({ endpoint, actionClient }: Pick<AppProps, "endpoint" | "actionClient">) {
   return (
     <>
       <main class="parts">
@@ -113,7 +113,7 @@ function Parts({ endpoint, deeds }: Pick<AppProps, "endpoint" | "deeds">) {
                   view.value = tab;
                 }}
               >
-                {tabWords(tab)}
+                {tabLabel(tab)}
               </button>
             ))}
           </div>
@@ -123,17 +123,17 @@ function Parts({ endpoint, deeds }: Pick<AppProps, "endpoint" | "deeds">) {
         </div>
         <aside class="side">
           {selected.value === undefined ? null : (
-            <PeerPanel key={selected.value} of={selected.value} endpoint={endpoint} deeds={deeds} />
+            <PeerPanel key={selected.value} of={selected.value} endpoint={endpoint} actionClient={actionClient} />
           )}
           <CustomMetrics />
-          <ActionsView deeds={deeds} />
+          <ActionsView actionClient={actionClient} />
           <MessagesView />
         </aside>
       </main>
       <nav class="views" aria-label="Page sections">
         {views
           .filter(([name]) => isPartHere(name))
-          .map(([name, words, path]) => (
+          .map(([name, label, path]) => (
             <button
               type="button"
               key={name}
@@ -147,7 +147,7 @@ function Parts({ endpoint, deeds }: Pick<AppProps, "endpoint" | "deeds">) {
               <svg class="icon" viewBox="0 0 16 16" width="20" height="20" aria-hidden="true">
                 <path class="outline" d={path} />
               </svg>
-              {words}
+              {label}
             </button>
           ))}
       </nav>
@@ -190,7 +190,7 @@ function Stage({ endpoint }: Pick<AppProps, "endpoint">) {
   );
 }
 
-function tabWords(tab: typeof dock.value): string {
+function tabLabel(tab: typeof dock.value): string {
   if (tab === "timeline") return "Timeline";
   if (tab === "values") return "Shared maps";
   return self.value?.kind === "seed" ? "Registrations" : "Directory";
@@ -205,7 +205,7 @@ function Header() {
       <span class="whose">{whoseText()}</span>
       <Totals />
       <span class={`connection ${connection.value.type}`} role="status">
-        {connectionWords()}
+        {connectionText()}
       </span>
       <button
         type="button"
@@ -249,26 +249,28 @@ function Totals() {
         const count = totals.value.get(status);
         return count === undefined ? null : (
           <li key={status} data-status={status}>
-            <StatusIcon status={status} /> {many(count)} {statusWords[status]}
+            <StatusIcon status={status} /> {formatNumber(count)} {statusLabels[status]}
           </li>
         );
       })}
-      {registrations.value === undefined ? null : <li>{many(registrations.value.total)} registered</li>}
+      {registrations.value === undefined ? null : <li>{formatNumber(registrations.value.total)} registered</li>}
       {total?.kind === "network" ? (
         <li class="wide" title="Actual and expected deliveries">
-          {many(total.happened)} of {many(total.expected)} deliveries
+          {formatNumber(total.happened)} of {formatNumber(total.expected)} deliveries
         </li>
       ) : total?.kind === "peer" ? (
         <li class="wide" title="Messages that this peer received from others, and its own">
-          {many(total.delivered)} received, {many(total.published)} published
+          {formatNumber(total.delivered)} received, {formatNumber(total.published)} published
         </li>
       ) : null}
-      {total === undefined ? null : <li class="wide">up {lasting(total.upMs + Math.max(0, now.value - total.at))}</li>}
+      {total === undefined ? null : (
+        <li class="wide">up {formatDuration(total.upMs + Math.max(0, now.value - total.at))}</li>
+      )}
     </ul>
   );
 }
 
-function connectionWords(): string {
+function connectionText(): string {
   const { value } = connection;
   switch (value.type) {
     case "loading":
@@ -284,7 +286,7 @@ function connectionWords(): string {
   }
 }
 
-function Exposed({ kind }: Pick<SelfAnswer, "kind">) {
+function ExposureWarning({ kind }: Pick<SelfAnswer, "kind">) {
   return (
     <p class="banner exposed" role="note">
       Other machines can link to this {kind} without encryption. Anyone can join, read and publish.
@@ -293,7 +295,7 @@ function Exposed({ kind }: Pick<SelfAnswer, "kind">) {
 }
 
 /** Says that the connection is lost. The page keeps its last content. */
-function Lost() {
+function ConnectionLost() {
   const { value } = connection;
   if (value.type !== "lost") return null;
   const left = Math.max(0, Math.ceil((value.retryAt - now.value) / 1_000));
@@ -306,7 +308,7 @@ function Lost() {
 }
 
 /** Fills the page while there is nothing else to show. */
-function Alone({ onToken }: Pick<AppProps, "onToken">) {
+function Placeholder({ onToken }: Pick<AppProps, "onToken">) {
   const { value } = connection;
   if (value.type === "token-wanted") return <TokenForm wasRefused={value.wasRefused} onToken={onToken} />;
   if (value.type === "loading") return <p class="big">Connecting to the endpoint …</p>;

@@ -1,5 +1,5 @@
+import { formatNumber } from "./format.js";
 import { counters } from "./state.js";
-import { many } from "./words.js";
 
 /** The numbers that other code in the peer's process has added with `addMetrics`. */
 export function CustomMetrics() {
@@ -12,7 +12,7 @@ export function CustomMetrics() {
         {custom.map(({ name, help, value }) => (
           <div key={name}>
             <dt title={`hearsay_${name}`}>{help}</dt>
-            <dd>{value === null ? "–" : many(value)}</dd>
+            <dd>{value === null ? "–" : formatNumber(value)}</dd>
           </div>
         ))}
       </dl>

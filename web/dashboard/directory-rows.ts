@@ -6,7 +6,7 @@ import { titleOf } from "../graph/picture.js";
 export type SortKey = "name" | "status" | "since" | "rtt" | "tags";
 
 /** The search, the filter and the order of the table. */
-export interface Look {
+export interface TableSettings {
   /** Words to search for, in names, addresses, ids and tags (`tag=value`). A row must have all of them. */
   readonly text: string;
   readonly statuses: ReadonlySet<DirectoryEntryAnswer["status"]>;
@@ -18,21 +18,25 @@ export interface Look {
 const urgency = { suspect: 0, dead: 1, alive: 2, left: 3 } as const;
 
 /** The entries to show, in order. */
-export function rowsOf(entries: readonly DirectoryEntryAnswer[], look: Look, nameOf = titleOf): DirectoryEntryAnswer[] {
-  const words = look.text
+export function rowsOf(
+  entries: readonly DirectoryEntryAnswer[],
+  settings: TableSettings,
+  nameOf = titleOf,
+): DirectoryEntryAnswer[] {
+  const terms = settings.text
     .toLowerCase()
     .split(/\s+/)
-    .filter((word) => word !== "");
+    .filter((term) => term !== "");
   const found = inOrder(entries, nameOf).filter(
-    (entry) => look.statuses.has(entry.status) && words.every((word) => has(entry, word)),
+    (entry) => settings.statuses.has(entry.status) && terms.every((term) => has(entry, term)),
   );
-  if (look.sort === "name") {
+  if (settings.sort === "name") {
     // After a deployment, half of the entries are those of ended processes.
     const hasEnded = ({ status }: DirectoryEntryAnswer): number => Number(status === "dead" || status === "left");
-    return (look.isDescending ? found.reverse() : found).sort((a, b) => hasEnded(a) - hasEnded(b));
+    return (settings.isDescending ? found.reverse() : found).sort((a, b) => hasEnded(a) - hasEnded(b));
   }
-  const sign = look.isDescending ? -1 : 1;
-  const compare = comparisons[look.sort];
+  const sign = settings.isDescending ? -1 : 1;
+  const compare = comparisons[settings.sort];
   // The sort is stable: equal rows stay sorted by name.
   return found.sort((a, b) => sign * compare(a, b));
 }
@@ -69,11 +73,11 @@ const comparisons: Readonly<
 /** Sorts numbers in names by value: p2 before p10. */
 const order = new Intl.Collator("en", { numeric: true });
 
-function has(entry: DirectoryEntryAnswer, word: string): boolean {
+function has(entry: DirectoryEntryAnswer, term: string): boolean {
   return (
-    titleOf(entry).toLowerCase().includes(word) ||
-    entry.address.includes(word) ||
-    (entry.id?.includes(word) ?? false) ||
-    Object.entries(entry.tags).some(([key, value]) => `${key}=${value}`.toLowerCase().includes(word))
+    titleOf(entry).toLowerCase().includes(term) ||
+    entry.address.includes(term) ||
+    (entry.id?.includes(term) ?? false) ||
+    Object.entries(entry.tags).some(([key, value]) => `${key}=${value}`.toLowerCase().includes(term))
   );
 }

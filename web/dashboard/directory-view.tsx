@@ -1,17 +1,17 @@
 import { signal } from "@preact/signals";
 import type { DirectoryEntryAnswer, RegistrationAnswer } from "../../src/http/schemas.js";
 import { keyOf } from "../graph/picture.js";
-import { StatusIcon, statusWords } from "../graph/status-icon.js";
-import { open } from "./deeds.js";
-import { type Look, rowsOf, type SortKey, tagText } from "./directory-rows.js";
+import { StatusIcon, statusLabels } from "../graph/status-icon.js";
+import { open } from "./action-client.js";
+import { rowsOf, type SortKey, type TableSettings, tagText } from "./directory-rows.js";
+import { formatDuration, formatLatency, formatNumber } from "./format.js";
 import { now } from "./now.js";
 import { Rows } from "./rows.js";
 import { directory, nameOf, registrations, selected, self } from "./state.js";
-import { lasting, many, took } from "./words.js";
 
 const statuses = ["alive", "suspect", "dead", "left"] as const;
 const rowHeight = 34;
-const look = signal<Look>({ text: "", statuses: new Set(statuses), sort: "name", isDescending: false });
+const look = signal<TableSettings>({ text: "", statuses: new Set(statuses), sort: "name", isDescending: false });
 const columns: readonly (readonly [key: SortKey, title: string, isWide: boolean])[] = [
   ["name", "Peer", false],
   ["status", "Status", false],
@@ -33,7 +33,7 @@ export function DirectoryView() {
         columns={columns.length}
         rowHeight={rowHeight}
         rows={rows}
-        empty={entries.length === 0 ? emptyWords() : "No peer matches. Clear the search to see all."}
+        empty={entries.length === 0 ? emptyText() : "No peer matches. Clear the search to see all."}
         head={
           <tr>
             {columns.map(([key, title, isWide]) => (
@@ -47,7 +47,7 @@ export function DirectoryView() {
   );
 }
 
-function emptyWords(): string {
+function emptyText(): string {
   return directory.value === undefined
     ? "Classic peers keep no directory. They know only their neighbors."
     : "No peer is known yet.";
@@ -90,12 +90,12 @@ function Filter({
             aria-pressed={look.value.statuses.has(status)}
             onClick={() => toggle(status)}
           >
-            <StatusIcon status={status} /> {statusWords[status]} {many(counts[status])}
+            <StatusIcon status={status} /> {statusLabels[status]} {formatNumber(counts[status])}
           </button>
         ))}
       </fieldset>
       <span class="whose">
-        {matching === entries.length ? "" : `${many(matching)} of ${many(entries.length)} · `}
+        {matching === entries.length ? "" : `${formatNumber(matching)} of ${formatNumber(entries.length)} · `}
         {observer === undefined || self.value?.kind !== "network" ? "" : `as ${nameOf(observer)} sees it`}
       </span>
     </div>
@@ -137,10 +137,10 @@ function Row({ entry }: { readonly entry: DirectoryEntryAnswer }) {
         {nameOf(entry).includes(entry.address) ? null : <span class="address wide">{entry.address}</span>}
       </td>
       <td>
-        <StatusIcon status={entry.status} /> {statusWords[entry.status]}
+        <StatusIcon status={entry.status} /> {statusLabels[entry.status]}
       </td>
-      <td>{lasting(now.value - entry.since)}</td>
-      <td class="wide">{took(entry.rttMs)}</td>
+      <td>{formatDuration(now.value - entry.since)}</td>
+      <td class="wide">{formatLatency(entry.rttMs)}</td>
       <td class="wide tags">
         {tagText(entry.tags)}
         {entry.dialect === "classic" ? <span class="self">classic</span> : null}
@@ -166,7 +166,7 @@ function Registrations() {
             look.value = { ...look.value, text: currentTarget.value };
           }}
         />
-        <span class="whose">{many(registrations.value?.total ?? 0)} registered</span>
+        <span class="whose">{formatNumber(registrations.value?.total ?? 0)} registered</span>
       </div>
       <Rows
         label="Registrations"
@@ -195,8 +195,8 @@ function Registration({ entry }: { readonly entry: RegistrationAnswer }) {
           {entry.address}
         </button>
       </td>
-      <td>{lasting(now.value - entry.since)}</td>
-      <td>{lasting(now.value - entry.renewedAt)} ago</td>
+      <td>{formatDuration(now.value - entry.since)}</td>
+      <td>{formatDuration(now.value - entry.renewedAt)} ago</td>
     </tr>
   );
 }

@@ -1,5 +1,5 @@
 import type { ErrorAnswer } from "../../src/http/schemas.js";
-import { visible } from "./visible.js";
+import { printableJson } from "./escapes.js";
 
 /** A failed request. `status` is that of the answer, or 0 if there was none. */
 export class RequestError extends Error {
@@ -19,7 +19,7 @@ export type Query = Readonly<Record<string, string | number | undefined>>;
 
 const answerLimitMs = 10_000;
 /** How many earlier events the page asks for: as many as endpoints keep. */
-const pastMax = 1_000;
+const replayMax = 1_000;
 
 /** Sends requests to the endpoint that this page came from. */
 export class Endpoint {
@@ -36,10 +36,10 @@ export class Endpoint {
   /** Sends a GET request. `path` is the part after `/api/v1/`. */
   async read<Answer>(path: string, query: Query = {}, signal?: AbortSignal): Promise<Answer> {
     const response = await this.#send(this.#address(path, query), { method: "GET" }, signal);
-    return JSON.parse(visible(await response.text())) as Answer;
+    return JSON.parse(printableJson(await response.text())) as Answer;
   }
 
-  /** Like {@link read}, for names that are sent back and so must stay exact. Show its strings with `visibleText`. */
+  /** Like {@link read}, for names that are sent back and so must stay exact. Show its strings with `printableText`. */
   async readExact<Answer>(path: string): Promise<Answer> {
     const response = await this.#send(this.#address(path, {}), { method: "GET" }, undefined);
     return (await response.json()) as Answer;
@@ -57,7 +57,11 @@ export class Endpoint {
   async listen(lastEventId: string | undefined, signal: AbortSignal): Promise<ReadableStream<Uint8Array>> {
     const headers: Record<string, string> = { Accept: "text/event-stream" };
     if (lastEventId !== undefined) headers["Last-Event-ID"] = lastEventId;
-    const response = await this.#fetch(this.#address("events", { past: pastMax }), { method: "GET", headers, signal });
+    const response = await this.#fetch(this.#address("events", { past: replayMax }), {
+      method: "GET",
+      headers,
+      signal,
+    });
     if (response.body === null) throw new RequestError(response.status, "no-stream", "the endpoint sent no stream");
     return response.body;
   }

@@ -1,7 +1,7 @@
 /** Reads server-sent events. The browser's own EventSource can't send a token. */
 import { createParser } from "eventsource-parser";
 import type { StreamEvent } from "../../src/http/schemas.js";
-import { visible } from "./visible.js";
+import { printableJson } from "./escapes.js";
 
 /** An event, and its id if it has one. */
 export interface ReceivedEvent {
@@ -16,7 +16,7 @@ export class EventText {
   readonly #parser = createParser({
     onEvent: ({ id, data }) => {
       try {
-        this.#events.push({ id, event: JSON.parse(visible(data)) as StreamEvent });
+        this.#events.push({ id, event: JSON.parse(printableJson(data)) as StreamEvent });
       } catch {
         // One broken event must not end the stream.
       }

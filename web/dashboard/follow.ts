@@ -22,10 +22,10 @@ import type {
 import { keyOf } from "../graph/picture.js";
 import { type Endpoint, RequestError } from "./endpoint.js";
 import { EventText, type ReceivedEvent } from "./event-text.js";
-import { hopHappened } from "./hops.js";
+import { emitHop } from "./hops.js";
 import { Messages } from "./messages.js";
 import { changedBy } from "./network-changes.js";
-import { Reading } from "./reading.js";
+import { Poller } from "./poller.js";
 import * as state from "./state.js";
 import { Timeline } from "./timeline.js";
 
@@ -59,20 +59,20 @@ const changing = new Set<StreamEvent["type"]>([
 ]);
 
 /** Follows one endpoint. */
-export class Following {
+export class EndpointFollower {
   readonly #endpoint: Endpoint;
   readonly #messages = new Messages();
   readonly #timeline = new Timeline(state.nameOf);
   readonly #entries = new Map<string, DirectoryEntryAnswer>();
-  readonly #structure = new Reading(() => this.#readStructure(), { soonMs: 120, restMs: 3_000 });
-  readonly #directory = new Reading(() => this.#readDirectory(), { soonMs: 600, restMs: 10_000 });
-  readonly #counters = new Reading(() => this.#readCounters(), { soonMs: 500, restMs: 2_000 });
-  readonly #overview = new Reading(() => this.#readOverview(), { soonMs: 1_000, restMs: 3_000 });
+  readonly #structure = new Poller(() => this.#readStructure(), { soonMs: 120, restMs: 3_000 });
+  readonly #directory = new Poller(() => this.#readDirectory(), { soonMs: 600, restMs: 10_000 });
+  readonly #counters = new Poller(() => this.#readCounters(), { soonMs: 500, restMs: 2_000 });
+  readonly #overview = new Poller(() => this.#readOverview(), { soonMs: 1_000, restMs: 3_000 });
   #stop = new AbortController();
   /** Shown only when the first picture has been read, so that the page is not drawn twice. */
   #self: SelfAnswer | undefined;
   #lastEventId: string | undefined;
-  #toldUntil = 0;
+  #lastEventAt = 0;
   #queue: ReceivedEvent[] = [];
   #isScheduled = false;
   /** Pauses since the last connection. */
@@ -145,7 +145,7 @@ export class Following {
   async #listen(stream: ReadableStream<Uint8Array>, ending: AbortController): Promise<void> {
     const text = new EventText();
     const reader = stream.getReader();
-    const seenBefore = this.#toldUntil;
+    const seenBefore = this.#lastEventAt;
     for (;;) {
       const silence = setTimeout(() => ending.abort(), silenceMs);
       try {
@@ -155,8 +155,8 @@ export class Following {
           const { id, event } = received;
           this.#lastEventId = id ?? this.#lastEventId;
           // After a reconnect, the endpoint repeats earlier events.
-          if (isPast(received) && event.at <= seenBefore) continue;
-          if (event.type !== "hello" && event.type !== "dropped") this.#toldUntil = event.at;
+          if (isReplayed(received) && event.at <= seenBefore) continue;
+          if (event.type !== "hello" && event.type !== "dropped") this.#lastEventAt = event.at;
           this.#queue.push(received);
         }
       } catch {
@@ -188,14 +188,14 @@ export class Following {
     let hasEntries = false;
     for (const one of received) {
       const { event } = one;
-      if (isPast(one)) {
+      if (isReplayed(one)) {
         // Earlier events belong only in the timeline. All other state was read after them.
-        if (this.#timeline.happen(event)) hasLines = true;
+        if (this.#timeline.onEvent(event)) hasLines = true;
         continue;
       }
-      if (this.#messages.happen(event)) hasMessages = true;
-      if (this.#timeline.happen(event)) hasLines = true;
-      if (event.type === "hop") hopHappened(event);
+      if (this.#messages.onEvent(event)) hasMessages = true;
+      if (this.#timeline.onEvent(event)) hasLines = true;
+      if (event.type === "hop") emitHop(event);
       if (this.#changeEntry(event)) hasEntries = true;
       if (state.network.value !== undefined) state.network.value = changedBy(state.network.value, event);
       if (changing.has(event.type)) this.#structure.soon();
@@ -319,7 +319,7 @@ export class Following {
 }
 
 /** Whether an event is from before the connection. Such events have no id. */
-function isPast({ id, event: { type } }: ReceivedEvent): boolean {
+function isReplayed({ id, event: { type } }: ReceivedEvent): boolean {
   return id === undefined && type !== "hello" && type !== "dropped";
 }
 

@@ -2,11 +2,11 @@ import { computed, effect } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { OverlayGraph } from "../graph/overlay-graph.js";
 import { componentCountOf, isEnded, type PointStatus } from "../graph/picture.js";
-import { StatusIcon, statusWords } from "../graph/status-icon.js";
+import { StatusIcon, statusLabels } from "../graph/status-icon.js";
 import { theme } from "../graph/theme.js";
+import { counted } from "./format.js";
 import { onHop } from "./hops.js";
 import { messages, network, picture, selected, self, sendsStraight, traced } from "./state.js";
-import { some } from "./words.js";
 
 const legend: readonly (PointStatus | "seed")[] = [
   "seed",
@@ -123,7 +123,7 @@ function Legend() {
         .filter((status) => there.has(status))
         .map((status) => (
           <li key={status}>
-            <StatusIcon status={status} /> {statusWords[status]}
+            <StatusIcon status={status} /> {statusLabels[status]}
           </li>
         ))}
       {(["eager", "lazy", "classic", "registered", "cut"] as const)
@@ -153,23 +153,23 @@ function caption(): string {
   const { points, lines, center } = picture.value;
   if (self.value?.kind === "peer" && center !== undefined) return captionOfPeer();
   const peers = points.filter(({ role, status }) => role === "peer" && !isEnded(status)).length;
-  if (self.value?.kind === "seed") return `This seed, and ${some(peers, "peer")} registered with it.`;
+  if (self.value?.kind === "seed") return `This seed, and ${counted(peers, "peer")} registered with it.`;
   const seeds = points.filter(({ role }) => role === "seed").length;
   const links = lines.filter(({ isCut }) => !isCut).length;
-  const parts = [some(peers, "peer"), ...(seeds > 0 ? [some(seeds, "seed")] : [])];
+  const parts = [counted(peers, "peer"), ...(seeds > 0 ? [counted(seeds, "seed")] : [])];
   const whole = pieces.value < 2 ? "all connected" : `in ${pieces.value} partitions`;
   const isPartitioned = network.value?.isPartitioned === true ? ", partitioned" : "";
   return peers === 0
     ? `${parts.join(", ")}.`
-    : `${parts.join(", ")}, ${some(links, "link")}, ${whole}${isPartitioned}.`;
+    : `${parts.join(", ")}, ${counted(links, "link")}, ${whole}${isPartitioned}.`;
 }
 
 /** The caption for a single peer. It knows only its own links, and not whether the network is connected. */
 function captionOfPeer(): string {
   const { points, lines } = picture.value;
   const others = points.length - 1 - lines.length;
-  const known = some(others, "other peer");
+  const known = counted(others, "other peer");
   if (lines.length === 0) return `This peer has no links${others === 0 ? "" : `, and knows ${known}`}.`;
-  const links = some(lines.length, "link");
+  const links = counted(lines.length, "link");
   return others === 0 ? `This peer and its ${links}.` : `This peer, its ${links}, and ${known} that it knows.`;
 }

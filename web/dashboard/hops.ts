@@ -13,6 +13,6 @@ export function onHop(watcher: (hop: HopEvent) => void): () => void {
 }
 
 /** Passes a hop on to all watchers. */
-export function hopHappened(hop: HopEvent): void {
+export function emitHop(hop: HopEvent): void {
   for (const watcher of watchers) watcher(hop);
 }

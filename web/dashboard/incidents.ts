@@ -16,8 +16,8 @@ export type IncidentKind = "killed" | "frozen" | "lost" | "split" | "doubted" | 
 
 /** Something that followed, and its time after the beginning of the incident. */
 export interface Step {
-  readonly words: string;
-  /** {@link shortOf} of the peers that did it, to be named after the words. May be empty. */
+  readonly text: string;
+  /** {@link shortIdOf} of the peers that did it, to be named after the words. May be empty. */
   readonly by: readonly string[];
   readonly afterMs: number;
 }
@@ -27,7 +27,7 @@ export interface Incident {
   readonly kind: IncidentKind;
   /** When it began, in milliseconds since 1970, as far as is known. */
   readonly at: number;
-  /** {@link shortOf} of the affected peers. For a split: those of the smaller side. */
+  /** {@link shortIdOf} of the affected peers. For a split: those of the smaller side. */
   readonly peers: readonly string[];
   /** A tag that all of these and no other peers have, such as `region=us`. Empty if there is none. */
   readonly trait: string;
@@ -72,13 +72,13 @@ const awayMinMs = 2_000;
 const plainWord = /^[\w.-]{1,30}$/;
 
 /** The first digits of an id, by which changes name a peer. */
-export function shortOf(id: string): string {
+export function shortIdOf(id: string): string {
   return id.slice(0, 12);
 }
 
 /** All incidents, the oldest first. */
 export function incidentsOf(seen: Seen): Incident[] {
-  const peers = new Map(seen.peers.map((peer) => [shortOf(peer.id), peer]));
+  const peers = new Map(seen.peers.map((peer) => [shortIdOf(peer.id), peer]));
   const episodes = episodesOf(seen.changes);
   for (const episode of episodes) {
     // The change that told of its return may have been dropped: peers keep only the latest ones.
@@ -86,26 +86,26 @@ export function incidentsOf(seen: Seen): Incident[] {
   }
   const kinds = new Map(episodes.map((episode) => [episode, kindOf(episode, peers.get(episode.peer))]));
   const ofKind = (kind: IncidentKind) => episodes.filter((episode) => kinds.get(episode) === kind);
-  const told = (kind: IncidentKind, ms: number, of = ofKind(kind)) =>
+  const incidentsOfKind = (kind: IncidentKind, ms: number, of = ofKind(kind)) =>
     clustersOf(of, within(ms)).map((cluster) => together(kind, cluster, seen.peers));
   const frozen = ofKind("frozen");
   const lost = clustersOf(ofKind("lost"), areLostTogether);
   const splits = lost.filter((cluster) => isSplit(cluster, episodes)).map((cluster) => splitOf(cluster, seen));
   const doubted = ofKind("doubted").filter((episode) => !splits.some(({ explains }) => explains(episode)));
   const incidents = [
-    ...told("killed", togetherMs),
-    ...told(
+    ...incidentsOfKind("killed", togetherMs),
+    ...incidentsOfKind(
       "frozen",
       silentTogetherMs,
       frozen.filter(({ isBack }) => isBack),
     ),
-    ...told(
+    ...incidentsOfKind(
       "frozen",
       silentTogetherMs,
       frozen.filter(({ isBack }) => !isBack),
     ),
-    ...told("late", doubtedTogetherMs),
-    ...told("doubted", doubtedTogetherMs, doubted),
+    ...incidentsOfKind("late", doubtedTogetherMs),
+    ...incidentsOfKind("doubted", doubtedTogetherMs, doubted),
     ...lost.filter((cluster) => !isSplit(cluster, episodes)).map((cluster) => together("lost", cluster, seen.peers)),
     ...splits.map(({ incident }) => incident),
   ];
@@ -195,12 +195,13 @@ function together(kind: IncidentKind, cluster: readonly Episode[], peers: readon
   const at = Math.min(...cluster.map(beginningOf));
   const ids = cluster.map(({ peer }) => peer);
   const witnesses = peers.filter(
-    ({ id, report, since }) => report !== null && since < at && !ids.includes(shortOf(id)),
+    ({ id, report, since }) => report !== null && since < at && !ids.includes(shortIdOf(id)),
   );
   const isOpen = kind !== "killed" && cluster.some(({ isBack }) => !isBack);
-  const steps = kind === "doubted" || kind === "late" ? doubtsOf(cluster, at) : stepsOf(cluster, at, witnesses.length);
+  const steps =
+    kind === "doubted" || kind === "late" ? suspicionStepsOf(cluster, at) : stepsOf(cluster, at, witnesses.length);
   const about = [...new Set(ids)];
-  return { kind, at, peers: about, trait: traitOf(about, peers), others: 0, steps, isOpen };
+  return { kind, at, peers: about, trait: commonTagOf(about, peers), others: 0, steps, isOpen };
 }
 
 /** When an episode began. A stopped process knows this best. */
@@ -208,23 +209,23 @@ function beginningOf({ at, stopped }: Episode): number {
   return stopped === undefined ? at : Math.min(at, stopped.at - stopped.forMs!);
 }
 
-function doubtsOf(cluster: readonly Episode[], at: number): Step[] {
+function suspicionStepsOf(cluster: readonly Episode[], at: number): Step[] {
   const afterMs = Math.max(...cluster.map((episode) => episode.backAt ?? episode.at)) - at;
-  return [{ words: cluster.length === 1 ? "recovered" : `${cluster.length} times, until`, by: [], afterMs }];
+  return [{ text: cluster.length === 1 ? "recovered" : `${cluster.length} times, until`, by: [], afterMs }];
 }
 
 function stepsOf(cluster: readonly Episode[], at: number, witnesses: number): Step[] {
   const steps: Step[] = [];
   const first = cluster.flatMap(({ suspected }) => suspected ?? []).sort((a, b) => a.at - b.at)[0];
-  if (first !== undefined) steps.push({ words: "suspected by", by: first.by.slice(0, 1), afterMs: first.at - at });
+  if (first !== undefined) steps.push({ text: "suspected by", by: first.by.slice(0, 1), afterMs: first.at - at });
   const deaths = cluster.flatMap(({ dead }) => dead ?? []);
   if (deaths.length > 0) {
     const fewest = Math.min(...cluster.flatMap(({ dead, mourners }) => (dead === undefined ? [] : [mourners])));
-    const words = fewest >= witnesses ? "declared dead by all" : `declared dead by ${fewest} of ${witnesses}`;
-    steps.push({ words, by: [], afterMs: Math.max(...deaths.map(({ lastAt }) => lastAt)) - at });
+    const text = fewest >= witnesses ? "declared dead by all" : `declared dead by ${fewest} of ${witnesses}`;
+    steps.push({ text, by: [], afterMs: Math.max(...deaths.map(({ lastAt }) => lastAt)) - at });
   }
   if (cluster.every(({ backAt }) => backAt !== undefined)) {
-    steps.push({ words: "back", by: [], afterMs: Math.max(...cluster.map(({ backAt }) => backAt!)) - at });
+    steps.push({ text: "back", by: [], afterMs: Math.max(...cluster.map(({ backAt }) => backAt!)) - at });
   }
   return steps;
 }
@@ -254,12 +255,12 @@ function splitOf(cluster: readonly Episode[], { observer, peers }: Seen): Split 
   const usual = starts[Math.floor(starts.length / 2)]!;
   const at = starts.find((one) => usual - one <= silentTogetherMs)!;
   const there = peers.filter(({ status, since }) => status !== "left" && (status !== "alive" || since < at));
-  const own = shortOf(observer.id ?? "");
+  const own = shortIdOf(observer.id ?? "");
   const isFar = farFrom(own, cluster);
   const lost = new Set(cluster.map(({ peer }) => peer));
   const far = [...lost].filter(isFar);
   const near = there
-    .map(({ id }) => shortOf(id))
+    .map(({ id }) => shortIdOf(id))
     .filter((id) => !far.includes(id) && (lost.has(id) || !isEnded(id, there)));
   const isOpen = cluster.some(({ peer, isBack }) => isFar(peer) && !isBack);
   const [smaller, larger] = far.length <= near.length ? [far, near] : [near, far];
@@ -270,14 +271,14 @@ function splitOf(cluster: readonly Episode[], { observer, peers }: Seen): Split 
     // During a split, only this side answers.
     const isMutual = new Set(deaths.map(({ peer }) => isFar(peer))).size > 1;
     const judges = isFar(deaths[0]!.peer) ? near : far;
-    const words = isMutual
+    const text = isMutual
       ? "each side declared the other dead"
       : `the side of ${judges.length} declared the other dead`;
-    steps.push({ words, by: [], afterMs });
+    steps.push({ text, by: [], afterMs });
   }
   const backAt = Math.max(...cluster.map((episode) => episode.backAt ?? at));
-  if (!isOpen) steps.push({ words: "partition healed", by: [], afterMs: backAt - at });
-  const trait = traitOf(smaller, peers);
+  if (!isOpen) steps.push({ text: "partition healed", by: [], afterMs: backAt - at });
+  const trait = commonTagOf(smaller, peers);
   return {
     incident: { kind: "split", at, peers: smaller, trait, others: larger.length, steps, isOpen },
     explains({ peer, at: then, suspected }) {
@@ -288,11 +289,11 @@ function splitOf(cluster: readonly Episode[], { observer, peers }: Seen): Split 
 }
 
 /** A tag that all of these peers have, and no other peer whose process may still run. */
-function traitOf(ids: readonly string[], peers: readonly OverviewPeer[]): string {
-  const [first, ...rest] = peers.filter(({ id }) => ids.includes(shortOf(id)));
+function commonTagOf(ids: readonly string[], peers: readonly OverviewPeer[]): string {
+  const [first, ...rest] = peers.filter(({ id }) => ids.includes(shortIdOf(id)));
   if (first === undefined || rest.length === 0) return "";
   const others = peers.filter(
-    ({ id, status, port }) => status !== "left" && port !== "refused" && !ids.includes(shortOf(id)),
+    ({ id, status, port }) => status !== "left" && port !== "refused" && !ids.includes(shortIdOf(id)),
   );
   const has = (name: string, value: string) => (peer: OverviewPeer) => peer.tags[name] === value;
   const tag = Object.entries(first.tags).find(
@@ -303,7 +304,7 @@ function traitOf(ids: readonly string[], peers: readonly OverviewPeer[]): string
 }
 
 function isEnded(id: string, peers: readonly OverviewPeer[]): boolean {
-  const status = peers.find((peer) => shortOf(peer.id) === id)?.status;
+  const status = peers.find((peer) => shortIdOf(peer.id) === id)?.status;
   return status === "dead" || status === "left";
 }
 
@@ -347,7 +348,7 @@ const heads: Readonly<Record<IncidentKind, readonly [now: string, then: string]>
 const namedMax = 4;
 
 /** An incident in words: first its beginning, then each step. */
-export function wordsOf(incident: Incident, nameOf: (peer: string) => string): string[] {
+export function describeIncident(incident: Incident, nameOf: (peer: string) => string): string[] {
   const { kind, peers, trait, others, steps, isOpen } = incident;
   const names = peers.slice(0, namedMax).map(nameOf).join(", ");
   const listed = peers.length <= namedMax ? names : `${names} and ${peers.length - namedMax} more`;
@@ -356,7 +357,7 @@ export function wordsOf(incident: Incident, nameOf: (peer: string) => string): s
     kind === "split"
       ? `Network split${isOpen ? "" : " for a while"}, two sides: ${others} and ${peers.length} (${who})`
       : `${who} ${heads[kind][isOpen ? 0 : 1]}`;
-  return [head, ...steps.map(({ words, by, afterMs }) => `${[words, ...by.map(nameOf)].join(" ")}${after(afterMs)}`)];
+  return [head, ...steps.map(({ text, by, afterMs }) => `${[text, ...by.map(nameOf)].join(" ")}${after(afterMs)}`)];
 }
 
 /** The time after the beginning: ` +0.412 s`, ` +83 s`. Empty for the beginning itself. */

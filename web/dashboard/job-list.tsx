@@ -1,11 +1,11 @@
 import { useEffect, useState } from "preact/hooks";
 import type { JobAnswer, QueueStatusAnswer, SchedulesAnswer } from "../../src/http/schemas.js";
-import type { Deeds } from "./deeds.js";
+import type { ActionClient } from "./action-client.js";
 import type { Endpoint } from "./endpoint.js";
+import { printableText } from "./escapes.js";
+import { formatNumber } from "./format.js";
 import { JobRow, type ListedJob } from "./job-row.js";
 import { useAnswer } from "./use-answer.js";
-import { visibleText } from "./visible.js";
-import { many } from "./words.js";
 
 const pageSize = 20;
 const titles = {
@@ -25,7 +25,7 @@ interface QueueProps {
   readonly queue: string;
   readonly status: QueueStatusAnswer;
   readonly endpoint: Endpoint;
-  readonly deeds: Deeds;
+  readonly actionClient: ActionClient;
 }
 
 /** Whether the leader can list every state. One of release 0.5 lists only failed jobs. */
@@ -52,7 +52,7 @@ export function JobList({
               aria-current={listing === shown}
               onClick={() => show(listing)}
             >
-              {titles[listing]} {listing === "schedules" ? "" : many(countOf(props.status, listing))}
+              {titles[listing]} {listing === "schedules" ? "" : formatNumber(countOf(props.status, listing))}
             </button>
           ))}
         </fieldset>
@@ -66,7 +66,7 @@ function countOf({ counts, completedJobs, doubtfulJobs }: QueueStatusAnswer, sta
   return { ...counts, completed: completedJobs, doubtful: doubtfulJobs }[state] ?? 0;
 }
 
-function Jobs({ queue, state, status, endpoint, deeds }: QueueProps & { readonly state: JobAnswer["state"] }) {
+function Jobs({ queue, state, status, endpoint, actionClient }: QueueProps & { readonly state: JobAnswer["state"] }) {
   const total = countOf(status, state);
   const [wantedPage, setPage] = useState(0);
   const page = Math.max(0, Math.min(wantedPage, Math.ceil(total / pageSize) - 1));
@@ -74,20 +74,20 @@ function Jobs({ queue, state, status, endpoint, deeds }: QueueProps & { readonly
   const usesOldRoute = state === "failed" && !canBrowse(status);
   const query = { queue, state: usesOldRoute ? undefined : state, offset, limit: pageSize };
   const path = usesOldRoute ? "queues/failed" : "queues/jobs";
-  const { answer, failure, reading } = useAnswer<{ jobs: ListedJob[]; hasMore: boolean }>(endpoint, path, query);
+  const { answer, failure, poller } = useAnswer<{ jobs: ListedJob[]; hasMore: boolean }>(endpoint, path, query);
   const turnover = state === "failed" ? status.failedPerS : status.completedPerS;
-  useEffect(() => reading.soon(), [reading, total, turnover]);
+  useEffect(() => poller.soon(), [poller, total, turnover]);
   const jobs = answer?.jobs ?? [];
   const act = async (action: "retry" | "remove", chosen: readonly ListedJob[]): Promise<void> => {
     const ids = chosen.map(({ id }) => id);
     if (action === "remove" && !confirm(`Remove the job ${ids.join(", ")}? This can’t be undone.`)) return;
-    await deeds.jobs(action, queue, ids);
-    reading.soon();
+    await actionClient.jobs(action, queue, ids);
+    poller.soon();
   };
   const purge = async (): Promise<void> => {
-    if (!confirm(`Remove all ${state} jobs of ${visibleText(queue)}, on every page? This can’t be undone.`)) return;
-    await deeds.purge(queue, state);
-    reading.soon();
+    if (!confirm(`Remove all ${state} jobs of ${printableText(queue)}, on every page? This can’t be undone.`)) return;
+    await actionClient.purge(queue, state);
+    poller.soon();
   };
   return (
     <>
@@ -95,7 +95,8 @@ function Jobs({ queue, state, status, endpoint, deeds }: QueueProps & { readonly
       {jobs.length === 0 ? null : (
         <header>
           <span class="why">
-            {many(offset + 1)}–{many(offset + jobs.length)} of {many(Math.max(total, offset + jobs.length))},{" "}
+            {formatNumber(offset + 1)}–{formatNumber(offset + jobs.length)} of{" "}
+            {formatNumber(Math.max(total, offset + jobs.length))},{" "}
             {state === "waiting" || state === "delayed" ? "next" : "oldest"} first
           </span>
           <div class="queue-buttons">
@@ -135,7 +136,7 @@ function Schedules({ queue, endpoint }: QueueProps) {
       <ListNotice what="schedules" count={answer?.total} failure={failure} />
       {total > schedules.length ? (
         <p class="why">
-          The first {many(schedules.length)} of {many(total)}
+          The first {formatNumber(schedules.length)} of {formatNumber(total)}
         </p>
       ) : null}
       <ol>
@@ -170,7 +171,7 @@ function ListNotice({
   if (failure !== undefined)
     return (
       <p class="bad" role="alert">
-        The {what} can’t be read: {visibleText(failure)}
+        The {what} can’t be read: {printableText(failure)}
       </p>
     );
   return count ? null : <p class="empty">{count === undefined ? "Loading …" : `No ${what}.`}</p>;

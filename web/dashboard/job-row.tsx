@@ -1,10 +1,10 @@
 import { useState } from "preact/hooks";
 import type { FailedJobAnswer, JobAnswer, JobDetailsAnswer } from "../../src/http/schemas.js";
 import type { Endpoint } from "./endpoint.js";
+import { printableText } from "./escapes.js";
+import { counted, formatBytes, formatDuration } from "./format.js";
 import { now } from "./now.js";
 import { useAnswer } from "./use-answer.js";
-import { visibleText } from "./visible.js";
-import { bytes, lasting, some } from "./words.js";
 
 /** A leader of release 0.5 lists only failed jobs, with fewer fields. */
 export type ListedJob = JobAnswer | FailedJobAnswer;
@@ -22,12 +22,13 @@ export function JobRow({ job, queue, endpoint, act }: JobRowProps) {
   const full = "state" in job ? job : undefined;
   const at = "state" in job ? (job.finishedAt ?? job.dueAt!) : job.failedAt;
   const isUnfinished = full?.finishedAt === null;
-  const when = isUnfinished && at > now.value ? `in ${lasting(at - now.value)}` : `${lasting(now.value - at)} ago`;
+  const when =
+    isUnfinished && at > now.value ? `in ${formatDuration(at - now.value)}` : `${formatDuration(now.value - at)} ago`;
   const facts = [
     isUnfinished ? `due ${when}` : when,
-    some(job.attempts, "attempt"),
+    counted(job.attempts, "attempt"),
     full?.priority && `priority ${full.priority}`,
-    job.bytes === 0 ? "empty" : bytes(job.bytes),
+    job.bytes === 0 ? "empty" : formatBytes(job.bytes),
     full?.key && `key ${full.key}`,
     job.id,
   ];
@@ -64,12 +65,12 @@ export function JobRow({ job, queue, endpoint, act }: JobRowProps) {
 
 function JobLog({ job, queue, endpoint }: Omit<JobRowProps, "act">) {
   const { answer, failure } = useAnswer<JobDetailsAnswer>(endpoint, "queues/job", { queue, job: job.id });
-  if (failure !== undefined) return <p class="bad">The log can’t be read: {visibleText(failure)}</p>;
+  if (failure !== undefined) return <p class="bad">The log can’t be read: {printableText(failure)}</p>;
   if (!answer?.logLines) return <p class="why">{answer === undefined ? "Loading …" : "The log is empty."}</p>;
   const omitted = answer.logLines - answer.log.length;
   return (
     <pre class="job-log">
-      {omitted > 0 ? `(${some(omitted, "earlier line")})\n` : ""}
+      {omitted > 0 ? `(${counted(omitted, "earlier line")})\n` : ""}
       {answer.log.join("\n")}
     </pre>
   );

@@ -1,5 +1,5 @@
 import { toggleTheme } from "../graph/theme.js";
-import { open } from "./deeds.js";
+import { open } from "./action-client.js";
 import { dock, hasWall, isHelpOpen, isOnStage, selected, stage, traced, type View, view } from "./state.js";
 
 /** The keys that work everywhere on the page, and what they do. */

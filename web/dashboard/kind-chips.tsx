@@ -1,6 +1,6 @@
 import type { Signal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { many } from "./words.js";
+import { formatNumber } from "./format.js";
 
 /** Buttons that choose the kinds of rows in a list, with the number of rows of each kind. */
 export function KindChips<Kind extends string>(props: {
@@ -18,9 +18,9 @@ export function KindChips<Kind extends string>(props: {
   return (
     <fieldset class="chips">
       <legend class="unseen">Filter by event type</legend>
-      {kinds.map(([kind, words]) => (
+      {kinds.map(([kind, text]) => (
         <button type="button" key={kind} class="chip" aria-pressed={shown.value.has(kind)} onClick={() => toggle(kind)}>
-          {signOf?.(kind)} {words} {many(countOf(kind))}
+          {signOf?.(kind)} {text} {formatNumber(countOf(kind))}
         </button>
       ))}
     </fieldset>

@@ -1,25 +1,25 @@
 import { render } from "preact";
+import { ActionClient } from "./action-client.js";
 import { App } from "./app.js";
-import { Deeds } from "./deeds.js";
 import { Endpoint } from "./endpoint.js";
-import { Following } from "./follow.js";
+import { EndpointFollower } from "./follow.js";
 import { connection } from "./state.js";
 import { storedToken, storeToken } from "./token.js";
 
 const endpoint = new Endpoint(new URL(".", document.baseURI).href, storedToken());
-let following = new Following(endpoint);
-const deeds = new Deeds(endpoint, () => following.refresh());
+let follower = new EndpointFollower(endpoint);
+const actionClient = new ActionClient(endpoint, () => follower.refresh());
 
 function follow(token: string | undefined): void {
-  following.stop();
+  follower.stop();
   endpoint.token = token;
   storeToken(token);
   connection.value = { type: "loading" };
-  following = new Following(endpoint);
-  void following.run();
+  follower = new EndpointFollower(endpoint);
+  void follower.run();
 }
 
 const page = document.getElementById("page")!;
 page.replaceChildren();
-render(<App endpoint={endpoint} deeds={deeds} onToken={follow} />, page);
+render(<App endpoint={endpoint} actionClient={actionClient} onToken={follow} />, page);
 follow(endpoint.token);

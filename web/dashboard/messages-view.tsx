@@ -1,8 +1,8 @@
 import { scaleLinear } from "d3-scale";
 import { curveStepAfter, line } from "d3-shape";
+import { formatLatency, formatTime, formatTransit } from "./format.js";
 import { deliveredOf, type Message } from "./messages.js";
 import { messages, nameOf, self, traced, view } from "./state.js";
-import { clock, onTheWay, took } from "./words.js";
 
 /** How many messages have a curve. More curves would hide each other. */
 const curvesMax = 8;
@@ -13,11 +13,11 @@ const size = { width: 340, height: 132, left: 42, right: 26, top: 10, bottom: 24
 export function MessagesView() {
   const all = messages.value;
   const isNetwork = self.value?.kind === "network";
-  const withWays = all.filter(({ hops, expected }) => hops.length > 0 && expected !== null && expected > 0);
+  const withPaths = all.filter(({ hops, expected }) => hops.length > 0 && expected !== null && expected > 0);
   return (
     <section class="card messages" aria-label="Messages">
       <h2>Messages</h2>
-      {isNetwork ? <CoverageChart messages={withWays.slice(0, curvesMax)} /> : null}
+      {isNetwork ? <CoverageChart messages={withPaths.slice(0, curvesMax)} /> : null}
       {all.length === 0 ? (
         <p class="empty">
           {self.value?.kind === "seed"
@@ -27,7 +27,9 @@ export function MessagesView() {
       ) : (
         <ol class="message-list">
           {all.slice(0, listedMax).map((message) => (
-            <li key={message.id}>{isNetwork ? <TracedLine message={message} /> : <HeardLine message={message} />}</li>
+            <li key={message.id}>
+              {isNetwork ? <TracedLine message={message} /> : <ReceivedLine message={message} />}
+            </li>
           ))}
         </ol>
       )}
@@ -47,28 +49,28 @@ function TracedLine({ message }: { readonly message: Message }) {
   };
   return (
     <button type="button" class="message" aria-pressed={isTraced} onClick={onClick} title="Draw its path on the graph">
-      <MessageWords message={message} />
+      <MessageText message={message} />
       <span class={isEverywhere ? "reach whole" : "reach"}>
         {expected === null ? delivered : `${delivered} of ${expected}`}
-        {delivered === 0 ? "" : ` in ${took(lengthOf(message))}`}
+        {delivered === 0 ? "" : ` in ${formatLatency(lengthOf(message))}`}
       </span>
     </button>
   );
 }
 
 /** A message on the page of a single peer. */
-function HeardLine({ message }: { readonly message: Message }) {
+function ReceivedLine({ message }: { readonly message: Message }) {
   const { receivedAt, publishedAt } = message;
   return (
     <div class="message">
-      <MessageWords message={message} />
-      <span class="reach">{clock(receivedAt ?? publishedAt)}</span>
-      {receivedAt === null ? null : <span class="reach way">{onTheWay(receivedAt - publishedAt)}</span>}
+      <MessageText message={message} />
+      <span class="reach">{formatTime(receivedAt ?? publishedAt)}</span>
+      {receivedAt === null ? null : <span class="reach way">{formatTransit(receivedAt - publishedAt)}</span>}
     </div>
   );
 }
 
-function MessageWords({ message: { preview, topic, origin, publisher } }: { readonly message: Message }) {
+function MessageText({ message: { preview, topic, origin, publisher } }: { readonly message: Message }) {
   return (
     <>
       <span class="preview">{preview === "" ? "(no text)" : preview}</span>
@@ -108,7 +110,7 @@ function CoverageChart({ messages: shown }: { readonly messages: readonly Messag
         ))}
         {x.ticks(3).map((at) => (
           <text key={at} x={x(at)} y={size.height - 7} text-anchor={at === 0 ? "start" : "middle"}>
-            {at === 0 ? "0" : took(at).replace(".0 ", " ")}
+            {at === 0 ? "0" : formatLatency(at).replace(".0 ", " ")}
           </text>
         ))}
         {[...shown].reverse().map((message, at) => (

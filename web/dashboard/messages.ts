@@ -47,7 +47,7 @@ export class Messages {
   }
 
   /** Takes an event. Returns false if it is neither a message nor a hop. */
-  happen(event: StreamEvent): boolean {
+  onEvent(event: StreamEvent): boolean {
     if (event.type === "message") {
       const { id, topic, preview, publishedAt, expected, origin: publisher } = event;
       const origin = publisher.name ?? publisher.address;

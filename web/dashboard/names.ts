@@ -1,7 +1,7 @@
 /** The names of peers on the page. */
 import type { DirectoryEntryAnswer } from "../../src/http/schemas.js";
 import { isEnded } from "../graph/picture.js";
-import { shortOf } from "./incidents.js";
+import { shortIdOf } from "./incidents.js";
 
 /** What a peer's name is made of. */
 export type Named = Pick<DirectoryEntryAnswer, "id" | "name" | "address" | "status" | "tags">;
@@ -27,5 +27,5 @@ export function labelsOf(peers: readonly Named[]): ReadonlyMap<string, string> {
     if (!plainWord.test(tag)) return peer.name ?? peer.address;
     return (isEnded(peer.status) ? all : living).get(tag)!.size === 1 ? tag : `${tag} (${peer.address})`;
   };
-  return new Map(peers.flatMap((peer) => (peer.id === null ? [] : [[shortOf(peer.id), labelOf(peer)]])));
+  return new Map(peers.flatMap((peer) => (peer.id === null ? [] : [[shortIdOf(peer.id), labelOf(peer)]])));
 }

@@ -1,6 +1,6 @@
 import type { OverviewAnswer, OverviewPeer, OverviewReport } from "../../src/http/schemas.js";
-import type { Mark } from "../graph/marks.js";
-import { type Incident, type IncidentKind, shortOf } from "./incidents.js";
+import type { Marker } from "../graph/markers.js";
+import { type Incident, type IncidentKind, shortIdOf } from "./incidents.js";
 
 /** A process is late if its event loop was blocked for so long. */
 const lateMs = 250;
@@ -10,10 +10,10 @@ const waitShareMax = 0.25;
 const groupsMax = 40;
 
 /** The state of a peer in one word. `replaced`: a new peer has its address. */
-export type Fate = "alive" | "late" | "suspected" | "killed" | "frozen" | "unreachable" | "left" | "replaced";
+export type PeerCondition = "alive" | "late" | "suspected" | "killed" | "frozen" | "unreachable" | "left" | "replaced";
 
 /** The icon of each state, in the order in which peers are shown. */
-export const fates: readonly (readonly [fate: Fate, sign: Mark])[] = [
+export const conditionIcons: readonly (readonly [condition: PeerCondition, icon: Marker])[] = [
   ["killed", "dead"],
   ["frozen", "frozen"],
   ["unreachable", "killed"],
@@ -28,7 +28,7 @@ export const fates: readonly (readonly [fate: Fate, sign: Mark])[] = [
 export interface Group {
   /** Undefined for peers without the tag. */
   readonly value: string | undefined;
-  /** In the order of {@link fates}. */
+  /** In the order of {@link conditionIcons}. */
   readonly peers: readonly OverviewPeer[];
 }
 
@@ -46,18 +46,21 @@ export interface Figures {
 }
 
 /** The state of each peer, by its id. */
-export function fatesOf(peers: readonly OverviewPeer[], incidents: readonly Incident[]): ReadonlyMap<string, Fate> {
+export function conditionsOf(
+  peers: readonly OverviewPeer[],
+  incidents: readonly Incident[],
+): ReadonlyMap<string, PeerCondition> {
   const kinds = new Map<string, IncidentKind>();
   for (const { kind, peers: about } of incidents) for (const peer of about) kinds.set(peer, kind);
   const taken = new Set(peers.filter(({ status }) => status === "alive").map(({ address }) => address));
-  return new Map(peers.map((peer) => [peer.id, fateOf(peer, kinds.get(shortOf(peer.id)), taken)]));
+  return new Map(peers.map((peer) => [peer.id, conditionOf(peer, kinds.get(shortIdOf(peer.id)), taken)]));
 }
 
-function fateOf(
+function conditionOf(
   { status, report, address, port }: OverviewPeer,
   kind: IncidentKind | undefined,
   taken: ReadonlySet<string>,
-): Fate {
+): PeerCondition {
   if (status === "alive") return report !== null && isLate(report) ? "late" : "alive";
   if (status === "suspect") return "suspected";
   if (taken.has(address)) return "replaced";
@@ -88,15 +91,15 @@ export function groupingTags(peers: readonly OverviewPeer[]): string[] {
 export function groupsOf(
   peers: readonly OverviewPeer[],
   tag: string | undefined,
-  fateOfPeer: ReadonlyMap<string, Fate>,
+  conditionOfPeer: ReadonlyMap<string, PeerCondition>,
 ): Group[] {
   const groups = new Map<string | undefined, OverviewPeer[]>();
   for (const peer of peers) {
     const value = tag !== undefined && Object.hasOwn(peer.tags, tag) ? peer.tags[tag] : undefined;
     groups.set(value, [...(groups.get(value) ?? []), peer]);
   }
-  const order = fates.map(([fate]) => fate);
-  const rank = ({ id }: OverviewPeer) => order.indexOf(fateOfPeer.get(id)!);
+  const order = conditionIcons.map(([condition]) => condition);
+  const rank = ({ id }: OverviewPeer) => order.indexOf(conditionOfPeer.get(id)!);
   return [...groups]
     .sort(([a = "\uffff"], [b = "\uffff"]) => (a < b ? -1 : 1))
     .map(([value, members]) => ({ value, peers: members.sort((a, b) => rank(a) - rank(b)) }));

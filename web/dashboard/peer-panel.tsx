@@ -10,14 +10,14 @@ import type {
   TreesAnswer,
 } from "../../src/http/schemas.js";
 import { isEnded, keyIn, keyOf, type Point } from "../graph/picture.js";
-import { StatusIcon, statusWords } from "../graph/status-icon.js";
-import { Deed } from "./actions-view.js";
-import { type Deeds, open } from "./deeds.js";
+import { StatusIcon, statusLabels } from "../graph/status-icon.js";
+import { type ActionClient, open } from "./action-client.js";
+import { ActionButton } from "./actions-view.js";
 import type { Endpoint } from "./endpoint.js";
+import { counted, formatBytes, formatDuration, formatLatency, formatNumber } from "./format.js";
 import { Lock, securityText } from "./link-security.js";
 import { now } from "./now.js";
 import { directory, ending, neighbors as linked, nameOf, network, overview, picture, self } from "./state.js";
-import { bytes, lasting, many, some, took } from "./words.js";
 
 interface Details {
   readonly neighbors: NeighborsAnswer;
@@ -29,8 +29,12 @@ const readEveryMs = 2_000;
 const listedMax = 8;
 
 /** The panel of the selected peer or seed: all that the endpoint knows about it. */
-export function PeerPanel(props: { readonly of: string; readonly endpoint: Endpoint; readonly deeds: Deeds }) {
-  const { of, endpoint, deeds } = props;
+export function PeerPanel(props: {
+  readonly of: string;
+  readonly endpoint: Endpoint;
+  readonly actionClient: ActionClient;
+}) {
+  const { of, endpoint, actionClient } = props;
   const point = picture.value.points.find(({ key }) => key === of);
   const peer = network.value?.peers.find(({ name }) => name === of);
   const seed = network.value?.seeds.find(({ name }) => name === of);
@@ -46,15 +50,15 @@ export function PeerPanel(props: { readonly of: string; readonly endpoint: Endpo
           ✕
         </button>
       </header>
-      <Life name={name} point={point} entry={entry} peer={peer} seed={seed} link={linkTo(of)} />
-      {peer === undefined ? null : <PeerDeeds peer={peer} deeds={deeds} />}
+      <PeerSummary name={name} point={point} entry={entry} peer={peer} seed={seed} link={linkTo(of)} />
+      {peer === undefined ? null : <PeerActions peer={peer} actionClient={actionClient} />}
       {details === undefined ? (
         peer === undefined ? null : (
-          <PlainNeighbors peer={peer} deeds={deeds} />
+          <PlainNeighbors peer={peer} actionClient={actionClient} />
         )
       ) : (
         <>
-          <Neighbors details={details} of={of} deeds={deeds} />
+          <Neighbors details={details} of={of} actionClient={actionClient} />
           <Trees {...details.trees} />
           <History {...details.history} />
         </>
@@ -108,7 +112,7 @@ function useDetails(of: string, endpoint: Endpoint, isAsked: boolean): Details |
   return details?.of === of ? details.details : undefined;
 }
 
-interface LifeProps {
+interface PeerSummaryProps {
   readonly name: string;
   readonly point: Point | undefined;
   readonly entry: DirectoryEntryAnswer | undefined;
@@ -117,7 +121,7 @@ interface LifeProps {
   readonly link: NeighborAnswer | undefined;
 }
 
-function Life({ name, point, entry, peer, seed, link }: LifeProps) {
+function PeerSummary({ name, point, entry, peer, seed, link }: PeerSummaryProps) {
   const status = point?.status ?? entry?.status;
   const rows: [string, string][] = [];
   const address = peer?.address ?? seed?.address ?? entry?.address;
@@ -125,29 +129,29 @@ function Life({ name, point, entry, peer, seed, link }: LifeProps) {
   const id = peer?.id ?? entry?.id ?? null;
   if (id !== null) rows.push(["Id", id]);
   if (link !== undefined) rows.push(["Link", securityText(link)]);
-  if (seed !== undefined) rows.push(["Registered", some(seed.registered, "peer")]);
+  if (seed !== undefined) rows.push(["Registered", counted(seed.registered, "peer")]);
   if (peer !== undefined) {
     rows.push(["Dialect", peer.dialect]);
     rows.push(
       peer.endedAt === null
-        ? ["Uptime", lasting(now.value - peer.startedAt)]
-        : ["Ended", `${lasting(now.value - peer.endedAt)} ago`],
+        ? ["Uptime", formatDuration(now.value - peer.startedAt)]
+        : ["Ended", `${formatDuration(now.value - peer.endedAt)} ago`],
     );
-    rows.push(["Received", `${many(peer.delivered)} of ${many(peer.expected)}`]);
-    rows.push(["Published", many(peer.published)]);
+    rows.push(["Received", `${formatNumber(peer.delivered)} of ${formatNumber(peer.expected)}`]);
+    rows.push(["Published", formatNumber(peer.published)]);
   } else if (entry !== undefined) {
-    rows.push(["Dialect", entry.dialect], ["In this state", lasting(now.value - entry.since)]);
-    rows.push(["Round trip", took(entry.rttMs)], ["Incarnation", `${entry.incarnation}`]);
+    rows.push(["Dialect", entry.dialect], ["In this state", formatDuration(now.value - entry.since)]);
+    rows.push(["Round trip", formatLatency(entry.rttMs)], ["Incarnation", `${entry.incarnation}`]);
   }
   const report = overview.value?.peers.find(({ id: one }) => one === id)?.report ?? undefined;
   // The last report of a peer outlives it by some seconds.
   if (report !== undefined && status !== undefined && !isEnded(status)) {
     rows.push(["Version", report.version]);
     // For a peer of the endpoint's own process, the panel lists the neighbors, and that list is fresher.
-    if (peer === undefined && id !== self.value?.id) rows.push(["Links", many(report.links.length)]);
+    if (peer === undefined && id !== self.value?.id) rows.push(["Links", formatNumber(report.links.length)]);
     rows.push(
-      ["Event loop", `delayed by up to ${took(report.loopDelayMs)}`],
-      ["Sees as alive", some(report.alive, "peer")],
+      ["Event loop", `delayed by up to ${formatLatency(report.loopDelayMs)}`],
+      ["Sees as alive", counted(report.alive, "peer")],
     );
   }
   // Tags have a list of their own. Else a peer could imitate facts of the page, with a tag that is called "Link".
@@ -161,7 +165,7 @@ function Life({ name, point, entry, peer, seed, link }: LifeProps) {
       ) : (
         <p class="status" data-status={status}>
           <StatusIcon status={point?.role === "seed" ? "seed" : status} />{" "}
-          {point?.role === "seed" ? "running" : statusWords[status]}
+          {point?.role === "seed" ? "running" : statusLabels[status]}
           {point !== undefined && point.remark !== "" ? <span class="remark">{point.remark}</span> : null}
         </p>
       )}
@@ -204,49 +208,65 @@ function Successor({ of }: { readonly of: DirectoryEntryAnswer }) {
   );
 }
 
-function PeerDeeds({ peer: { name, status }, deeds }: { readonly peer: NetworkPeer; readonly deeds: Deeds }) {
+function PeerActions({
+  peer: { name, status },
+  actionClient,
+}: {
+  readonly peer: NetworkPeer;
+  readonly actionClient: ActionClient;
+}) {
   if (status === "killed" || status === "left") return null;
   return (
     <div class="buttons">
-      <Deed
+      <ActionButton
         action="kill"
-        words="Kill"
+        label="Kill"
         title="Terminate the process immediately, like SIGKILL"
-        run={() => deeds.peer("kill", name)}
+        run={() => actionClient.peer("kill", name)}
       />
       {status === "frozen" ? (
-        <Deed
+        <ActionButton
           action="thaw"
-          words="Thaw"
+          label="Thaw"
           title="Resume the process, like SIGCONT"
-          run={() => deeds.peer("thaw", name)}
+          run={() => actionClient.peer("thaw", name)}
         />
       ) : (
-        <Deed
+        <ActionButton
           action="freeze"
-          words="Freeze"
+          label="Freeze"
           title="Pause the process, like SIGSTOP"
-          run={() => deeds.peer("freeze", name)}
+          run={() => actionClient.peer("freeze", name)}
         />
       )}
-      <Deed action="leave" words="Leave" title="Shut the peer down gracefully" run={() => deeds.peer("leave", name)} />
+      <ActionButton
+        action="leave"
+        label="Leave"
+        title="Shut the peer down gracefully"
+        run={() => actionClient.peer("leave", name)}
+      />
     </div>
   );
 }
 
-function PlainNeighbors({ peer, deeds }: { readonly peer: NetworkPeer; readonly deeds: Deeds }) {
+function PlainNeighbors({ peer, actionClient }: { readonly peer: NetworkPeer; readonly actionClient: ActionClient }) {
   if (peer.endedAt !== null) return null;
   if (peer.neighbors.length === 0) return <p class="empty">It has no neighbors.</p>;
   return (
     <>
-      <h3>{some(peer.neighbors.length, "neighbor")}</h3>
+      <h3>{counted(peer.neighbors.length, "neighbor")}</h3>
       <ul class="names">
         {peer.neighbors.map((name) => (
           <li key={name}>
             <button type="button" class="link" onClick={() => open(name)}>
               {name}
             </button>
-            <Deed action="cut" words="Cut" title={`Cut the path to ${name}`} run={() => deeds.cut(peer.name, name)} />
+            <ActionButton
+              action="cut"
+              label="Cut"
+              title={`Cut the path to ${name}`}
+              run={() => actionClient.cut(peer.name, name)}
+            />
           </li>
         ))}
       </ul>
@@ -257,16 +277,16 @@ function PlainNeighbors({ peer, deeds }: { readonly peer: NetworkPeer; readonly 
 interface NeighborsProps {
   readonly details: Details;
   readonly of: string;
-  readonly deeds: Deeds;
+  readonly actionClient: ActionClient;
 }
 
-function Neighbors({ details, of, deeds }: NeighborsProps) {
+function Neighbors({ details, of, actionClient }: NeighborsProps) {
   const { neighbors, sendsStraight } = details.neighbors;
   if (neighbors.length === 0) return <p class="empty">It has no neighbors.</p>;
   const isNetwork = self.value?.kind === "network";
   return (
     <>
-      <h3>{some(neighbors.length, "neighbor")}</h3>
+      <h3>{counted(neighbors.length, "neighbor")}</h3>
       <table class="small" aria-label="Neighbors">
         <thead>
           <tr>
@@ -285,16 +305,16 @@ function Neighbors({ details, of, deeds }: NeighborsProps) {
               <td>
                 <Name of={neighbor} /> {isNetwork ? null : <Lock of={neighbor} />}
               </td>
-              <td>{took(neighbor.rttMs)}</td>
-              <td class={neighbor.isCongested ? "bad" : ""}>{bytes(neighbor.queuedBytes)}</td>
+              <td>{formatLatency(neighbor.rttMs)}</td>
+              <td class={neighbor.isCongested ? "bad" : ""}>{formatBytes(neighbor.queuedBytes)}</td>
               <td>{treesText(neighbor, sendsStraight)}</td>
               {isNetwork ? (
                 <td>
-                  <Deed
+                  <ActionButton
                     action="cut"
-                    words="Cut"
+                    label="Cut"
                     title={`Cut the path to ${nameOf(neighbor)}`}
-                    run={() => deeds.cut(of, keyOf(neighbor))}
+                    run={() => actionClient.cut(of, keyOf(neighbor))}
                   />
                 </td>
               ) : null}
@@ -322,7 +342,7 @@ function Trees({ trees, sendsStraight }: TreesAnswer) {
         </>
       ) : null}
       {sendsStraight && used.length === 0 ? null : (
-        <h3>{used.length === 0 ? "No trees in use" : `${some(used.length, "tree")} in use`}</h3>
+        <h3>{used.length === 0 ? "No trees in use" : `${counted(used.length, "tree")} in use`}</h3>
       )}
       {used.length === 0 ? null : (
         <table class="small" aria-label="Trees">
@@ -354,7 +374,7 @@ function History({ marks, messages, bytes: weight, total }: HistoryAnswer) {
   return (
     <>
       <h3>
-        Retains {some(messages, "message")}, {bytes(weight)}
+        Retains {counted(messages, "message")}, {formatBytes(weight)}
       </h3>
       {marks.length === 0 ? null : (
         <table class="small" aria-label="History watermarks">
@@ -375,16 +395,16 @@ function History({ marks, messages, bytes: weight, total }: HistoryAnswer) {
                   <td>
                     <Name of={origin} />
                   </td>
-                  <td>{many(contiguous)}</td>
-                  <td class={missing > 0 ? "bad" : ""}>{many(missing)}</td>
-                  <td>{lasting(now.value - heardAt)} ago</td>
+                  <td>{formatNumber(contiguous)}</td>
+                  <td class={missing > 0 ? "bad" : ""}>{formatNumber(missing)}</td>
+                  <td>{formatDuration(now.value - heardAt)} ago</td>
                 </tr>
               ))}
           </tbody>
         </table>
       )}
       {total > listedMax ? (
-        <p class="more">and {many(total - Math.min(listedMax, marks.length))} more origins</p>
+        <p class="more">and {formatNumber(total - Math.min(listedMax, marks.length))} more origins</p>
       ) : null}
     </>
   );

@@ -2,9 +2,9 @@ import { computed, signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 import type { QueuesAnswer } from "../../src/http/schemas.js";
 import type { Endpoint } from "./endpoint.js";
-import { Reading } from "./reading.js";
+import { printableText } from "./escapes.js";
+import { Poller } from "./poller.js";
 import { connection } from "./state.js";
-import { visibleText } from "./visible.js";
 
 const pace = { soonMs: 0, restMs: 2_200 };
 
@@ -18,24 +18,24 @@ export const queueTroubles = computed(() =>
 /** The queues that need an operator now, for the Incidents page. */
 export function QueueTroubles({ endpoint }: { readonly endpoint: Endpoint }) {
   const isLive = connection.value.type === "live";
-  const reading = useMemo(() => new Reading(() => read(endpoint), pace), [endpoint]);
+  const poller = useMemo(() => new Poller(() => read(endpoint), pace), [endpoint]);
   useEffect(() => {
-    if (isLive) reading.start();
+    if (isLive) poller.start();
     return () => {
-      reading.stop();
+      poller.stop();
       answer.value = undefined;
     };
-  }, [reading, isLive]);
+  }, [poller, isLive]);
   if (queueTroubles.value.length === 0) return null;
   return (
     <ul class="queue-troubles" aria-label="Queues in trouble">
       {queueTroubles.value.map(({ name, cause, text, remedy }) => (
         <li key={`${cause} ${name}`} data-cause={cause}>
           <strong>
-            The queue “{visibleText(name)}” {visibleText(text)}
+            The queue “{printableText(name)}” {printableText(text)}
           </strong>{" "}
           <span class="still">ongoing</span>
-          <p>Do: {visibleText(remedy)}</p>
+          <p>Do: {printableText(remedy)}</p>
         </li>
       ))}
     </ul>

@@ -2,14 +2,14 @@ import { signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 import type { PeerRef, QueueAnswer, QueueStatusAnswer, QueuesAnswer } from "../../src/http/schemas.js";
 import { keyOf } from "../graph/picture.js";
-import { Deed } from "./actions-view.js";
-import { Deeds, open } from "./deeds.js";
+import { ActionClient, open } from "./action-client.js";
+import { ActionButton } from "./actions-view.js";
 import type { Endpoint } from "./endpoint.js";
+import { printableText } from "./escapes.js";
+import { counted, formatDuration, formatNumber, formatRate } from "./format.js";
 import { canBrowse, JobList, type Listing } from "./job-list.js";
-import { Reading } from "./reading.js";
+import { Poller } from "./poller.js";
 import { connection, nameOf, network } from "./state.js";
-import { visibleText } from "./visible.js";
-import { lasting, many, rate, some } from "./words.js";
 
 const pace = { soonMs: 0, restMs: 2_200 };
 /** As in the alert HearsayQueueAlmostFull. */
@@ -25,12 +25,12 @@ const expanded = signal<{ readonly name: string; readonly listing: Listing } | u
 /** The durable queues of the whole network. They stay in the order of their names, so that buttons don't move. */
 export function QueuesView({ endpoint }: { readonly endpoint: Endpoint }) {
   const isLive = connection.value.type === "live";
-  const reading = useMemo(() => new Reading(() => read(endpoint), pace), [endpoint]);
-  const deeds = useMemo(() => new Deeds(endpoint, () => reading.soon()), [endpoint, reading]);
+  const poller = useMemo(() => new Poller(() => read(endpoint), pace), [endpoint]);
+  const actionClient = useMemo(() => new ActionClient(endpoint, () => poller.soon()), [endpoint, poller]);
   useEffect(() => {
-    if (isLive) reading.start();
-    return () => reading.stop();
-  }, [reading, isLive]);
+    if (isLive) poller.start();
+    return () => poller.stop();
+  }, [poller, isLive]);
   const wanted = search.value.trim().toLowerCase();
   const matching = (answer.value?.queues ?? []).filter(({ name }) => name.toLowerCase().includes(wanted));
   return (
@@ -54,9 +54,9 @@ export function QueuesView({ endpoint }: { readonly endpoint: Endpoint }) {
         </p>
       )}
       <div class="queue-list">
-        {matching.length === 0 ? <p class="empty">{emptyWords()}</p> : null}
+        {matching.length === 0 ? <p class="empty">{emptyText()}</p> : null}
         {matching.map((queue) => (
-          <Queue key={queue.name} queue={queue} endpoint={endpoint} deeds={deeds} />
+          <Queue key={queue.name} queue={queue} endpoint={endpoint} actionClient={actionClient} />
         ))}
       </div>
     </section>
@@ -76,10 +76,10 @@ async function read(endpoint: Endpoint): Promise<void> {
 function summary(matching: number): string {
   if (answer.value === undefined) return "";
   const { total } = answer.value;
-  return matching < total ? `${many(matching)} of ${some(total, "queue")}` : some(total, "queue");
+  return matching < total ? `${formatNumber(matching)} of ${counted(total, "queue")}` : counted(total, "queue");
 }
 
-function emptyWords(): string {
+function emptyText(): string {
   if (answer.value === undefined) return "Looking for queues …";
   return answer.value.total === 0
     ? "No peer stores or processes a queue. Open one with hearsay/queue. Jobs from dispatch are listed under Topics."
@@ -89,10 +89,10 @@ function emptyWords(): string {
 interface QueueProps {
   readonly queue: QueueAnswer;
   readonly endpoint: Endpoint;
-  readonly deeds: Deeds;
+  readonly actionClient: ActionClient;
 }
 
-function Queue({ queue: { name, status, error }, endpoint, deeds }: QueueProps) {
+function Queue({ queue: { name, status, error }, endpoint, actionClient }: QueueProps) {
   const shown = expanded.value?.name === name ? expanded.value.listing : undefined;
   const showsFailed = shown === "failed";
   const showsOthers = shown !== undefined && !showsFailed;
@@ -100,17 +100,17 @@ function Queue({ queue: { name, status, error }, endpoint, deeds }: QueueProps) 
     expanded.value = listing && { name, listing };
   };
   return (
-    <article class="queue" aria-label={visibleText(name)}>
+    <article class="queue" aria-label={printableText(name)}>
       <header>
-        <h2>{visibleText(name)}</h2>
+        <h2>{printableText(name)}</h2>
         <ul class="warnings">
-          {(status === null ? [`Unavailable: ${visibleText(error ?? "")}`] : warningsOf(status)).map((warning) => (
+          {(status === null ? [`Unavailable: ${printableText(error ?? "")}`] : warningsOf(status)).map((warning) => (
             <li key={warning}>{warning}</li>
           ))}
         </ul>
         {status === null ? null : (
           <div class="queue-buttons">
-            <KillLeader status={status} deeds={deeds} />
+            <KillLeader status={status} actionClient={actionClient} />
             <button
               type="button"
               aria-expanded={showsOthers}
@@ -127,7 +127,7 @@ function Queue({ queue: { name, status, error }, endpoint, deeds }: QueueProps) 
             >
               Failed jobs
             </button>
-            <button type="button" onClick={() => void deeds.queue(status.isPaused ? "resume" : "pause", name)}>
+            <button type="button" onClick={() => void actionClient.queue(status.isPaused ? "resume" : "pause", name)}>
               {status.isPaused ? "Resume" : "Pause"}
             </button>
           </div>
@@ -138,7 +138,14 @@ function Queue({ queue: { name, status, error }, endpoint, deeds }: QueueProps) 
           <Figures status={status} />
           <Replicas status={status} />
           {shown ? (
-            <JobList shown={shown} show={show} queue={name} status={status} endpoint={endpoint} deeds={deeds} />
+            <JobList
+              shown={shown}
+              show={show}
+              queue={name}
+              status={status}
+              endpoint={endpoint}
+              actionClient={actionClient}
+            />
           ) : null}
         </>
       )}
@@ -147,16 +154,22 @@ function Queue({ queue: { name, status, error }, endpoint, deeds }: QueueProps) 
 }
 
 /** Only the peers of `hearsay up` can be killed, so other leaders get no button. */
-function KillLeader({ status, deeds }: { readonly status: QueueStatusAnswer; readonly deeds: Deeds }) {
+function KillLeader({
+  status,
+  actionClient,
+}: {
+  readonly status: QueueStatusAnswer;
+  readonly actionClient: ActionClient;
+}) {
   const leader = status.replicas.find(({ role }) => role === "leader");
   const name = leader === undefined ? undefined : localNameOf(leader.peer);
   if (name === undefined) return null;
   return (
-    <Deed
+    <ActionButton
       action="kill"
-      words="Kill the leader"
+      label="Kill the leader"
       title={`Terminate ${name} immediately, like SIGKILL`}
-      run={() => deeds.peer("kill", name)}
+      run={() => actionClient.peer("kill", name)}
     />
   );
 }
@@ -168,7 +181,7 @@ function localNameOf({ id }: PeerRef): string | undefined {
 
 function warningsOf({ missingCopies, isPaused, workers, usage }: QueueStatusAnswer): string[] {
   const warnings: string[] = [];
-  if (missingCopies > 0) warnings.push(`Unavailable: needs ${some(missingCopies, "more replica")}`);
+  if (missingCopies > 0) warnings.push(`Unavailable: needs ${counted(missingCopies, "more replica")}`);
   if (isPaused) warnings.push("Paused");
   if (workers === 0) warnings.push("No workers");
   if (usage > almostFull) warnings.push(`${Math.floor(100 * usage)}% full`);
@@ -178,15 +191,15 @@ function warningsOf({ missingCopies, isPaused, workers, usage }: QueueStatusAnsw
 function Figures({ status }: { readonly status: QueueStatusAnswer }) {
   const { waiting, delayed, running, failed } = status.counts;
   const figures: readonly (readonly [label: string, value: string, isBad?: boolean])[] = [
-    ["Waiting", many(waiting)],
-    ["Oldest", waiting === 0 ? "–" : lasting(status.oldestWaitingMs)],
-    ["Delayed", many(delayed)],
-    ["Running", many(running)],
-    ["Failed", many(failed), failed > 0],
-    ["Workers", many(status.workers)],
-    ["Added", rate(status.addedPerS)],
-    ["Completed", rate(status.completedPerS)],
-    ["Retried", rate(status.retriedPerS), Boolean(status.retriedPerS)],
+    ["Waiting", formatNumber(waiting)],
+    ["Oldest", waiting === 0 ? "–" : formatDuration(status.oldestWaitingMs)],
+    ["Delayed", formatNumber(delayed)],
+    ["Running", formatNumber(running)],
+    ["Failed", formatNumber(failed), failed > 0],
+    ["Workers", formatNumber(status.workers)],
+    ["Added", formatRate(status.addedPerS)],
+    ["Completed", formatRate(status.completedPerS)],
+    ["Retried", formatRate(status.retriedPerS), Boolean(status.retriedPerS)],
   ];
   return (
     <dl>
@@ -204,12 +217,12 @@ function Replicas({ status: { replicas, copies } }: { readonly status: QueueStat
   return (
     <ul class="replicas" aria-label="Replicas">
       <li>
-        {some(replicas.length, "replica")}, {copies} required:
+        {counted(replicas.length, "replica")}, {copies} required:
       </li>
       {replicas.map(({ peer, role, hasFile, isSynced, isDraining }) => (
         <li key={keyOf(peer)}>
           <button type="button" class="link" onClick={() => open(localNameOf(peer) ?? keyOf(peer))}>
-            {visibleText(nameOf(peer))}
+            {printableText(nameOf(peer))}
           </button>{" "}
           {role}, {hasFile ? "file" : "memory"}
           {isDraining ? ", draining" : ""}

@@ -23,7 +23,7 @@ import {
   statusOf,
   titleOf,
 } from "../graph/picture.js";
-import { shortOf } from "./incidents.js";
+import { shortIdOf } from "./incidents.js";
 import type { Message } from "./messages.js";
 import { labelsOf } from "./names.js";
 import type { TimelineLine } from "./timeline.js";
@@ -92,7 +92,7 @@ export const labels = computed(() => {
 
 /** The name of a peer or seed on the page. */
 export function nameOf(one: PeerRef): string {
-  return (one.id === null ? undefined : labels.value.get(shortOf(one.id))) ?? titleOf(one);
+  return (one.id === null ? undefined : labels.value.get(shortIdOf(one.id))) ?? titleOf(one);
 }
 
 /** Counters since the start. */
@@ -153,7 +153,7 @@ export const totals = computed<ReadonlyMap<PointStatus, number>>(() => {
 export const actions = computed<ReadonlySet<ActionName>>(() => new Set(self.value?.actions ?? []));
 
 /** Why an action is not possible. Undefined if it is. */
-export function whyNot(action: ActionName): string | undefined {
+export function disabledReason(action: ActionName): string | undefined {
   if (connection.value.type !== "live") return "There is no connection to the endpoint.";
   if (actions.value.has(action)) return undefined;
   const kind = self.value?.kind;
@@ -166,7 +166,7 @@ let noteNumber = 0;
 const noteMs = 6_000;
 
 /** Shows a note for six seconds. */
-export function tell(tone: Note["tone"], text: string): void {
+export function showNote(tone: Note["tone"], text: string): void {
   const note = { number: noteNumber++, tone, text };
   notes.value = [...notes.value.slice(-2), note];
   setTimeout(() => {

@@ -1,10 +1,10 @@
 import { signal } from "@preact/signals";
-import { open } from "./deeds.js";
+import { open } from "./action-client.js";
+import { formatNumber, formatTime } from "./format.js";
 import { KindChips } from "./kind-chips.js";
 import { Rows } from "./rows.js";
 import { self, timeline } from "./state.js";
 import type { TimelineKind, TimelineLine } from "./timeline.js";
-import { clock, many } from "./words.js";
 
 const kinds: readonly (readonly [kind: TimelineKind, words: string])[] = [
   ["join", "joins"],
@@ -40,7 +40,7 @@ export function TimelineView() {
           kinds={kinds}
           shown={shown}
           countOf={(kind) => counts.get(kind) ?? 0}
-          signOf={(kind) => <Sign kind={kind} />}
+          signOf={(kind) => <KindIcon kind={kind} />}
         />
       </div>
       <Rows
@@ -65,10 +65,10 @@ function Line({ line }: { readonly line: TimelineLine }) {
   const { subject } = line;
   return (
     <tr>
-      <td class="time">{clock(line.at)}</td>
+      <td class="time">{formatTime(line.at)}</td>
       <td title={line.text}>
         <div class="what">
-          <Sign kind={line.kind} />
+          <KindIcon kind={line.kind} />
           {subject === null ? (
             <span class="words">{line.text}</span>
           ) : (
@@ -88,10 +88,10 @@ function observersText({ observers, kind }: TimelineLine): string {
   if (observers.length === 0 || kind === "link" || self.value?.kind !== "network") return "";
   const named = observers.slice(0, namedMax).join(", ");
   const rest = observers.length - namedMax;
-  return rest > 0 ? `reported by ${named} and ${many(rest)} more` : `reported by ${named}`;
+  return rest > 0 ? `reported by ${named} and ${formatNumber(rest)} more` : `reported by ${named}`;
 }
 
-function Sign({ kind }: { readonly kind: TimelineKind }) {
+function KindIcon({ kind }: { readonly kind: TimelineKind }) {
   return (
     <svg class={`icon sign-${kind}`} viewBox="0 0 16 16" width="14" height="14" aria-hidden="true">
       <path d={signs[kind]} class="outline" />

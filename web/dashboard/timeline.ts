@@ -16,18 +16,18 @@ export interface TimelineLine {
   readonly observers: readonly string[];
 }
 
-interface Told {
+interface Description {
   readonly kind: TimelineKind;
   readonly subject: string | null;
-  readonly words: Words;
+  readonly render: LineText;
   readonly observer: string | null;
 }
 
 /** The text of a line. It is made when the line is shown, because the name of a peer may come after its events. */
-type Words = (nameOf: (one: PeerRef) => string) => string;
+type LineText = (nameOf: (one: PeerRef) => string) => string;
 
 interface Line extends Omit<TimelineLine, "text"> {
-  readonly words: Words;
+  readonly render: LineText;
 }
 
 /** How many lines are kept. */
@@ -38,7 +38,7 @@ const sameMs = 5_000;
 const joiningMaxMs = 15_000;
 
 /** Why a seed takes a peer for dead. */
-const evidenceWords: Readonly<Record<string, string>> = {
+const evidenceTexts: Readonly<Record<string, string>> = {
   refused: "it refuses connections",
   replaced: "another peer answers at its address",
   silent: "it does not answer",
@@ -60,30 +60,30 @@ export class Timeline {
 
   /** All lines, newest first. */
   get latest(): TimelineLine[] {
-    const told = new Set(this.#lines.map(({ kind, subject }) => `${kind} ${subject}`));
-    const untold = this.#recalled.filter(({ kind, subject }) => !told.has(`${kind} ${subject}`));
-    const lines = [...[...this.#lines].reverse(), ...untold].sort((a, b) => b.at - a.at);
-    return lines.map(({ words, ...line }) => ({ ...line, text: words(this.#nameOf) }));
+    const described = new Set(this.#lines.map(({ kind, subject }) => `${kind} ${subject}`));
+    const recalled = this.#recalled.filter(({ kind, subject }) => !described.has(`${kind} ${subject}`));
+    const lines = [...[...this.#lines].reverse(), ...recalled].sort((a, b) => b.at - a.at);
+    return lines.map(({ render, ...line }) => ({ ...line, text: render(this.#nameOf) }));
   }
 
   /** Sets the lines for the time before the first event, for example from the directory. Replaces earlier ones. */
   recall(events: readonly StreamEvent[]): void {
     const latest = [...events].sort((a, b) => b.at - a.at).slice(0, linesMax);
     this.#recalled = latest.flatMap((event, at) => {
-      const told = toldBy(event);
-      if (told === undefined) return [];
-      const { observer, ...line } = told;
+      const described = describeEvent(event);
+      if (described === undefined) return [];
+      const { observer, ...line } = described;
       return [{ ...line, number: -1 - at, at: event.at, observers: observer === null ? [] : [observer] }];
     });
   }
 
   /** Takes an event. Returns whether the lines have changed. */
-  happen(event: StreamEvent): boolean {
-    const told = toldBy(event);
-    if (told === undefined) return false;
-    const { kind, subject, words, observer } = told;
+  onEvent(event: StreamEvent): boolean {
+    const described = describeEvent(event);
+    if (described === undefined) return false;
+    const { kind, subject, render, observer } = described;
     // The text alone is not enough: two peers may have the same address, one after the other.
-    const key = `${kind} ${subject} ${words(titleOf)}`;
+    const key = `${kind} ${subject} ${render(titleOf)}`;
     const open = this.#open.get(key);
     const index = open === undefined ? -1 : open - (this.#number - this.#lines.length);
     const line = this.#lines[index];
@@ -94,14 +94,14 @@ export class Timeline {
     }
     this.#open.set(key, this.#number);
     const observers = observer === null ? [] : [observer];
-    this.#lines.push({ number: this.#number++, at: event.at, kind, subject, words, observers });
+    this.#lines.push({ number: this.#number++, at: event.at, kind, subject, render, observers });
     if (this.#lines.length > linesMax) this.#lines.shift();
     if (this.#open.size > 4 * linesMax) this.#open.clear();
     return true;
   }
 }
 
-function toldBy(event: StreamEvent): Told | undefined {
+function describeEvent(event: StreamEvent): Description | undefined {
   if ("peer" in event && "isObserver" in event.peer && event.peer.isObserver) return undefined;
   switch (event.type) {
     case "join":
@@ -133,24 +133,24 @@ function toldBy(event: StreamEvent): Told | undefined {
       return about("notice", event.neighbor, event.isSlow ? "reads too slowly" : "has caught up", event.observer);
     case "gap": {
       const { count, origin, observer } = event;
-      const words: Words = (nameOf) =>
+      const render: LineText = (nameOf) =>
         count === 0
           ? `messages of ${nameOf(origin)} may be lost`
           : `${count} ${count === 1 ? "message" : "messages"} of ${nameOf(origin)} permanently lost`;
-      return { kind: "notice", subject: keyOf(observer), words, observer: titleOf(observer) };
+      return { kind: "notice", subject: keyOf(observer), render, observer: titleOf(observer) };
     }
     case "notice":
       return {
         kind: "notice",
         subject: keyOf(event.observer),
-        words: () => event.text,
+        render: () => event.text,
         observer: titleOf(event.observer),
       };
     case "registration": {
       const { change, peer, seed, reason } = event;
       if (change === "added") return about("join", peer, "is registered", seed);
       if (change === "kept") return about("suspicion", peer, "was reported dead, and answered", seed);
-      const evidence = reason === null ? undefined : evidenceWords[reason];
+      const evidence = reason === null ? undefined : evidenceTexts[reason];
       return evidence === undefined
         ? about("leave", peer, "has left", seed)
         : about("death", peer, `is no longer registered: ${evidence}`, seed);
@@ -173,28 +173,28 @@ function toldBy(event: StreamEvent): Told | undefined {
       return {
         kind: "action",
         subject: event.a,
-        words: () => `the path between ${event.a} and ${event.b} was cut`,
+        render: () => `the path between ${event.a} and ${event.b} was cut`,
         observer: null,
       };
     case "partitioned": {
       const text = `partitioned into groups of ${event.groups.map((group) => group.length).join(" and ")}`;
-      return { kind: "action", subject: null, words: () => text, observer: null };
+      return { kind: "action", subject: null, render: () => text, observer: null };
     }
     case "healed":
-      return { kind: "action", subject: null, words: () => "all paths were restored", observer: null };
+      return { kind: "action", subject: null, render: () => "all paths were restored", observer: null };
     case "dropped": {
       const text =
         event.count === null
           ? "some messages may have been missed"
           : `${event.count} events were missed: too many at once`;
-      return { kind: "notice", subject: null, words: () => text, observer: null };
+      return { kind: "notice", subject: null, render: () => text, observer: null };
     }
     default:
       return undefined;
   }
 }
 
-function about(kind: TimelineKind, one: PeerRef, says: string, observer: PeerRef | null): Told {
+function about(kind: TimelineKind, one: PeerRef, says: string, observer: PeerRef | null): Description {
   const by = observer === null ? null : titleOf(observer);
-  return { kind, subject: keyOf(one), words: (nameOf) => `${nameOf(one)} ${says}`, observer: by };
+  return { kind, subject: keyOf(one), render: (nameOf) => `${nameOf(one)} ${says}`, observer: by };
 }

@@ -2,11 +2,11 @@ import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { PeerRef, TopicAnswer, TopicPeers, TopicsAnswer } from "../../src/http/schemas.js";
 import { keyOf } from "../graph/picture.js";
-import { open } from "./deeds.js";
+import { open } from "./action-client.js";
 import type { Endpoint } from "./endpoint.js";
-import { Reading } from "./reading.js";
+import { counted, formatBytes, formatNumber, formatRate } from "./format.js";
+import { Poller } from "./poller.js";
 import { connection, nameOf } from "./state.js";
-import { bytes, many, rate, some } from "./words.js";
 
 /** The search finds the others. */
 const shownMax = 100;
@@ -42,7 +42,7 @@ export function TopicsView({ endpoint }: { readonly endpoint: Endpoint }) {
       </div>
       <div class="topic-rows">
         {matching.length === 0 ? (
-          <p class="empty">{emptyWords()}</p>
+          <p class="empty">{emptyText()}</p>
         ) : (
           <table aria-label="Topics">
             <thead>
@@ -68,11 +68,11 @@ export function TopicsView({ endpoint }: { readonly endpoint: Endpoint }) {
 
 /** Reads the topics regularly. Returns a function that ends this. */
 function follow(endpoint: Endpoint): () => void {
-  const reading = new Reading(async () => {
+  const poller = new Poller(async () => {
     if (document.visibilityState === "visible") answer.value = await endpoint.read<TopicsAnswer>("topics");
   }, pace);
-  reading.start();
-  return () => reading.stop();
+  poller.start();
+  return () => poller.stop();
 }
 
 function hasTrouble({ slow, waitingJobs, failedJobs }: TopicAnswer): boolean {
@@ -82,12 +82,13 @@ function hasTrouble({ slow, waitingJobs, failedJobs }: TopicAnswer): boolean {
 function summary(matching: number): string {
   if (answer.value === undefined) return "";
   const { asked, answering, isCut } = answer.value;
-  const topics = matching > shownMax ? `the first ${shownMax} of ${many(matching)} topics` : some(matching, "topic");
-  const peers = answering < asked ? `${many(answering)} of ${some(asked, "peer")}` : some(asked, "peer");
+  const topics =
+    matching > shownMax ? `the first ${shownMax} of ${formatNumber(matching)} topics` : counted(matching, "topic");
+  const peers = answering < asked ? `${formatNumber(answering)} of ${counted(asked, "peer")}` : counted(asked, "peer");
   return `${topics}, reported by ${peers}${isCut ? " · low-traffic topics are omitted" : ""}`;
 }
 
-function emptyWords(): string {
+function emptyText(): string {
   if (answer.value === undefined) return "Asking all peers …";
   return answer.value.topics.length === 0
     ? "No peer has published, subscribed or answered yet."
@@ -102,23 +103,27 @@ function Row({ topic }: { readonly topic: TopicAnswer }) {
       <th scope="row">{topic.topic}</th>
       <td class="rates">
         {published === 0 ? null : (
-          <p title={`${some(published, "message")}, ${bytes(topic.publishedBytes)} in total`}>
-            {rate(topic.publishedPerS)} <span>messages{bytesPerS ? `, ${bytes(Math.ceil(bytesPerS))}/s` : ""}</span>
+          <p title={`${counted(published, "message")}, ${formatBytes(topic.publishedBytes)} in total`}>
+            {formatRate(topic.publishedPerS)}{" "}
+            <span>messages{bytesPerS ? `, ${formatBytes(Math.ceil(bytesPerS))}/s` : ""}</span>
           </p>
         )}
         {requested === 0 ? null : (
-          <p title={`${some(requested, "call")} of ask, request and dispatch in total`}>
-            {rate(topic.requestedPerS)} <span>calls</span>
+          <p title={`${counted(requested, "call")} of ask, request and dispatch in total`}>
+            {formatRate(topic.requestedPerS)} <span>calls</span>
           </p>
         )}
         {topic.completedJobs === 0 ? null : (
-          <p title={`${some(topic.completedJobs, "job")} in total`}>
-            {rate(topic.completedJobsPerS)} <span>jobs completed</span>
+          <p title={`${counted(topic.completedJobs, "job")} in total`}>
+            {formatRate(topic.completedJobsPerS)} <span>jobs completed</span>
           </p>
         )}
         {failed === 0 ? null : (
-          <p class={topic.failedPerS ? "bad" : ""} title={`${many(failed)} of ${many(topic.handled)} in total`}>
-            {rate(topic.failedPerS)} <span>fail</span>
+          <p
+            class={topic.failedPerS ? "bad" : ""}
+            title={`${formatNumber(failed)} of ${formatNumber(topic.handled)} in total`}
+          >
+            {formatRate(topic.failedPerS)} <span>fail</span>
           </p>
         )}
       </td>
@@ -135,14 +140,15 @@ function Row({ topic }: { readonly topic: TopicAnswer }) {
       <td class="backlog">
         {slow.map(({ peer, buffered, dropped }) => (
           <p key={keyOf(peer)} class="bad">
-            <Name of={peer} /> is slow: {many(buffered)} waiting{dropped > 0 ? `, ${many(dropped)} dropped` : ""}
+            <Name of={peer} /> is slow: {formatNumber(buffered)} waiting
+            {dropped > 0 ? `, ${formatNumber(dropped)} dropped` : ""}
           </p>
         ))}
-        {waitingJobs === 0 ? null : <p>{some(waitingJobs, "job")} waiting</p>}
-        {topic.failedJobs === 0 ? null : <p class="bad">{some(topic.failedJobs, "job")} failed permanently</p>}
+        {waitingJobs === 0 ? null : <p>{counted(waitingJobs, "job")} waiting</p>}
+        {topic.failedJobs === 0 ? null : <p class="bad">{counted(topic.failedJobs, "job")} failed permanently</p>}
         {running === 0 ? null : (
           <p>
-            <span>{many(running)} running</span>
+            <span>{formatNumber(running)} running</span>
           </p>
         )}
       </td>
@@ -158,7 +164,7 @@ function Peers({ does, of: { count, peers } }: { readonly does: string; readonly
       <span>{does}</span>{" "}
       {sorted.slice(0, namedMax).flatMap((peer, at) => [at === 0 ? "" : ", ", <Name key={keyOf(peer)} of={peer} />])}
       {count > namedMax ? (
-        <span title={sorted.slice(namedMax).map(nameOf).join(", ")}> and {many(count - namedMax)} more</span>
+        <span title={sorted.slice(namedMax).map(nameOf).join(", ")}> and {formatNumber(count - namedMax)} more</span>
       ) : null}
     </p>
   );

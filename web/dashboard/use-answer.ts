@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { Endpoint, Query } from "./endpoint.js";
-import { Reading } from "./reading.js";
+import { Poller } from "./poller.js";
 
 /** The leader sends whole payloads, so jobs are read rarely unless the queue's status shows a change. */
 const pace = { soonMs: 0, restMs: 15_000 };
@@ -10,12 +10,12 @@ export function useAnswer<Answer>(
   endpoint: Endpoint,
   path: string,
   query: Query,
-): { answer: Answer | undefined; failure: string | undefined; reading: Reading } {
+): { answer: Answer | undefined; failure: string | undefined; poller: Poller } {
   const [answer, setAnswer] = useState<Answer>();
   const [failure, setFailure] = useState<string>();
   // Each render has a new object, which must not restart the reading.
   const queryJson = JSON.stringify(query);
-  const [reading, abort] = useMemo(() => {
+  const [poller, abort] = useMemo(() => {
     const controller = new AbortController();
     const read = async (): Promise<void> => {
       if (document.visibilityState !== "visible") return;
@@ -26,14 +26,14 @@ export function useAnswer<Answer>(
         if (!controller.signal.aborted) setFailure((error as Error).message);
       }
     };
-    return [new Reading(read, pace), () => controller.abort()] as const;
+    return [new Poller(read, pace), () => controller.abort()] as const;
   }, [endpoint, path, queryJson]);
   useEffect(() => {
-    reading.start();
+    poller.start();
     return () => {
-      reading.stop();
+      poller.stop();
       abort();
     };
-  }, [reading, abort]);
-  return { answer, failure, reading };
+  }, [poller, abort]);
+  return { answer, failure, poller };
 }

@@ -2,14 +2,14 @@ import { signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { EntriesAnswer, EntryAnswer } from "../../src/http/schemas.js";
 import { keyOf } from "../graph/picture.js";
-import { open } from "./deeds.js";
+import { open } from "./action-client.js";
 import type { Endpoint } from "./endpoint.js";
+import { formatDuration, formatNumber } from "./format.js";
 import { KindChips } from "./kind-chips.js";
 import { now } from "./now.js";
-import { Reading } from "./reading.js";
+import { Poller } from "./poller.js";
 import { Rows } from "./rows.js";
 import { connection, dock, nameOf, self, view } from "./state.js";
-import { lasting, many } from "./words.js";
 
 type Kind = EntryAnswer["kind"];
 
@@ -43,7 +43,7 @@ export function ValuesView({ endpoint }: { readonly endpoint: Endpoint }) {
         columns={4}
         rowHeight={rowHeight}
         rows={entries}
-        empty={emptyWords()}
+        empty={emptyText()}
         head={
           <tr>
             <th scope="col" class="column-map">
@@ -66,20 +66,20 @@ export function ValuesView({ endpoint }: { readonly endpoint: Endpoint }) {
 
 /** Reads the entries regularly. Returns a function that ends this. */
 function follow(endpoint: Endpoint): () => void {
-  const reading = new Reading(async () => {
+  const poller = new Poller(async () => {
     const [kind, ...others] = shown.value;
     const query = { kind: others.length === 0 ? kind : undefined, search: search.value, limit: shownMax };
     answer.value = await endpoint.read<EntriesAnswer>("entries", query);
   }, pace);
-  reading.start();
-  const stops = [search, shown].map((asked) => asked.subscribe(() => reading.soon()));
+  poller.start();
+  const stops = [search, shown].map((asked) => asked.subscribe(() => poller.soon()));
   return () => {
     for (const stop of stops) stop();
-    reading.stop();
+    poller.stop();
   };
 }
 
-function emptyWords(): string {
+function emptyText(): string {
   if (self.value?.kind === "seed") return "Seeds hold no shared maps.";
   if (self.value?.dialect === "classic") return "Classic peers have no shared maps.";
   if (answer.value === undefined) return "Connecting to the endpoint …";
@@ -112,7 +112,8 @@ function Filter() {
 function whoseText(): string {
   if (answer.value === undefined) return "";
   const { observer, entries, matching } = answer.value;
-  const part = entries.length < matching ? `the first ${many(entries.length)} of ${many(matching)}` : "";
+  const part =
+    entries.length < matching ? `the first ${formatNumber(entries.length)} of ${formatNumber(matching)}` : "";
   const whose = self.value?.kind === "network" ? `as ${nameOf(observer)} knows it` : "";
   return [part, whose].filter((text) => text !== "").join(" · ");
 }
@@ -134,7 +135,7 @@ function Row({ entry }: { readonly entry: EntryAnswer }) {
         {text}
       </td>
       <td class="wide">
-        {lasting(now.value - writtenAt)} ago{kind === "latest" ? <> by {peer}</> : null}
+        {formatDuration(now.value - writtenAt)} ago{kind === "latest" ? <> by {peer}</> : null}
       </td>
     </tr>
   );

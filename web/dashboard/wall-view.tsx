@@ -1,18 +1,26 @@
 import { computed, signal } from "@preact/signals";
 import { Fragment } from "preact";
 import type { OverviewPeer } from "../../src/http/schemas.js";
-import type { Mark } from "../graph/marks.js";
+import type { Marker } from "../graph/markers.js";
 import { keyOf } from "../graph/picture.js";
 import { StatusIcon } from "../graph/status-icon.js";
-import { open } from "./deeds.js";
+import { open } from "./action-client.js";
 import type { Endpoint } from "./endpoint.js";
-import { type Incident, type IncidentKind, incidentsOf, shortOf, wordsOf } from "./incidents.js";
-import { type Fate, fates, fatesOf, figuresOf, groupingTags, groupsOf, isLate } from "./overview.js";
+import { counted, formatBytes, formatLatency, formatNumber, formatRate } from "./format.js";
+import { describeIncident, type Incident, type IncidentKind, incidentsOf, shortIdOf } from "./incidents.js";
+import {
+  conditionIcons,
+  conditionsOf,
+  figuresOf,
+  groupingTags,
+  groupsOf,
+  isLate,
+  type PeerCondition,
+} from "./overview.js";
 import { QueueTroubles, queueTroubles } from "./queue-troubles.js";
 import { labels, overview, overviewBefore, self } from "./state.js";
-import { bytes, many, rate, some, took } from "./words.js";
 
-const signs: Readonly<Record<IncidentKind, Mark>> = {
+const signs: Readonly<Record<IncidentKind, Marker>> = {
   killed: "dead",
   frozen: "frozen",
   lost: "killed",
@@ -28,7 +36,7 @@ const usualTags = ["region", "zone", "role"];
 
 const chosenTag = signal<string | undefined>(undefined);
 const incidents = computed(() => (overview.value === undefined ? [] : incidentsOf(overview.value)));
-const fateOf = computed(() => fatesOf(overview.value?.peers ?? [], incidents.value));
+const conditionOf = computed(() => conditionsOf(overview.value?.peers ?? [], incidents.value));
 
 const nameOf = (peer: string) => labels.value.get(peer) ?? peer;
 
@@ -55,21 +63,22 @@ export function WallView({ endpoint }: { readonly endpoint: Endpoint }) {
       <Incidents />
       <Disagreements />
       <Peers />
-      <Together />
+      <NetworkTotals />
     </section>
   );
 }
 
 /** The headline: `12 of 20 peers are alive: 2 killed, 1 frozen, 5 unreachable`. */
 function verdict(): string {
-  const counts = new Map<Fate, number>();
-  for (const fate of fateOf.value.values()) counts.set(fate, (counts.get(fate) ?? 0) + 1);
-  const count = (...wanted: Fate[]) => wanted.reduce((sum, fate) => sum + (counts.get(fate) ?? 0), 0);
+  const counts = new Map<PeerCondition, number>();
+  for (const condition of conditionOf.value.values()) counts.set(condition, (counts.get(condition) ?? 0) + 1);
+  const count = (...wanted: PeerCondition[]) =>
+    wanted.reduce((sum, condition) => sum + (counts.get(condition) ?? 0), 0);
   const alive = count("alive", "late");
-  const gone = (["killed", "frozen", "unreachable", "suspected"] as const).filter((fate) => counts.has(fate));
-  if (gone.length === 0) return `All ${some(alive, "peer")} are alive`;
+  const gone = (["killed", "frozen", "unreachable", "suspected"] as const).filter((condition) => counts.has(condition));
+  if (gone.length === 0) return `All ${counted(alive, "peer")} are alive`;
   const total = alive + count(...gone);
-  return `${many(alive)} of ${some(total, "peer")} are alive: ${gone.map((fate) => `${count(fate)} ${fate}`).join(", ")}`;
+  return `${formatNumber(alive)} of ${counted(total, "peer")} are alive: ${gone.map((condition) => `${count(condition)} ${condition}`).join(", ")}`;
 }
 
 /** Warns of late processes: they suspect others wrongly, and their times are wrong. */
@@ -80,7 +89,7 @@ function Late() {
   if (late.length === 0) return null;
   // The peers of a test network share one process, and are all late at the same time.
   const elsewhere = self.value?.kind === "network" ? [] : late.filter((peer) => peer !== own);
-  const others = elsewhere.map(({ id }) => nameOf(shortOf(id)));
+  const others = elsewhere.map(({ id }) => nameOf(shortIdOf(id)));
   const named = others.slice(0, 5).join(", ") + (others.length > 5 ? ` and ${others.length - 5} more` : "");
   return (
     <p class="late" role="note">
@@ -98,7 +107,7 @@ function Late() {
 function lateness({ report }: OverviewPeer): string {
   const { loopDelayMs, processorWaitShare } = report!;
   const waits = Math.round(100 * (processorWaitShare ?? 0));
-  return `its event loop was blocked for up to ${took(loopDelayMs)}${waits < 5 ? "" : `, and it waits ${waits} % of the time for a CPU`}`;
+  return `its event loop was blocked for up to ${formatLatency(loopDelayMs)}${waits < 5 ? "" : `, and it waits ${waits} % of the time for a CPU`}`;
 }
 
 function Incidents() {
@@ -120,8 +129,8 @@ function Incidents() {
 }
 
 function Line({ incident }: { readonly incident: Incident }) {
-  const [head, ...steps] = wordsOf(incident, nameOf);
-  const peer = overview.value!.peers.find(({ id }) => shortOf(id) === incident.peers[0]);
+  const [head, ...steps] = describeIncident(incident, nameOf);
+  const peer = overview.value!.peers.find(({ id }) => shortIdOf(id) === incident.peers[0]);
   return (
     <>
       <time dateTime={new Date(incident.at).toISOString()}>{clockMs(incident.at)}</time>
@@ -155,7 +164,7 @@ function Disagreements() {
             <strong>{nameOf(peer)}</strong> is{" "}
             {views.map(({ status, count, by }, i) => {
               const named = by.slice(0, 3).map(nameOf).join(", ");
-              return `${i === 0 ? "" : "; "}${status} to ${count <= 3 ? named : some(count, "peer")}`;
+              return `${i === 0 ? "" : "; "}${status} to ${count <= 3 ? named : counted(count, "peer")}`;
             })}
           </li>
         ))}
@@ -169,8 +178,8 @@ function Peers() {
   const { peers, observer } = overview.value!;
   const tags = groupingTags(peers);
   const tag = chosenTag.value ?? usualTags.find((name) => tags.includes(name));
-  const groups = groupsOf(peers, tag === "" ? undefined : tag, fateOf.value);
-  const there = new Set(fateOf.value.values());
+  const groups = groupsOf(peers, tag === "" ? undefined : tag, conditionOf.value);
+  const there = new Set(conditionOf.value.values());
   return (
     <div class="peers" data-dense={peers.length > namedMax}>
       <div class="filter">
@@ -194,11 +203,11 @@ function Peers() {
           </label>
         )}
         <ul class="legend" aria-label="Legend">
-          {fates
-            .filter(([fate]) => there.has(fate))
-            .map(([fate, sign]) => (
-              <li key={fate}>
-                <StatusIcon status={sign} /> {fate}
+          {conditionIcons
+            .filter(([condition]) => there.has(condition))
+            .map(([condition, sign]) => (
+              <li key={condition}>
+                <StatusIcon status={sign} /> {condition}
               </li>
             ))}
         </ul>
@@ -207,7 +216,7 @@ function Peers() {
         <div class="group" key={value ?? ""}>
           {tag === undefined || tag === "" ? null : (
             <h4>
-              {value ?? "without this tag"} <span>{many(members.length)}</span>
+              {value ?? "without this tag"} <span>{formatNumber(members.length)}</span>
             </h4>
           )}
           <ul>
@@ -224,41 +233,41 @@ function Peers() {
 }
 
 function PeerButton({ peer, isOwn }: { readonly peer: OverviewPeer; readonly isOwn: boolean }) {
-  const fate = fateOf.value.get(peer.id)!;
-  const name = nameOf(shortOf(peer.id));
-  const [, sign] = fates.find(([one]) => one === fate)!;
-  const words = `${name}: ${fate}${isOwn ? ", this peer" : ""}`;
+  const condition = conditionOf.value.get(peer.id)!;
+  const name = nameOf(shortIdOf(peer.id));
+  const [, sign] = conditionIcons.find(([one]) => one === condition)!;
+  const label = `${name}: ${condition}${isOwn ? ", this peer" : ""}`;
   return (
     <button
       type="button"
-      data-fate={fate}
+      data-fate={condition}
       data-own={isOwn}
       onClick={() => open(keyOf(peer))}
-      title={words}
-      aria-label={words}
+      title={label}
+      aria-label={label}
     >
       <StatusIcon status={sign} /> <span>{name}</span>
     </button>
   );
 }
 
-const securityWords: Readonly<Record<string, string>> = {
+const securityLabels: Readonly<Record<string, string>> = {
   secret: "encrypted by a secret",
   certificate: "encrypted by certificates",
   plain: "not encrypted",
 };
 
-function Together() {
+function NetworkTotals() {
   const figures = figuresOf(overview.value!, overviewBefore.value);
-  const counts = (of: ReadonlyMap<string, number>, words: (key: string) => string) =>
-    [...of].map(([key, count]) => (of.size === 1 ? words(key) : `${many(count)} ${words(key)}`)).join(", ");
+  const counts = (of: ReadonlyMap<string, number>, label: (key: string) => string) =>
+    [...of].map(([key, count]) => (of.size === 1 ? label(key) : `${formatNumber(count)} ${label(key)}`)).join(", ");
   const rows = [
-    ["Responding", some(figures.answering, "peer")],
-    ["Published", rate(figures.published)],
-    ["Delivered", rate(figures.delivered)],
-    ["Permanently lost", some(figures.lost, "message")],
-    ["Send queue", bytes(figures.queuedBytes)],
-    ["Links", counts(figures.links, (key) => securityWords[key] ?? key)],
+    ["Responding", counted(figures.answering, "peer")],
+    ["Published", formatRate(figures.published)],
+    ["Delivered", formatRate(figures.delivered)],
+    ["Permanently lost", counted(figures.lost, "message")],
+    ["Send queue", formatBytes(figures.queuedBytes)],
+    ["Links", counts(figures.links, (key) => securityLabels[key] ?? key)],
     ["Version", counts(figures.versions, (key) => key)],
   ];
   return (
@@ -274,7 +283,9 @@ function Together() {
 }
 
 function save(): void {
-  const lines = incidents.value.map((incident) => `${clockMs(incident.at)} ${wordsOf(incident, nameOf).join(" → ")}`);
+  const lines = incidents.value.map(
+    (incident) => `${clockMs(incident.at)} ${describeIncident(incident, nameOf).join(" → ")}`,
+  );
   const text = JSON.stringify(
     { incidents: lines, queues: queueTroubles.value, overview: overview.value },
     undefined,

@@ -1,8 +1,8 @@
 /**
  * Draws points, lines and labels on a 2D canvas, with widths and dashes. Small networks are drawn so completely. Of
- * large ones, only the selected point and its lines are; `field.ts` draws the rest.
+ * large ones, only the selected point and its lines are; `webgl-renderer.ts` draws the rest.
  */
-import { type Mark, outlined, outlineWidth, shapes } from "./marks.js";
+import { type Marker, outlined, outlineWidth, shapes } from "./markers.js";
 import type { Palette } from "./palette.js";
 import { isEnded, type Line, type Point } from "./picture.js";
 import type { Viewport } from "./viewport.js";
@@ -53,15 +53,15 @@ export function drawFine(pen: CanvasRenderingContext2D, view: Viewport, palette:
   pen.setLineDash([]);
   for (const index of shown) {
     const point = part.points[index]!;
-    const mark = markOf(point);
+    const marker = markerOf(point);
     const size = part.radiusPx * sizeOf(point, index === part.selected);
-    const color = mark === "seed" ? palette.seed : palette.status[mark];
+    const color = marker === "seed" ? palette.seed : palette.status[marker];
     pen.beginPath();
-    shapes[mark](pen, xOf(index), yOf(index), size);
+    shapes[marker](pen, xOf(index), yOf(index), size);
     pen.fillStyle = color;
     pen.strokeStyle = color;
-    pen.lineWidth = outlineWidth(mark, size);
-    if (outlined.has(mark)) pen.stroke();
+    pen.lineWidth = outlineWidth(marker, size);
+    if (outlined.has(marker)) pen.stroke();
     else pen.fill();
     if (index === part.selected) ringAround(pen, xOf(index), yOf(index), size, palette);
   }
@@ -89,7 +89,7 @@ export function drawLabels(pen: CanvasRenderingContext2D, view: Viewport, palett
 }
 
 /** The shape of a point. */
-export function markOf({ role, status }: Point): Mark {
+export function markerOf({ role, status }: Point): Marker {
   return role === "seed" ? "seed" : status;
 }
 

@@ -3,7 +3,7 @@ import type { Place } from "./place.js";
 
 const letterPx = 7.5;
 /** Extra width of a label, for space at its sides. */
-const besidePx = 14;
+const paddingPx = 14;
 /** The picture is divided into squares of this size, and each is free or taken. */
 const cellPx = 12;
 /** Height of a label in squares, with some space below it. */
@@ -29,7 +29,7 @@ export function labelsFor(options: Labelled): number[] {
   const labelled: number[] = [];
   const label = (index: number, isFirst: boolean) => {
     const { x, y } = screenPlaceOf(index);
-    const reach = (lettersOf(index) * letterPx + besidePx) / 2;
+    const reach = (lettersOf(index) * letterPx + paddingPx) / 2;
     const isOut = x < reach || y < 0 || x > width - reach || y > height - rows * cellPx;
     if (isOut && isFirst) labelled.push(index);
     if (isOut) return;

@@ -26,7 +26,7 @@ const massAt = 6;
 const convergenceAt = 7;
 const sizeAt = 8;
 
-const tellMs = 80;
+const postIntervalMs = 80;
 /** After so many steps, points hardly move. */
 const stepsMax = 600;
 /** Time limit for large networks, which take longer for each step. */
@@ -61,13 +61,13 @@ async function run(task: LayoutTask): Promise<void> {
     barnesHutTheta: 0.7,
   };
   const startedAt = performance.now();
-  let toldAt = startedAt;
+  let postedAt = startedAt;
   for (let step = 1; ; step++) {
     iterate(settings, points, lines);
     const now = performance.now();
     const isLast = step >= stepsMax || now - startedAt > workMaxMs;
-    if (now - toldAt >= tellMs || isLast) {
-      toldAt = now;
+    if (now - postedAt >= postIntervalMs || isLast) {
+      postedAt = now;
       const places = placesOf(points);
       page.postMessage({ number: task.number, places, isLast }, [places.buffer]);
       // Lets the worker receive a newer task, if there is one.

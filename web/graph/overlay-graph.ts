@@ -1,14 +1,14 @@
 /**
  * Draws the overlay on four canvases. From bottom to top:
  *
- * 1. `Field`, with WebGL: all points and lines, if there are more than some hundred lines.
+ * 1. `WebGlRenderer`: all points and lines, if there are more than some hundred lines.
  * 2. `drawFine`, in 2D with widths and dashes: all points and lines of a small network, or the selected ones of a large
  *    one.
  * 3. `Pulses`: messages on their way.
  * 4. Labels, where there is space for them.
  */
-import { Field, type LineGroup } from "./field.js";
-import { drawFine, drawLabels, type FineLine, markOf } from "./fine-drawing.js";
+
+import { drawFine, drawLabels, type FineLine, markerOf } from "./fine-drawing.js";
 import { labelsFor } from "./labels.js";
 import { Layout } from "./layout.js";
 import { LineBudget } from "./line-budget.js";
@@ -17,6 +17,7 @@ import { emptyPicture, type Picture } from "./picture.js";
 import type { Place, Placed } from "./place.js";
 import { type PulseHop, Pulses } from "./pulses.js";
 import { Viewport } from "./viewport.js";
+import { type LineGroup, WebGlRenderer } from "./webgl-renderer.js";
 
 /** With more lines than this, the network is drawn with WebGL. */
 const fineLinesMax = 400;
@@ -26,7 +27,7 @@ const finePointsMax = 250;
 const penLinesMax = 20_000;
 const labelledMax = 60;
 /** The picture counts as idle once nothing has moved for this long. */
-const stillMs = 200;
+const idleMs = 200;
 /** A click counts for a point up to this distance from its edge, in CSS pixels. */
 const nearPx = 10;
 const fieldKinds = ["registered", "lazy", "classic", "eager", "cut"] as const;
@@ -44,7 +45,7 @@ export class OverlayGraph {
   readonly #observer: ResizeObserver;
   readonly #ending = new AbortController();
   readonly #budget = new LineBudget();
-  #field: Field | undefined;
+  #renderer: WebGlRenderer | undefined;
   #hasField = true;
   #picture: Picture = emptyPicture;
   #index = new Map<string, number>();
@@ -59,7 +60,7 @@ export class OverlayGraph {
   #areLooksStale = true;
   #arePlacesStale = true;
   #frame: number | undefined;
-  #stillTimer: ReturnType<typeof setTimeout> | undefined;
+  #idleTimer: ReturnType<typeof setTimeout> | undefined;
   #isMoving = false;
 
   /** @param onSelect - gets the key of the clicked point. Undefined if the click was beside all points */
@@ -79,7 +80,7 @@ export class OverlayGraph {
     container.addEventListener("pointermove", (event) => this.#hover(event), { signal });
     container.addEventListener("pointerleave", () => this.#hover(undefined), { signal });
     this.#fieldCanvas.addEventListener("webglcontextlost", (event) => event.preventDefault(), { signal });
-    this.#fieldCanvas.addEventListener("webglcontextrestored", () => this.#renewField(), { signal });
+    this.#fieldCanvas.addEventListener("webglcontextrestored", () => this.#renewRenderer(), { signal });
     this.#observer = new ResizeObserver(() => this.#resize());
     this.#observer.observe(container);
     this.#resize();
@@ -145,7 +146,7 @@ export class OverlayGraph {
   /** Removes the graph from the element. */
   close(): void {
     if (this.#frame !== undefined) cancelAnimationFrame(this.#frame);
-    clearTimeout(this.#stillTimer);
+    clearTimeout(this.#idleTimer);
     this.#ending.abort();
     this.#observer.disconnect();
     this.#layout.close();
@@ -199,12 +200,12 @@ export class OverlayGraph {
   /** Draws fewer lines and labels while the picture moves, and all of them when it stands still. */
   #move(): void {
     this.#isMoving = true;
-    clearTimeout(this.#stillTimer);
-    this.#stillTimer = setTimeout(() => {
+    clearTimeout(this.#idleTimer);
+    this.#idleTimer = setTimeout(() => {
       this.#isMoving = false;
       this.#budget.rest();
       this.#redraw();
-    }, stillMs);
+    }, idleMs);
     this.#redraw();
   }
 
@@ -230,7 +231,7 @@ export class OverlayGraph {
     const radiusPx = radiusFor(points.length) * Math.min(2, Math.max(0.7, this.#view.nearness ** 0.6));
     const { places } = this.#placed;
     const isField = this.#isField && !this.#drawsFirstFrameIn2d;
-    if (isField) this.#drawField(now, radiusPx);
+    if (isField) this.#drawWithWebGl(now, radiusPx);
     this.#fieldCanvas.hidden = !isField;
     const special = [selected, this.#hovered].filter((index) => index !== undefined);
     const everybody = isField ? special : points.map((_, index) => index);
@@ -267,10 +268,10 @@ export class OverlayGraph {
     return labelsFor({ count, first: special, lettersOf, screenPlaceOf, width, height, coversPoints });
   }
 
-  #drawField(now: number, radiusPx: number): void {
-    if (this.#field === undefined) {
+  #drawWithWebGl(now: number, radiusPx: number): void {
+    if (this.#renderer === undefined) {
       try {
-        this.#field = new Field(this.#fieldCanvas);
+        this.#renderer = new WebGlRenderer(this.#fieldCanvas);
       } catch {
         // Without WebGL, everything is drawn in 2D, which is slower.
         this.#hasField = false;
@@ -279,18 +280,18 @@ export class OverlayGraph {
       }
       this.#areLooksStale = this.#arePlacesStale = true;
     }
-    if (this.#areLooksStale) this.#fillField(this.#field);
-    if (this.#arePlacesStale) this.#field.places = this.#placed.places;
+    if (this.#areLooksStale) this.#fillRenderer(this.#renderer);
+    if (this.#arePlacesStale) this.#renderer.places = this.#placed.places;
     this.#areLooksStale = this.#arePlacesStale = false;
     const { x, y, scale } = this.#view;
     const [width, height, ratio] = [this.#width, this.#height, globalThis.devicePixelRatio];
-    const lines = this.#isAnimating ? this.#budget.next(now, this.#field.lines) : this.#field.lines;
-    this.#field.draw({ x, y, scale, width, height, ratio }, radiusPx, lines);
+    const lines = this.#isAnimating ? this.#budget.next(now, this.#renderer.lines) : this.#renderer.lines;
+    this.#renderer.draw({ x, y, scale, width, height, ratio }, radiusPx, lines);
   }
 
-  #fillField(field: Field): void {
+  #fillRenderer(renderer: WebGlRenderer): void {
     const { line: colors, status, seed } = this.#palette;
-    field.groups = fieldKinds.map((kind): LineGroup => {
+    renderer.groups = fieldKinds.map((kind): LineGroup => {
       const lines = this.#lines.filter(({ line }) => (line.isCut ? "cut" : line.kind) === kind);
       const ends = new Uint32Array(2 * lines.length);
       lines.forEach(({ a, b }, at) => {
@@ -299,14 +300,14 @@ export class OverlayGraph {
       });
       return { color: colors[kind], ends };
     });
-    field.looks = this.#picture.points.map((point) => {
-      const mark = markOf(point);
-      return { mark, color: mark === "seed" ? seed : status[mark] };
+    renderer.looks = this.#picture.points.map((point) => {
+      const marker = markerOf(point);
+      return { marker, color: marker === "seed" ? seed : status[marker] };
     });
   }
 
-  #renewField(): void {
-    this.#field = undefined;
+  #renewRenderer(): void {
+    this.#renderer = undefined;
     this.#redraw();
   }
 

@@ -5,7 +5,7 @@
 import type { Line, PointStatus } from "./picture.js";
 
 /** The statuses of peers that have a colour. Only the simulator knows `slow`. */
-export type MarkStatus = PointStatus | "slow";
+export type MarkerStatus = PointStatus | "slow";
 
 /** The theme of the page. */
 export type Theme = "dark" | "light";
@@ -15,7 +15,7 @@ export interface Palette {
   readonly ground: string;
   readonly ink: string;
   readonly faintInk: string;
-  readonly status: Readonly<Record<MarkStatus, string>>;
+  readonly status: Readonly<Record<MarkerStatus, string>>;
   readonly seed: string;
   readonly line: Readonly<Record<Line["kind"] | "cut", string>>;
   readonly pulse: string;

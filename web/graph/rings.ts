@@ -37,14 +37,14 @@ export function placesInRings({ points, lines, center }: Picture, aspect: number
 /** Number of points in each ring, from ring `first` on. All rings are about equally dense. */
 function ringCounts(count: number, first: number): number[] {
   const rooms: number[] = [];
-  let room = 0;
-  for (let ring = first; room < count; ring++) {
+  let capacity = 0;
+  for (let ring = first; capacity < count; ring++) {
     rooms.push(Math.floor((2 * Math.PI * ring) / spacing));
-    room += rooms.at(-1)!;
+    capacity += rooms.at(-1)!;
   }
   let left = count;
   return rooms.map((one, at) => {
-    const share = at === rooms.length - 1 ? left : Math.round((one * count) / room);
+    const share = at === rooms.length - 1 ? left : Math.round((one * count) / capacity);
     left -= share;
     return share;
   });

@@ -1,9 +1,9 @@
-/** The shapes of `marks.ts` as SVG icons, for legends and tables. */
+/** The shapes of `markers.ts` as SVG icons, for legends and tables. */
 import type { JSX } from "preact";
-import type { Mark } from "./marks.js";
+import type { Marker } from "./markers.js";
 
 /** The name of each status on the page. */
-export const statusWords: Readonly<Record<Mark, string>> = {
+export const statusLabels: Readonly<Record<Marker, string>> = {
   joining: "joining",
   alive: "alive",
   suspect: "suspected",
@@ -15,7 +15,7 @@ export const statusWords: Readonly<Record<Mark, string>> = {
   seed: "seed",
 };
 
-const drawings: Readonly<Record<Mark, JSX.Element>> = {
+const drawings: Readonly<Record<Marker, JSX.Element>> = {
   alive: <circle cx="8" cy="8" r="6.5" />,
   suspect: (
     <>
@@ -38,7 +38,7 @@ const drawings: Readonly<Record<Mark, JSX.Element>> = {
 };
 
 /** The icon of a status. Put its name beside it: screen readers skip the icon. */
-export function StatusIcon({ status }: { readonly status: Mark }) {
+export function StatusIcon({ status }: { readonly status: Marker }) {
   return (
     <svg class={`icon status-${status}`} viewBox="0 0 16 16" width="14" height="14" aria-hidden="true">
       {drawings[status]}

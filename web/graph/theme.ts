@@ -6,10 +6,10 @@ const place = "hearsay-theme";
 const system = matchMedia("(prefers-color-scheme: light)");
 
 /** The current theme. */
-export const theme = signal<Theme>(kept() ?? systemTheme());
+export const theme = signal<Theme>(storedTheme() ?? systemTheme());
 
 system.addEventListener("change", () => {
-  if (kept() === undefined) theme.value = systemTheme();
+  if (storedTheme() === undefined) theme.value = systemTheme();
 });
 effect(() => {
   document.documentElement.dataset.theme = theme.value;
@@ -25,7 +25,7 @@ export function toggleTheme(): void {
   }
 }
 
-function kept(): Theme | undefined {
+function storedTheme(): Theme | undefined {
   try {
     const value = localStorage.getItem(place);
     return value === "dark" || value === "light" ? value : undefined;

@@ -3,7 +3,7 @@ import { heal, join, partition, share } from "../../src/sim/scenario/scenario.js
 import { theme, toggleTheme } from "../graph/theme.js";
 import { Drawing } from "./drawing.js";
 import type { Frame } from "./frames.js";
-import { Half } from "./half.js";
+import { NetworkPane } from "./network-pane.js";
 import { ofScene, scenes } from "./scenes.js";
 import { Session } from "./session.js";
 import { Side } from "./side.js";
@@ -24,14 +24,14 @@ export function App() {
   const [wanted, setWanted] = useState("1");
   const [, setTurn] = useState(0);
   const [isOver, setIsOver] = useState(false);
-  const room = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const links = useRef<HTMLCanvasElement>(null);
   const points = useRef<HTMLCanvasElement>(null);
   const drawing = useRef<Drawing | undefined>(undefined);
-  const besideLinks = useRef<HTMLCanvasElement>(null);
-  const besidePoints = useRef<HTMLCanvasElement>(null);
-  const besideDrawing = useRef<Drawing | undefined>(undefined);
-  const told = useRef(0);
+  const classicLinks = useRef<HTMLCanvasElement>(null);
+  const classicPoints = useRef<HTMLCanvasElement>(null);
+  const classicDrawing = useRef<Drawing | undefined>(undefined);
+  const numbersShownAt = useRef(0);
   const isNew = useRef(false);
   const isLooping = useRef(false);
 
@@ -42,7 +42,7 @@ export function App() {
       changed: refresh,
       frame(frame: Frame) {
         drawing.current?.show(frame);
-        if (frame.beside !== undefined) besideDrawing.current?.show({ ...frame, ...frame.beside });
+        if (frame.classic !== undefined) classicDrawing.current?.show({ ...frame, ...frame.classic });
         isNew.current = true;
         if (!isLooping.current) requestAnimationFrame(loop);
         isLooping.current = true;
@@ -51,10 +51,10 @@ export function App() {
     function loop(now: number): void {
       const { frame } = made;
       const isMoving = draw(now);
-      if (isNew.current) made.order({ type: "drawn" });
+      if (isNew.current) made.command({ type: "drawn" });
       const isAtRest = frame === undefined || !(frame.isPlaying || frame.isSeeking);
-      if (now - told.current >= numbersEveryMs || (isAtRest && isNew.current)) {
-        told.current = now;
+      if (now - numbersShownAt.current >= numbersEveryMs || (isAtRest && isNew.current)) {
+        numbersShownAt.current = now;
         refresh();
       }
       isNew.current = false;
@@ -65,11 +65,11 @@ export function App() {
   }, []);
 
   function draw(now: number): boolean {
-    const element = room.current;
+    const element = container.current;
     if (element === null || drawing.current === undefined) return false;
     let isMoving = fitted(drawing.current, points.current).draw(now);
-    if (besideDrawing.current !== undefined && session.frame?.beside !== undefined) {
-      isMoving = fitted(besideDrawing.current, besidePoints.current).draw(now) || isMoving;
+    if (classicDrawing.current !== undefined && session.frame?.classic !== undefined) {
+      isMoving = fitted(classicDrawing.current, classicPoints.current).draw(now) || isMoving;
     }
     // For tests and benches, which count frames.
     element.dataset.drawn = String(drawing.current.drawn);
@@ -78,10 +78,10 @@ export function App() {
 
   useEffect(() => {
     drawing.current = new Drawing(links.current!, points.current!, theme.value);
-    besideDrawing.current = new Drawing(besideLinks.current!, besidePoints.current!, theme.value);
+    classicDrawing.current = new Drawing(classicLinks.current!, classicPoints.current!, theme.value);
     const redraw = new ResizeObserver(() => requestAnimationFrame(draw));
-    redraw.observe(room.current!);
-    session.order({ type: "speed", speed });
+    redraw.observe(container.current!);
+    session.command({ type: "speed", speed });
     const open = () => {
       if (session.runAddress(location.hash) || session.scenario !== undefined) return;
       // The address is wrong: the first scene runs, and the message about the address stays on the page.
@@ -97,7 +97,7 @@ export function App() {
   }, []);
 
   useEffect(() => {
-    for (const { current } of [drawing, besideDrawing]) {
+    for (const { current } of [drawing, classicDrawing]) {
       if (current === undefined) continue;
       current.theme = theme.value;
       current.showsAll = showsAll;
@@ -110,10 +110,10 @@ export function App() {
   const isLive = scenario !== undefined;
 
   function touch(number: number): void {
-    if (tool.wants === 1) session.do(...tool.deeds(number, number));
+    if (tool.wants === 1) session.do(...tool.faults(number, number));
     else if (chosen === undefined || chosen === number) setChosen(number);
     else {
-      session.do(...tool.deeds(chosen, number));
+      session.do(...tool.faults(chosen, number));
       setChosen(undefined);
     }
   }
@@ -121,7 +121,7 @@ export function App() {
   function click(event: MouseEvent, on: Drawing | undefined): void {
     const { left, top } = (event.currentTarget as Element).getBoundingClientRect();
     const number = on?.peerAt(event.clientX - left, event.clientY - top);
-    if (number !== undefined && !deedsOff) touch(number);
+    if (number !== undefined && !areFaultsOff) touch(number);
   }
 
   function take(next: Tool): void {
@@ -129,8 +129,8 @@ export function App() {
     setChosen(undefined);
   }
 
-  const play = () => session.order({ type: "play", isPlaying: !(frame?.isPlaying ?? false) });
-  const seek = (at: number) => session.order({ type: "seek", at });
+  const play = () => session.command({ type: "play", isPlaying: !(frame?.isPlaying ?? false) });
+  const seek = (at: number) => session.command({ type: "seek", at });
 
   useEffect(() => {
     const press = (event: KeyboardEvent) => {
@@ -141,8 +141,8 @@ export function App() {
       if (event.key === " " && isButton) return;
       const keyTool = tools[Number(event.key) - 1];
       if (event.key === " ") play();
-      else if (event.key === "." || event.key === "ArrowRight") session.order({ type: "step", by: "event" });
-      else if (event.key === ",") session.order({ type: "step", by: "millisecond" });
+      else if (event.key === "." || event.key === "ArrowRight") session.command({ type: "step", by: "event" });
+      else if (event.key === ",") session.command({ type: "step", by: "millisecond" });
       else if (event.key === "ArrowLeft") seek((session.frame?.at ?? 0) - rewindMs);
       else if (event.key === "Home") seek(0);
       else if (event.key === "p" && isLive) session.do(partition(share(0.5)));
@@ -180,11 +180,11 @@ export function App() {
   }, []);
 
   const isCalm = frame !== undefined && frame.at >= frame.calmAt;
-  const deedsOff = !isLive || isCalm;
+  const areFaultsOff = !isLive || isCalm;
 
   function openTrace(file: File): void {
     session.failure = undefined;
-    session.order({ type: "trace", file, name: file.name });
+    session.command({ type: "trace", file, name: file.name });
   }
 
   return (
@@ -212,7 +212,7 @@ export function App() {
       )}
       <main class="body">
         <section class="stage" aria-label="The network">
-          <fieldset class="tools" disabled={deedsOff}>
+          <fieldset class="tools" disabled={areFaultsOff}>
             <legend class="unseen">What a click on a peer does</legend>
             {tools.map((one, index) => (
               <button
@@ -240,22 +240,22 @@ export function App() {
               +{newcomers} peers
             </button>
           </fieldset>
-          <div class={frame?.beside === undefined ? "room" : "room pair"} ref={room}>
-            <Half
+          <div class={frame?.classic === undefined ? "room" : "room pair"} ref={container}>
+            <NetworkPane
               title="Hearsay"
               network={frame}
-              isAlone={frame?.beside === undefined}
+              isAlone={frame?.classic === undefined}
               links={links}
               points={points}
               onClick={(event) => click(event, drawing.current)}
             />
-            <Half
+            <NetworkPane
               title="The classic network"
-              network={frame?.beside}
+              network={frame?.classic}
               isAlone={false}
-              links={besideLinks}
-              points={besidePoints}
-              onClick={(event) => click(event, besideDrawing.current)}
+              links={classicLinks}
+              points={classicPoints}
+              onClick={(event) => click(event, classicDrawing.current)}
             />
             {frame === undefined ? <p class="first-words">Starting the simulator …</p> : null}
             {isOver ? <p class="drop">Drop a trace file here. The command hearsay sim --trace writes one</p> : null}
@@ -286,11 +286,11 @@ export function App() {
                 min="1"
                 max={frame?.statuses.length ?? 1}
                 value={wanted}
-                disabled={deedsOff}
+                disabled={areFaultsOff}
                 onInput={(event) => setWanted(event.currentTarget.value)}
               />
             </label>
-            <button type="submit" disabled={deedsOff}>
+            <button type="submit" disabled={areFaultsOff}>
               {tool.label}
             </button>
           </form>
@@ -300,10 +300,10 @@ export function App() {
             speed={speed}
             onSpeed={(next) => {
               setSpeed(next);
-              session.order({ type: "speed", speed: next });
+              session.command({ type: "speed", speed: next });
             }}
             onPlay={play}
-            onStep={(by) => session.order({ type: "step", by })}
+            onStep={(by) => session.command({ type: "step", by })}
             onSeek={seek}
           />
         </section>
@@ -327,15 +327,15 @@ function hintOf(isLive: boolean, isCalm: boolean, tool: Tool, chosen: number | u
 }
 
 function CopyAddress({ isOff }: { readonly isOff: boolean }) {
-  const [words, setWords] = useState("Copy link");
+  const [label, setLabel] = useState("Copy link");
   const copy = async () => {
     try {
       await navigator.clipboard.writeText(location.href);
-      setWords("Copied");
+      setLabel("Copied");
     } catch {
-      setWords("Copy it from the address bar");
+      setLabel("Copy it from the address bar");
     }
-    setTimeout(() => setWords("Copy link"), 2_000);
+    setTimeout(() => setLabel("Copy link"), 2_000);
   };
   return (
     <button
@@ -344,7 +344,7 @@ function CopyAddress({ isOff }: { readonly isOff: boolean }) {
       title="The link repeats this run, with all that you did"
       onClick={() => void copy()}
     >
-      {words}
+      {label}
     </button>
   );
 }

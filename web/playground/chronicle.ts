@@ -5,7 +5,7 @@
 import type { TraceLine, TraceWriter } from "../../src/sim/trace/trace-lines.js";
 import { type MessageSpread, type Remark, type Status, statuses } from "./frames.js";
 
-interface Seen {
+interface TrackedPeer {
   readonly number: number;
   status: Status;
   /** The peer is frozen or slow until then. */
@@ -44,10 +44,10 @@ export class Chronicle {
   /** Changes whenever the result of {@link links} changes. */
   linksTurn = 0;
   /** Gets a copy of each line. */
-  heard: TraceWriter | undefined;
+  onLine: TraceWriter | undefined;
   readonly remarks: Remark[] = [];
   readonly recent: Spread[] = [];
-  readonly #peers: Seen[] = [];
+  readonly #peers: TrackedPeer[] = [];
   readonly #numbers = new Map<string, number>();
   readonly #links = new Map<number, Link>();
   /** The non-neighbors that received the last message by direct fan-out. */
@@ -90,13 +90,13 @@ export class Chronicle {
   }
 
   /** Notes that one peer has sent a published message to another. */
-  sent(from: number, to: number, key: string, isStraight = false): void {
+  sent(from: number, to: number, key: string, isDirect = false): void {
     const spread = this.recent.findLast((one) => one.key === key);
     if (spread === undefined) return;
     spread.sent++;
-    spread.isStraight ||= isStraight;
+    spread.isDirect ||= isDirect;
     const link = this.#links.get(linkKey(from, to));
-    if (link === undefined && isStraight && spread === this.last) {
+    if (link === undefined && isDirect && spread === this.last) {
       this.#fanoutReceivers.add(to);
       this.linksTurn++;
     }
@@ -107,10 +107,10 @@ export class Chronicle {
 
   /** Takes the next line of the trace. */
   line(line: TraceLine): void {
-    this.heard?.(line);
+    this.onLine?.(line);
     this.#at = line.at;
-    if (line.peer === 0) this.#deed(line);
-    else this.#happened(line, this.#peerOf(line.peer));
+    if (line.peer === 0) this.#onFault(line);
+    else this.#onPeerEvent(line, this.#peerOf(line.peer));
   }
 
   /** Whether a peer floods the network on purpose. Its messages are not counted. */
@@ -146,7 +146,7 @@ export class Chronicle {
     return all;
   }
 
-  #shown(peer: Seen, up: number): Status {
+  #shown(peer: TrackedPeer, up: number): Status {
     if (peer.status === "killed") return 2 * peer.deadFor.size > up ? "dead" : "killed";
     if (peer.status === "left") return "left";
     if (this.#at < peer.troubledUntil && peer.trouble === "frozen") return "frozen";
@@ -155,19 +155,19 @@ export class Chronicle {
   }
 
   /** Whether any peer on the same side of a partition suspects this one, or takes it for dead. */
-  #isSuspected({ side, suspectedBy, deadFor }: Seen): boolean {
+  #isSuspected({ side, suspectedBy, deadFor }: TrackedPeer): boolean {
     for (const doubters of [suspectedBy, deadFor]) {
       for (const number of doubters) if (this.#peers[number - 1]!.side === side) return true;
     }
     return false;
   }
 
-  #peerOf(number: number): Seen {
+  #peerOf(number: number): TrackedPeer {
     for (let next = this.#peers.length + 1; next <= number; next++) this.#peers.push(newcomer(next));
     return this.#peers[number - 1]!;
   }
 
-  #happened(line: TraceLine, peer: Seen): void {
+  #onPeerEvent(line: TraceLine, peer: TrackedPeer): void {
     switch (line.event) {
       case "started":
         this.#dropLinks(peer.number);
@@ -197,7 +197,7 @@ export class Chronicle {
       case "suspect":
       case "dead":
       case "leave":
-        this.#judged(line, peer);
+        this.#onStatus(line, peer);
         break;
       case "gap":
         this.#remark(`peer ${peer.number} was told that ${line.count} messages are lost`);
@@ -205,7 +205,7 @@ export class Chronicle {
     }
   }
 
-  #judged(line: TraceLine, by: Seen): void {
+  #onStatus(line: TraceLine, by: TrackedPeer): void {
     const number = this.#numbers.get(String(line.subject));
     if (number === undefined) return;
     const subject = this.#peerOf(number);
@@ -238,7 +238,7 @@ export class Chronicle {
     this.#suspicion = { at: this.#at, by, count: 1, remark };
   }
 
-  #dead(subject: Seen, by: Seen): void {
+  #dead(subject: TrackedPeer, by: TrackedPeer): void {
     subject.deadFor.add(by.number);
     const runs = isUp(subject.status) && !(subject.trouble === "frozen" && this.#at < subject.troubledUntil);
     if (runs) {
@@ -252,7 +252,7 @@ export class Chronicle {
     }
   }
 
-  #publish({ at, id, epoch, seq }: TraceLine, peer: Seen): void {
+  #publish({ at, id, epoch, seq }: TraceLine, peer: TrackedPeer): void {
     if (this.isFlooder(peer.number)) return;
     this.published++;
     this.expected += this.up;
@@ -265,7 +265,7 @@ export class Chronicle {
       reached: 0,
       sent: 0,
       lastHop: 0,
-      isStraight: false,
+      isDirect: false,
     });
     this.#fanoutReceivers.clear();
     if (this.recent.length > recentMax) this.recent.shift();
@@ -274,7 +274,7 @@ export class Chronicle {
     this.linksTurn++;
   }
 
-  #arrive({ at, origin, epoch, seq, round }: TraceLine, peer: Seen): void {
+  #arrive({ at, origin, epoch, seq, round }: TraceLine, peer: TrackedPeer): void {
     if (this.#flooders.size > 0 && this.isFlooder(this.#numbers.get(String(origin))!)) return;
     this.delivered++;
     const key = `${origin}/${epoch}/${seq}`;
@@ -313,10 +313,10 @@ export class Chronicle {
     this.linksTurn++;
   }
 
-  #deed(line: TraceLine): void {
+  #onFault(line: TraceLine): void {
     const numbers = Array.isArray(line.peers) ? (line.peers as number[]) : [];
     const peers = numbers.map((number) => this.#peerOf(number));
-    this.#remark(wordsOf(line, numbers));
+    this.#remark(describeFault(line, numbers));
     switch (line.event) {
       case "crash":
       case "leave":
@@ -359,7 +359,7 @@ export class Chronicle {
   }
 }
 
-function newcomer(number: number): Seen {
+function newcomer(number: number): TrackedPeer {
   return {
     number,
     status: "joining",
@@ -382,7 +382,7 @@ function linkKey(a: number, b: number): number {
 }
 
 /** A change to the network, in words. */
-function wordsOf(line: TraceLine, numbers: readonly number[]): string {
+function describeFault(line: TraceLine, numbers: readonly number[]): string {
   const who =
     numbers.length === 0
       ? "nobody"

@@ -22,7 +22,7 @@ import { addressOf, type OriginalEvent, OriginalPeer } from "./original-peer.js"
 const originMs = 1_704_067_200_000;
 const port = 5000;
 
-interface Life {
+interface TwinPeer {
   readonly process: VirtualProcess<OriginalPeer>;
   readonly address: Address;
 }
@@ -37,12 +37,12 @@ export class ClassicTwin {
   readonly chronicle = new Chronicle();
   readonly #network: VirtualNetwork<AnyMessage>;
   readonly #seeds: Address[] = [];
-  readonly #lives = new Map<number, Life>();
+  readonly #peers = new Map<number, TwinPeer>();
   readonly #numbers = new Map<string, number>();
   /** Hops that a message took to a peer, by the message's text and the peer's number. */
   readonly #hops = new Map<string, number>();
   readonly #losses: Overrides<number>;
-  readonly #costs = new Map<Life, Overrides<number>>();
+  readonly #costs = new Map<TwinPeer, Overrides<number>>();
   /** Pairs of peers, `3 7`: peer 3 tested peer 7, and got no answer. */
   readonly #silent = new Set<string>();
   #flights: number[] = [];
@@ -92,12 +92,12 @@ export class ClassicTwin {
         due.run();
       } else if (line !== undefined && line.at <= this.at) {
         this.#lines.shift();
-        this.#happen(line);
+        this.#apply(line);
       }
     }
     for (let line = this.#lines[0]; line !== undefined && line.at <= this.at; line = this.#lines[0]) {
       this.#lines.shift();
-      this.#happen(line);
+      this.#apply(line);
     }
     this.chronicle.advance(this.at);
   }
@@ -109,12 +109,12 @@ export class ClassicTwin {
     return taken;
   }
 
-  #happen(line: TraceLine): void {
+  #apply(line: TraceLine): void {
     if (line.event === "started") this.#start(line.peer);
     else if (line.event === "published") {
       // A flooder of Hearsay's network does not flood this one.
       if (!this.chronicle.isFlooder(line.peer)) this.#publish(line.peer);
-    } else this.#befall(line);
+    } else this.#injectFault(line);
   }
 
   #start(number: number): void {
@@ -123,9 +123,9 @@ export class ClassicTwin {
     const process = this.#network.start<OriginalPeer, OriginalEvent>(
       address,
       (effects, random) => new OriginalPeer(address, random, effects as Effects<ClassicMessage, OriginalEvent>),
-      (event) => this.#told(number, event),
+      (event) => this.#onEvent(number, event),
     );
-    this.#lives.set(number, { process, address });
+    this.#peers.set(number, { process, address });
     process.call((core, now) => core.start(now, this.#seeds));
   }
 
@@ -141,15 +141,15 @@ export class ClassicTwin {
   }
 
   #publish(number: number): void {
-    const life = this.#running(number);
+    const twin = this.#running(number);
     const seq = ++this.#sequence;
     this.chronicle.line({ at: this.at, peer: number, event: "published", id: "classic", epoch: 0, seq });
-    if (life === undefined) return;
+    if (twin === undefined) return;
     this.#numbers.set(`GOSSIP${seq}`, seq);
-    life.process.call((core, now) => core.publish(now, `GOSSIP${seq}`));
+    twin.process.call((core, now) => core.publish(now, `GOSSIP${seq}`));
   }
 
-  #told(number: number, event: OriginalEvent): void {
+  #onEvent(number: number, event: OriginalEvent): void {
     const line = (name: string, fields: object) =>
       this.chronicle.line({ at: this.at, peer: number, event: name, ...fields });
     switch (event.type) {
@@ -203,25 +203,25 @@ export class ClassicTwin {
     return this.chronicle.numberOf(`${address.slice(0, address.lastIndexOf(":"))}:${port}`);
   }
 
-  #running(number: number): Life | undefined {
-    const life = this.#alive(number);
-    return life?.process.frozen === false ? life : undefined;
+  #running(number: number): TwinPeer | undefined {
+    const twin = this.#alive(number);
+    return twin?.process.frozen === false ? twin : undefined;
   }
 
-  #alive(number: number): Life | undefined {
-    const life = this.#lives.get(number);
-    return life?.process.alive === true ? life : undefined;
+  #alive(number: number): TwinPeer | undefined {
+    const twin = this.#peers.get(number);
+    return twin?.process.alive === true ? twin : undefined;
   }
 
   /** The peers with these numbers that have a process, also if it is frozen. */
-  #allOf(numbers: unknown): Life[] {
+  #allOf(numbers: unknown): TwinPeer[] {
     return Array.isArray(numbers) ? numbers.flatMap((number: number) => this.#alive(number) ?? []) : [];
   }
 
-  #befall(line: TraceLine): void {
+  #injectFault(line: TraceLine): void {
     this.chronicle.line(line);
     const alive = this.#allOf(line.peers);
-    const lives = alive.filter(({ process }) => !process.frozen);
+    const twins = alive.filter(({ process }) => !process.frozen);
     const network = this.#network;
     const lasting = (end: () => void) => this.#later(Number(line.forMs), end);
     switch (line.event) {
@@ -230,21 +230,21 @@ export class ClassicTwin {
         break;
       // The classic protocol has no message for leaving.
       case "leave":
-        for (const { process } of lives) process.crash("end");
+        for (const { process } of twins) process.crash("end");
         break;
       case "freeze":
       case "suspend":
-        for (const { process } of lives) {
+        for (const { process } of twins) {
           process.freeze();
           lasting(() => process.alive && process.thaw());
         }
         break;
       case "slow":
-        for (const life of lives) {
+        for (const twin of twins) {
           const costs = entryOf(
             this.#costs,
-            life,
-            () => new Overrides(0 as number, (cost) => life.process.setCost(cost)),
+            twin,
+            () => new Overrides(0 as number, (cost) => twin.process.setCost(cost)),
           );
           lasting(costs.begin(Number(line.msPerInput)));
         }

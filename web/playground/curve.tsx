@@ -28,7 +28,7 @@ export function Curve({ frame, latencyMs }: { readonly frame: Frame; readonly la
   const theory = shares.map((share, round) => `${x(round * (latencyMs ?? 0))},${y(share)}`).join(" ");
   return (
     <figure class="curve">
-      <svg viewBox={`0 0 ${width} ${height}`} role="img" aria-label={wordsOf(last, reached)}>
+      <svg viewBox={`0 0 ${width} ${height}`} role="img" aria-label={describeSpread(last, reached)}>
         <ShareGrid y={y} />
         <text x={left} y={height - 5}>
           0 ms
@@ -48,8 +48,8 @@ export function Curve({ frame, latencyMs }: { readonly frame: Frame; readonly la
         <path class="measured" d={stepsOf(reached, last, frame.at - last.publishedAt, x, y)} />
       </svg>
       <figcaption>
-        {wordsOf(last, reached)}
-        {last.isStraight ? ". It was sent directly to each peer" : ""}
+        {describeSpread(last, reached)}
+        {last.isDirect ? ". It was sent directly to each peer" : ""}
         {latencyMs === undefined ? "" : ". Dashed: what theory expects of gossip"}
       </figcaption>
     </figure>
@@ -68,7 +68,7 @@ function stepsOf(
   return `${path}H${x(sinceMs).toFixed(1)}`;
 }
 
-function wordsOf(last: MessageSpread, reached: readonly number[]): string {
+function describeSpread(last: MessageSpread, reached: readonly number[]): string {
   const lasting =
     reached.length > 1
       ? `, after ${Math.round(reached.at(-1)!)} ms and ${last.lastHop} ${last.lastHop === 1 ? "hop" : "hops"}`
@@ -87,10 +87,10 @@ export function Coverages({ ours, classic }: { readonly ours: NetworkFrame; read
       .slice(-shownMax)
       .map((one, i) => `${i === 0 ? "M" : "L"}${(left + i * step).toFixed(1)} ${y(shareOf(one)).toFixed(1)}`)
       .join("");
-  const words = `The last message but one reached ${percentOf(ours)} of the peers of Hearsay, and ${percentOf(classic)} in the classic network`;
+  const description = `The last message but one reached ${percentOf(ours)} of the peers of Hearsay, and ${percentOf(classic)} in the classic network`;
   return (
     <figure class="curve">
-      <svg viewBox={`0 0 ${width} ${height}`} role="img" aria-label={words}>
+      <svg viewBox={`0 0 ${width} ${height}`} role="img" aria-label={description}>
         <ShareGrid y={y} />
         <path class="classic" d={pathOf(classic)} />
         <path class="measured" d={pathOf(ours)} />

@@ -1,5 +1,5 @@
 /** Draws frames on two canvases: links below, since they change seldom; peers and messages above. */
-import { outlined, outlineWidth, shapes } from "../graph/marks.js";
+import { outlined, outlineWidth, shapes } from "../graph/markers.js";
 import { type Palette, palettes, type Theme } from "../graph/palette.js";
 import { type Frame, flightFields, linkFields, statuses } from "./frames.js";
 import { placesOf } from "./places.js";
@@ -204,7 +204,7 @@ export class Drawing {
       else pen.fill();
     }
     this.#drawFlights(pen, this.#shownAt, size);
-    this.#drawMarks(pen, size);
+    this.#drawMarkers(pen, size);
     if (total <= numberedMax && this.#spacingPx >= numberPx && !this.#isSplit) this.#drawNumbers(pen, total, size);
   }
 
@@ -250,7 +250,7 @@ export class Drawing {
     }
   }
 
-  #drawMarks(pen: CanvasRenderingContext2D, size: number): void {
+  #drawMarkers(pen: CanvasRenderingContext2D, size: number): void {
     pen.strokeStyle = this.#palette.ink;
     pen.lineWidth = 1.5;
     pen.setLineDash([4, 3]);

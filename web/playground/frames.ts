@@ -31,7 +31,7 @@ export interface MessageSpread {
   readonly sent: number;
   readonly lastHop: number;
   /** Whether it was sent by direct fan-out. False if unknown. */
-  readonly isStraight: boolean;
+  readonly isDirect: boolean;
 }
 
 /** A message that has not reached everybody by then has ended at dead peers or at a partition. */
@@ -57,7 +57,7 @@ export interface Counts {
 }
 
 /** A violated guarantee. */
-export interface Broken {
+export interface ShownViolation {
   readonly promise: string;
   readonly message: string;
 }
@@ -103,27 +103,27 @@ export interface Frame extends NetworkFrame {
   /** Number of peers that places are kept for: some start later. */
   readonly planned: number;
   /** The classic network beside this one. Undefined if the scenario shows none. */
-  readonly beside: NetworkFrame | undefined;
+  readonly classic: NetworkFrame | undefined;
   readonly remarks: readonly Remark[];
-  readonly broken: readonly Broken[];
+  readonly broken: readonly ShownViolation[];
   /** Hash of all inputs of all peers. Empty for a trace. */
   readonly hash: string;
 }
 
 /** Messages from the page to the worker. */
-export type Order =
+export type WorkerCommand =
   | { readonly type: "run"; readonly scenario: Scenario; readonly isPlaying: boolean; readonly seekTo?: number }
   | { readonly type: "trace"; readonly file: Blob; readonly name: string }
   | { readonly type: "play"; readonly isPlaying: boolean }
   | { readonly type: "speed"; readonly speed: number }
   | { readonly type: "step"; readonly by: "event" | "millisecond" }
   | { readonly type: "seek"; readonly at: number }
-  | { readonly type: "do"; readonly deeds: readonly Fault[] }
+  | { readonly type: "do"; readonly faults: readonly Fault[] }
   /** The last frame has been drawn, and the worker may send the next one. */
   | { readonly type: "drawn" };
 
 /** Messages from the worker to the page. */
-export type Answer =
+export type WorkerReply =
   | Frame
   /** The scenario of the current run. Undefined for a trace. */
   | { readonly type: "scenario"; readonly scenario: Scenario | undefined; readonly name: string }

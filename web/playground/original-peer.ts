@@ -59,7 +59,7 @@ export class OriginalPeer implements Core<ClassicMessage> {
     this.#seeds = sample(this.#random, seeds, Math.floor(seeds.length / 2) + 1);
     this.#unanswered = this.#seeds.length;
     for (const seed of this.#seeds) {
-      this.#say(seed, { type: "registration", address: this.#own }, (now, answer) => {
+      this.#send(seed, { type: "registration", address: this.#own }, (now, answer) => {
         if (answer?.type === "peer-list") for (const peer of answer.peers) this.#union.add(peer);
         if (--this.#unanswered === 0) this.#link(now);
       });
@@ -69,7 +69,7 @@ export class OriginalPeer implements Core<ClassicMessage> {
   /** Publishes a new message. */
   publish(now: number, body: string): void {
     const gossip = composeGossip(classicTimestamp(now, this.#sequence++), this.#own, body);
-    this.#hear(gossip, true);
+    this.#onGossip(gossip, true);
   }
 
   linkUp(_now: number, link: LinkId): void {
@@ -108,7 +108,7 @@ export class OriginalPeer implements Core<ClassicMessage> {
     } else if (message.type === "liveness-request") {
       const { timestamp, ip } = message;
       this.#effects.send(link, { type: "liveness-reply", timestamp, ip, ownIp: splitAddress(this.#own).ip });
-    } else if (message.type === "gossip") this.#hear(message, false);
+    } else if (message.type === "gossip") this.#onGossip(message, false);
   }
 
   wake(now: number): void {
@@ -121,7 +121,7 @@ export class OriginalPeer implements Core<ClassicMessage> {
     const wanted = Math.min(1 + this.#random.below(Math.max(1, others.length)), neighborsMax);
     for (const peer of sample(this.#random, others, wanted)) {
       // The peer is added even if it refused: this is how the original behaves.
-      this.#say(peer, { type: "connect-request", from: this.#own }, () => this.#add(peer));
+      this.#send(peer, { type: "connect-request", from: this.#own }, () => this.#add(peer));
     }
     this.#effects.notify({ type: "joined" });
     this.#nextRoundAt = now;
@@ -141,13 +141,13 @@ export class OriginalPeer implements Core<ClassicMessage> {
       return;
     }
     const ip = splitAddress(this.#own).ip;
-    this.#say(peer, { type: "liveness-request", timestamp: classicTimestamp(now), ip }, (then, answer) => {
-      this.#judge(then, peer, answer !== undefined);
+    this.#send(peer, { type: "liveness-request", timestamp: classicTimestamp(now), ip }, (then, answer) => {
+      this.#onProbeResult(then, peer, answer !== undefined);
       this.#test(then, rest);
     });
   }
 
-  #judge(now: number, peer: Address, isAlive: boolean): void {
+  #onProbeResult(now: number, peer: Address, isAlive: boolean): void {
     const silences = isAlive ? 0 : (this.#neighbors.get(peer) ?? 0) + 1;
     this.#effects.notify({ type: isAlive ? "alive" : silences < silencesMax ? "silent" : "dead", peer });
     this.#neighbors.set(peer, silences);
@@ -155,17 +155,17 @@ export class OriginalPeer implements Core<ClassicMessage> {
     this.#neighbors.delete(peer);
     this.#effects.notify({ type: "unlinked", peer });
     const report = { dead: peer, timestamp: classicTimestamp(now), reporterIp: splitAddress(this.#own).ip };
-    for (const seed of this.#seeds) this.#say(seed, { type: "death-report", ...report }, undefined);
+    for (const seed of this.#seeds) this.#send(seed, { type: "death-report", ...report }, undefined);
   }
 
-  #hear(gossip: Gossip, isOwn: boolean): void {
+  #onGossip(gossip: Gossip, isOwn: boolean): void {
     if (this.#seen.has(gossip.text)) return;
     this.#seen.add(gossip.text);
     this.#effects.notify({ type: "gossip", gossip, isOwn });
-    for (const peer of this.#neighbors.keys()) this.#say(peer, gossip, undefined);
+    for (const peer of this.#neighbors.keys()) this.#send(peer, gossip, undefined);
   }
 
-  #say(to: Address, message: ClassicMessage, answered: Call["answered"]): void {
+  #send(to: Address, message: ClassicMessage, answered: Call["answered"]): void {
     this.#calls.set(this.#effects.dial(to, "classic"), { message, answered });
   }
 }

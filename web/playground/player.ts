@@ -1,6 +1,6 @@
 import type { Chronicle } from "./chronicle.js";
 import type { ClassicTwin } from "./classic-twin.js";
-import type { Answer, Frame, NetworkFrame, Order } from "./frames.js";
+import type { Frame, NetworkFrame, WorkerCommand, WorkerReply } from "./frames.js";
 import { LiveStage, type Stage, TraceStage } from "./stage.js";
 
 /** Length of a slice of work, in real milliseconds. After it, the worker reads the page's orders. */
@@ -21,7 +21,7 @@ interface SentLinks {
 
 /** Plays a run at the chosen speed, in short slices of work, and makes frames of it. The worker calls {@link turn}. */
 export class Player {
-  readonly #answer: (answer: Answer, transfer: Transferable[]) => void;
+  readonly #answer: (answer: WorkerReply, transfer: Transferable[]) => void;
   readonly #clock: () => number;
   #stage: Stage | undefined;
   #isPlaying = false;
@@ -35,11 +35,11 @@ export class Player {
   #turn = 0;
   #isDrawn = true;
   #isStale = true;
-  readonly #linksTold = { turn: -1, at: Number.NEGATIVE_INFINITY };
-  readonly #besideTold = { turn: -1, at: Number.NEGATIVE_INFINITY };
+  readonly #sentLinks = { turn: -1, at: Number.NEGATIVE_INFINITY };
+  readonly #sentClassicLinks = { turn: -1, at: Number.NEGATIVE_INFINITY };
 
   /** @param clock - returns the real time in milliseconds */
-  constructor(answer: (answer: Answer, transfer: Transferable[]) => void, clock: () => number) {
+  constructor(answer: (answer: WorkerReply, transfer: Transferable[]) => void, clock: () => number) {
     this.#answer = answer;
     this.#clock = clock;
   }
@@ -50,10 +50,10 @@ export class Player {
   }
 
   /** Carries out an order of the page. If it is impossible, the page gets an error message. */
-  async obey(order: Order): Promise<void> {
+  async execute(command: WorkerCommand): Promise<void> {
     try {
-      if (order.type === "trace") await this.#open(order.file, order.name);
-      else this.#do(order);
+      if (command.type === "trace") await this.#open(command.file, command.name);
+      else this.#do(command);
     } catch (error) {
       this.#isPlaying = false;
       this.#isStale = true;
@@ -76,30 +76,30 @@ export class Player {
     this.#show();
   }
 
-  #do(order: Exclude<Order, { type: "trace" }>): void {
+  #do(command: Exclude<WorkerCommand, { type: "trace" }>): void {
     const stage = this.#stage;
-    switch (order.type) {
+    switch (command.type) {
       case "run":
-        this.#take(new LiveStage(order.scenario), order.isPlaying);
-        this.#seekTo = order.seekTo;
-        this.#answer({ type: "scenario", scenario: order.scenario, name: order.scenario.name }, []);
+        this.#take(new LiveStage(command.scenario), command.isPlaying);
+        this.#seekTo = command.seekTo;
+        this.#answer({ type: "scenario", scenario: command.scenario, name: command.scenario.name }, []);
         break;
       case "play":
-        this.#isPlaying = order.isPlaying;
-        this.#goOn();
+        this.#isPlaying = command.isPlaying;
+        this.#resetClock();
         break;
       case "speed":
-        this.#speed = order.speed;
-        this.#goOn();
+        this.#speed = command.speed;
+        this.#resetClock();
         break;
       case "step":
         this.#isPlaying = false;
-        if (order.by === "event") stage?.toNextEvent();
+        if (command.by === "event") stage?.toNextEvent();
         else stage?.to(stage.at + 1);
-        this.#goOn();
+        this.#resetClock();
         break;
       case "seek":
-        this.#seekTo = Math.max(0, Math.round(order.at));
+        this.#seekTo = Math.max(0, Math.round(command.at));
         if (stage !== undefined && this.#seekTo < stage.at) {
           stage.restart();
           this.#turn++;
@@ -107,8 +107,8 @@ export class Player {
         break;
       case "do":
         if (!(stage instanceof LiveStage)) throw new RangeError("a recorded run can't be changed");
-        stage.do(order.deeds);
-        this.#goOn();
+        stage.do(command.faults);
+        this.#resetClock();
         this.#answer({ type: "scenario", scenario: stage.scenario, name: stage.scenario.name }, []);
         break;
       case "drawn":
@@ -131,12 +131,12 @@ export class Player {
     this.#isPlaying = isPlaying;
     this.#seekTo = undefined;
     this.#turn++;
-    this.#goOn();
+    this.#resetClock();
     this.#isStale = true;
   }
 
   /** Starts to measure time anew, from the current moment of the run. */
-  #goOn(): void {
+  #resetClock(): void {
     this.#target = this.#stage?.at ?? 0;
     this.#turnedAt = this.#clock();
     this.#isStale = true;
@@ -144,12 +144,12 @@ export class Player {
 
   #seek(stage: Stage, to: number): void {
     const until = this.#clock() + seekSliceMs;
-    while (stage.at < to && !stage.isOver && this.#clock() < until) this.#stridden(stage, to);
+    while (stage.at < to && !stage.isOver && this.#clock() < until) this.#advanceOneStride(stage, to);
     if (stage.at >= to || stage.isOver) this.#seekTo = undefined;
-    this.#goOn();
+    this.#resetClock();
   }
 
-  #stridden(stage: Stage, to: number): void {
+  #advanceOneStride(stage: Stage, to: number): void {
     const startedAt = this.#clock();
     stage.to(Math.min(to, stage.at + this.#stride));
     const took = this.#clock() - startedAt;
@@ -164,7 +164,7 @@ export class Player {
     const before = stage.at;
     const goal = Math.floor(this.#target);
     while (stage.at < goal && !stage.isOver && this.#clock() < startedAt + sliceMs) {
-      this.#stridden(stage, goal);
+      this.#advanceOneStride(stage, goal);
     }
     // This machine is too slow for the chosen speed. The run falls behind, and does not catch up later.
     if (stage.at < goal) this.#target = stage.at;
@@ -178,7 +178,7 @@ export class Player {
     this.#isDrawn = false;
     this.#isStale = false;
     const frame = this.#frameOf(this.#stage);
-    const networks = frame.beside === undefined ? [frame] : [frame, frame.beside];
+    const networks = frame.classic === undefined ? [frame] : [frame, frame.classic];
     const transfer = networks.flatMap(({ statuses: states, hadMs, sides, links, flights }) => {
       const all = [states.buffer, hadMs.buffer, sides.buffer, flights.buffer];
       return links === undefined ? all : [...all, links.buffer];
@@ -189,8 +189,8 @@ export class Player {
   #frameOf(stage: Stage): Frame {
     const { chronicle, twin } = stage;
     return {
-      ...this.#networkOf(stage, stage.isOver, this.#linksTold),
-      beside: twin === undefined ? undefined : this.#networkOf(twin, stage.isOver, this.#besideTold),
+      ...this.#networkOf(stage, stage.isOver, this.#sentLinks),
+      classic: twin === undefined ? undefined : this.#networkOf(twin, stage.isOver, this.#sentClassicLinks),
       type: "frame",
       at: stage.at,
       endAt: stage.endAt,
@@ -207,7 +207,7 @@ export class Player {
     };
   }
 
-  #networkOf(network: Stage | ClassicTwin, isOver: boolean, told: SentLinks): NetworkFrame {
+  #networkOf(network: Stage | ClassicTwin, isOver: boolean, sent: SentLinks): NetworkFrame {
     const { chronicle } = network;
     const [states, hadMs, sides] = [
       new Uint8Array(chronicle.size),
@@ -220,7 +220,7 @@ export class Player {
       statuses: states,
       hadMs,
       sides,
-      links: this.#linksOf(chronicle, isOver, told),
+      links: this.#linksOf(chronicle, isOver, sent),
       flights: this.#seekTo === undefined ? flights : new Float64Array(0),
       counts: {
         up: chronicle.up,
@@ -238,13 +238,13 @@ export class Player {
   }
 
   /** The links, if they have changed and may be sent again. */
-  #linksOf(chronicle: Chronicle, isOver: boolean, told: SentLinks): Int32Array | undefined {
+  #linksOf(chronicle: Chronicle, isOver: boolean, sent: SentLinks): Int32Array | undefined {
     const turn = this.#turn * 2 ** 32 + chronicle.linksTurn;
     const now = this.#clock();
     const isAtRest = !this.#isPlaying || isOver;
-    if (turn === told.turn || (!isAtRest && now - told.at < linksEveryMs)) return undefined;
-    told.turn = turn;
-    told.at = now;
+    if (turn === sent.turn || (!isAtRest && now - sent.at < linksEveryMs)) return undefined;
+    sent.turn = turn;
+    sent.at = now;
     return chronicle.links();
   }
 }

@@ -15,11 +15,11 @@ export interface NetworkRecording {
 /** What happened from the start of a run up to a moment. */
 export interface Recording extends NetworkRecording {
   /** The same run in the classic network. Undefined if the scenario shows none. */
-  readonly beside: NetworkRecording | undefined;
+  readonly classic: NetworkRecording | undefined;
 }
 
 /** Asks the worker for a recording of a scenario, up to `toMs` in virtual milliseconds. */
-export interface RecordOrder {
+export interface RecordCommand {
   readonly type: "record";
   /** Repeated in the answer. */
   readonly ticket: number;
@@ -27,7 +27,7 @@ export interface RecordOrder {
   readonly toMs: number;
 }
 
-/** The worker's answer to a {@link RecordOrder}. */
+/** The worker's answer to a {@link RecordCommand}. */
 export interface Recorded {
   readonly type: "recorded";
   readonly ticket: number;
@@ -41,19 +41,19 @@ const sortEveryMs = 500;
 export function recordingOf(scenario: Scenario, toMs: number): Recording {
   const stage = new LiveStage(scenario);
   const networks = stage.twin === undefined ? [stage] : [stage, stage.twin];
-  const [ours, beside] = networks.map(begun);
+  const [ours, classic] = networks.map(begun);
   while (stage.at < toMs && !stage.isOver) {
     stage.to(Math.min(toMs, stage.at + sortEveryMs));
-    for (const [index, recording] of [ours, beside].entries()) {
+    for (const [index, recording] of [ours, classic].entries()) {
       if (recording !== undefined) recording.flights.push(...gossipOf(networks[index]!.takeFlights()));
     }
   }
-  return { ...ours!, beside };
+  return { ...ours!, classic };
 }
 
 function begun({ chronicle }: Stage | ClassicTwin): { lines: TraceLine[]; flights: number[] } {
   const lines: TraceLine[] = [];
-  chronicle.heard = (line) => lines.push(line);
+  chronicle.onLine = (line) => lines.push(line);
   return { lines, flights: [] };
 }
 

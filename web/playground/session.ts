@@ -1,7 +1,7 @@
 /** The page's connection to the worker that runs the simulator. */
 import { scenarioFragment, scenarioOfFragment } from "../../src/sim/scenario/fragment.js";
 import type { Fault, Scenario } from "../../src/sim/scenario/scenario.js";
-import type { Answer, Frame, Order } from "./frames.js";
+import type { Frame, WorkerCommand, WorkerReply } from "./frames.js";
 
 /** Callbacks of the page. */
 export interface SessionOwner {
@@ -24,14 +24,14 @@ export class Session {
   constructor(worker: Worker, owner: SessionOwner) {
     this.#worker = worker;
     this.#owner = owner;
-    worker.addEventListener("message", (event: MessageEvent<Answer>) => this.#hear(event.data));
+    worker.addEventListener("message", (event: MessageEvent<WorkerReply>) => this.#onReply(event.data));
     worker.addEventListener("error", () => this.#fail("this browser can't run the simulator"));
   }
 
   /** @param seekTo - the virtual time at which the run is first shown */
   run(scenario: Scenario, isPlaying: boolean, seekTo?: number): void {
     this.failure = undefined;
-    this.order({ type: "run", scenario, isPlaying, ...(seekTo === undefined ? {} : { seekTo }) });
+    this.command({ type: "run", scenario, isPlaying, ...(seekTo === undefined ? {} : { seekTo }) });
   }
 
   /** Starts the scenario in the address of the page. Returns false if there is none, or a wrong one. */
@@ -46,16 +46,16 @@ export class Session {
     }
   }
 
-  do(...deeds: readonly Fault[]): void {
+  do(...faults: readonly Fault[]): void {
     this.failure = undefined;
-    this.order({ type: "do", deeds });
+    this.command({ type: "do", faults });
   }
 
-  order(order: Order): void {
-    this.#worker.postMessage(order);
+  command(command: WorkerCommand): void {
+    this.#worker.postMessage(command);
   }
 
-  #hear(answer: Answer): void {
+  #onReply(answer: WorkerReply): void {
     if (answer.type === "frame") {
       this.frame = answer;
       this.#owner.frame(answer);

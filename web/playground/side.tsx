@@ -1,4 +1,4 @@
-import { StatusIcon, statusWords } from "../graph/status-icon.js";
+import { StatusIcon, statusLabels } from "../graph/status-icon.js";
 import { Copies, Coverages, Curve } from "./curve.js";
 import { type Frame, type Status, statuses } from "./frames.js";
 import { medianOf, ofScene, sceneOf, scenes, sliders, withSlider } from "./scenes.js";
@@ -11,21 +11,21 @@ export function Side({ session, onTrace }: { readonly session: Session; onTrace(
   return (
     <aside class="side">
       <Scenes session={session} onTrace={onTrace} />
-      {frame?.beside === undefined ? null : (
+      {frame?.classic === undefined ? null : (
         <section>
           <h2>Messages that arrived</h2>
-          <Coverages ours={frame} classic={frame.beside} />
+          <Coverages ours={frame} classic={frame.classic} />
         </section>
       )}
       {frame === undefined ? null : (
         <>
           <section>
-            <h2>The last message{frame.beside === undefined ? "" : " (Hearsay)"}</h2>
+            <h2>The last message{frame.classic === undefined ? "" : " (Hearsay)"}</h2>
             <Curve frame={frame} latencyMs={latencyMs} />
             <Copies frame={frame} />
           </section>
           <section>
-            <h2>Numbers{frame.beside === undefined ? "" : " (Hearsay)"}</h2>
+            <h2>Numbers{frame.classic === undefined ? "" : " (Hearsay)"}</h2>
             <Counters frame={frame} />
           </section>
           <Guarantees frame={frame} isLive={scenario !== undefined} />
@@ -156,21 +156,29 @@ function Counters({ frame }: { readonly frame: Frame }) {
   const byStatus = new Map<Status, number>();
   for (const code of frame.statuses) byStatus.set(statuses[code]!, (byStatus.get(statuses[code]!) ?? 0) + 1);
   const rows: readonly (readonly [label: string, value: string, hint: string])[] = [
-    ["published", many(counts.published), "Messages that peers had for all others"],
-    ["delivered", many(counts.delivered), "How often a peer got a new message. The sender counts, too"],
+    ["published", formatNumber(counts.published), "Messages that peers had for all others"],
+    ["delivered", formatNumber(counts.delivered), "How often a peer got a new message. The sender counts, too"],
     [
       "sent in all",
-      messages === undefined ? "–" : many(messages),
+      messages === undefined ? "–" : formatNumber(messages),
       "Everything that peers sent each other, such as probes",
     ],
-    ["duplicates", duplicates === undefined ? "–" : many(duplicates), "Copies that came to peers that had the message"],
+    [
+      "duplicates",
+      duplicates === undefined ? "–" : formatNumber(duplicates),
+      "Copies that came to peers that had the message",
+    ],
     [
       "redundancy (RMR)",
       redundancy === undefined ? "–" : redundancy.toFixed(2),
       "Duplicates for each delivery. 0 is best",
     ],
-    ["known deaths", many(counts.deaths), "Killed or frozen peers that most others have declared dead"],
-    ["wrongly declared dead", many(counts.falseDeaths), "Running peers that others could reach, but declared dead"],
+    ["known deaths", formatNumber(counts.deaths), "Killed or frozen peers that most others have declared dead"],
+    [
+      "wrongly declared dead",
+      formatNumber(counts.falseDeaths),
+      "Running peers that others could reach, but declared dead",
+    ],
   ];
   return (
     <>
@@ -179,7 +187,7 @@ function Counters({ frame }: { readonly frame: Frame }) {
           .filter((status) => byStatus.has(status))
           .map((status) => (
             <li key={status} data-status={status}>
-              <StatusIcon status={status} /> {many(byStatus.get(status)!)} {statusWords[status]}
+              <StatusIcon status={status} /> {formatNumber(byStatus.get(status)!)} {statusLabels[status]}
             </li>
           ))}
         <li>
@@ -258,6 +266,6 @@ function Remarks({ frame }: { readonly frame: Frame }) {
   );
 }
 
-function many(value: number): string {
+function formatNumber(value: number): string {
   return value.toLocaleString("en");
 }

@@ -5,7 +5,7 @@ import { scenario as checked, type Fault, type Scenario } from "../../src/sim/sc
 import type { TraceLine } from "../../src/sim/trace/trace-lines.js";
 import { Chronicle } from "./chronicle.js";
 import { ClassicTwin } from "./classic-twin.js";
-import type { Broken } from "./frames.js";
+import type { ShownViolation } from "./frames.js";
 import { isComparedWithClassic } from "./scenes.js";
 
 /** A run that can be played forwards, and from the start again. */
@@ -17,7 +17,7 @@ export interface Stage {
   readonly isOver: boolean;
   /** Number of peers that will start, as far as is known. */
   readonly planned: number;
-  readonly broken: readonly Broken[];
+  readonly broken: readonly ShownViolation[];
   readonly hash: string;
   readonly messages: number | undefined;
   readonly duplicates: number | undefined;
@@ -85,7 +85,7 @@ export class LiveStage implements Stage {
     return this.#isOver;
   }
 
-  get broken(): readonly Broken[] {
+  get broken(): readonly ShownViolation[] {
     return this.#run.violations.map(({ promise, message }) => ({ promise, message }));
   }
 
@@ -131,8 +131,8 @@ export class LiveStage implements Stage {
    *
    * @throws RangeError for an impossible change, and after {@link calmAt}
    */
-  do(deeds: readonly Fault[]): void {
-    for (const deed of deeds) this.#run.add({ ...deed, atMs: this.at });
+  do(faults: readonly Fault[]): void {
+    for (const fault of faults) this.#run.add({ ...fault, atMs: this.at });
     this.#scenario = this.#run.scenario;
     this.to(this.at + 1);
   }
@@ -162,7 +162,7 @@ export class LiveStage implements Stage {
           }
         }
         this.#flights.push(sender, receiver, sentAt, at, kindOf(type));
-        if (this.#flights.length > flightsMax) this.#flights = underWay(this.#flights, this.#run.at);
+        if (this.#flights.length > flightsMax) this.#flights = inFlight(this.#flights, this.#run.at);
       },
     });
   }
@@ -171,7 +171,7 @@ export class LiveStage implements Stage {
 /** Most numbers that are kept for the next frame. Beyond that, messages that have arrived are dropped. */
 const flightsMax = 200_000;
 
-function underWay(flights: readonly number[], at: number): number[] {
+function inFlight(flights: readonly number[], at: number): number[] {
   const kept: number[] = [];
   for (let i = 0; i < flights.length; i += 5) if (flights[i + 3]! >= at) kept.push(...flights.slice(i, i + 5));
   return kept.length > flightsMax / 2 ? [] : kept;
@@ -186,7 +186,7 @@ function kindOf(type: string): number {
 /** A trace file of `hearsay sim --trace`. */
 export class TraceStage implements Stage {
   chronicle = new Chronicle();
-  readonly broken: readonly Broken[] = [];
+  readonly broken: readonly ShownViolation[] = [];
   readonly hash = "";
   readonly messages = undefined;
   readonly duplicates = undefined;

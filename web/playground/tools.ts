@@ -7,7 +7,7 @@ export interface Tool {
   readonly label: string;
   readonly hint: string;
   readonly wants: 1 | 2;
-  deeds(first: number, second: number): readonly Fault[];
+  faults(first: number, second: number): readonly Fault[];
 }
 
 const frozenMs = 5_000;
@@ -20,34 +20,34 @@ export const tools: readonly Tool[] = [
     label: "Publish",
     hint: "Click a peer: it has a new message for all others",
     wants: 1,
-    deeds: (peer) => [publish(these(peer), 1, rumorBytes)],
+    faults: (peer) => [publish(these(peer), 1, rumorBytes)],
   },
   {
     name: "kill",
     label: "Kill",
     hint: "Click a peer to kill it. It has no time to tell the others",
     wants: 1,
-    deeds: (peer) => [crash(these(peer))],
+    faults: (peer) => [crash(these(peer))],
   },
   {
     name: "freeze",
     label: "Freeze",
     hint: "Click a peer: it stops for 5 s, and then goes on",
     wants: 1,
-    deeds: (peer) => [freeze(these(peer), frozenMs)],
+    faults: (peer) => [freeze(these(peer), frozenMs)],
   },
   {
     name: "cut",
     label: "Cut",
     hint: "Click two peers to cut the connection between them",
     wants: 2,
-    deeds: (one, other) => [cut(these(one), these(other)), cut(these(other), these(one))],
+    faults: (one, other) => [cut(these(one), these(other)), cut(these(other), these(one))],
   },
   {
     name: "leave",
     label: "Leave",
     hint: "Click a peer: it tells the others that it leaves, and ends",
     wants: 1,
-    deeds: (peer) => [leave(these(peer))],
+    faults: (peer) => [leave(these(peer))],
   },
 ];

@@ -1,19 +1,19 @@
 /** Runs the simulator in a worker, so that the page stays responsive. */
-import type { Answer, Order } from "./frames.js";
+import type { WorkerCommand, WorkerReply } from "./frames.js";
 import { Player } from "./player.js";
-import { type Recorded, type RecordOrder, recordingOf } from "./recording.js";
+import { type RecordCommand, type Recorded, recordingOf } from "./recording.js";
 
 /** Pause between two slices of work, in real milliseconds. Orders of the page are read then. */
 const pauseMs = 4;
 
 const player = new Player(
-  (answer: Answer, transfer: Transferable[]) => self.postMessage(answer, { transfer }),
+  (answer: WorkerReply, transfer: Transferable[]) => self.postMessage(answer, { transfer }),
   () => performance.now(),
 );
 let isTurning = false;
 
-self.addEventListener("message", ({ data: order }: MessageEvent<Order | RecordOrder>) => {
-  if (order.type !== "record") void player.obey(order).then(keepTurning);
+self.addEventListener("message", ({ data: order }: MessageEvent<WorkerCommand | RecordCommand>) => {
+  if (order.type !== "record") void player.execute(order).then(keepTurning);
   else {
     const recording = recordingOf(order.scenario, order.toMs);
     self.postMessage({ type: "recorded", ticket: order.ticket, recording } satisfies Recorded);

@@ -3,11 +3,11 @@ import { fragmentOf } from "./address.js";
 import { Figures } from "./figures.js";
 import { Network } from "./network.js";
 import { momentAt } from "./pace.js";
+import { Paragraph } from "./paragraph.js";
 import type { Recorder } from "./recorder.js";
+import { reducedMotion } from "./reduced-motion.js";
 import { outcomeOf, type Shown, shownOf } from "./shown.js";
 import { runOf, type StoryStep, steps } from "./steps.js";
-import { stillness } from "./stillness.js";
-import { Words } from "./words.js";
 
 /** Interval between two still pictures, in real milliseconds, for readers who want no motion. */
 const stillMs = 900;
@@ -69,10 +69,10 @@ export function Chapter({ step, choices, isFresh, recorder, onChoose }: ChapterP
   const isDone = isReady && isOver;
   const act = step.acts[choices.length];
   if (shown !== undefined) {
-    const shownMs = stillness.matches && !isOver ? Math.floor(playedMs / stillMs) * stillMs : playedMs;
+    const shownMs = reducedMotion.matches && !isOver ? Math.floor(playedMs / stillMs) * stillMs : playedMs;
     const at = momentAt(shown.spans, shownMs);
     shown.ours.to(at);
-    shown.beside?.to(at);
+    shown.classic?.to(at);
   }
   const outcome = shown && outcomeOf(shown);
   const asks = isDone ? act : undefined;
@@ -80,10 +80,10 @@ export function Chapter({ step, choices, isFresh, recorder, onChoose }: ChapterP
   return (
     <>
       <div class="words" aria-live="polite">
-        {isDone && shown.act !== undefined ? <Words text={shown.act.told(outcome!)} /> : null}
+        {isDone && shown.act !== undefined ? <Paragraph text={shown.act.explanation(outcome!)} /> : null}
         {isDone || shown === undefined ? (
           act === undefined ? null : (
-            <Words text={act.words} />
+            <Paragraph text={act.prompt} />
           )
         ) : (
           <p class="faint">{isReady ? shown.act?.watch : "One moment …"}</p>
@@ -91,10 +91,10 @@ export function Chapter({ step, choices, isFresh, recorder, onChoose }: ChapterP
       </div>
       <div class="stage" data-done={isDone ? fragmentOf({ step: number, choices }) : undefined}>
         {shown === undefined ? null : <Figures shown={shown} outcome={outcome!} />}
-        <div class={shown?.beside === undefined ? "networks" : "networks pair"}>
+        <div class={shown?.classic === undefined ? "networks" : "networks pair"}>
           {shown === undefined ? null : (
             <Network
-              label={shown.beside === undefined ? "The network" : "Hearsay"}
+              label={shown.classic === undefined ? "The network" : "Hearsay"}
               shown={shown}
               playback={shown.ours}
               canClick={(peer) => asks !== undefined && !asks.answers && (!asks.isOnly || peer === asks.marked)}
@@ -103,11 +103,11 @@ export function Chapter({ step, choices, isFresh, recorder, onChoose }: ChapterP
               onClick={onChoose}
             />
           )}
-          {shown?.beside === undefined ? null : (
+          {shown?.classic === undefined ? null : (
             <Network
               label="The older program"
               shown={shown}
-              playback={shown.beside}
+              playback={shown.classic}
               canClick={() => false}
               marked={undefined}
               line={undefined}

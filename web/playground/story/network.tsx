@@ -1,10 +1,10 @@
 import { useEffect, useRef, useState } from "preact/hooks";
+import { geometryOf, treeOf } from "./geometry.js";
 import { Glide } from "./glide.js";
-import { groundOf, treeOf } from "./ground.js";
 import { Picture } from "./picture.js";
 import type { Playback } from "./playback.js";
+import { reducedMotion } from "./reduced-motion.js";
 import type { Shown } from "./shown.js";
-import { stillness } from "./stillness.js";
 
 /** The network, and the peers that can be clicked. */
 export interface NetworkProps {
@@ -19,22 +19,22 @@ export interface NetworkProps {
 
 /** The picture of a network, as large as its place on the page. Peers move smoothly to new places. */
 export function Network({ label, shown, playback, marked, line, canClick, onClick }: NetworkProps) {
-  const room = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const glide = useRef(new Glide());
   const sizeBefore = useRef("");
   const [[width, height], setSize] = useState([0, 0] as readonly [number, number]);
   const [, setTurn] = useState(0);
   useEffect(() => {
     const watch = new ResizeObserver(([entry]) => setSize([entry!.contentRect.width, entry!.contentRect.height]));
-    watch.observe(room.current!);
+    watch.observe(container.current!);
     return () => watch.disconnect();
   }, []);
 
   const now = performance.now();
-  const ground = width === 0 ? undefined : groundOf(shown, playback, width, height);
-  if (ground !== undefined) {
+  const geometry = width === 0 ? undefined : geometryOf(shown, playback, width, height);
+  if (geometry !== undefined) {
     const size = `${width} ${height}`;
-    glide.current.head(ground.places, now, stillness.matches || sizeBefore.current !== size);
+    glide.current.head(geometry.places, now, reducedMotion.matches || sizeBefore.current !== size);
     sizeBefore.current = size;
   }
   const isMoving = glide.current.isMoving(now);
@@ -47,19 +47,19 @@ export function Network({ label, shown, playback, marked, line, canClick, onClic
   const { figures, fromMs } = shown.step;
   return (
     <figure>
-      {shown.beside === undefined ? null : (
+      {shown.classic === undefined ? null : (
         <figcaption>
           <b>{label}</b> <span data-coverage={label}>{playback.coveragePercent} %</span> of all news arrived
         </figcaption>
       )}
-      <div class="room" ref={room}>
-        {ground === undefined ? null : (
+      <div class="room" ref={container}>
+        {geometry === undefined ? null : (
           <Picture
             label={label}
             playback={playback}
-            ground={{ ...ground, places: glide.current.at(now) }}
+            geometry={{ ...geometry, places: glide.current.at(now) }}
             fromMs={fromMs}
-            newsMax={figures === "sides" ? 2 : 1}
+            recentMax={figures === "sides" ? 2 : 1}
             tree={playback === shown.ours ? treeOf(shown)?.parents : undefined}
             showsWaste={figures === "copies"}
             showsVerdicts={figures === "verdicts"}

@@ -1,15 +1,15 @@
-import type { Ground } from "./ground.js";
+import type { Geometry } from "./geometry.js";
 import type { Copy, Playback, Spread } from "./playback.js";
 
 /** What the picture shows. */
 export interface PictureProps {
   readonly label: string;
   readonly playback: Playback;
-  readonly ground: Ground;
+  readonly geometry: Geometry;
   /** Only messages published from this time on are shown. */
   readonly fromMs: number;
   /** How many of the latest messages are shown. */
-  readonly newsMax: number;
+  readonly recentMax: number;
   /** For each peer, the one that it gets messages from. Undefined if no tree is shown. */
   readonly tree: ReadonlyMap<number, number> | undefined;
   readonly showsWaste: boolean;
@@ -26,43 +26,44 @@ export interface PictureProps {
 
 /** A network at one moment: an SVG drawing of lines and messages, with peers as buttons above it. */
 export function Picture(props: PictureProps) {
-  const { playback, ground, fromMs, newsMax, tree, showsWaste, showsVerdicts, marked } = props;
+  const { playback, geometry, fromMs, recentMax, tree, showsWaste, showsVerdicts, marked } = props;
   const { at } = playback;
-  const news = playback.messages
+  const recent = playback.messages
     .filter(({ publishedAt }) => publishedAt >= fromMs && publishedAt <= at)
-    .slice(-newsMax);
+    .slice(-recentMax);
   const copies = playback.copies.filter(({ sentAt }) => sentAt >= fromMs && sentAt <= at);
-  const place = (number: number) => [ground.places[2 * number - 2] ?? 0, ground.places[2 * number - 1] ?? 0] as const;
+  const place = (number: number) =>
+    [geometry.places[2 * number - 2] ?? 0, geometry.places[2 * number - 1] ?? 0] as const;
   const peers = playback.peers();
   // Links across a cut are hidden at once, although their two ends have not noticed the cut yet.
   const links = playback.links().filter(([a, b]) => peers[a - 1]!.side === peers[b - 1]!.side);
   const branches = tree && [...tree].filter(([child]) => !isDead(peers[child - 1]!.status));
   return (
     <section class="network" aria-label={props.label}>
-      <svg width={ground.width} height={ground.height} aria-hidden="true">
+      <svg width={geometry.width} height={geometry.height} aria-hidden="true">
         <path class="spare" d={links.map(([a, b]) => lineOf(place(a), place(b))).join("")} />
         {branches === undefined ? null : (
           <path class="branch" d={branches.map(([child, teller]) => lineOf(place(teller), place(child))).join("")} />
         )}
         {props.line === undefined ? null : <path class="cut" d={lineOf(place(props.line[0]), place(props.line[1]))} />}
-        {news.map((spread, index) => (
+        {recent.map((spread, index) => (
           <path key={spread.publishedAt} class={`carried news-${index + 1}`} d={carriedBy(spread, at, place)} />
         ))}
         {copies
           .filter(({ arrivesAt }) => arrivesAt > at)
           .map((copy) => (
-            <UnderWay
+            <InFlight
               key={`${copy.from} ${copy.to} ${copy.sentAt}`}
               copy={copy}
               at={at}
               place={place}
-              radius={ground.radius}
+              radius={geometry.radius}
             />
           ))}
       </svg>
       {peers.map(({ number, status }) => {
         const [x, y] = place(number);
-        const knows = news.map(({ hadAt }) => (hadAt.get(number) ?? Number.POSITIVE_INFINITY) <= at);
+        const knows = recent.map(({ hadAt }) => (hadAt.get(number) ?? Number.POSITIVE_INFINITY) <= at);
         const wasted = showsWaste
           ? copies.filter((copy) => copy.isWasted && copy.to === number && copy.arrivesAt <= at)
           : [];
@@ -80,16 +81,16 @@ export function Picture(props: PictureProps) {
             tabIndex={isOpen ? 0 : -1}
             data-marked={marked === number}
             style={{
-              width: `${2 * ground.radius}px`,
-              height: `${2 * ground.radius}px`,
-              fontSize: `${Math.max(11, 0.8 * ground.radius)}px`,
-              transform: `translate(${x - ground.radius}px, ${y - ground.radius}px)`,
+              width: `${2 * geometry.radius}px`,
+              height: `${2 * geometry.radius}px`,
+              fontSize: `${Math.max(11, 0.8 * geometry.radius)}px`,
+              transform: `translate(${x - geometry.radius}px, ${y - geometry.radius}px)`,
             }}
             onClick={() => isOpen && props.onClick(number)}
           >
             <span class="unseen">Peer </span>
             {number}
-            <span class="unseen">{wordsOf(status, knows)}</span>
+            <span class="unseen">{describePeer(status, knows)}</span>
             {wasted.length === 0 ? null : (
               <span class="waste">
                 +{wasted.length}
@@ -100,16 +101,16 @@ export function Picture(props: PictureProps) {
         );
       })}
       {peers.map(({ number, status }) => {
-        const words = showsVerdicts && marked !== number ? verdictOn(playback, number, status, props.actMs) : undefined;
-        if (words === undefined && marked !== number) return null;
+        const text = showsVerdicts && marked !== number ? verdictOn(playback, number, status, props.actMs) : undefined;
+        if (text === undefined && marked !== number) return null;
         return (
           <Note
             key={number}
-            ground={ground}
+            geometry={geometry}
             at={place(number)}
             isOutward={tree !== undefined}
-            words={words ?? "Click"}
-            isCall={words === undefined}
+            text={text ?? "Click"}
+            isCall={text === undefined}
           />
         );
       })}
@@ -119,7 +120,7 @@ export function Picture(props: PictureProps) {
 
 type Point = readonly [x: number, y: number];
 
-function UnderWay(props: {
+function InFlight(props: {
   readonly copy: Copy;
   readonly at: number;
   readonly radius: number;
@@ -134,18 +135,18 @@ function UnderWay(props: {
 
 /** A few words beside a peer. */
 function Note(props: {
-  readonly ground: Ground;
+  readonly geometry: Geometry;
   readonly at: Point;
   /** Whether the note stands on the outer side. A tree has its lines inside; a ring has more space there. */
   readonly isOutward: boolean;
-  readonly words: string;
+  readonly text: string;
   readonly isCall: boolean;
 }) {
-  const { ground, at, isOutward, words, isCall } = props;
-  const isAbove = at[1] > ground.height / 2 !== isOutward;
-  const halfWidth = 4 + 3.9 * words.length;
-  const x = Math.max(halfWidth + 4, Math.min(ground.width - halfWidth - 4, at[0]));
-  const y = at[1] + (isAbove ? -1 : 1) * (ground.radius + 7);
+  const { geometry, at, isOutward, text, isCall } = props;
+  const isAbove = at[1] > geometry.height / 2 !== isOutward;
+  const halfWidth = 4 + 3.9 * text.length;
+  const x = Math.max(halfWidth + 4, Math.min(geometry.width - halfWidth - 4, at[0]));
+  const y = at[1] + (isAbove ? -1 : 1) * (geometry.radius + 7);
   const shift = isAbove ? "translate(-50%, -100%)" : "translate(-50%, 0)";
   return (
     <p
@@ -153,7 +154,7 @@ function Note(props: {
       aria-hidden="true"
       style={{ transform: `translate(${x}px, ${y}px) ${shift}` }}
     >
-      {words}
+      {text}
     </p>
   );
 }
@@ -173,7 +174,7 @@ function isDead(status: string): boolean {
   return status === "killed" || status === "dead";
 }
 
-function wordsOf(status: string, knows: readonly boolean[]): string {
+function describePeer(status: string, knows: readonly boolean[]): string {
   if (isDead(status)) return ", dead";
   if (knows.length === 0) return "";
   const [first, second] = knows;

@@ -63,7 +63,7 @@ export class Playback {
     for (let line = lines[this.#next]; line !== undefined && line.at <= at; line = lines[++this.#next]) {
       this.#chronicle.line(line);
       const subject = isVerdict(line.event) ? this.#chronicle.numberOf(String(line.subject)) : undefined;
-      if (subject !== undefined) this.#judge(line, subject);
+      if (subject !== undefined) this.#recordVerdict(line, subject);
     }
     this.#chronicle.advance(at);
   }
@@ -94,7 +94,7 @@ export class Playback {
     return delivered >= expected ? 100 : Math.min(99, Math.round((100 * delivered) / expected));
   }
 
-  #judge({ at, peer, event }: TraceLine, subject: number): void {
+  #recordVerdict({ at, peer, event }: TraceLine, subject: number): void {
     const verdicts = this.#verdicts.get(subject) ?? new Map<number, Verdict>();
     if (event === "alive" && !verdicts.has(peer)) return;
     const is = event === "suspect" ? "doubted" : event === "dead" ? "dead" : "cleared";

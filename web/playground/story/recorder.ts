@@ -1,5 +1,5 @@
 import type { Scenario } from "../../../src/sim/scenario/scenario.js";
-import type { Recorded, Recording, RecordOrder } from "../recording.js";
+import type { RecordCommand, Recorded, Recording } from "../recording.js";
 
 /** Has the worker make recordings of scenarios, and keeps them. */
 export class Recorder {
@@ -25,7 +25,7 @@ export class Recorder {
     const ticket = this.#made.size;
     const recording = new Promise<Recording>((resolve) => this.#waiting.set(ticket, resolve));
     this.#made.set(key, recording);
-    this.#worker.postMessage({ type: "record", ticket, scenario, toMs } satisfies RecordOrder);
+    this.#worker.postMessage({ type: "record", ticket, scenario, toMs } satisfies RecordCommand);
     return recording;
   }
 }

@@ -12,7 +12,7 @@ export interface Shown {
   /** The last thing that the reader did. Undefined at the beginning of a step. */
   readonly act: Act | undefined;
   readonly ours: Playback;
-  readonly beside: Playback | undefined;
+  readonly classic: Playback | undefined;
   readonly spans: readonly Span[];
   readonly lengthMs: number;
 }
@@ -25,7 +25,7 @@ const verdictMs = 15;
 export function shownOf(step: StoryStep, choices: readonly number[], recording: Recording): Shown {
   const act = step.acts[choices.length - 1];
   const ours = new Playback(recording);
-  const beside = recording.beside === undefined ? undefined : new Playback(recording.beside);
+  const classic = recording.classic === undefined ? undefined : new Playback(recording.classic);
   const { toMs } = runOf(step, choices);
   const fromMs = act === undefined ? toMs : runOf(step, choices.slice(0, -1)).toMs;
   const events = ours.copies.map(({ sentAt, arrivesAt }) => [sentAt, arrivesAt] as const);
@@ -34,11 +34,11 @@ export function shownOf(step: StoryStep, choices: readonly number[], recording: 
     ...paceByDefault,
     ...act?.pace,
   });
-  return { step, choices, act, ours, beside, spans, lengthMs: act === undefined ? 0 : lengthOf(spans) };
+  return { step, choices, act, ours, classic, spans, lengthMs: act === undefined ? 0 : lengthOf(spans) };
 }
 
 /** The results of the last act, at the current moment of the playback. */
-export function outcomeOf({ step, choices, ours, beside }: Shown): Outcome {
+export function outcomeOf({ step, choices, ours, classic }: Shown): Outcome {
   const { fromMs } = step;
   const copies = ours.copies.filter(({ sentAt }) => sentAt >= fromMs && sentAt <= ours.at);
   const spread = ours.messages.findLast(({ publishedAt }) => publishedAt >= fromMs && publishedAt <= ours.at);
@@ -53,6 +53,6 @@ export function outcomeOf({ step, choices, ours, beside }: Shown): Outcome {
     wasted: copies.filter(({ isWasted, arrivesAt }) => isWasted && arrivesAt <= ours.at).length,
     behind: before === undefined ? 0 : countBehind(choice, before.tellers),
     percent: ours.coveragePercent,
-    classicPercent: beside?.coveragePercent ?? 0,
+    classicPercent: classic?.coveragePercent ?? 0,
   };
 }

@@ -45,16 +45,16 @@ export type Layout = "ring" | "tree" | "last-tree";
 /** Something that the reader does, and what is shown after it. */
 export interface Act {
   /** Explains the picture, and asks the reader to do something. */
-  readonly words: string;
+  readonly prompt: string;
   /** Buttons to choose from. Without them, the reader clicks a peer. */
   readonly answers?: readonly string[];
-  /** The peer that `words` names. */
+  /** The peer that `prompt` names. */
   readonly marked?: number;
-  /** The two ends of the line that `words` names. */
+  /** The two ends of the line that `prompt` names. */
   readonly line?: readonly [number, number];
   readonly isOnly?: boolean;
   /** The changes to the network that the choice makes. */
-  deeds(choice: number, atMs: number): readonly ScenarioStep[];
+  faults(choice: number, atMs: number): readonly ScenarioStep[];
   /** The run is then shown up to this time. */
   readonly untilMs: number;
   readonly layout: Layout;
@@ -62,7 +62,7 @@ export interface Act {
   /** Text that is shown meanwhile: what to look at. */
   readonly watch: string;
   /** Text that is shown afterwards: what has happened, and why. */
-  told(outcome: Outcome): string;
+  explanation(outcome: Outcome): string;
 }
 
 /** The peer with the largest subtree in "A tree can break". It changes with the protocol's random draws. */
@@ -111,14 +111,14 @@ export const steps: readonly StoryStep[] = [
     figures: "reached",
     acts: [
       {
-        words:
+        prompt:
           "Here are three programs, each on a computer of its own. We call them *peers*. Click one: it has news for the two others.",
         marked: 1,
-        deeds: (peer, atMs) => [says(peer, atMs)],
+        faults: (peer, atMs) => [says(peer, atMs)],
         untilMs: 1_150,
         layout: "ring",
         watch: "In reality this takes a twentieth of a second. Here time runs slowly, so that you can see it.",
-        told: ({ choice }) =>
+        explanation: ({ choice }) =>
           `Peer ${choice} told both others. But if it had to tell 999 others alone, it would send 999 copies, one after the other. If it ` +
           "broke down halfway, the rest would never hear.",
       },
@@ -134,15 +134,15 @@ export const steps: readonly StoryStep[] = [
     figures: "copies",
     acts: [
       {
-        words:
+        prompt:
           "So each peer is connected to a few others only: its *neighbors*. When it hears something new, it tells its own neighbors. This is " +
           "called *gossip*. Click a peer to start it.",
         marked: 1,
-        deeds: (peer, atMs) => [says(peer, atMs)],
+        faults: (peer, atMs) => [says(peer, atMs)],
         untilMs: 2_150,
         layout: "ring",
         watch: "Orange copies are wasted: they come to peers that already have the news.",
-        told: ({ reached, copies, wasted }) =>
+        explanation: ({ reached, copies, wasted }) =>
           `All ${reached} know within a tenth of a second, and nobody had to tell more than a few others. ` +
           `But ${wasted} of the ${copies} copies were wasted: they came to peers that knew already.`,
       },
@@ -158,16 +158,16 @@ export const steps: readonly StoryStep[] = [
     figures: "copies",
     acts: [
       {
-        words:
+        prompt:
           "Whenever a peer got a second copy, it answered: “I already have the news. Next time, send me no copy.” Click a peer: it has the next " +
           "piece of news.",
         marked: 1,
-        deeds: (peer, atMs) => [says(peer, atMs)],
+        faults: (peer, atMs) => [says(peer, atMs)],
         untilMs: 2_650,
         layout: "tree",
         pace: { holdMs: 1_200 },
         watch: "The peers take new places around the sender, and the news uses only the remaining lines.",
-        told: ({ copies, peers }) =>
+        explanation: ({ copies, peers }) =>
           `${copies} copies for the ${peers - 1} other peers: none was wasted. The lines that are still in use branch out from the sender like a *tree*. ` +
           "Each peer hears the news from exactly one other.",
       },
@@ -183,16 +183,16 @@ export const steps: readonly StoryStep[] = [
     figures: "reached",
     acts: [
       {
-        words:
+        prompt:
           `But a tree has a risk. The peers behind peer ${hub} get news only through peer ${hub}. Peer 1 is about to send news. Click peer ${hub} ` +
           "to kill it while the news is on its way.",
         marked: hub,
         isOnly: true,
-        deeds: (peer, atMs) => [says(1, atMs), at(atMs + 5, crash(these(peer)))],
+        faults: (peer, atMs) => [says(1, atMs), at(atMs + 5, crash(these(peer)))],
         untilMs: 2_900,
         layout: "last-tree",
         watch: `Peer ${hub} is dead. How will the news reach the peers behind it?`,
-        told: ({ behind, choice }) =>
+        explanation: ({ behind, choice }) =>
           `The neighbors of peer ${choice} noticed that it was gone, and asked other neighbors for the news. So all ${behind} peers behind it ` +
           "got the news after all, a moment later. The tree does not use the thin lines: they are for such cases.",
       },
@@ -208,28 +208,28 @@ export const steps: readonly StoryStep[] = [
     figures: "verdicts",
     acts: [
       {
-        words:
+        prompt:
           "Neighbors ask each other again and again: “Are you there?” When you cut the line between peers 1 and 4, neither hears the " +
           "other’s answer.",
         answers: ["Cut the line"],
         line: [1, 4],
-        deeds: (_choice, atMs) => [at(atMs, cut(these(1), these(4))), at(atMs, cut(these(4), these(1)))],
+        faults: (_choice, atMs) => [at(atMs, cut(these(1), these(4))), at(atMs, cut(these(4), these(1)))],
         untilMs: 4_600,
         layout: "ring",
         watch: "Peers 1 and 4 wait for an answer that does not come.",
-        told: () =>
+        explanation: () =>
           "Peers 1 and 4 each told everybody that the other may be dead. Both heard of this from their other neighbors, and answered: " +
           "“I am alive.” So the doubt of one peer is not enough: perhaps only one line is broken.",
       },
       {
-        words: "Now click peer 4, to kill it.",
+        prompt: "Now click peer 4, to kill it.",
         marked: 4,
         isOnly: true,
-        deeds: (peer, atMs) => [at(atMs, crash(these(peer)))],
+        faults: (peer, atMs) => [at(atMs, crash(these(peer)))],
         untilMs: 5_400,
         layout: "ring",
         watch: "Does any neighbor get an answer?",
-        told: () =>
+        explanation: () =>
           "This time several neighbors asked peer 4 “Are you there?”, and none got an answer. Peer 4 also had time to say “I am alive”, and did " +
           "not. So all agree that it is dead.",
       },
@@ -248,10 +248,10 @@ export const steps: readonly StoryStep[] = [
     figures: "sides",
     acts: [
       {
-        words:
+        prompt:
           "These peers are in two buildings, which only one cable connects. Cut it. Then a peer on each side will have news.",
         answers: ["Cut the cable"],
-        deeds: (_choice, atMs) => [
+        faults: (_choice, atMs) => [
           at(atMs, partition(these(9, 10, 11, 12, 13, 14, 15, 16))),
           says(2, atMs + 2_400),
           says(12, atMs + 2_400),
@@ -260,18 +260,18 @@ export const steps: readonly StoryStep[] = [
         layout: "ring",
         pace: { holdMs: 900 },
         watch: "Peer 2 and peer 12 both have news.",
-        told: () =>
+        explanation: () =>
           "Each side goes on without the other, and knows only its own news. Soon, each side believes that all peers of the other are dead.",
       },
       {
-        words: "Now the cable is repaired. What will happen to the two pieces of news? Guess.",
+        prompt: "Now the cable is repaired. What will happen to the two pieces of news? Guess.",
         answers: ["Each side keeps its own", "Only one is kept", "Both reach everybody"],
-        deeds: (_choice, atMs) => [at(atMs, heal())],
+        faults: (_choice, atMs) => [at(atMs, heal())],
         untilMs: 6_100,
         layout: "ring",
         pace: { slowness: 12, holdMs: 900 },
         watch: "Some peers of the two sides have found each other again.",
-        told: ({ choice }) =>
+        explanation: ({ choice }) =>
           `${choice === 3 ? "Right: both" : "No: both"} reached everybody. When the two sides met again, they compared their news, ` +
           "and gave each other what was missing. Each peer keeps news for ten minutes: a longer cut can lose some.",
       },
@@ -287,16 +287,16 @@ export const steps: readonly StoryStep[] = [
     figures: "coverage",
     acts: [
       {
-        words:
+        prompt:
           "All this time, you have watched a program that is called Hearsay. The second network runs an older one. It has no tree, never " +
           "replaces lost neighbors, and never asks for news that it missed. Kill the same five peers in both networks.",
         answers: ["Kill five peers"],
-        deeds: (_choice, atMs) => [at(atMs, crash(count(5)))],
+        faults: (_choice, atMs) => [at(atMs, crash(count(5)))],
         untilMs: 34_900,
         layout: "ring",
         pace: { slowness: 2, pauseMaxMs: 60 },
         watch: "There is a new piece of news every second.",
-        told: ({ percent, classicPercent }) =>
+        explanation: ({ percent, classicPercent }) =>
           `With Hearsay, the running peers got ${percent} % of all news; with the older program, ${classicPercent} %. There, a peer that loses all ` +
           "its neighbors is cut off forever.",
       },
@@ -315,7 +315,7 @@ export function runOf(
   const added: ScenarioStep[] = [];
   for (const [index, choice] of choices.entries()) {
     const act = step.acts[index]!;
-    added.push(...act.deeds(choice, toMs));
+    added.push(...act.faults(choice, toMs));
     toMs = act.untilMs;
   }
   return { scenario: scenario({ ...step.scenario, steps: [...step.scenario.steps, ...added] }), toMs };

@@ -5,7 +5,7 @@ import type { Shown } from "./shown.js";
 import { treePlacesOf } from "./tree-places.js";
 
 /** Size of the picture, and the places of the peers, in CSS pixels. */
-export interface Ground {
+export interface Geometry {
   readonly width: number;
   readonly height: number;
   readonly places: Float32Array;
@@ -35,7 +35,7 @@ export function treeOf({
 }
 
 /** The places of peers in a picture of this size. */
-export function groundOf(shown: Shown, playback: Playback, width: number, height: number): Ground {
+export function geometryOf(shown: Shown, playback: Playback, width: number, height: number): Geometry {
   const tree = playback === shown.ours ? treeOf(shown) : undefined;
   const sides = Uint8Array.from(playback.peers(), ({ side }) => side);
   const unit: Places =

@@ -2,16 +2,16 @@
  * The shapes of points on a canvas. Seeds are squares. Each status of a peer has its own shape, so that it can be told
  * without colours. `status-icon.tsx` has the same shapes as SVG icons.
  */
-import type { MarkStatus } from "./palette.js";
+import type { MarkerStatus } from "./palette.js";
 
 /** The name of a shape. */
-export type Mark = MarkStatus | "seed";
+export type Marker = MarkerStatus | "seed";
 
 /** The drawing functions that shapes need: those of a canvas, or of a `Path2D`. */
 export type Pen = Pick<Path2D, "moveTo" | "lineTo" | "arc" | "rect" | "closePath">;
 
-/** All shapes, in the order of the texture in `field.ts`. */
-export const marks: readonly Mark[] = [
+/** All shapes, in the order of the texture in `webgl-renderer.ts`. */
+export const markers: readonly Marker[] = [
   "joining",
   "alive",
   "suspect",
@@ -24,10 +24,10 @@ export const marks: readonly Mark[] = [
 ];
 
 /** Shapes that are drawn as outlines. The others are filled. */
-export const outlined: ReadonlySet<Mark> = new Set<Mark>(["suspect", "killed", "dead", "left"]);
+export const outlined: ReadonlySet<Marker> = new Set<Marker>(["suspect", "killed", "dead", "left"]);
 
 /** Adds a shape to the current path, with its middle at x, y. `size` is about its radius. */
-export const shapes: Readonly<Record<Mark, (pen: Pen, x: number, y: number, size: number) => void>> = {
+export const shapes: Readonly<Record<Marker, (pen: Pen, x: number, y: number, size: number) => void>> = {
   joining(pen, x, y, size) {
     pen.moveTo(x, y + size);
     pen.lineTo(x - size, y - 0.75 * size);
@@ -60,8 +60,8 @@ export const shapes: Readonly<Record<Mark, (pen: Pen, x: number, y: number, size
 };
 
 /** The line width of an outlined shape. */
-export function outlineWidth(mark: Mark, size: number): number {
-  return mark === "dead" ? Math.max(1.4, size * 0.45) : Math.max(1.1, size * 0.26);
+export function outlineWidth(marker: Marker, size: number): number {
+  return marker === "dead" ? Math.max(1.4, size * 0.45) : Math.max(1.1, size * 0.26);
 }
 
 function ring(pen: Pen, x: number, y: number, radius: number): void {

@@ -1,2 +1,2 @@
 /** Matches if the reader's system asks for less motion. The story then shows still pictures. */
-export const stillness = matchMedia("(prefers-reduced-motion: reduce)");
+export const reducedMotion = matchMedia("(prefers-reduced-motion: reduce)");

@@ -1,7 +1,7 @@
 /** Formats numbers and times for the page. */
 
 /** How long something has lasted: `12 s`, `3 min`, `2 h`. */
-export function lasting(ms: number): string {
+export function formatDuration(ms: number): string {
   const seconds = Math.max(0, Math.round(ms / 1_000));
   if (seconds < 100) return `${seconds} s`;
   const minutes = Math.round(seconds / 60);
@@ -11,7 +11,7 @@ export function lasting(ms: number): string {
 }
 
 /** How long something took: `0.4 ms`, `12 ms`, `1.2 s`. A dash if unknown. */
-export function took(ms: number | null | undefined): string {
+export function formatLatency(ms: number | null | undefined): string {
   if (ms === null || ms === undefined) return "–";
   if (ms < 10) return `${ms.toFixed(1)} ms`;
   return ms < 1_000 ? `${Math.round(ms)} ms` : `${(ms / 1_000).toFixed(1)} s`;
@@ -21,20 +21,20 @@ export function took(ms: number | null | undefined): string {
  * The time between two readings of different clocks, in whole milliseconds: `3 ms on the way`. Empty if the sender's
  * clock is so far ahead that the number says nothing.
  */
-export function onTheWay(ms: number): string {
+export function formatTransit(ms: number): string {
   // Rounding alone can make -1.
   if (ms < -1) return "";
-  return `${ms < 1 ? "under 1 ms" : took(ms).replace(".0 ms", " ms")} in flight`;
+  return `${ms < 1 ? "under 1 ms" : formatLatency(ms).replace(".0 ms", " ms")} in flight`;
 }
 
 /** A rate: `0.4/s`, `1,200/s`. Three dots while it is not known. */
-export function rate(perS: number | null | undefined): string {
+export function formatRate(perS: number | null | undefined): string {
   if (perS === null || perS === undefined) return "…";
-  return `${perS < 10 ? perS.toFixed(1) : many(Math.round(perS))}/s`;
+  return `${perS < 10 ? perS.toFixed(1) : formatNumber(Math.round(perS))}/s`;
 }
 
 /** A number of bytes: `0`, `980 B`, `1.2 kB`. A dash if unknown. */
-export function bytes(count: number | null): string {
+export function formatBytes(count: number | null): string {
   if (count === null) return "–";
   if (count < 1_000) return count === 0 ? "0" : `${count} B`;
   return count < 1_000_000 ? `${(count / 1_000).toFixed(1)} kB` : `${(count / 1_000_000).toFixed(1)} MB`;
@@ -43,16 +43,16 @@ export function bytes(count: number | null): string {
 const digits = new Intl.NumberFormat("en", { useGrouping: true });
 
 /** A number: `12,345`. */
-export function many(count: number): string {
+export function formatNumber(count: number): string {
   return digits.format(count);
 }
 
 /** A number of things: `1 peer`, `2 peers`. */
-export function some(count: number, noun: string): string {
-  return `${many(count)} ${noun}${count === 1 ? "" : "s"}`;
+export function counted(count: number, noun: string): string {
+  return `${formatNumber(count)} ${noun}${count === 1 ? "" : "s"}`;
 }
 
 /** A time in the time zone of this machine: `14:03:07`. */
-export function clock(at: number): string {
+export function formatTime(at: number): string {
   return new Date(at).toLocaleTimeString("en-GB");
 }

@@ -1,5 +1,5 @@
 /** How often something is read. */
-export interface ReadingPace {
+export interface PollRate {
   /** Time from a call of `soon` until it is read. */
   readonly soonMs: number;
   /** Time between two readings without such calls. */
@@ -11,9 +11,9 @@ const pauseShare = 3;
 const pauseMaxMs = 3_000;
 
 /** Polls a resource, with at most one request in flight. */
-export class Reading {
+export class Poller {
   readonly #read: () => Promise<void>;
-  readonly #pace: ReadingPace;
+  readonly #pace: PollRate;
   #timer: ReturnType<typeof setTimeout> | undefined;
   #dueAt = Number.POSITIVE_INFINITY;
   #earliestAt = 0;
@@ -21,7 +21,7 @@ export class Reading {
   #isWanted = false;
   #isStopped = true;
 
-  constructor(read: () => Promise<void>, pace: ReadingPace) {
+  constructor(read: () => Promise<void>, pace: PollRate) {
     this.#read = read;
     this.#pace = pace;
   }

@@ -2,9 +2,9 @@ import type { RefObject } from "preact";
 import type { NetworkFrame } from "./frames.js";
 
 /** What is drawn, and on which canvases. */
-export interface HalfProps {
+export interface NetworkPaneProps {
   readonly title: string;
-  /** Undefined: nothing is drawn. A second half then takes no room. */
+  /** Undefined: nothing is drawn. A second pane then takes no space. */
   readonly network: NetworkFrame | undefined;
   readonly isAlone: boolean;
   readonly links: RefObject<HTMLCanvasElement | null>;
@@ -13,7 +13,7 @@ export interface HalfProps {
 }
 
 /** The picture of a network: two canvases. If two networks are shown, also its title, and how many messages arrived. */
-export function Half({ title, network, isAlone, links, points, onClick }: HalfProps) {
+export function NetworkPane({ title, network, isAlone, links, points, onClick }: NetworkPaneProps) {
   return (
     <figure class="half" hidden={network === undefined && !isAlone}>
       {network === undefined || isAlone ? null : (

@@ -9,14 +9,14 @@ import type {
   PurgedJobsAnswer,
 } from "../../src/http/schemas.js";
 import type { Endpoint } from "./endpoint.js";
-import { ending, selected, tell } from "./state.js";
-import { visibleText } from "./visible.js";
-import { some } from "./words.js";
+import { printableText } from "./escapes.js";
+import { counted } from "./format.js";
+import { ending, selected, showNote } from "./state.js";
 
 /** The actions on one peer. */
-export type PeerDeed = Extract<ActionName, "kill" | "freeze" | "thaw" | "leave">;
+export type PeerAction = Extract<ActionName, "kill" | "freeze" | "thaw" | "leave">;
 
-const done: Readonly<Record<PeerDeed, string>> = {
+const done: Readonly<Record<PeerAction, string>> = {
   kill: "was killed without a graceful shutdown",
   freeze: "is frozen",
   thaw: "has resumed",
@@ -24,14 +24,14 @@ const done: Readonly<Record<PeerDeed, string>> = {
 };
 
 /** Sends actions to the endpoint, and shows a note with the result. Each resolves to whether it worked. */
-export class Deeds {
+export class ActionClient {
   readonly #endpoint: Endpoint;
-  readonly #afterwards: () => void;
+  readonly #onSuccess: () => void;
 
-  /** @param afterwards - called after each successful action */
-  constructor(endpoint: Endpoint, afterwards: () => void) {
+  /** @param onSuccess - called after each successful action */
+  constructor(endpoint: Endpoint, onSuccess: () => void) {
     this.#endpoint = endpoint;
-    this.#afterwards = afterwards;
+    this.#onSuccess = onSuccess;
   }
 
   /** Publishes a message. `peer` chooses the publisher in a network. */
@@ -41,7 +41,7 @@ export class Deeds {
       const who = by === null ? "Published" : `${by} has published it`;
       return neighbors === 0
         ? `${who}, but there is no neighbor to send it to.`
-        : `${who}, to ${some(neighbors, "neighbor")} first.`;
+        : `${who}, to ${counted(neighbors, "neighbor")} first.`;
     });
   }
 
@@ -49,12 +49,12 @@ export class Deeds {
     return this.#attempt("peers", { count }, ({ peers }: AddedPeersAnswer) => `${peers.join(", ")} started.`);
   }
 
-  async peer(deed: PeerDeed, name: string): Promise<boolean> {
-    const isEnd = deed === "kill" || deed === "leave";
+  async peer(action: PeerAction, name: string): Promise<boolean> {
+    const isEnd = action === "kill" || action === "leave";
     if (isEnd) ending.value = new Set([...ending.value, name]);
-    const path = `peers/${encodeURIComponent(name)}/${deed}`;
+    const path = `peers/${encodeURIComponent(name)}/${action}`;
     const hasWorked = await this.#attempt(path, {}, ({ done: isDone }: DoneAnswer) =>
-      isDone ? `${name} ${done[deed]}.` : `${name}: there was nothing to do.`,
+      isDone ? `${name} ${done[action]}.` : `${name}: there was nothing to do.`,
     );
     if (isEnd && !hasWorked) ending.value = new Set([...ending.value].filter((one) => one !== name));
     return hasWorked;
@@ -78,13 +78,13 @@ export class Deeds {
 
   async queue(action: "pause" | "resume", queue: string): Promise<boolean> {
     const verb = action === "pause" ? "Paused" : "Resumed";
-    return this.#attempt(`queues/${action}`, { queue }, () => `${verb} ${visibleText(queue)}.`);
+    return this.#attempt(`queues/${action}`, { queue }, () => `${verb} ${printableText(queue)}.`);
   }
 
   async jobs(action: "retry" | "remove", queue: string, ids: readonly string[]): Promise<boolean> {
     return this.#attempt(`queues/${action}`, { queue, ids }, ({ changed }: ChangedJobsAnswer) => {
       if (changed === 0) return "Already retried or removed.";
-      return `${action === "retry" ? "Retried" : "Removed"} ${some(changed, "job")}.`;
+      return `${action === "retry" ? "Retried" : "Removed"} ${counted(changed, "job")}.`;
     });
   }
 
@@ -93,17 +93,17 @@ export class Deeds {
     return this.#attempt(
       "queues/purge",
       { queue, state },
-      ({ removed }: PurgedJobsAnswer) => `Removed ${some(removed, "job")}.${spared}`,
+      ({ removed }: PurgedJobsAnswer) => `Removed ${counted(removed, "job")}.${spared}`,
     );
   }
 
-  async #attempt<Answer>(path: string, body: object, words: (answer: Answer) => string): Promise<boolean> {
+  async #attempt<Answer>(path: string, body: object, describe: (answer: Answer) => string): Promise<boolean> {
     try {
-      tell("good", words(await this.#endpoint.act<Answer>(path, body)));
-      this.#afterwards();
+      showNote("good", describe(await this.#endpoint.act<Answer>(path, body)));
+      this.#onSuccess();
       return true;
     } catch (error) {
-      tell("bad", error instanceof Error ? sentence(visibleText(error.message)) : String(error));
+      showNote("bad", error instanceof Error ? sentence(printableText(error.message)) : String(error));
       return false;
     }
   }

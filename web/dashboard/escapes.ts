@@ -5,11 +5,11 @@
 const unseen = /(?![\u200c\u200d])\p{Cf}/gu;
 
 /** Replaces these characters in JSON by visible codes such as `\x202e`. They can stand only in strings there. */
-export function visible(json: string): string {
+export function printableJson(json: string): string {
   return json.replace(unseen, (character) => `\\\\x${character.codePointAt(0)!.toString(16)}`);
 }
 
-/** Like {@link visible}, for one string. */
-export function visibleText(text: string): string {
-  return JSON.parse(visible(JSON.stringify(text))) as string;
+/** Like {@link printableJson}, for one string. */
+export function printableText(text: string): string {
+  return JSON.parse(printableJson(JSON.stringify(text))) as string;
 }

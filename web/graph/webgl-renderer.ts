@@ -3,7 +3,7 @@
  * with a texture, lines are one pixel wide, and each colour of lines takes one call. Without a graphics card, as in
  * virtual machines, the CPU draws. A line then costs some five microseconds, so a frame may leave out lines.
  */
-import { type Mark, marks, outlined, outlineWidth, shapes } from "./marks.js";
+import { type Marker, markers, outlined, outlineWidth, shapes } from "./markers.js";
 
 /** Lines of one colour. Each is two indices of points. */
 export interface LineGroup {
@@ -13,7 +13,7 @@ export interface LineGroup {
 
 /** The shape and colour of a point. */
 export interface PointLook {
-  readonly mark: Mark;
+  readonly marker: Marker;
   readonly color: string;
 }
 
@@ -52,7 +52,7 @@ flat in float v_mark;
 uniform sampler2D u_marks;
 out vec4 color;
 void main() {
-  float alpha = texture(u_marks, vec2((v_mark + gl_PointCoord.x) / ${marks.length}.0, gl_PointCoord.y)).a;
+  float alpha = texture(u_marks, vec2((v_mark + gl_PointCoord.x) / ${markers.length}.0, gl_PointCoord.y)).a;
   color = vec4(v_color, 1.0) * alpha;
 }`;
 const lineVertexText = `#version 300 es
@@ -64,7 +64,7 @@ precision mediump float;
 uniform vec3 u_color;
 out vec4 color;
 void main() { color = vec4(u_color, 1.0); }`;
-const [placeAt, colorAt, markAt] = [0, 1, 2];
+const [placeAt, colorAt, markerAt] = [0, 1, 2];
 
 interface Group {
   readonly color: readonly [number, number, number];
@@ -73,7 +73,7 @@ interface Group {
 }
 
 /** Draws on a canvas with WebGL 2. */
-export class Field {
+export class WebGlRenderer {
   readonly #gl: WebGL2RenderingContext;
   readonly #lineProgram: WebGLProgram;
   readonly #pointProgram: WebGLProgram;
@@ -90,8 +90,8 @@ export class Field {
     const gl = canvas.getContext("webgl2", { antialias: false, depth: false, powerPreference: "low-power" });
     if (gl === null) throw new Error("there is no WebGL 2");
     this.#gl = gl;
-    this.#lineProgram = linked(gl, lineVertexText, lineText);
-    this.#pointProgram = linked(gl, vertexText, pointText);
+    this.#lineProgram = linkProgram(gl, lineVertexText, lineText);
+    this.#pointProgram = linkProgram(gl, vertexText, pointText);
     this.#places = gl.createBuffer();
     this.#looks = gl.createBuffer();
     this.#ends = gl.createBuffer();
@@ -103,13 +103,13 @@ export class Field {
     gl.bindBuffer(gl.ARRAY_BUFFER, this.#looks);
     gl.enableVertexAttribArray(colorAt);
     gl.vertexAttribPointer(colorAt, 3, gl.UNSIGNED_BYTE, true, 4, 0);
-    gl.enableVertexAttribArray(markAt);
-    gl.vertexAttribPointer(markAt, 1, gl.UNSIGNED_BYTE, false, 4, 3);
+    gl.enableVertexAttribArray(markerAt);
+    gl.vertexAttribPointer(markerAt, 1, gl.UNSIGNED_BYTE, false, 4, 3);
     gl.bindBuffer(gl.ELEMENT_ARRAY_BUFFER, this.#ends);
     gl.enable(gl.BLEND);
     gl.blendFunc(gl.ONE, gl.ONE_MINUS_SRC_ALPHA);
     gl.bindTexture(gl.TEXTURE_2D, gl.createTexture());
-    gl.texImage2D(gl.TEXTURE_2D, 0, gl.RGBA, gl.RGBA, gl.UNSIGNED_BYTE, allMarks());
+    gl.texImage2D(gl.TEXTURE_2D, 0, gl.RGBA, gl.RGBA, gl.UNSIGNED_BYTE, markerAtlas());
     gl.generateMipmap(gl.TEXTURE_2D);
     gl.texParameteri(gl.TEXTURE_2D, gl.TEXTURE_MIN_FILTER, gl.LINEAR_MIPMAP_NEAREST);
     gl.texParameteri(gl.TEXTURE_2D, gl.TEXTURE_WRAP_S, gl.CLAMP_TO_EDGE);
@@ -137,9 +137,9 @@ export class Field {
 
   set looks(looks: readonly PointLook[]) {
     const bytes = new Uint8Array(looks.length * 4);
-    looks.forEach(({ mark, color }, at) => {
+    looks.forEach(({ marker, color }, at) => {
       const [red, green, blue] = rgbOf(color);
-      bytes.set([255 * red, 255 * green, 255 * blue, marks.indexOf(mark)], 4 * at);
+      bytes.set([255 * red, 255 * green, 255 * blue, markers.indexOf(marker)], 4 * at);
     });
     this.#fill(this.#looks, bytes);
     this.#points = looks.length;
@@ -181,16 +181,16 @@ export class Field {
 }
 
 /** The texture: all shapes in a row. */
-function allMarks(): HTMLCanvasElement {
+function markerAtlas(): HTMLCanvasElement {
   const canvas = document.createElement("canvas");
-  [canvas.width, canvas.height] = [cell * marks.length, cell];
+  [canvas.width, canvas.height] = [cell * markers.length, cell];
   const pen = canvas.getContext("2d")!;
   const size = cell * (0.5 - rim);
-  marks.forEach((mark, at) => {
+  markers.forEach((marker, at) => {
     pen.beginPath();
-    shapes[mark](pen, (at + 0.5) * cell, cell / 2, size);
-    pen.lineWidth = outlineWidth(mark, size);
-    if (outlined.has(mark)) pen.stroke();
+    shapes[marker](pen, (at + 0.5) * cell, cell / 2, size);
+    pen.lineWidth = outlineWidth(marker, size);
+    if (outlined.has(marker)) pen.stroke();
     else pen.fill();
   });
   return canvas;
@@ -201,7 +201,7 @@ function rgbOf(color: string): readonly [number, number, number] {
   return [(rgb >> 16) / 255, ((rgb >> 8) & 255) / 255, (rgb & 255) / 255];
 }
 
-function linked(gl: WebGL2RenderingContext, vertex: string, fragment: string): WebGLProgram {
+function linkProgram(gl: WebGL2RenderingContext, vertex: string, fragment: string): WebGLProgram {
   const program = gl.createProgram();
   for (const [type, text] of [
     [gl.VERTEX_SHADER, vertex],
@@ -214,7 +214,7 @@ function linked(gl: WebGL2RenderingContext, vertex: string, fragment: string): W
   }
   gl.bindAttribLocation(program, placeAt, "a_place");
   gl.bindAttribLocation(program, colorAt, "a_color");
-  gl.bindAttribLocation(program, markAt, "a_mark");
+  gl.bindAttribLocation(program, markerAt, "a_mark");
   gl.linkProgram(program);
   if (gl.getProgramParameter(program, gl.LINK_STATUS) !== true && !gl.isContextLost()) {
     throw new Error(`the graph cannot be drawn: ${gl.getProgramInfoLog(program)}`);
