@@ -76,6 +76,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Joins the network. Without seeds and peers, this is the first peer, and others will join it. */
   start(now: number, beginning: Beginning): void {
+    this.#beginInput(now);
     if (beginning.isOverloaded) this.#components.timing.load.penalize(now);
     this.#components.joinStatus.start(now);
     this.#components.directory.start(now);
@@ -189,6 +190,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** See {@link ReplicatedMaps.set}. */
   setEntry(now: number, request: EntryRequest): StoreLimit | undefined {
+    this.#beginInput(now);
     const limit = this.#components.maps.set(now, request);
     this.#router.drain(now);
     return limit;
@@ -196,6 +198,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** See {@link ReplicatedMaps.restore}. */
   restoreEntries(now: number, entries: Iterable<Entry>, isOlder: boolean): void {
+    this.#beginInput(now);
     this.#components.maps.restore(now, entries, isOlder);
     this.#router.drain(now);
   }
@@ -285,6 +288,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Changes this peer's tags, or the secrets that it accepts. The caller checks them. */
   setProfile(now: number, changes: Partial<PeerProfile>): void {
+    this.#beginInput(now);
     this.#components.directory.change(now, changes);
     this.#router.drain(now);
   }
@@ -342,9 +346,8 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#router.drain(now);
   }
 
-  /** Dialing and closing take no time argument, so every input that may cause them records its time first. */
+  /** Dialing, closing and setting a timer take no current time, so every input records its time first. */
   #beginInput(now: number): ConnectionPool {
-    this.#components.timers.beginInput(now);
     this.#components.timing.clock.beginInput(now);
     return this.#components.links;
   }

@@ -1,5 +1,6 @@
 /** The timers of one peer. Each component adds its own with their handlers: search for a name to find the component. */
 import type { Writable } from "../writable.js";
+import { InputClock } from "./input-clock.js";
 import { LocalLoad } from "./local-load.js";
 
 /**
@@ -119,7 +120,7 @@ class Schedule {
   /** The cached minimum of `times`. Postponing the earliest timer sets `isStale`, and it must then be recomputed. */
   next = never;
   isStale = false;
-  inputAt = longAgo;
+  readonly clock = new InputClock();
 }
 
 /** One timer. Times are milliseconds of the core's own clock. */
@@ -147,7 +148,7 @@ class Timer {
    */
   set(wantedAt: number): void {
     const schedule = this.#schedule;
-    const at = Math.max(wantedAt, Math.min(schedule.inputAt, this.at));
+    const at = Math.max(wantedAt, Math.min(schedule.clock.now, this.at));
     if (at <= schedule.next) {
       schedule.next = at;
       schedule.isStale = false;
@@ -185,6 +186,7 @@ export class Timers {
   /** The load estimate, derived from how late the timers fire. */
   readonly load = new LocalLoad();
   readonly #schedule = new Schedule();
+  readonly clock: InputClock = this.#schedule.clock;
   readonly #timers = timerNames.map((_name, place) => new Timer(this.#schedule, place));
   readonly #handlers: (TimerHandler | undefined)[] = timerNames.map(() => undefined);
 
@@ -202,11 +204,6 @@ export class Timers {
       schedule.isStale = false;
     }
     return schedule.next;
-  }
-
-  /** Records the time of the current input. */
-  beginInput(now: number): void {
-    this.#schedule.inputAt = now;
   }
 
   /** Gives a timer its handler. The timer is off at first. */

@@ -4,7 +4,7 @@
  */
 
 import { Admission } from "./admission.js";
-import { InputClock } from "./input-clock.js";
+import type { InputClock } from "./input-clock.js";
 import type { LocalLoad } from "./local-load.js";
 import { PeerDelays } from "./peer-delays.js";
 import { Timers } from "./timers.js";
@@ -22,7 +22,7 @@ export interface Timing {
 export function createTiming(timers: Timers = new Timers(), peerCount: () => number = () => 1): Timing {
   const delays = new PeerDelays(timers);
   return {
-    clock: new InputClock(),
+    clock: timers.clock,
     timers,
     load: timers.load,
     delays,

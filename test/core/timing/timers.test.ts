@@ -22,7 +22,7 @@ test.each([
   const timers = new Timers();
   const timer = timers.add("send-news", () => {});
   timer.set(dueAt);
-  timers.beginInput(5_000);
+  timers.clock.beginInput(5_000);
   timer.set(1_000);
   timers.run(5_000);
   expect([timer.isOn, timers.load.stalledMs(1_000)]).toEqual([false, stalledMs]);
