@@ -107,6 +107,13 @@ export class PayloadCopies {
     return typeof payload === "string" ? this.#encode(payload) : this.#copyBytes(payload);
   }
 
+  /** Like {@link copy}, but returns bytes as they are. They are valid only until the application's code runs again. */
+  borrow(payload: Uint8Array | string): Uint8Array {
+    if (!isBytes(payload)) return this.copy(payload);
+    this.#mustFit(payload.length);
+    return payload;
+  }
+
   #copyBytes(bytes: Uint8Array): Uint8Array {
     if (bytes.length > sharedBytesMax) return new Uint8Array(bytes);
     const target = this.#allocate(bytes.length);

@@ -35,7 +35,13 @@ export interface Published extends MessageId {
 type Publication = Wait<Published>;
 
 /** Options that are the same for all messages of a batch. */
-export type BatchOptions = Required<Pick<PublishRequest, "allowAlone" | "ack" | "retain">>;
+export type BatchOptions = Required<Pick<PublishRequest, "allowAlone" | "ack" | "retain">> &
+  Pick<PublishRequest, "isBorrowed">;
+
+/** Whether a payload gets a batch of its own, which reaches the core before {@link Publications.add} returns. */
+export function fillsBatch(payload: Uint8Array): boolean {
+  return payload.length > batchMaxBytes;
+}
 
 /** A batch whose outcome is not known yet. */
 interface PendingBatch {
@@ -78,6 +84,7 @@ export class Publications {
    * Adds a message to the open batch. `publication` is settled when that batch is acknowledged or fails.
    *
    * @param content - is not copied, so the caller must not modify it afterwards
+   * @param options - `isBorrowed` lifts that rule, and is valid only for a payload that {@link fillsBatch}
    */
   add(content: Content, options: BatchOptions, publication: Publication): void {
     let batch = (options.retain ? this.#paced : undefined) ?? this.#open;
@@ -114,13 +121,14 @@ export class Publications {
   #send(batch: PendingBatch, mayWait = false): void {
     if (this.#open === batch) this.#open = undefined;
     else this.#paced = undefined;
-    const { token, contents, options } = batch;
+    const { token, contents } = batch;
+    const { allowAlone, ack, retain, isBorrowed } = batch.options;
     try {
       const pauseMs = this.#schedule.runner.call((core, now, publishedAt) => {
-        const dueInMs = mayWait && options.retain ? core.publishPauseMs(now) : 0;
+        const dueInMs = mayWait && retain ? core.publishPauseMs(now) : 0;
         if (dueInMs > 0) return dueInMs;
         this.#count(batch);
-        core.publish(now, { token, contents, ...options, publishedAt });
+        core.publish(now, { token, contents, allowAlone, ack, retain, isBorrowed, publishedAt });
         return 0;
       });
       if (pauseMs === 0) return;

@@ -23,7 +23,7 @@ import type { Schedule } from "../scheduling/schedule.js";
 import { abortable, deferred, type Wait } from "../scheduling/waiting.js";
 import { checkTopic } from "../topics/topic.js";
 import { checkMultipartSize, partBytesOf, partsOf } from "./multipart.js";
-import type { BatchOptions, Publications, Published } from "./publications.js";
+import { type BatchOptions, fillsBatch, type Publications, type Published } from "./publications.js";
 import { Burst, Outgoing, SendBuffer, type Transmit } from "./send-buffer.js";
 import type { Unicast } from "./unicast.js";
 
@@ -98,9 +98,11 @@ export class Sender {
   }
 
   publish(topic: string, payload: Payload, options: PublishOptions): Promise<Published> {
-    const { allowAlone = false, ack = true, retain = true, signal } = options;
-    const parts = this.#contentsOf(topic, payload, options, true);
-    const batchOptions = { allowAlone, ack, retain };
+    const { allowAlone = false, ack = true, retain = true, inParts, signal } = options;
+    // A large message that need not wait is encoded within this call, so an earlier copy would be wasted.
+    const isBorrowed = payload instanceof Uint8Array && fillsBatch(payload) && !inParts && this.#toAll.waiting === 0;
+    const parts = this.#contentsOf(topic, payload, options, true, isBorrowed);
+    const batchOptions = { allowAlone, ack, retain, isBorrowed };
     const { publications } = this.#sources;
     const begin = (wait: Wait<Published>): undefined => {
       if (parts.length === 1 && this.#toAll.waiting === 0) publications.add(parts[0]!, batchOptions, wait);
@@ -213,8 +215,14 @@ export class Sender {
     return (content, _isPart, wait) => this.#sources.unicast.send(to as PeerId, content, wait);
   }
 
-  /** Checks a message, and copies it. */
-  #contentsOf(topic: string, payload: Payload, options: SendOptions, isPublished: boolean): Content[] {
+  /** Checks a message, and copies it unless it is borrowed. */
+  #contentsOf(
+    topic: string,
+    payload: Payload,
+    options: SendOptions,
+    isPublished: boolean,
+    isBorrowed = false,
+  ): Content[] {
     checkTopic(topic);
     if (isPublished && topic === classicTopic) {
       throw new HearsayError("bad-topic", `the topic "${classicTopic}" is reserved for messages of classic peers`);
@@ -231,7 +239,9 @@ export class Sender {
         return partsOf(topic, small, note, this.#partBytes);
       }
     }
-    return [{ topic, payload: this.#copies.copy(small), note: writeNote(note) }];
+    return [
+      { topic, payload: isBorrowed ? this.#copies.borrow(small) : this.#copies.copy(small), note: writeNote(note) },
+    ];
   }
 
   #failed(topic: string, to: string | undefined, error: HearsayError): void {

@@ -67,6 +67,7 @@ export interface Batch extends BatchHead {
   hold?(): void;
   /**
    * Releases a reference taken by {@link hold}. A new batch starts with one, which the history releases on eviction.
+   * That of an unretained batch is released after its delivery.
    */
   release?(): void;
 }

@@ -23,6 +23,11 @@ export interface Signatures {
   readonly isSigning?: boolean;
   /** Adds the signature to one of this peer's own statements. */
   sign<Own extends Statement>(statement: Own): Own;
+  /**
+   * Encodes a batch that needs no signature, into memory that is recycled. If this method exists, `sign` also returns
+   * batches in encoded form. The simulator has none, because it passes batches on as objects.
+   */
+  seal?(batch: Batch): Batch;
   /** Takes a tenth of a millisecond, so cheaper checks should come first. */
   verify(statement: Statement): Verdict;
 }

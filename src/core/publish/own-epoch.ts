@@ -23,14 +23,19 @@ export class OwnEpoch {
     this.#history = history;
   }
 
+  /** Whether {@link next} copies the payloads, by encoding them. Otherwise the batch refers to them. */
+  get copiesPayloads(): boolean {
+    return this.#self.signatures.seal !== undefined;
+  }
+
   next(publishedAt: number, contents: readonly Content[], isRetained = true): Batch {
-    const { epoch, contact } = this.#self;
+    const { epoch, contact, signatures } = this.#self;
     const { id: origin, address } = contact;
     const seq = isRetained ? this.#seq + 1 : this.#unretainedSeq;
     const batch = new NewBatch({ origin, epoch, seq, publishedAt, address }, contents);
     if (isRetained) this.#seq += batch.count;
     else this.#unretainedSeq += batch.count;
-    return isRetained ? this.#self.signatures.sign(batch) : batch;
+    return isRetained ? signatures.sign(batch) : (signatures.seal?.(batch) ?? batch);
   }
 
   /** Whether this process published the message, as far as its id tells. */

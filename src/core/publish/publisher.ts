@@ -31,8 +31,10 @@ const waitingMaxBytes = 16_777_216;
 export interface PublishRequest {
   /** Chosen by the caller, and repeated in the resulting event. */
   readonly token: number;
-  /** At least one message. All of them form one batch. Must not change afterwards. */
+  /** At least one message. All of them form one batch. Must not change afterwards, unless `isBorrowed`. */
   readonly contents: readonly Content[];
+  /** Whether the payloads are the application's own, which it may change after this input. Default: false. */
+  readonly isBorrowed?: boolean | undefined;
   /**
    * Whether publishing also succeeds without neighbors, or when none acknowledges in time. The messages are kept for
    * peers that join later.
@@ -51,7 +53,7 @@ export type PublisherEvent = PeerEventOf<"published" | "publish-failed">;
 
 /** What the publisher needs from the other components. */
 export interface PublisherSources {
-  readonly own: Pick<OwnEpoch, "next" | "has">;
+  readonly own: Pick<OwnEpoch, "next" | "has" | "copiesPayloads">;
   readonly plumtree: Pick<Plumtree, "publish" | "keep" | "resend">;
   readonly fanout: Pick<DirectFanout, "sender" | "publish" | "publishUnretained" | "bandwidth">;
   readonly keepalive: Pick<Keepalive, "request">;
@@ -151,13 +153,14 @@ export class Publisher {
     const waiting = { request, bytes, deadline: now + publishTimeoutMs };
     const count = this.#waitingCount;
     if (this.#hasLeft) this.#fail(now, token, "left");
-    else if (count === 0 && this.#maySend(now, waiting)) this.#send(now, waiting);
-    else if (count === 0 && this.#io.neighbors.length === 0 && this.#sources.isAlone()) {
+    else if (count === 0 && this.#maySend(now, waiting)) {
+      this.#send(now, this.#sources.own.copiesPayloads ? waiting : withOwnPayloads(waiting));
+    } else if (count === 0 && this.#io.neighbors.length === 0 && this.#sources.isAlone()) {
       this.#fail(now, token, "alone");
     } else if (count >= waitingMax || this.#waitingBytes + bytes > Math.max(waitingMaxBytes, bytes)) {
       this.#fail(now, token, "busy", `${count} ${errorMessages.busy}`);
     } else {
-      this.#waiting.push(waiting);
+      this.#waiting.push(withOwnPayloads(waiting));
       this.#waitingCount += contents.length;
       this.#waitingBytes += bytes;
       this.#deadlineTimer.setBy(waiting.deadline);
@@ -486,6 +489,14 @@ export class Publisher {
   #fail(now: number, token: number | undefined, code: PublishFailure, message = errorMessages[code]): void {
     if (token !== undefined) this.#io.emit(now, { type: "publish-failed", token, code, message });
   }
+}
+
+/** Copies borrowed payloads, for a request whose contents outlive the current input. */
+function withOwnPayloads(waiting: Waiting): Waiting {
+  const { request } = waiting;
+  if (!request.isBorrowed) return waiting;
+  const contents = request.contents.map((content) => ({ ...content, payload: new Uint8Array(content.payload) }));
+  return { ...waiting, request: { ...request, contents, isBorrowed: false } };
 }
 
 const isUncongested = (neighbor: Neighbor): boolean => !neighbor.isCongested;

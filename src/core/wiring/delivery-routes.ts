@@ -49,10 +49,12 @@ export class DeliveryRoutes {
     if (!event.isForAll) plumtree.announce(now, event.batch);
   }
 
+  /** No history keeps this batch, so its first reference ends with its delivery. */
   onUnretainedBatch(event: EventOf<"unretained">): void {
     const { counters, own, effects } = this.#components;
     counters[own.has(event.batch) ? "published" : "delivered"] += event.batch.count;
     effects.unretained?.(event.batch, event.arrivedAt);
+    event.batch.release?.();
   }
 
   onPublishFailed(event: EventOf<"publish-failed">): void {

@@ -12,7 +12,7 @@ import { FrameWriter } from "../../wire/native.js";
 export class Fragmenter {
   readonly #writer: FrameWriter;
   readonly #encoder = new FrameWriter();
-  /** The rest of the current frame. */
+  /** The rest of the current frame. It points into the batch, which the core holds until it has sent the last part. */
   #pieces: Uint8Array[] = [];
   #frameBytes = 0;
   /** For each unacknowledged fragment, whether the core awaits its ack. A part can take several fragments. */
@@ -47,8 +47,6 @@ export class Fragmenter {
     this.#encoder.add(message);
     this.#frameBytes = this.#encoder.bytes;
     this.#pieces = this.#encoder.take();
-    // Fragments point into the batch, so its memory must not be recycled. It is never released, only garbage collected.
-    if ("batch" in message) message.batch.hold?.();
   }
 
   #cut(bytes: number): void {

@@ -254,10 +254,7 @@ export class NativeConnection extends Connection {
       this.#owner.onRefusal({ remote: this.remote, why: "unwritable", error });
       return;
     }
-    if (writer.bytes - bytesBefore >= referencedBytes && "batch" in message) {
-      message.batch.hold?.();
-      this.#held.push(message.batch);
-    }
+    if (writer.bytes - bytesBefore >= referencedBytes) this.#holdUntilWritten(message);
     if (message.type === "straight") {
       // For latency, write at once if this is an isolated new batch, or if the publisher awaits its acknowledgement.
       const { inputAt } = this.#owner;
@@ -291,6 +288,7 @@ export class NativeConnection extends Connection {
       if (!(error instanceof RangeError)) throw error;
       this.#owner.onRefusal({ remote: this.remote, why: "unwritable", error });
     }
+    this.#holdUntilWritten(message);
     // Write each fragment separately. If two shared a TLS record, the first could not be acknowledged before the
     // second.
     this.#write();
@@ -302,6 +300,12 @@ export class NativeConnection extends Connection {
     this.#beginFragment().requestAck();
     if (!this.hasUrgent) this.#owner.writes.add(this);
     this.hasUrgent = this.#isFlushDue = true;
+  }
+
+  #holdUntilWritten(message: AnyMessage): void {
+    if (!("batch" in message)) return;
+    message.batch.hold?.();
+    this.#held.push(message.batch);
   }
 
   #beginFragment(): Fragmenter {

@@ -6,6 +6,7 @@ import { createPublicKey, type KeyObject, sign, verify } from "node:crypto";
 import type { PeerId } from "../../core/model/identity.js";
 import { proofBytes } from "../../core/model/record.js";
 import type { Signatures, Verdict } from "../../core/model/signatures.js";
+import { sealedBatch } from "../../wire/native/batch.js";
 import { signedPartOf, withProof } from "../../wire/native/signed.js";
 import { type Identity, idOfKeyBytes } from "./keys.js";
 
@@ -77,6 +78,7 @@ export function signaturesOf(identity: Identity, trustsUnsigned: boolean): Signa
   return {
     isSigning: true,
     sign: (statement) => withProof(statement, (bytes, room) => proofOf(identity, bytes, room)),
+    seal: sealedBatch,
     verify(statement): Verdict {
       const { signer, bytes, proof } = signedPartOf(statement);
       if (proof === undefined) return trustsUnsigned ? "believed" : "ignored";

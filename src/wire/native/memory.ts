@@ -1,9 +1,9 @@
 /**
  * Memory for batches. Small batches share a segment, because a buffer for each costs too much.
  *
- * A large batch has a buffer of its own, which is used again when the history has dropped the batch and nothing else
- * holds it: see `hold` in `core/model/batch.ts`. V8 runs a full garbage collection for every 64 MB of new buffers, and
- * that took a third of the CPU time with large payloads. Applications never see this memory: they get copies.
+ * A large batch has a buffer of its own, which is used again when nothing holds the batch any more: see `hold` in
+ * `core/model/batch.ts`. New buffers make V8 run full garbage collections, which can take half of the CPU time with
+ * large payloads. Applications never see this memory: they get copies.
  */
 
 /** Not larger, because one batch that is kept for long keeps its whole segment in memory. */

@@ -14,6 +14,7 @@ const unsignedDirect = record(directFields);
 /** For networks without a secret. Batches are encoded at once, like signed ones, so that history keeps only bytes. */
 export const unsigned: Signatures = {
   ...noSignatures,
+  seal: sealedBatch,
   sign: <Own extends Statement>(statement: Own) =>
     "messages" in statement ? (sealedBatch(statement) as Own) : statement,
 };

@@ -25,6 +25,7 @@ describe("publishing", () => {
         allowAlone: false,
         ack: true,
         retain: true,
+        isBorrowed: false,
       },
     ]);
     tell(published(1, 7));

@@ -101,23 +101,28 @@ test("batches without an acknowledgement keep their bytes, for the next neighbor
   expect(resent).toEqual(numbers);
 });
 
-test("batches that wait in a socket keep their bytes until they are sent", async () => {
-  const server = createServer();
-  const socket = connect(await serve(server), "127.0.0.1");
-  const [other] = await once(server, "connection");
-  const limits = { maxPayloadBytes: undefined, queueMaxBytes: 1e6, queueHardMaxBytes: 1e6 };
-  const owner = { writes: { add() {} }, stalls: { watch() {} }, onEnded() {}, onClosed() {}, onDown() {} };
-  const connection = new NativeConnection(owner as never, limits, socket, 1, "10.0.0.1:1" as Address, false);
-  connection.block();
-  const sent: Batch[] = [];
-  await add(new History(config), numbers, (batch) => {
-    sent.push(batch);
-    connection.send({ type: "repair", ageMs: 0, round: 1, batch });
-    connection.flush(0);
-  });
-  connection.unblock();
-  connection.end();
-  const { messages } = new NativeReader().push(await buffer(other));
-  expect(messages.map((message) => "batch" in message && numberOf(message.batch))).toEqual(numbers);
-  expect(() => encodeBatch(sent[0]!)).toThrow("after its last hold");
-});
+test.each(["whole", "in fragments"])(
+  "batches that wait in a socket %s keep their bytes until they are sent",
+  async (how) => {
+    const server = createServer();
+    const socket = connect(await serve(server), "127.0.0.1");
+    const [other] = await once(server, "connection");
+    const limits = { maxPayloadBytes: undefined, queueMaxBytes: 1e6, queueHardMaxBytes: 1e6 };
+    const owner = { writes: { add() {} }, stalls: { watch() {} }, onEnded() {}, onClosed() {}, onDown() {} };
+    const connection = new NativeConnection(owner as never, limits, socket, 1, "10.0.0.1:1" as Address, false);
+    connection.block();
+    const sent: Batch[] = [];
+    await add(new History(config), numbers, (batch) => {
+      sent.push(batch);
+      const frame = { type: "repair", ageMs: 0, round: 1, batch } as const;
+      if (how === "whole") connection.send(frame);
+      else for (const from of [0, 0.5]) connection.sendFragment(frame, from, from + 0.5);
+      connection.flush(0);
+    });
+    connection.unblock();
+    connection.end();
+    const { messages } = new NativeReader({ fragments: { received() {}, acked() {} } }).push(await buffer(other));
+    expect(messages.map((message) => "batch" in message && numberOf(message.batch))).toEqual(numbers);
+    expect(() => encodeBatch(sent[0]!)).toThrow("after its last hold");
+  },
+);
