@@ -2,17 +2,17 @@
  * Counts the work for one message and for one request: JavaScript calls (those inside Node.js too), distinct functions,
  * writes and wake-ups. Unlike times, these counts hardly depend on what else the machine does.
  */
-import { type ChildProcess, fork, spawn } from "node:child_process";
-import { once } from "node:events";
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { missingProgram } from "./broadcast/systems.js";
-import { ended } from "./ending.js";
-import { prepare, type Setup } from "./everyday/systems.js";
-import { freePorts } from "./everyday/turn.js";
 import { columns } from "./figures.js";
+import { Group } from "./harness/group.js";
+import { loopback } from "./harness/network.js";
+import { sum } from "./harness/rounds.js";
+import { inWorkspace } from "./harness/workspace.js";
+import type { Topology } from "./systems/adapter.js";
+import { catalog, hasRequests, isOwn, select } from "./systems/catalog.js";
+import { availableOf } from "./systems/install.js";
+import { prepare } from "./systems/setup.js";
 
 /** What the first process does in each load, and which processes are counted. `idle` shows what upkeep adds. */
 const loads = {
@@ -25,12 +25,16 @@ const loads = {
 export type CallLoad = keyof typeof loads;
 export const callLoads = Object.keys(loads) as CallLoad[];
 
-const peers = 8;
+/** The first of eight processes publishes and requests. The second responds, and all but the first subscribe. */
+const topology: Topology = {
+  reads: [[], ["all", "one"], ...Array.from({ length: 6 }, () => ["all"])],
+  responders: [1],
+  payloadBytes: 256,
+};
+const worker = new URL("./calls/worker.mjs", import.meta.url);
 /** 40 a second: so far apart that no two share a batch or a write. */
 const gapMs = 25;
 const goals: Readonly<Record<string, number>> = { publisher: 750, reader: 200 };
-/** A turn that takes this much longer than its load hangs. */
-const restMaxMs = 120_000;
 
 /** Options of the benchmark. */
 export interface CallsOptions {
@@ -39,6 +43,9 @@ export interface CallsOptions {
   readonly count: number;
   /** The folder of a built checkout. */
   readonly build: string;
+  /** The workers' Node.js binary. */
+  readonly node: string;
+  readonly systems: readonly string[];
   readonly rivals: boolean;
   readonly progress: (line: string) => void;
 }
@@ -65,60 +72,42 @@ interface Counted {
 }
 
 /** Leaves out NATS if its server is not installed, and says so. */
-export async function benchCalls(options: CallsOptions): Promise<CallsRow[]> {
-  if (process.platform !== "linux") throw new Error("this benchmark needs Linux: it reads the writes from /proc");
-  const folder = mkdtempSync(join(tmpdir(), "hearsay-bench-"));
-  try {
-    const own = await prepare("hearsay", folder, options.progress);
-    // `dist` has a file for each module, so the listing can name them.
-    const library = pathToFileURL(resolve(options.build, "dist/index.js")).href;
-    const rows = await turn("hearsay", { client: "./hearsay.mjs", options: { ...own.options, library } }, options);
-    if (!options.rivals) return rows;
-    if (missingProgram("nats") !== undefined) {
-      options.progress("nats is left out: nats-server is not in PATH (Debian: apt install nats-server)");
-      return rows;
+export function benchCalls(options: CallsOptions): Promise<CallsRow[]> {
+  const { node, rivals, progress } = options;
+  const systems = availableOf(
+    select(catalog, (name) => options.systems.includes(name)),
+    rivals,
+    progress,
+  );
+  // `dist` has a file for each module, so the listing can name them.
+  const library = pathToFileURL(resolve(options.build, "dist/index.js")).href;
+  return inWorkspace(async (folder, signal) => {
+    const rows: CallsRow[] = [];
+    for (const [name, system] of Object.entries(systems)) {
+      const prepared = await prepare(system, folder, progress);
+      const setup = isOwn(system) ? { ...prepared, options: { ...prepared.options, library } } : prepared;
+      const group = new Group({ name, setup, topology, network: loopback, worker, node, signal });
+      const possible = options.loads.filter((load) => load !== "request" || hasRequests(system));
+      rows.push(...(await countCalls(group, { ...options, loads: possible })));
     }
-    const nats = { ...(await prepare("nats", folder, options.progress)), client: "../rivals/calls-nats.mjs" };
-    return [...rows, ...(await turn("nats", nats, options))];
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+    return rows;
+  });
 }
 
-async function turn(system: string, setup: Setup, { loads: chosen, count, progress }: CallsOptions) {
-  const [serverPort, ...ports] = (await freePorts(peers + 1)) as [number, ...number[]];
-  const [program, ...words] = setup.server?.(serverPort) ?? [];
-  const servers = program === undefined ? [] : [spawn(program, words, { stdio: "ignore" })];
-  const env = { ...process.env, HEARSAY_SECRET: undefined };
-  const workers = ports.map(() => fork(new URL("./calls/worker.mjs", import.meta.url), { env, execArgv: [] }));
-  const failure = new AbortController();
-  const limit = setTimeout(() => failure.abort("the turn hangs"), 2 * chosen.length * count * gapMs + restMaxMs);
-  for (const child of [...workers, ...servers]) {
-    child.once("exit", (code, signal) =>
-      failure.abort(`${child.spawnargs.join(" ")} has ended with ${code ?? signal}`),
-    );
-  }
-  const ask = async (worker: ChildProcess, order: string, value?: unknown): Promise<Counted> => {
-    worker.send({ order, value });
-    return (await once(worker, "message", { signal: failure.signal }))[0].result;
-  };
-  const askAll = (order: string) => Promise.all(workers.map((worker) => ask(worker, order)));
+async function countCalls(group: Group, { loads: chosen, count, progress }: CallsOptions): Promise<CallsRow[]> {
+  const system = group.plan.name;
   try {
-    const job = { client: setup.client, options: setup.options, serverPort, ports };
-    // The others join through the first one.
-    await ask(workers[0]!, "connect", { ...job, place: 0 });
-    await Promise.all(workers.slice(1).map((worker, i) => ask(worker, "connect", { ...job, place: i + 1 })));
-    await askAll("ready");
+    await group.start();
     const rows: CallsRow[] = [];
     for (const load of chosen) {
       progress(`${load}: ${system}`);
       const { action, roles } = loads[load];
-      const run = () => ask(workers[0]!, "run", { action, count, gapMs });
+      const run = () => group.order(0, "run", { action, count, gapMs }, 2 * count * gapMs);
       // The first run builds the links, and lets the news of the start settle.
       await run();
-      await askAll("begin");
+      await group.orderAll("begin");
       await run();
-      const counted = await askAll("end");
+      const counted = await group.orderAll<Counted>("end");
       for (const [role, places] of Object.entries<readonly number[]>(roles)) {
         rows.push(
           rowOf(
@@ -132,16 +121,12 @@ async function turn(system: string, setup: Setup, { loads: chosen, count, progre
     }
     return rows;
   } finally {
-    clearTimeout(limit);
-    await Promise.all(workers.map(ended));
-    for (const server of servers) server.kill();
-    await Promise.all(servers.map(ended));
+    await group.end();
   }
 }
 
 function rowOf(system: string, role: string, processes: readonly Counted[], count: number): CallsRow {
   const each = (total: number) => Number((total / processes.length / count).toFixed(3));
-  const sum = (values: readonly number[]) => values.reduce((all, value) => all + value, 0);
   const all = processes.flatMap(({ calls }) => calls);
   const byName = new Map<string, number>();
   for (const [name, calls] of all) byName.set(name, (byName.get(name) ?? 0) + calls);

@@ -1,18 +1,19 @@
 /** Measures a fleet: many processes with a secret start together, and at once do what services do. */
 
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { missingProgram } from "./broadcast/systems.js";
-import type { Setup } from "./everyday/systems.js";
 import { defaultRates, type Rates } from "./fleet/load.js";
 import type { Figures } from "./fleet/measured.js";
 import { type FleetRow, rowsOf } from "./fleet/rows.js";
 import { canPlay, type ScenarioName, type Script } from "./fleet/scenarios.js";
-import { type FleetSystem, hearsaySetup, meshSetup, natsSetup } from "./fleet/systems.js";
+import { type FleetSystem, hearsaySetup } from "./fleet/systems.js";
 import { runTurn } from "./fleet/turn.js";
 import { warmMemory } from "./fleet/warm-memory.js";
+import { orderOf } from "./harness/rounds.js";
+import { BenchError, inWorkspace } from "./harness/workspace.js";
+import { catalog, select } from "./systems/catalog.js";
+import { availableOf } from "./systems/install.js";
+import { prepare, type Setup } from "./systems/setup.js";
 
 /** Options of the benchmark. */
 export interface FleetOptions {
@@ -33,45 +34,34 @@ export interface FleetOptions {
   readonly baseline?: string | undefined;
   /** Further options of `createPeer`, for both builds. */
   readonly peerOptions?: object | undefined;
+  /** The workers' Node.js binary. */
+  readonly node: string;
   readonly timeline?: boolean | undefined;
   readonly profileDir: string | undefined;
   readonly progress: (line: string) => void;
 }
 
-/** The options can't be measured, or a signal has stopped the benchmark. The message says all. */
-export class FleetRefusal extends Error {}
-
 /** Leaves out NATS if its server is not installed, and says so. */
 export async function benchFleet(options: FleetOptions): Promise<FleetRow[]> {
   check(options);
-  const folder = mkdtempSync(join(tmpdir(), "hearsay-bench-"));
-  // A broker or a frozen process would outlive a process that a signal ends at once.
-  const stop = new AbortController();
-  const interrupt = (signal: string) => stop.abort(new FleetRefusal(`stopped by ${signal}`));
-  const signals = ["SIGINT", "SIGTERM", "SIGHUP"];
-  for (const signal of signals) process.on(signal, interrupt);
-  try {
+  return inWorkspace(async (folder, signal) => {
     const setups = await setupsOf(options, folder);
     const rows: FleetRow[] = [];
     for (const peers of options.peers) {
       for (const scenario of options.scenarios) {
         const players = [...setups].filter(([system]) => canPlay(system, scenario));
         if (players.length === 0) options.progress(`${scenario} is left out: none of the systems can play it`);
-        rows.push(...(await compare(scenario, peers, players, options, stop.signal)));
+        rows.push(...(await compare(scenario, peers, players, options, signal)));
       }
     }
     return rows;
-  } finally {
-    for (const signal of signals) process.off(signal, interrupt);
-    rmSync(folder, { recursive: true });
-  }
+  });
 }
 
 function check({ scenarios, peers, script, rates }: FleetOptions): void {
   const refuse = (why: string): never => {
-    throw new FleetRefusal(why);
+    throw new BenchError(why);
   };
-  if (process.platform !== "linux") refuse("this benchmark needs Linux: it reads the costs from /proc");
   if (Object.values(rates).every((perS) => perS === 0)) refuse("there is no load: all chosen kinds have the rate 0");
   if (!scenarios.some((scenario) => scenario.includes("rollout"))) return;
   const fewest = Math.min(...peers);
@@ -84,12 +74,10 @@ async function setupsOf(options: FleetOptions, folder: string): Promise<Map<Flee
   const setups = new Map<FleetSystem, Setup>();
   if (systems.includes("hearsay")) setups.set("hearsay", hearsaySetup(build, peerOptions));
   if (baseline !== undefined) setups.set("baseline", hearsaySetup(baseline, peerOptions));
-  if (systems.includes("nats")) {
-    const missing = missingProgram("nats");
-    if (missing === undefined) setups.set("nats", await natsSetup(folder, progress));
-    else progress(`nats is left out: ${missing} is not in PATH (Debian: apt install ${missing})`);
+  const others = select(catalog, (name) => name !== "hearsay" && systems.includes(name as FleetSystem));
+  for (const [name, system] of Object.entries(availableOf(others, true, progress))) {
+    setups.set(name as FleetSystem, await prepare(system, folder, progress));
   }
-  if (systems.includes("mesh")) setups.set("mesh", meshSetup());
   return setups;
 }
 
@@ -104,13 +92,11 @@ async function compare(
   const onTimeline = options.timeline ? (table: string) => progress(`timeline\n${table}`) : undefined;
   const turns = new Map(setups.map(([system]) => [system, [] as Figures[]]));
   for (let round = 0; round < rounds; round++) {
-    for (const place of setups.keys()) {
-      // Each round begins with another system.
-      const [system, setup] = setups[(place + round) % setups.length]!;
+    for (const [system, setup] of orderOf(setups, round)) {
       progress(`${scenario}, ${peers} processes, round ${round + 1} of ${rounds}: ${system}`);
       const profileDir = options.profileDir && join(options.profileDir, `${scenario}-${peers}-${system}-${round + 1}`);
       const randomSeed = options.randomSeed + round;
-      const plan = { setup, peers, contacts, rates, handlerMs, randomSeed, profileDir, signal };
+      const plan = { setup, peers, contacts, rates, handlerMs, randomSeed, profileDir, node: options.node, signal };
       await warmMemory(peers);
       const { figures, failures, gaveUp } = await runTurn({ ...plan, scenario, script, onTimeline });
       if (gaveUp !== undefined) progress(`given up: ${gaveUp}`);

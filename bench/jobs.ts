@@ -8,12 +8,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { quantile } from "../tools/lab/experiments/rows.js";
-import { missingProgram } from "./broadcast/systems.js";
 import { ended } from "./ending.js";
-import { prepare } from "./everyday/systems.js";
-import { freePorts } from "./everyday/turn.js";
 import { type Figure, figure } from "./figures.js";
-import { order } from "./request.js";
+import { freePorts } from "./harness/ports.js";
+import { order } from "./order.js";
+import { missingProgram } from "./systems/install.js";
+import { prepare } from "./systems/setup.js";
 
 /** Options of the benchmark. */
 export interface JobsBenchOptions {
@@ -82,7 +82,7 @@ async function measure(name: "hearsay" | "bullmq", dispatchers: number, bench: J
   const children: ChildProcess[] = [];
   const members: ChildProcess[] = [];
   try {
-    const { options, server } = await prepare(name === "bullmq" ? "redis" : name, folder, bench.progress);
+    const { options, server } = await prepare({ adapter: name === "bullmq" ? "redis" : name }, folder, bench.progress);
     bench.progress(`${name}, ${dispatchers} dispatching`);
     const [port] = await freePorts(1);
     const [command, ...args] = server?.(port!) ?? [];

@@ -1,67 +1,40 @@
 /** `npm run -s bench -- <name>`: measures what the project claims. The exit code is 1 if a goal is missed. */
-import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { Command, InvalidArgumentError, Option } from "commander";
-import { benchAsk } from "./ask.js";
-import { broadcastTable } from "./broadcast/rows.js";
-import { isRival, missingProgram, type SystemName, systemNames } from "./broadcast/systems.js";
-import { benchBroadcast } from "./broadcast.js";
+import { Command, Option } from "commander";
 import { benchCalls, type CallsOptions, callLoads, callsListing, callsTable } from "./calls.js";
 import { benchDashboard, dashboardTable } from "./dashboard.js";
-import { loadNames } from "./everyday/loads.js";
-import { everydayTable } from "./everyday/rows.js";
-import { everydaySystems } from "./everyday/systems.js";
-import { benchEveryday, type EverydayOptions } from "./everyday.js";
 import { table } from "./figures.js";
+import { buildFolder, integer, integers, jsonObject, nodeOption, someOf } from "./flags.js";
 import { defaultRates, type Kind, kinds, type Rates } from "./fleet/load.js";
 import { fleetTable } from "./fleet/rows.js";
 import { scenarioNames } from "./fleet/scenarios.js";
-import { fleetSystems, ownBuild } from "./fleet/systems.js";
-import { benchFleet, type FleetOptions, FleetRefusal } from "./fleet.js";
+import { fleetSystems } from "./fleet/systems.js";
+import { benchFleet, type FleetOptions } from "./fleet.js";
+import { BenchError } from "./harness/workspace.js";
 import { benchJobs, type JobsBenchOptions } from "./jobs.js";
 import { benchLiveness, type LivenessPart, livenessParts, livenessTable } from "./liveness.js";
 import { benchMaps, mapsTable } from "./maps.js";
+import { askCommand } from "./messaging/ask.js";
+import { broadcastCommand } from "./messaging/broadcast.js";
+import { compareCommand } from "./messaging/compare.js";
+import { everydayCommand } from "./messaging/everyday.js";
+import { requestCommand } from "./messaging/request.js";
+import { progress, report } from "./output.js";
 import { benchPlayground, playgroundTable } from "./playground.js";
 import { queueTable } from "./queue/rows.js";
 import { benchQueue, type QueueBenchOptions, queueParts } from "./queue.js";
 import { benchRedis, redisTable } from "./redis.js";
-import { benchRequest, type RequestBenchOptions } from "./request.js";
 import { benchSeed } from "./seed.js";
 import { benchSim, simTable } from "./sim.js";
 import { benchSizing, sizingTable } from "./sizing.js";
 import { benchSocketIo } from "./socket.io.js";
+import { catalog } from "./systems/catalog.js";
+import { ownBuild } from "./systems/setup.js";
 
 interface SeedFlags {
   readonly json?: boolean;
   readonly quick?: boolean;
   readonly profile?: string;
-}
-
-interface BroadcastFlags {
-  readonly json?: boolean;
-  readonly quick?: boolean;
-  readonly profile?: string;
-  readonly peers: readonly number[];
-  readonly bytes: readonly number[];
-  readonly systems: readonly SystemName[];
-  readonly rivals: boolean;
-  readonly secret?: boolean;
-  readonly rounds: number;
-  readonly throughputSeconds: number;
-  readonly latencySeconds: number;
-  readonly window?: number;
-  readonly allPublish?: boolean;
-  readonly processes?: boolean;
-  readonly onePerTurn?: boolean;
-}
-
-interface EverydayFlags extends Omit<EverydayOptions, "warmUpMs" | "measureMs" | "profileDir" | "progress"> {
-  readonly json?: boolean;
-  readonly profile?: string;
-  readonly rivals: boolean;
-  readonly warmUpSeconds: number;
-  readonly seconds: number;
 }
 
 interface FleetFlags extends Omit<FleetOptions, "rates" | "script" | "profileDir" | "progress"> {
@@ -82,17 +55,6 @@ interface FleetFlags extends Omit<FleetOptions, "rates" | "script" | "profileDir
 interface CallsFlags extends Omit<CallsOptions, "progress"> {
   readonly json?: boolean;
   readonly list?: boolean;
-}
-
-interface AskFlags {
-  readonly json?: boolean;
-  readonly rounds: number;
-  readonly rivals: boolean;
-}
-
-interface RequestFlags extends Omit<RequestBenchOptions, "profileDir" | "progress"> {
-  readonly json?: boolean;
-  readonly profile?: string;
 }
 
 interface QueueFlags extends Omit<QueueBenchOptions, "progress"> {
@@ -158,88 +120,9 @@ program
     report(await benchSeed({ quick, profileDir: profile, progress }), table, json);
   });
 
-program
-  .command("broadcast")
-  .description(
-    "latency, throughput and cost of a message to all peers, beside NATS, Redis, js-libp2p's gossipsub and bare TCP",
-  )
-  .option("--peers <list>", "sizes of the network", integers(2, 1_000), [8, 32, 64])
-  .option("--bytes <list>", "sizes of a payload", integers(4, 1_048_576), [256, 1_024])
-  .option("--rounds <n>", "turns of each system; the result is the median", integer(1, 1_000), 3)
-  .option("--throughput-seconds <n>", "seconds of each turn at full speed", integer(1, 60), 3)
-  .option("--latency-seconds <n>", "seconds of each turn at ten messages a second", integer(1, 60), 5)
-  .option(
-    "--window <n>",
-    "most messages of each publisher under way (default: 256; with --processes 4096)",
-    integer(1, 65_536),
-  )
-  .option("--all-publish", "let all peers publish, not only one")
-  .option("--processes", "give each peer a process of its own")
-  .option("--one-per-turn", "publish one message in each turn of the event loop")
-  .option("--no-rivals", "leave out gossipsub, NATS and Redis, whose packages would be installed first")
-  .option("--secret", "compare only Hearsay with and without a secret")
-  .addOption(
-    new Option("--systems <list>", "what to measure")
-      .argParser(someOf("Systems", systemNames))
-      .default(systemNames, "all"),
-  )
-  .option("--quick", "measure one short round only, for a first impression")
-  .option("--json", "print one JSON object for each figure and system")
-  .option("--profile <dir>", "write a CPU profile of each process to this folder")
-  .action(async ({ json, quick = false, profile, rivals, secret, ...plan }: BroadcastFlags) => {
-    const chosen = plan.systems.filter((name) => {
-      const missing = rivals ? missingProgram(name) : undefined;
-      if (missing !== undefined) progress(`${name} is left out: ${missing} is not installed`);
-      return missing === undefined && (rivals || !isRival(name));
-    });
-    const { allPublish = false, processes = false, onePerTurn = false } = plan;
-    const measured = await benchBroadcast({
-      systems: secret ? ["hearsay", "hearsay-secret"] : chosen,
-      peers: plan.peers,
-      bytes: plan.bytes,
-      rounds: quick ? 1 : plan.rounds,
-      throughputMs: quick ? 1_000 : 1_000 * plan.throughputSeconds,
-      latencyMs: quick ? 2_000 : 1_000 * plan.latencySeconds,
-      window: plan.window ?? (processes ? 4_096 : 256),
-      setting: { allPublish, processes, onePerTurn },
-      profileDir: profile,
-      progress,
-    });
-    report(measured, broadcastTable, json);
-  });
-
-program
-  .command("everyday")
-  .description("single messages between processes with a secret, beside NATS, Redis and a bare mesh with TLS (Linux)")
-  .option("--loads <list>", "kinds of traffic", someOf("Loads", loadNames), loadNames)
-  .option(
-    "--systems <list>",
-    "what to measure; also Hearsay as unretained (retain: false), trees or straight (at any size), plain (no secret), and its last release",
-    someOf("Systems", everydaySystems),
-    ["hearsay", "nats", "redis", "mesh"],
-  )
-  .option("--peers <list>", "numbers of processes", integers(3, 256), [8])
-  .option("--baseline <dir>", "a built checkout or package, which runs as release", buildFolder)
-  .option("--rounds <n>", "turns of each system; the result is the median", integer(1, 1_000), 5)
-  .option("--warm-up-seconds <n>", "seconds of load before each measurement", integer(0, 3_600), 15)
-  .option("--seconds <n>", "seconds of each measurement", integer(1, 3_600), 5)
-  .option("--bytes <n>", "size of a payload (default: 256; for bystander 8192)", integer(12, 1_048_576))
-  .option("--rate-percent <n>", "scales the rates of the loads", integer(1, 100_000), 100)
-  .option("--window <n>", "most messages of each publisher under way at full speed", integer(1, 65_536), 4_096)
-  .option("--no-rivals", "leave out NATS and Redis, whose packages would be installed first")
-  .option("--json", "print one JSON object for each figure and system, with the value of each round")
-  .option("--profile <dir>", "write a CPU profile of each process to this folder")
-  .action(async ({ json, profile, rivals, warmUpSeconds, seconds, ...plan }: EverydayFlags) => {
-    const measured = await benchEveryday({
-      ...plan,
-      systems: plan.systems.filter((name) => rivals || (name !== "nats" && name !== "redis")),
-      warmUpMs: 1_000 * warmUpSeconds,
-      measureMs: 1_000 * seconds,
-      profileDir: profile,
-      progress,
-    });
-    report(measured, everydayTable, json);
-  });
+for (const command of [compareCommand, everydayCommand, broadcastCommand, requestCommand, askCommand]) {
+  program.addCommand(command);
+}
 
 program
   .command("fleet")
@@ -272,6 +155,7 @@ program
   )
   .option("--baseline <dir>", "another one, which runs beside it", buildFolder)
   .option("--peer-options <json>", "further options of createPeer", jsonObject)
+  .addOption(nodeOption())
   .option("--no-rivals", "leave out NATS, whose package would be installed first")
   .option("--timeline", "after each turn, print its processor, work and latency for every 5 s on stderr")
   .option("--json", "print one JSON object for each figure and system, with the value of each round")
@@ -287,19 +171,19 @@ program
       batch: flags.batch,
     };
     const systems = flags.systems.filter((name) => flags.rivals || name !== "nats");
-    try {
-      const measured = await benchFleet({ ...flags, systems, rates, script, profileDir: flags.profile, progress });
-      report(measured, fleetTable, flags.json);
-    } catch (error) {
-      if (!(error instanceof FleetRefusal)) throw error;
-      program.error(`error: ${error.message}`);
-    }
+    const measured = await benchFleet({ ...flags, systems, rates, script, profileDir: flags.profile, progress });
+    report(measured, fleetTable, flags.json);
   });
 
 program
   .command("calls")
   .description("JavaScript calls, writes and wake-ups for one message and one request, beside NATS (Linux)")
   .option("--loads <list>", "what to count", someOf("Loads", callLoads), ["message", "request"])
+  .option("--systems <list>", "what to measure, as in everyday", someOf("Systems", Object.keys(catalog)), [
+    "hearsay",
+    "jetstream",
+    "nats",
+  ])
   .option("--count <n>", "messages or requests, at 40 a second", integer(1, 100_000), 200)
   .option("--list", "also print how often each function is called")
   .addOption(
@@ -307,22 +191,13 @@ program
       .argParser(buildFolder)
       .default(ownBuild, "this one"),
   )
+  .addOption(nodeOption())
   .option("--no-rivals", "leave out NATS, whose package would be installed first")
   .option("--json", "print one JSON object for each role and system, with all its functions")
   .action(async ({ json, list, ...plan }: CallsFlags) => {
     const rows = await benchCalls({ ...plan, progress });
     if (list && !json) for (const row of rows) console.log(`${callsListing(row, row.role === "idle" ? 0.01 : 0.1)}\n`);
     report(rows, callsTable, json);
-  });
-
-program
-  .command("ask")
-  .description("how long a question takes between two processes, beside NATS and a bare socket")
-  .option("--rounds <n>", "turns of each system, with 200 questions each", integer(1, 1_000), 20)
-  .option("--no-rivals", "leave out NATS, whose package would be installed first")
-  .option("--json", "print one JSON object for each figure")
-  .action(async ({ json, ...plan }: AskFlags) => {
-    report(await benchAsk({ ...plan, progress }), table, json);
   });
 
 program
@@ -333,19 +208,6 @@ program
   .option("--profile <dir>", "write a CPU profile of each peer to this folder")
   .action(async ({ json, rounds, profile }: { json?: boolean; rounds: number; profile?: string }) => {
     report(await benchRedis({ rounds, profileDir: profile, progress }), redisTable, json);
-  });
-
-program
-  .command("request")
-  .description("requests to one of two responders with a secret, beside a queue group of NATS with TLS")
-  .option("--rounds <n>", "turns of each system; the result is the median", integer(1, 1_000), 5)
-  .option("--seconds <n>", "seconds of each turn", integer(1, 3_600), 2)
-  .option("--warm-up-seconds <n>", "seconds of load before the first turn", integer(1, 3_600), 5)
-  .option("--no-rivals", "leave out NATS, whose package would be installed first")
-  .option("--json", "print one JSON object for each figure")
-  .option("--profile <dir>", "write a CPU profile of each process to this folder")
-  .action(async ({ json, profile, ...plan }: RequestFlags) => {
-    report(await benchRequest({ ...plan, profileDir: profile, progress }), table, json);
   });
 
 program
@@ -383,7 +245,7 @@ program
   .description("a broadcast among three Socket.IO servers with a secret, beside the Redis adapter with TLS")
   .option("--rounds <n>", "turns of each system, with 200 broadcasts each", integer(1, 1_000), 15)
   .option("--json", "print one JSON object for each figure")
-  .action(async ({ json, rounds }: Pick<AskFlags, "json" | "rounds">) => {
+  .action(async ({ json, rounds }: { json?: boolean; rounds: number }) => {
     report(await benchSocketIo({ rounds }), table, json);
   });
 
@@ -470,55 +332,9 @@ program
     report(await benchDashboard({ ...plan, progress }), dashboardTable, json);
   });
 
-await program.parseAsync();
-
-function progress(line: string): void {
-  process.stderr.write(`${(performance.now() / 1000).toFixed(0)} s: ${line}\n`);
-}
-
-function someOf<Name extends string>(what: string, known: readonly Name[]): (text: string) => Name[] {
-  return (text) => {
-    const names = text.split(",");
-    const unknown = names.find((name) => !known.some((one) => one === name));
-    if (unknown !== undefined) throw new InvalidArgumentError(`${what} are ${known.join(", ")}.`);
-    return known.filter((name) => names.includes(name));
-  };
-}
-
-function buildFolder(text: string): string {
-  if (existsSync(join(text, "lib/index.js"))) return text;
-  throw new InvalidArgumentError("It has no lib/index.js. Run npm run build there.");
-}
-
-function jsonObject(text: string): object {
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch (error) {
-    throw new InvalidArgumentError(`It is no JSON: ${(error as Error).message}.`);
-  }
-  if (typeof value === "object" && value !== null && !Array.isArray(value)) return value;
-  throw new InvalidArgumentError("It must be a JSON object.");
-}
-
-function integers(min: number, max: number): (text: string) => number[] {
-  return (text) => text.split(",").map(integer(min, max));
-}
-
-function integer(min: number, max: number): (text: string) => number {
-  return (text) => {
-    const value = Number(text);
-    if (/^\d+$/.test(text) && value >= min && value <= max) return value;
-    throw new InvalidArgumentError(`From ${min} to ${max}.`);
-  };
-}
-
-function report<Figure extends { readonly met: boolean | null }>(
-  figures: readonly Figure[],
-  table: (figures: readonly Figure[]) => string,
-  json = false,
-): void {
-  const lines = json ? figures.map((figure) => JSON.stringify(figure)) : [table(figures)];
-  process.stdout.write(`${lines.join("\n")}\n`);
-  if (figures.some(({ met }) => met === false)) process.exitCode = 1;
+try {
+  await program.parseAsync();
+} catch (error) {
+  if (!(error instanceof BenchError)) throw error;
+  program.error(`error: ${error.message}`);
 }

@@ -3,7 +3,6 @@
  * job and makes a third. Redis keeps one, so it has no failover or handover to compare.
  */
 import { quantile } from "../tools/lab/experiments/rows.js";
-import { missingProgram } from "./broadcast/systems.js";
 import { Cluster, type ClusterOptions } from "./queue/cluster.js";
 import {
   failoverPause,
@@ -15,6 +14,7 @@ import {
   throughput,
 } from "./queue/measurements.js";
 import { type QueueRow, row, type Values } from "./queue/rows.js";
+import { missingProgram } from "./systems/install.js";
 
 /** What can be measured separately. */
 export const queueParts = [

@@ -12,8 +12,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { io as connect, type Socket } from "socket.io-client";
 import { quantile } from "../tools/lab/experiments/rows.js";
-import { missingProgram } from "./broadcast/systems.js";
 import { type Figure, figure } from "./figures.js";
+import { missingProgram } from "./systems/install.js";
 
 /** Options of the benchmark. */
 export interface SocketIoBenchOptions {

@@ -18,12 +18,21 @@ function systemCounts() {
   return { writes: field("io", "syscw"), wakeUps: field("status", "voluntary_ctxt_switches") };
 }
 
+const actions = {
+  publish: (payload) => client.publish("all", payload),
+  publishToOne: (payload) => client.publish("one", payload),
+  request: (payload) => client.request(payload),
+};
+
 const orders = {
-  async connect(job) {
-    client = await (await import(job.client)).connect(job);
+  async connect({ adapter, deployment, places: [place] }) {
+    // Hearsay uses this module too, so it must load after the coverage has started.
+    const { seededRandom } = await import("../../dist/core/random.js");
+    const connect = await (await import(adapter)).prepare(deployment);
+    client = await connect({ place, random: seededRandom(place), onMessage() {}, onRequest: (payload) => payload });
   },
-  async ready() {
-    await client.ready();
+  async ready(atLeast) {
+    await client.ready(atLeast);
   },
   async begin() {
     await inspector.post("Profiler.takePreciseCoverage");
@@ -32,7 +41,7 @@ const orders = {
   async run({ action, count, gapMs }) {
     if (action === undefined) return pause(count * gapMs);
     for (let i = 0; i < count; i++) {
-      client[action](Buffer.alloc(256));
+      actions[action](Buffer.alloc(256));
       await pause(gapMs);
     }
   },

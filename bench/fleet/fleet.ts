@@ -1,15 +1,15 @@
 /** The processes of one system: starts, restarts and ends them, and notes what they use. */
 import { type ChildProcess, spawn } from "node:child_process";
-import { randomBytes } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { ended } from "../ending.js";
-import type { Setup } from "../everyday/systems.js";
-import { usageOf } from "../everyday/usage.js";
+import { usageOf } from "../harness/usage.js";
+import { killWithParent } from "../harness/watchdog.js";
+import type { Address, Deployment } from "../systems/adapter.js";
+import type { Setup } from "../systems/setup.js";
 import { type History, now } from "./history.js";
-import { indexesOf, type Rates, requestTimeoutMs, respondersOf, topicsOf } from "./load.js";
+import { indexesOf, payloadBytes, type Rates, requestTimeoutMs, respondersOf, topicsOf } from "./load.js";
 import { Member, readingMarginMs } from "./member.js";
 import { connectionsOf, unlessGone } from "./proc.js";
-import { killWithParent } from "./watchdog.js";
 
 /** What a fleet is made of. */
 export interface FleetPlan {
@@ -22,6 +22,8 @@ export interface FleetPlan {
   readonly handlerMs?: number;
   /** Chooses the moments and readers of the calls, which are the same for all systems. */
   readonly randomSeed: number;
+  /** The workers' Node.js binary. Default: this one. */
+  readonly node?: string;
   readonly profileDir?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -59,13 +61,19 @@ export class Fleet {
     this.#signal = signal;
     this.#aborted = new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
     this.#aborted.catch(() => {});
-    this.#job = {
-      ...{ client: setup.client, options: setup.options, serverPort, ports },
-      ...{ contacts, rates, handlerMs, randomSeed, requestTimeoutMs },
-      network: `fleet-${randomBytes(4).toString("hex")}`,
+    const topics = topicsOf(peers);
+    const addressOf = (port: number): Address => ({ host: "127.0.0.1", port });
+    const deployment: Deployment = {
+      options: setup.options,
+      addresses: ports.map(addressOf),
+      broker: addressOf(serverPort!),
+      reads: topics.own.map((own) => [topics.all, own]),
       responders: respondersOf(peers),
-      topics: topicsOf(peers),
+      payloadBytes,
+      contacts,
+      requestTimeoutMs,
     };
+    this.#job = { ...deployment, adapter: setup.adapter, topics, rates, handlerMs, randomSeed };
     const [program, ...words] = setup.server?.(serverPort!) ?? [];
     this.#server = program === undefined ? undefined : spawn(program, words, { stdio: "ignore" });
     this.#server?.on("error", ({ message }) => this.#fail(message));
@@ -167,10 +175,10 @@ export class Fleet {
 
   async #start(index: number): Promise<Member> {
     this.#signal.throwIfAborted();
-    const { profileDir } = this.plan;
+    const { profileDir, node = process.execPath } = this.plan;
     const serial = this.members.length;
     const profile = ["--cpu-prof", `--cpu-prof-dir=${profileDir}`, `--cpu-prof-name=${serial}.cpuprofile`];
-    const member = new Member(index, profileDir === undefined ? [] : profile, (why) => this.#fail(why));
+    const member = new Member(index, node, profileDir === undefined ? [] : profile, (why) => this.#fail(why));
     this.members.push(member);
     await member.order("prepare", { ...this.#job, index, serial });
     return member;

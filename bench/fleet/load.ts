@@ -10,6 +10,9 @@ export type Rates = Readonly<Record<Kind, number>>;
 /** A light load for a group of services: NATS carries it with a fraction of a core. */
 export const defaultRates: Rates = { publish: 10, live: 40, request: 40 };
 
+/** The size of every message, request and response. */
+export const payloadBytes = 256;
+
 /** The same for all systems, and long enough that only a collapse reaches it. */
 export const requestTimeoutMs = 10_000;
 
@@ -18,9 +21,9 @@ export function respondersOf(peers: number): number[] {
   return indexesOf(peers).filter((index) => index % 4 === 3);
 }
 
-/** The topic that all read, one for each process, and that of the requests. */
-export function topicsOf(peers: number): { all: string; own: string[]; service: string } {
-  return { all: "all", own: indexesOf(peers).map((index) => `own${index}`), service: "price" };
+/** The topic that all read, and one for each process. */
+export function topicsOf(peers: number): { all: string; own: string[] } {
+  return { all: "all", own: indexesOf(peers).map((index) => `own${index}`) };
 }
 
 /** 0 to `peers` − 1. */

@@ -33,6 +33,7 @@ export const titles = {
   "publish.earlyP99Ms": "first 10 s: publish p99, ms",
   "live.earlyP99Ms": "first 10 s: live p99, ms",
   "request.earlyP99Ms": "first 10 s: request p99, ms",
+  earlyP99Ms: "first 10 s: worst p99, ms",
   p99Ms: "whole load: p99, ms",
   "publish.lateP50Ms": "last 10 s: publish p50, ms",
   "live.lateP50Ms": "last 10 s: live p50, ms",
@@ -147,6 +148,8 @@ function loadFigures(outcomes: readonly Outcome[], histories: readonly History[]
     figures[`${kind}.lateP50Ms`] = latencyMs(late, 0.5);
     figures[`${kind}.lateP99Ms`] = latencyMs(late, 0.99);
   }
+  const earlyP99sMs = kinds.map((kind) => figures[`${kind}.earlyP99Ms`]!).filter((ms) => !Number.isNaN(ms));
+  if (earlyP99sMs.length > 0) figures.earlyP99Ms = Math.max(...earlyP99sMs);
   return figures;
 }
 

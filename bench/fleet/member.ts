@@ -2,8 +2,9 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { ended } from "../ending.js";
+import { killWithParent } from "../harness/watchdog.js";
+import { workerEnvironment } from "../harness/workspace.js";
 import { type Call, type Counts, emptyHistory, type History, now } from "./history.js";
-import { killWithParent } from "./watchdog.js";
 
 interface Report {
   readonly counts: Counts;
@@ -26,13 +27,15 @@ export class Member {
   #orders = 0;
 
   /** @param fail - is told if the process ends without an order */
-  constructor(index: number, execArgv: string[], fail: (why: string) => void) {
+  constructor(index: number, execPath: string, execArgv: string[], fail: (why: string) => void) {
     this.history = emptyHistory(index);
-    // The variables of a real network must not reach the fleet. Extra certificates slow each start by 0.1 s.
-    const isKept = (name: string) => !name.startsWith("HEARSAY_") && name !== "NODE_EXTRA_CA_CERTS";
-    const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => isKept(name)));
     const worker = new URL("./worker.mjs", import.meta.url);
-    this.child = fork(worker, { env, execArgv, stdio: ["ignore", "ignore", "inherit", "ipc"] });
+    this.child = fork(worker, {
+      env: workerEnvironment(),
+      execPath,
+      execArgv,
+      stdio: ["ignore", "ignore", "inherit", "ipc"],
+    });
     this.child.on("error", ({ message }) => this.isRunning && fail(`process ${index}: ${message}`));
     this.child.once("exit", (code, signal) => {
       if (this.isRunning) fail(`process ${index} has ended with ${code ?? signal}`);

@@ -1,11 +1,10 @@
 // The payload of the fleet's messages and requests: a head, and zeros.
 
-export const payloadBytes = 256;
 /** The id of a burst's payloads, which are counted but not timed. */
 export const burstId = -1;
 
 /** `sender` is the index of the sending process. */
-export function encode(id, sender) {
+export function encode(id, sender, payloadBytes) {
   const payload = Buffer.alloc(payloadBytes);
   payload.writeDoubleLE(id, 0);
   payload.writeUInt16LE(sender, 8);

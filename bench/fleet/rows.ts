@@ -1,5 +1,6 @@
 /** The figures of all rounds as medians and ratios, and their table. */
 import { columns } from "../figures.js";
+import { ratioOf } from "../harness/rounds.js";
 import { type Goal, goalOf, type Setting } from "./goals.js";
 import { type FigureName, type Figures, titles } from "./measured.js";
 import type { ScenarioName } from "./scenarios.js";
@@ -21,6 +22,8 @@ export interface FleetRow {
   readonly timesNats: number | null;
   readonly timesMesh: number | null;
   readonly timesBaseline: number | null;
+  /** The lower and upper quartile of the finite ratios to each other system. */
+  readonly quartiles: Partial<Record<FleetSystem, readonly [number, number]>>;
   readonly goal: Goal | null;
   readonly met: boolean | null;
 }
@@ -39,6 +42,10 @@ export function rowsOf(setting: Setting, turns: ReadonlyMap<FleetSystem, readonl
       const value = isLoss ? values.reduce((sum, one) => sum + one, 0) : median(values);
       const times = (other: FleetSystem) =>
         isLoss ? Number.NaN : median(valuesOf(other).map((theirs, round) => values[round]! / theirs));
+      const quartiles = [...turns.keys()].flatMap((other) => {
+        const ratio = isLoss || other === system ? null : ratioOf(values, valuesOf(other));
+        return ratio === null ? [] : [[other, [ratio.q1, ratio.q3]] as const];
+      });
       const goal = (system === "hearsay" && goalOf(figure, setting)) || null;
       const judged = goal?.of === "timesNats" ? times("nats") : value;
       return {
@@ -48,6 +55,7 @@ export function rowsOf(setting: Setting, turns: ReadonlyMap<FleetSystem, readonl
         timesNats: rounded(times("nats")),
         timesMesh: rounded(times("mesh")),
         timesBaseline: rounded(times("baseline")),
+        quartiles: Object.fromEntries(quartiles),
         goal,
         met: goal === null || Number.isNaN(judged) ? null : judged <= goal.max,
       };
@@ -66,8 +74,11 @@ export function fleetTable(rows: readonly FleetRow[]): string {
     const lines = [...new Set(own.map(({ figure }) => figure))].map((figure) => {
       const cells = own.filter((row) => row.figure === figure);
       const first = cells[0]!;
-      const values = [...cells.map(({ value }) => value), ...others.map((other) => first[ratios[other]])];
-      return [titles[figure], ...values.map(shown), ...verdict(first)];
+      const times = others.map((other) => {
+        const quartiles = first.quartiles[other];
+        return `${shown(first[ratios[other]])}${quartiles ? ` (${quartiles.join("–")})` : ""}`;
+      });
+      return [titles[figure], ...cells.map(({ value }) => shown(value)), ...times, ...verdict(first)];
     });
     return columns([head, ...systems, ...others.map((other) => `÷ ${other}`), "goal", ""], lines);
   });

@@ -1,6 +1,6 @@
 /** One turn: starts the fleet of a system, plays one scenario, and ends the fleet. */
 import { setTimeout as pause } from "node:timers/promises";
-import { freePorts } from "../everyday/turn.js";
+import { freePorts } from "../harness/ports.js";
 import { Fleet, FleetFailure, type FleetPlan } from "./fleet.js";
 import { now } from "./history.js";
 import { type Measured, measuredOf, type TurnNotes } from "./measured.js";

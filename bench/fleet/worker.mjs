@@ -2,10 +2,9 @@
 import { Socket } from "node:net";
 import { setTimeout as pause, setImmediate as turn } from "node:timers/promises";
 import { seededRandom } from "../../dist/core/random.js";
+import { now } from "../harness/clock.mjs";
 import { burstId, decode, encode } from "./payload.mjs";
 
-/** The same clock in all processes of a machine. */
-const now = () => Number(process.hrtime.bigint()) / 1e6;
 /** Ids of each process. At 10,000 calls a second, they last for a day. */
 const idsMax = 2 ** 30;
 /** How much longer than a request's timeout the end waits for open calls, so that the timeout is the reported cause. */
@@ -51,13 +50,20 @@ function respond(payload) {
   return payload;
 }
 
+function send(kind, id, to) {
+  const payload = encode(id, job.index, job.payloadBytes);
+  if (kind === "request") return client.request(payload);
+  if (kind === "publish") return client.publish(job.topics.all, payload);
+  return (client.publishUnretained ?? client.publish)(job.topics.own[to], payload);
+}
+
 function settle(call, error) {
   if (open.delete(call)) calls.push({ ...call, settledAt: now(), error });
 }
 
 function begin(kind, to) {
   const call = { id: nextId++, kind, to, at: now() };
-  const made = (async () => client[kind](encode(call.id, job.index), to))();
+  const made = (async () => send(kind, call.id, to))();
   const settled = made.then(
     () => settle(call),
     (error) => settle(call, String(error.code ?? error.name)),
@@ -70,7 +76,7 @@ function begin(kind, to) {
  * quick one. Returns a function that ends it, after the calls that are due before a time.
  */
 function callAtRandom(kind, fleetPerS, from, random) {
-  const size = job.ports.length;
+  const size = job.addresses.length;
   const gapMs = () => (-Math.log(1 - random.below(2 ** 30) / 2 ** 30) * 1_000 * size) / fleetPerS;
   let due = from + gapMs();
   let timer;
@@ -98,7 +104,7 @@ function callAtRandom(kind, fleetPerS, from, random) {
 async function callInBurst(kind) {
   const at = now();
   try {
-    await client[kind](encode(burstId, job.index));
+    await send(kind, burstId);
     counts.burstCalls++;
   } catch (error) {
     calls.push({
@@ -131,18 +137,22 @@ const orders = {
   async prepare(given) {
     job = given;
     nextId = job.serial * idsMax;
-    connect = await (await import(job.client)).prepare(job);
+    connect = await (await import(job.adapter)).prepare(job);
     counts.dials = 0;
   },
   async join(atLeast) {
     client = await connect({
-      heard,
-      respond,
-      suspected: () => counts.suspicions++,
-      died: (id) => process.send({ death: { id, at: now() } }),
+      place: job.index,
+      onMessage: heard,
+      onRequest: respond,
+      onSuspect: () => counts.suspicions++,
+      onDead: (id) => process.send({ death: { id, at: now() } }),
       random: randomFor(0),
     });
-    return (await client.ready(atLeast)) ?? {};
+    const joined = await client.ready(atLeast);
+    // Others already publish when a process restarts, and `retain: false` reaches only confirmed subscriptions.
+    if (job.serial >= job.addresses.length) await client.subscribed?.();
+    return joined ?? {};
   },
   load(from) {
     for (const [place, [kind, perS]] of Object.entries(job.rates).entries()) {

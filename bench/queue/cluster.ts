@@ -4,10 +4,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { ended } from "../ending.js";
-import { baselineSetup, prepare } from "../everyday/systems.js";
-import { freePorts } from "../everyday/turn.js";
-import { usageOf } from "../everyday/usage.js";
-import { order } from "../request.js";
+import { freePorts } from "../harness/ports.js";
+import { usageOf } from "../harness/usage.js";
+import { order } from "../order.js";
+import { buildSetup, prepare } from "../systems/setup.js";
 
 /** The size of each job's JSON. */
 export const payloadBytes = 200;
@@ -46,8 +46,8 @@ export class Cluster {
     const { system, baseline, hasFiles, retainedJobs, profile, progress } = this.#options;
     const { options, server } =
       system === "baseline"
-        ? baselineSetup(baseline!)
-        : await prepare(system === "bullmq" ? "redis" : "hearsay", this.#folder, progress);
+        ? buildSetup(baseline!)
+        : await prepare({ adapter: system === "bullmq" ? "redis" : "hearsay" }, this.#folder, progress);
     const ports = await freePorts(size);
     const [command, ...args] = server?.(ports[0]!) ?? [];
     const persistence = hasFiles ? ["--appendonly", "yes", "--appendfsync", "always"] : [];

@@ -2,7 +2,7 @@
 import type { ChildProcess } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { quantile } from "../../tools/lab/experiments/rows.js";
-import { order } from "../request.js";
+import { order } from "../order.js";
 import { type Cluster, orderAll, payloadBytes } from "./cluster.js";
 
 /** Jobs per second under light load, from all processes together. */

@@ -1,5 +1,5 @@
-// Runs js-libp2p's gossipsub. With the argument `defaults`, it is set up as in its documentation, signed and encrypted.
-// With `fast`, every costly feature that can be turned off is off.
+// The adapter for js-libp2p's gossipsub, with one topic. It is set up as in its documentation, signed and encrypted.
+// With `isPlain`, every costly feature that can be turned off is off.
 
 import { setTimeout as pause } from "node:timers/promises";
 import { gossipsub } from "@libp2p/gossipsub";
@@ -10,7 +10,7 @@ import { tcp } from "@libp2p/tcp";
 import { yamux } from "@libp2p/yamux";
 import { multiaddr } from "@multiformats/multiaddr";
 import { createLibp2p } from "libp2p";
-import { measured } from "../broadcast/measured.mjs";
+import { sample } from "../../dist/core/random.js";
 
 const topic = "bench";
 /** Connections that each peer dials. With those from other peers, it has about ten, enough for a mesh of six. */
@@ -19,7 +19,7 @@ const dialsPerPeer = 5;
 const meshMin = 4;
 const meshLimitMs = 30_000;
 
-const settings = {
+const variants = {
   defaults: { encrypter: noise, gossipsub: {} },
   fast: {
     encrypter: plaintext,
@@ -33,7 +33,7 @@ const settings = {
       fastMsgIdFn: (message) => number(message.data),
     },
   },
-}[process.argv[2]];
+};
 
 /**
  * All peers share one address and one processor here. By default, an address may open only five connections a second,
@@ -46,11 +46,15 @@ const oneProcess = {
 /** By default, more than ten peers with one address count as an attack, and are ignored. */
 const scoreParams = { IPColocationFactorWhitelist: new Set(["127.0.0.1"]) };
 
-measured({
-  async peer({ heard }) {
+const multiaddrOf = ({ host, port }) => `/ip4/${host}/tcp/${port}`;
+
+/** @type {import("../systems/adapter.js").Prepare} */
+export async function prepare({ options, addresses }) {
+  const settings = options.isPlain ? variants.fast : variants.defaults;
+  return async ({ place, random, onMessage }) => {
     let duplicates = 0;
     const peer = await createLibp2p({
-      addresses: { listen: ["/ip4/127.0.0.1/tcp/0"] },
+      addresses: { listen: [multiaddrOf(addresses[place])] },
       transports: [tcp()],
       connectionEncrypters: [settings.encrypter()],
       streamMuxers: [yamux()],
@@ -59,7 +63,7 @@ measured({
     });
     const { pubsub } = peer.services;
     pubsub.subscribe(topic);
-    if (heard) pubsub.addEventListener("message", ({ detail }) => detail.topic === topic && heard(detail.data));
+    pubsub.addEventListener("message", ({ detail }) => detail.topic === topic && onMessage(detail.data));
     // gossipsub's metrics would count duplicates, too, but also a hundred other things that slow it down.
     const { score } = pubsub;
     const original = score.duplicateMessage;
@@ -67,19 +71,19 @@ measured({
       duplicates++;
       return original.apply(this, given);
     };
-    const address = peer.getMultiaddrs()[0].toString();
     return {
-      address,
-      publish: (payload) => pubsub.publish(topic, payload),
-      duplicates: () => duplicates,
-      async linked(all) {
-        const others = shuffled(all.filter((other) => other !== address));
-        for (const other of others.slice(0, dialsPerPeer)) await peer.dial(multiaddr(other));
+      publish: (_topic, payload) => pubsub.publish(topic, payload),
+      counters: () => ({ duplicates }),
+      async ready() {
+        const others = addresses.filter((_address, other) => other !== place);
+        for (const other of sample(random, others, dialsPerPeer)) {
+          await peer.dial(multiaddr(multiaddrOf(other)));
+        }
         await meshed(pubsub, Math.min(meshMin, others.length));
       },
     };
-  },
-});
+  };
+}
 
 async function meshed(pubsub, enough) {
   const limit = performance.now() + meshLimitMs;
@@ -91,13 +95,4 @@ async function meshed(pubsub, enough) {
 
 function number(bytes) {
   return String(bytes[0] | (bytes[1] << 8) | (bytes[2] << 16) | (bytes[3] << 24));
-}
-
-function shuffled(list) {
-  const all = [...list];
-  for (let i = all.length - 1; i > 0; i--) {
-    const j = Math.floor(Math.random() * (i + 1));
-    [all[i], all[j]] = [all[j], all[i]];
-  }
-  return all;
 }

@@ -1,7 +1,8 @@
 import { expect, test } from "vitest";
 import { defaultRates } from "../../bench/fleet/load.js";
-import { hearsaySetup, ownBuild } from "../../bench/fleet/systems.js";
+import { hearsaySetup } from "../../bench/fleet/systems.js";
 import { runTurn } from "../../bench/fleet/turn.js";
+import { ownBuild } from "../../bench/systems/setup.js";
 
 const peers = 24;
 const pairs = (peers * (peers - 1)) / 2;

@@ -1,0 +1,66 @@
+/** A network with delay: a namespace for each host, all one hop apart and without a route to anywhere else. */
+import { type ChildProcess, execFileSync, spawn, spawnSync } from "node:child_process";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import { quantile } from "../../../tools/lab/experiments/rows.js";
+import type { Host, Network } from "../network.js";
+import { BenchError } from "../workspace.js";
+
+const startTimeoutMs = 10_000;
+const relay = fileURLToPath(new URL("./relay.pl", import.meta.url));
+const probe = fileURLToPath(new URL("./probe.mjs", import.meta.url));
+
+/**
+ * Creates hosts for a broker and up to 253 members, and keeps measuring the delay between two of them.
+ *
+ * @throws BenchError if this machine can't provide them
+ */
+export async function delayedNetwork(members: number, delayMs: number): Promise<Network> {
+  const names = Array.from({ length: members + 1 }, (_, index) => `hb${process.pid}-${index}`);
+  const hosts = names.map(
+    (name, index): Host => ({ ip: `10.78.0.${index + 1}`, prefix: ["ip", "netns", "exec", name] }),
+  );
+  const [broker, first] = hosts as [Host, Host];
+  const children: ChildProcess[] = [];
+  const delaysMs: number[] = [];
+  const start = (...[program, ...words]: string[]): ChildProcess => {
+    children.push(spawn(program!, words));
+    return children.at(-1)!;
+  };
+  const close = (): void => {
+    for (const child of children) child.stdin?.destroy();
+    for (const name of names) spawnSync("ip", ["netns", "del", name]);
+  };
+  try {
+    for (const name of names) ip("netns", "add", name);
+    await firstOutput(start("perl", relay, String(delayMs), ...names));
+    for (const [index, name] of names.entries()) {
+      ip("link", "set", name, "netns", name);
+      ip("-n", name, "addr", "add", `${hosts[index]!.ip}/24`, "dev", name);
+      for (const device of ["lo", name]) ip("-n", name, "link", "set", device, "up");
+    }
+    start(...first.prefix, process.execPath, probe, "send", broker.ip);
+    const receiver = start(...broker.prefix, process.execPath, probe, "receive", broker.ip);
+    createInterface(receiver.stdout!).on("line", (line) => delaysMs.push(Number(line)));
+    await firstOutput(receiver);
+  } catch (error) {
+    close();
+    const needs = "root, iproute2, Perl and /dev/net/tun";
+    throw new BenchError(`cannot set up the delayed network, which needs ${needs}: ${(error as Error).message.trim()}`);
+  }
+  return { broker, hostOf: (place) => hosts[place + 1]!, takeDelayMs: () => quantile(delaysMs.splice(0), 0.5), close };
+}
+
+function firstOutput(child: ChildProcess): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    let stderr = "";
+    const fail = (): void => reject(new Error(stderr || `no output from ${child.spawnargs.join(" ")}`));
+    child.stderr!.on("data", (text) => (stderr += text));
+    child.once("error", reject).once("close", fail).stdout!.once("data", resolve);
+    setTimeout(fail, startTimeoutMs).unref();
+  });
+}
+
+function ip(...words: string[]): void {
+  execFileSync("ip", words, { stdio: "pipe", timeout: startTimeoutMs });
+}

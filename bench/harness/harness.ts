@@ -1,0 +1,167 @@
+/** Compares systems on a machine whose speed varies: all stay running, and take short turns under the same load. */
+import { join } from "node:path";
+import { hasRequests, type Systems, select, withBaseline } from "../systems/catalog.js";
+import { availableOf } from "../systems/install.js";
+import { prepare } from "../systems/setup.js";
+import { delayedNetwork } from "./delay/namespaces.js";
+import { Group } from "./group.js";
+import { type AssignedRole, atRate, topologyOf, withDeliveriesMax } from "./loads.js";
+import type { Measured } from "./measured.js";
+import { loopback, type Network } from "./network.js";
+import { Player } from "./player.js";
+import { orderOf, rounded, sum } from "./rounds.js";
+import { type Played, type Row, rowsOf } from "./rows.js";
+import { BenchError, inWorkspace } from "./workspace.js";
+
+/** Traffic, and how long it runs. */
+export interface Load {
+  readonly name: string;
+  readonly roles: readonly AssignedRole[];
+  readonly turnMs: number;
+  readonly warmUpMs: number;
+  /** Multiplies the rates in the warm-up, so that V8 optimizes as in a service that has run for minutes. */
+  readonly warmUpSpeed?: number;
+  /** Ends the warm-up early, once a system has sent this many messages. */
+  readonly warmUpMessagesMax?: number;
+}
+
+/** Systems that run at the same time. */
+export interface Comparison {
+  readonly systems: Systems;
+  /** They run on the same processes, so they must have the same subscribers, responders and payload size. */
+  readonly loads: readonly [Load, ...Load[]];
+  /** Whether all members of a system share a process. */
+  readonly isOneProcess?: boolean;
+  /** Runs each process in a network namespace, with this one-way delay to all others. */
+  readonly delayMs?: number | undefined;
+}
+
+/** The flags that all benchmarks of the harness have. */
+export interface HarnessOptions {
+  readonly rounds: number;
+  /** False leaves out the systems that need `bench/rivals`. */
+  readonly rivals: boolean;
+  /** The folder of another build. */
+  readonly baseline?: string;
+  /** The workers' Node.js binary. */
+  readonly node: string;
+  /** That of the first round. Each further round takes the next one. */
+  readonly randomSeed: number;
+  /** The folder for CPU profiles. */
+  readonly profile?: string;
+  readonly progress: (line: string) => void;
+}
+
+interface Context extends HarnessOptions {
+  readonly folder: string;
+  readonly signal: AbortSignal;
+}
+
+interface Running {
+  readonly systems: Systems;
+  readonly players: readonly Player[];
+  readonly network: Network;
+}
+
+const worker = new URL("./worker.mjs", import.meta.url);
+const warmUpTurnMs = 2_000;
+/** More deliveries in flight would not speed gossipsub up, but take minutes to finish. */
+const gossipsubDeliveriesMax = 1_024;
+
+/**
+ * Runs one comparison after the other.
+ *
+ * @throws BenchError if there is nothing to measure, a process fails, or a signal stops the run
+ */
+export function runHarness(comparisons: readonly Comparison[], options: HarnessOptions): Promise<Row[]> {
+  return inWorkspace(async (folder, signal) => {
+    const rows: Row[] = [];
+    for (const comparison of comparisons) rows.push(...(await compare(comparison, { ...options, folder, signal })));
+    if (rows.length === 0) throw new BenchError("none of the chosen systems can run the chosen loads");
+    return rows;
+  });
+}
+
+async function compare(comparison: Comparison, context: Context): Promise<Row[]> {
+  const { loads, delayMs, isOneProcess } = comparison;
+  const { folder, signal, profile, progress } = context;
+  const [{ name: load, roles }] = loads;
+  const topology = topologyOf(roles);
+  const systems = systemsOf(comparison, context);
+  const network = delayMs === undefined ? loopback : await delayedNetwork(roles.length, delayMs);
+  const players: Player[] = [];
+  try {
+    for (const [name, system] of Object.entries(systems)) {
+      progress(`${load}, ${roles.length} peers: starting ${name}`);
+      const setup = await prepare(system, folder, progress, network.broker.ip);
+      const node = setup.node ?? context.node;
+      const profileDir = profile && join(profile, `${load}-${roles.length}-${topology.payloadBytes}-${name}`);
+      const group = new Group({ name, setup, topology, network, worker, node, isOneProcess, profileDir, signal });
+      players.push(new Player(group, progress));
+      await group.start();
+    }
+    const rows: Row[] = [];
+    for (const one of loads)
+      rows.push(...(await play(one, one === loads.at(-1), { systems, players, network }, context)));
+    return rows;
+  } finally {
+    for (const { group } of players) await group.end();
+    network.close();
+  }
+}
+
+function systemsOf({ systems, loads }: Comparison, { rivals, baseline, progress }: Context): Systems {
+  const capable = select(systems, (_name, system) => !isRequest(loads[0]) || hasRequests(system));
+  const available = availableOf(capable, rivals, progress);
+  return baseline === undefined ? available : withBaseline(available, baseline);
+}
+
+function isRequest({ roles }: Load): boolean {
+  return roles.some(({ calls }) => calls !== undefined);
+}
+
+async function play(
+  load: Load,
+  isLast: boolean,
+  { systems, players, network }: Running,
+  context: Context,
+): Promise<Row[]> {
+  const { rounds, randomSeed, progress } = context;
+  const entries = [];
+  for (const player of players) {
+    const { name } = player.group.plan;
+    const isGossipsub = systems[name]!.adapter === "gossipsub";
+    const roles = isGossipsub ? withDeliveriesMax(load.roles, gossipsubDeliveriesMax) : load.roles;
+    progress(`${load.name}: warming up ${name}`);
+    entries.push({ name, player, roles, warmUps: await warmUp(player, { ...load, roles }), turns: [] as Measured[] });
+  }
+
+  // The delay during the warm-up does not count.
+  network.takeDelayMs();
+  for (let round = 0; round < rounds; round++) {
+    progress(`${load.name}: round ${round + 1} of ${rounds}`);
+    for (const { player, roles, turns } of orderOf(entries, round)) {
+      turns.push(await player.turn(roles, load.turnMs, randomSeed + round));
+    }
+  }
+  const delayMs = rounded(network.takeDelayMs() ?? Number.NaN);
+
+  const peers = load.roles.length;
+  const played = new Map<string, Played>();
+  for (const { name, player, warmUps, turns } of entries) {
+    // A forced garbage collection would disturb a later load.
+    const heapKiB = isLast ? rounded(sum(await player.group.orderAll<number>("heapGrowth")) / peers / 1_024) : null;
+    played.set(name, { node: await player.group.order<string>(0, "version"), heapKiB, warmUps, turns });
+  }
+  const bytes = topologyOf(load.roles).payloadBytes;
+  return rowsOf({ load: load.name, peers, bytes, isRequest: isRequest(load), delayMs }, systems, played);
+}
+
+async function warmUp(player: Player, load: Load): Promise<Measured[]> {
+  const { roles, warmUpMs, warmUpSpeed = 1, warmUpMessagesMax = Infinity } = load;
+  const turns: Measured[] = [];
+  for (let leftMs = warmUpMs; leftMs > 0 && player.sent < warmUpMessagesMax; leftMs -= warmUpTurnMs) {
+    turns.push(await player.turn(atRate(roles, warmUpSpeed), Math.min(leftMs, warmUpTurnMs), -1 - turns.length));
+  }
+  return turns;
+}

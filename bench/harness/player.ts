@@ -1,0 +1,61 @@
+/** Lets a running system take turns under a load. */
+import type { Group } from "./group.js";
+import type { AssignedRole } from "./loads.js";
+import { expectedDeliveries, type Measured, measuredOf, type Report } from "./measured.js";
+import { sum } from "./rounds.js";
+
+/** CPU is counted this long after the last call, to include deliveries and acknowledgements. */
+const tailMs = 50;
+
+/** The clock of the workers. */
+const now = (): number => Number(process.hrtime.bigint()) / 1e6;
+
+/** A system that stays connected between its turns. */
+export class Player {
+  readonly group: Group;
+  readonly #progress: (line: string) => void;
+  /** How many messages each member has sent in all turns. */
+  #sequences: readonly number[];
+
+  constructor(group: Group, progress: (line: string) => void) {
+    this.group = group;
+    this.#progress = progress;
+    this.#sequences = group.plan.topology.reads.map(() => 0);
+  }
+
+  /** The number of messages in all turns so far. */
+  get sent(): number {
+    return sum(this.#sequences);
+  }
+
+  /** Runs a load, and waits for its deliveries. The same seed gives every system the same calls at the same times. */
+  async turn(roles: readonly AssignedRole[], turnMs: number, randomSeed: number): Promise<Measured> {
+    const { group } = this;
+    const isIdle = roles.every(({ pace }) => pace === undefined);
+    const { length: workers } = await group.orderAll("plan", {
+      roles,
+      firstSequences: this.#sequences,
+      turnMs,
+      randomSeed,
+    });
+    const before = group.usage();
+    const from = now();
+    if (!isIdle) group.run(from + turnMs);
+    await group.pause(isIdle ? turnMs : turnMs + tailMs);
+    const afterTail = group.usage();
+
+    const sent = (await group.orderAll<number[]>("sent")).flat();
+    this.#sequences = this.#sequences.map((sequence, place) => sequence + sent[place]!);
+    await group.orderAll("drain", expectedDeliveries(roles, sent));
+    const afterDrain = group.usage();
+    const reports = (await group.orderAll<Report[]>("report")).flat();
+    for (const why of new Set(reports.flatMap(({ rejection }) => rejection ?? []))) {
+      this.#progress(`${group.plan.name} rejected a call: ${why}`);
+    }
+
+    // A system that has fallen behind pays for its backlog, in time and in CPU.
+    const elapsedMs = Math.max(turnMs, ...reports.map(({ arrivedAt }) => (arrivedAt.at(-1)?.[1] ?? from) - from));
+    const after = elapsedMs > turnMs + tailMs ? afterDrain : afterTail;
+    return measuredOf({ roles, reports, elapsedMs, workers, before, after });
+  }
+}

@@ -1,0 +1,85 @@
+/** Installs the packages of the rivals, and finds their servers. */
+import { spawn } from "node:child_process";
+import { existsSync, statSync } from "node:fs";
+import { createRequire } from "node:module";
+import { delimiter, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { isThirdParty, type System, type Systems, select } from "./catalog.js";
+
+/** Oldest version of Node.js that js-libp2p supports. */
+const rivalsNeed = 22;
+const installLimitMs = 300_000;
+
+/** Folder of the rivals. They have their own lock file, because the project itself does not need them. */
+const rivalsDir = fileURLToPath(new URL("../rivals/", import.meta.url));
+
+/** Server programs of the brokers. */
+const servers: { readonly [Name in System["adapter"]]?: string } = {
+  nats: "nats-server",
+  jetstream: "nats-server",
+  redis: "redis-server",
+};
+
+/** Leaves out third-party systems unless `rivals` is set. It reports and leaves out a broker that is not installed. */
+export function availableOf(systems: Systems, rivals: boolean, progress: (line: string) => void): Systems {
+  return select(systems, (name, system) => {
+    if (!rivals) return !isThirdParty(system);
+    const missing = missingProgram(system.adapter);
+    if (missing !== undefined)
+      progress(`${name} is left out: ${missing} is not in PATH (Debian: apt install ${missing})`);
+    return missing === undefined;
+  });
+}
+
+/** The server program of a system, if this machine does not have it. The benchmark does not install brokers. */
+export function missingProgram(name: System["adapter"]): string | undefined {
+  const program = servers[name];
+  if (program === undefined) return undefined;
+  const folders = (process.env.PATH ?? "").split(delimiter);
+  return folders.some((folder) => existsSync(join(folder, program))) ? undefined : program;
+}
+
+/** Installs the rivals from their lock file, if necessary. Throws if npm fails, or takes more than five minutes. */
+export async function installRivals(progress: (line: string) => void): Promise<void> {
+  if (isInstalled()) return;
+  progress("installing js-libp2p and others into bench/rivals (about 160 MB; --no-rivals does without)");
+  const flags = ["ci", "--prefix", rivalsDir, "--ignore-scripts", "--no-audit", "--no-fund"];
+  const isNewEnough = major(process.version) >= rivalsNeed;
+  const npm = spawn("npm", [...flags, ...(isNewEnough ? ["--omit=optional"] : [])], {
+    stdio: ["ignore", "ignore", "pipe"],
+    signal: AbortSignal.timeout(installLimitMs),
+  });
+  let complaint = "";
+  npm.stderr.setEncoding("utf8").on("data", (text: string) => {
+    complaint = (complaint + text).slice(-2_000);
+  });
+  const code = await new Promise((resolve, reject) => npm.once("error", reject).once("close", resolve)).catch(
+    (error: unknown) => {
+      complaint += String(error);
+    },
+  );
+  if (code === 0 && isInstalled()) return;
+  throw new Error(`the rivals can't be installed; --no-rivals measures without them. npm says:\n${complaint.trim()}`);
+}
+
+/** npm copies the lock file when it has finished. */
+function isInstalled(): boolean {
+  const done = `${rivalsDir}node_modules/.package-lock.json`;
+  if (!existsSync(done) || statSync(done).mtimeMs < statSync(`${rivalsDir}package-lock.json`).mtimeMs) return false;
+  return existsSync(rivalsRuntime());
+}
+
+/** This Node.js if it is new enough, otherwise the one that is installed with the rivals. */
+export function rivalsRuntime(): string {
+  if (major(process.version) >= rivalsNeed) return process.execPath;
+  const name = `node-${process.platform}-${process.arch}`;
+  try {
+    return createRequire(`${rivalsDir}package.json`).resolve(`${name}/bin/node`);
+  } catch {
+    return `${rivalsDir}node_modules/${name}/bin/node`;
+  }
+}
+
+function major(version: string): number {
+  return Number.parseInt(version.slice(1), 10);
+}
