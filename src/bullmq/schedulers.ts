@@ -31,6 +31,8 @@ interface Scheduler {
   readonly fields: Fields;
   readonly data: string;
   readonly nextAt: number;
+  /** The due time of the last run that has started. Its job may be deleted, so nothing else shows that it has run. */
+  readonly previousAt: number | undefined;
 }
 
 interface StoredScheduler extends Scheduler {
@@ -54,8 +56,10 @@ async function read(send: Send, name: string): Promise<StoredScheduler | undefin
     nextAt,
     run,
   }: ScheduleEntry = JSON.parse((records![0] as EntryRecord).value);
+  const { previousAt, ...fields } = adapter as Fields & Pick<Scheduler, "previousAt">;
   return {
-    fields: adapter as Fields,
+    fields,
+    previousAt,
     data: Buffer.from(template.base64, "base64").toString(),
     nextAt,
     runId: idOf(run),
@@ -84,8 +88,9 @@ function patternDueAt(
 ): number {
   if (!old?.isPending || old.fields.pattern !== pattern || old.fields.tz !== tz) return byPattern;
   const isOverdue = old.nextAt <= calledAt && startDate <= old.nextAt;
-  // A time up to the call comes from the option `immediately`.
-  const hasRun = calledAt < byPattern && byPattern < old.nextAt && startDate >= (old.fields.startDate ?? 0);
+  const { previousAt = 0 } = old;
+  // A promoted run starts before it is due, and says nothing about the times before it.
+  const hasRun = previousAt <= Date.now() ? byPattern <= previousAt : byPattern === previousAt;
   return isOverdue || hasRun ? old.nextAt : byPattern;
 }
 
@@ -102,10 +107,10 @@ function intervalDueAt(
 }
 
 /** If a run has started during the upsert, only its worker can name the next time, and is about to do so. */
-async function readAdvanced(send: Send, name: string, calledAt: number): Promise<StoredScheduler | undefined> {
+async function readAdvanced(send: Send, name: string, begunAt: number): Promise<StoredScheduler | undefined> {
   for (let polls = 0; ; polls++) {
     const old = await read(send, name);
-    const hasJustStarted = old?.isPending === false && calledAt < old.nextAt && old.nextAt <= Date.now();
+    const hasJustStarted = old?.isPending === false && begunAt <= old.nextAt && old.nextAt <= Date.now();
     if (!hasJustStarted || polls === advancePollsMax) return old;
     await sleep(advancePollMs);
   }
@@ -130,7 +135,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
   /** Stores a scheduler with its next run, unless it has changed since `old` was read. */
   async function plan(
     name: string,
-    { fields, data, nextAt }: Scheduler,
+    { fields, data, nextAt, previousAt }: Scheduler,
     runOptions: JobsOptions,
     old: StoredScheduler | undefined,
     now: number,
@@ -152,7 +157,14 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
     return (
       await (isAdvance ? sendForJob : send)(
         "planRun",
-        { name, ifRun: old?.runId, ifPending: old?.isPending === true, nextAt, adapter: fields, isAdvance },
+        {
+          name,
+          ifRun: old?.runId,
+          ifPending: old?.isPending === true,
+          nextAt,
+          adapter: { ...fields, previousAt },
+          isAdvance,
+        },
         [job],
       )
     ).value;
@@ -169,7 +181,9 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
       };
       const { every = 0 } = repeat;
       const { timestamp: calledAt = Date.now() } = runOptions;
-      let old = await readAdvanced(send, name, calledAt);
+      // BullMQ takes its timestamp after it has computed `byPattern`, which may have passed by then.
+      const begunAt = every ? calledAt : Math.min(calledAt, byPattern);
+      let old = await readAdvanced(send, name, begunAt);
       for (let takenSlots = 0; ; ) {
         const now = Date.now();
         const dueAt = every
@@ -179,12 +193,13 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
         const nextAt = dueAt + takenSlots * (every || 1);
         const offset = repeat.offset || (old?.isPending ? (old.fields.offset ?? 0) : every && nextAt % every);
         const fields = { ...repeat, offset, ic: old?.fields.ic ?? 1, opts: JSON.stringify(templateOptions) };
-        const outcome = await plan(name, { fields, data, nextAt }, runOptions, old, now, false);
+        const previousAt = old?.isPending === false ? old.nextAt : old?.previousAt;
+        const outcome = await plan(name, { fields, data, nextAt, previousAt }, runOptions, old, now, false);
         if (outcome === "planned") return [runKeyOf(name, nextAt), Math.max(0, nextAt - now)];
         if (outcome === "taken" && !every && !old?.isPending)
           throw codedError(-10, "Cannot create job scheduler iteration - job ID already exists. addJobScheduler");
         takenSlots = outcome === "taken" ? takenSlots + 1 : 0;
-        if (outcome === "changed") old = await readAdvanced(send, name, calledAt);
+        if (outcome === "changed") old = await readAdvanced(send, name, begunAt);
       }
     },
 
@@ -197,7 +212,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
       const nextAt = every ? afterRun(old.nextAt, every, offset, now) : integerOf("the next time", byPattern);
       const outcome = await plan(
         name,
-        { fields: { ...old.fields, ic: ic + 1 }, data: old.data, nextAt },
+        { fields: { ...old.fields, ic: ic + 1 }, data: old.data, nextAt, previousAt: old.nextAt },
         runOptions,
         old,
         now,

@@ -236,3 +236,33 @@ test("an interval keeps its phase if an upsert comes between the start of a late
   await queue.upsertJobScheduler("s", { every: 97 });
   expect(((await queue.getJobScheduler("s")).next - first) % 97).toBe(0);
 });
+
+test("an upsert follows a changed repeat strategy to an earlier time", async () => {
+  const [one] = await bullPeers(alone);
+  let dueAt = Date.now() + 86_400_000;
+  const queue = one.queue("mail", { settings: { repeatStrategy: () => dueAt } });
+  await queue.upsertJobScheduler("s", { pattern: "own" });
+  dueAt -= 3_600_000;
+  await queue.upsertJobScheduler("s", { pattern: "own" });
+  expect((await queue.getJobScheduler("s")).next).toBe(dueAt);
+});
+
+test("an upsert does not repeat a run that happens while its repeat strategy computes", async () => {
+  const [one] = await bullPeers(alone);
+  const laterAt = Date.now() + 86_400_000;
+  let dueAt = 0;
+  let computing = Promise.resolve();
+  const repeatStrategy = async (now) => {
+    dueAt ||= now + 500;
+    await computing;
+    return now <= dueAt ? dueAt : laterAt;
+  };
+  const queue = one.queue("mail", { settings: { repeatStrategy } });
+  const upsert = () => queue.upsertJobScheduler("s", { pattern: "own" }, { opts: { removeOnComplete: true } });
+  await upsert();
+  computing = once(
+    one.worker(async () => {}, { settings: { repeatStrategy: () => laterAt } }),
+    "completed",
+  );
+  expect((await upsert()).id).toBe(`repeat:s:${laterAt}`);
+});
