@@ -96,12 +96,13 @@ export class PeerCore implements Core<Message | ClassicMessage> {
 
   /** Says goodbye to all neighbors and seeds. Afterwards, only links to seeds may stay open: see {@link isParting}. */
   leave(now: number): void {
+    const links = this.#beginInput(now);
     this.#hasLeft = true;
     this.#components.publisher.leave(now);
     this.#components.fanout.leave(now);
     this.#components.sessions.leave(now);
     this.#router.drain(now);
-    this.#beginInput(now).leave();
+    links.leave();
     this.#components.maps.leave();
     this.#components.directory.leave(now);
     this.#router.drain(now);
