@@ -10,10 +10,10 @@ import type { LaneContext, RemoteProcess, Route } from "./remote-process.js";
 import { SliceJoiner } from "./slicer.js";
 import { subjectOf } from "./subject.js";
 
-/** How long an ack waits to be piggybacked: that of a request on the reply, and that of a reply on the next request. */
+/** How long the ack of a request waits to be piggybacked on the reply. */
 export const requestAckDelayMs = 50;
-/** Replies in a row may fill their sender's window. So, as in TCP, a second unacknowledged one shortens the wait. */
-const repliesAckDelayMs = 5;
+/** How long the ack of a reply waits for the next request. It is short, because a closing responder waits for it. */
+const replyAckDelayMs = 5;
 /**
  * Only bursts of at least this size get an ack that reports its own delay. Smaller ones cannot fill the sender's
  * window, so the extra frame would only add load to a saturated machine.
@@ -81,7 +81,7 @@ export class ReliableReceiver {
     this.#unackedBytes += batch.payloadBytes;
     // Bulk data is acknowledged at once, because the sender sizes its windows by the timing of these acks.
     const isPrompt = kind === "message" || taken !== frame || this.#unackedBytes > smallMaxBytes;
-    const delayMs = isPrompt ? 0 : kind === "question" || this.ackAt === never ? requestAckDelayMs : repliesAckDelayMs;
+    const delayMs = isPrompt ? 0 : kind === "question" ? requestAckDelayMs : replyAckDelayMs;
     this.#writable.ackAt = Math.min(this.ackAt, now + delayMs);
     this.#ackRoute = route;
     this.#arrivedAt = Math.min(this.#arrivedAt, now - this.#context.links.stalledMs);
