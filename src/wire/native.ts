@@ -77,8 +77,7 @@ export class FrameWriter {
    * Appends a message. A large batch is not copied, so the caller must hold it until its bytes are sent.
    *
    * @throws RangeError for a message that every reader would refuse: a number that is not a safe integer, a string of
-   * more
-   *   than 255 bytes, or a list above its limit. Nothing of it is written. The size of payloads is not checked
+   *   more than 255 bytes, or a list above its limit. Nothing of it is written. The size of payloads is not checked
    */
   add(message: Message): void {
     const to = this.#to;
@@ -115,7 +114,7 @@ export class FrameWriter {
     lastFrame = to.lastFrame();
   }
 
-  /** Appends a frame that is not a message. Its body is not at copied, and must not change. */
+  /** Appends a frame that is not a message. Its body is not copied, and must not change. */
   addRaw(code: number, body?: Uint8Array): void {
     this.#beginRaw(code);
     this.bytes += this.#to.endFrame(body);

@@ -239,12 +239,12 @@ export class SendQueue {
     this.#writable.isCongested = this.#waitingBytes - this.#offset > congestedBytes / (this.isCongested ? 4 : 1);
   }
 
-  /** Counts an unfragmented frame, and requests an ack once such frames total `ackBytes`. */
+  /** Counts an unfragmented frame, and requests an ack once enough of them were written. */
   #count(now: number, flow: Flow, bytes: number): void {
     if (now - this.#untrackedSince > trickleMs) this.#untrackedBytes = 0;
     if (this.#untrackedBytes === 0) this.#untrackedSince = now;
     this.#untrackedBytes += bytes;
-    if (this.#untrackedBytes < flow.ackBytes) return;
+    if (!flow.needsAck(this.#untrackedBytes)) return;
     const fragments = this.#effects.fragments!;
     if (fragments.canAwaitAcks(this.#link)) {
       fragments.requestAck(this.#link);

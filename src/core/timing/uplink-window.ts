@@ -141,7 +141,7 @@ export class Flow {
     return this.usedBytes < limitBytes ? sliceOf(limitBytes) : 0;
   }
 
-  /** Whether a frame may be written unfragmented. Call {@link take} only once such frames total {@link ackBytes}. */
+  /** Whether a frame may be written unfragmented. Call {@link take} only once they {@link needsAck | need an ack}. */
   admitWhole(now: number, bytes: number): boolean {
     const isBurst = this.#mayBurst && bytes <= burstBytes;
     const hasRoom = (isBurst && this.usedBytes < burstBytes) || this.usedBytes < this.#limitBytes;
@@ -149,9 +149,9 @@ export class Flow {
     return this.#uplink.starts.admitUntracked(now, this.#inFlight, bytes);
   }
 
-  /** Whole frames need an ack when they add up to this size. */
-  get ackBytes(): number {
-    return Math.max(this.#mayBurst ? burstBytes / 4 : 0, this.#sliceBytes);
+  /** Whether whole frames of this total size need an ack. */
+  needsAck(bytes: number): boolean {
+    return (bytes >= burstBytes / 4 || !this.#mayBurst) && bytes >= this.#sliceBytes;
   }
 
   /** Whether this flow's bytes have queued on a full uplink lately, and so delay those of other flows. */
