@@ -11,14 +11,17 @@ const upTo = (count) => Array.from({ length: count }, (_, index) => index + 1);
 
 /** Subscribes all peers. Each promise resolves with the payloads of that peer. */
 async function collect(peers, count) {
+  const listeners = [];
   const all = peers.map(
     (peer) =>
       new Promise((resolve) => {
         const payloads = [];
-        peer.listen("large", ({ payload }) => void (payloads.push(payload) === count && resolve(payloads)));
+        const take = ({ payload }) => void (payloads.push(payload) === count && resolve(payloads));
+        listeners.push(peer.listen("large", take));
       }),
   );
   await Promise.all(peers.map((peer) => peer.ready({ atLeast: peers.length })));
+  await Promise.all(listeners.map((listener) => listener.ready()));
   return all;
 }
 
