@@ -113,7 +113,9 @@ export class MessageBuffer {
     const { bufferMax, bufferMaxBytes } = isLimited ? this.#limits : exemptMax;
     if (this.#exempt < bufferMax) this.#exempt++;
     if (this.#exemptBytes < bufferMaxBytes) {
-      this.#exemptBytes = Math.min(this.#exemptBytes + payload.length, bufferMaxBytes);
+      // One oversized message may already exceed the limit. Its excess would use up the capacity that is added here.
+      const excessBytes = Math.max(this.#exemptBytes, this.#bytes - this.#limits.bufferMaxBytes);
+      this.#exemptBytes = Math.min(excessBytes + payload.length, bufferMaxBytes);
     }
   }
 
