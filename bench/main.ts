@@ -1,4 +1,4 @@
-/** `npm run -s bench -- <name>`: measures what the project claims. The exit code is 1 if a goal is missed. */
+/** `npm run -s bench -- <name>`: measures what the project claims. The exit code is 1 if a benchmark's check fails. */
 import { tmpdir } from "node:os";
 import { Command, Option } from "commander";
 import { benchCalls, type CallsOptions, callLoads, callsListing, callsTable } from "./calls.js";

@@ -1,6 +1,6 @@
 /** The figures of all rounds as medians and ratios, and their table. */
 import { columns } from "../figures.js";
-import { ratioOf } from "../harness/rounds.js";
+import { quantileOfRounds, ratioOf } from "../harness/rounds.js";
 import { type Goal, goalOf, type Setting } from "./goals.js";
 import { type FigureName, type Figures, titles } from "./measured.js";
 import type { ScenarioName } from "./scenarios.js";
@@ -39,9 +39,10 @@ export function rowsOf(setting: Setting, turns: ReadonlyMap<FleetSystem, readonl
     const isLoss = losses.includes(figure);
     const rows = [...turns.keys()].map((system): FleetRow => {
       const values = valuesOf(system);
-      const value = isLoss ? values.reduce((sum, one) => sum + one, 0) : median(values);
-      const times = (other: FleetSystem) =>
-        isLoss ? Number.NaN : median(valuesOf(other).map((theirs, round) => values[round]! / theirs));
+      const value = isLoss ? values.reduce((sum, one) => sum + one, 0) : quantileOfRounds(values, 0.5);
+      const ratiosTo = (other: FleetSystem): number[] =>
+        valuesOf(other).map((theirs, round) => values[round]! / theirs);
+      const times = (other: FleetSystem): number => (isLoss ? Number.NaN : quantileOfRounds(ratiosTo(other), 0.5));
       const quartiles = [...turns.keys()].flatMap((other) => {
         const ratio = isLoss || other === system ? null : ratioOf(values, valuesOf(other));
         return ratio === null ? [] : [[other, [ratio.q1, ratio.q3]] as const];
@@ -92,12 +93,6 @@ function verdict({ goal, met }: FleetRow): [goal: string, verdict: string] {
 
 function shown(value: Value): string {
   return value?.toLocaleString("en", { maximumFractionDigits: 6 }) ?? "–";
-}
-
-/** Of the rounds that have a value. Of two in the middle it takes the larger, which may be Infinity. */
-function median(values: readonly number[]): number {
-  const sorted = Float64Array.from(values.filter((value) => !Number.isNaN(value))).sort();
-  return sorted[sorted.length >> 1] ?? Number.NaN;
 }
 
 function toValue(value: number): Value {

@@ -1,6 +1,6 @@
 /** Compares systems on a machine whose speed varies: all stay running, and take short turns under the same load. */
 import { join } from "node:path";
-import { hasRequests, type Systems, select, withBaseline } from "../systems/catalog.js";
+import { hasRequests, type Systems, select, withBaseline, withoutStackTraces } from "../systems/catalog.js";
 import { availableOf } from "../systems/install.js";
 import { prepare } from "../systems/setup.js";
 import { delayedNetwork } from "./delay/namespaces.js";
@@ -63,8 +63,17 @@ interface Running {
   readonly network: Network;
 }
 
+/** One system under one load, with its results so far. */
+interface Entry {
+  readonly name: string;
+  readonly player: Player;
+  readonly roles: readonly AssignedRole[];
+  readonly warmUps: Measured[];
+  readonly turns: Measured[];
+}
+
 const worker = new URL("./worker.mjs", import.meta.url);
-const warmUpTurnMs = 2_000;
+const warmUpTurnMs = 1_000;
 /** More deliveries in flight would not speed gossipsub up, but take minutes to finish. */
 const gossipsubDeliveriesMax = 1_024;
 
@@ -84,11 +93,12 @@ export function runHarness(comparisons: readonly Comparison[], options: HarnessO
 
 async function compare(comparison: Comparison, context: Context): Promise<Row[]> {
   const { loads, delayMs, isOneProcess } = comparison;
-  const { folder, signal, profile, progress } = context;
+  const { folder, profile, progress } = context;
   const [{ name: load, roles }] = loads;
   const topology = topologyOf(roles);
   const systems = systemsOf(comparison, context);
   const network = delayMs === undefined ? loopback : await delayedNetwork(roles.length, delayMs);
+  const signal = AbortSignal.any([context.signal, network.failure]);
   const players: Player[] = [];
   try {
     for (const [name, system] of Object.entries(systems)) {
@@ -113,7 +123,12 @@ async function compare(comparison: Comparison, context: Context): Promise<Row[]>
 function systemsOf({ systems, loads }: Comparison, { rivals, baseline, progress }: Context): Systems {
   const capable = select(systems, (_name, system) => !isRequest(loads[0]) || hasRequests(system));
   const available = availableOf(capable, rivals, progress);
-  return baseline === undefined ? available : withBaseline(available, baseline);
+  const tuned = loads.some(isAtFullSpeed) ? withoutStackTraces(available) : available;
+  return baseline === undefined ? tuned : withBaseline(tuned, baseline);
+}
+
+function isAtFullSpeed({ roles }: Load): boolean {
+  return roles.some(({ pace }) => pace === "awaited" || pace === "full");
 }
 
 function isRequest({ roles }: Load): boolean {
@@ -127,14 +142,13 @@ async function play(
   context: Context,
 ): Promise<Row[]> {
   const { rounds, randomSeed, progress } = context;
-  const entries = [];
-  for (const player of players) {
+  const entries = players.map((player): Entry => {
     const { name } = player.group.plan;
     const isGossipsub = systems[name]!.adapter === "gossipsub";
     const roles = isGossipsub ? withDeliveriesMax(load.roles, gossipsubDeliveriesMax) : load.roles;
-    progress(`${load.name}: warming up ${name}`);
-    entries.push({ name, player, roles, warmUps: await warmUp(player, { ...load, roles }), turns: [] as Measured[] });
-  }
+    return { name, player, roles, warmUps: [], turns: [] };
+  });
+  await warmUp(entries, load, progress);
 
   // The delay during the warm-up does not count.
   network.takeDelayMs();
@@ -157,11 +171,16 @@ async function play(
   return rowsOf({ load: load.name, peers, bytes, isRequest: isRequest(load), delayMs }, systems, played);
 }
 
-async function warmUp(player: Player, load: Load): Promise<Measured[]> {
-  const { roles, warmUpMs, warmUpSpeed = 1, warmUpMessagesMax = Infinity } = load;
-  const turns: Measured[] = [];
-  for (let leftMs = warmUpMs; leftMs > 0 && player.sent < warmUpMessagesMax; leftMs -= warmUpTurnMs) {
-    turns.push(await player.turn(atRate(roles, warmUpSpeed), Math.min(leftMs, warmUpTurnMs), -1 - turns.length));
+/** The warm-up takes turns too. Otherwise the first system would be idle, and cool down, while the others warm up. */
+async function warmUp(entries: readonly Entry[], load: Load, progress: Context["progress"]): Promise<void> {
+  const { warmUpMs, warmUpSpeed = 1, warmUpMessagesMax = Infinity } = load;
+  const rounds = Math.ceil(warmUpMs / warmUpTurnMs);
+  for (let round = 0; round < rounds; round++) {
+    const cold = entries.filter(({ player }) => player.sent < warmUpMessagesMax);
+    if (cold.length === 0) return;
+    progress(`${load.name}: warm-up ${round + 1} of ${rounds}`);
+    for (const { player, roles, warmUps } of cold) {
+      warmUps.push(await player.turn(atRate(roles, warmUpSpeed), warmUpTurnMs, -1 - round));
+    }
   }
-  return turns;
 }

@@ -13,6 +13,8 @@ interface SenderReport {
   readonly rejection?: string;
   readonly sentAt: Times;
   readonly roundTripsMs: readonly number[];
+  /** When the last response arrived. */
+  readonly respondedAt?: number;
 }
 
 interface ReceiverReport {
@@ -66,14 +68,26 @@ export const faultNames = ["missing", "repeated", "rejected"] as const;
 /** The number of faults of each kind. */
 export type Faults = Readonly<Record<(typeof faultNames)[number], number>>;
 
+/** The latency of each delivery, and that of each message to its last subscriber. */
+export interface Latencies {
+  readonly eachMs: readonly number[];
+  readonly lastMs: readonly number[];
+}
+
 /** The result of a turn. A figure that does not apply is not finite. */
-export type Measured = Readonly<Record<FigureName, number>> & Faults;
+export type Measured = Readonly<Record<FigureName, number>> & Faults & Latencies;
 
 /** How many messages each member must receive, given how many each has sent. */
 export function expectedDeliveries(roles: readonly AssignedRole[], sent: readonly number[]): number[] {
   const expected = roles.map(() => 0);
   for (const [place, { readers }] of roles.entries()) for (const reader of readers) expected[reader]! += sent[place]!;
   return expected;
+}
+
+/** When the last timed message or response arrived, or −Infinity. */
+export function lastDeliveryAt(reports: readonly Pick<Report, "arrivedAt" | "respondedAt">[]): number {
+  const times = reports.flatMap(({ arrivedAt, respondedAt }) => [arrivedAt.at(-1)?.[1], respondedAt]);
+  return Math.max(...times.map((at) => at ?? -Infinity));
 }
 
 /** The figures of a turn. */
@@ -87,6 +101,8 @@ export function measuredOf({ roles, reports, elapsedMs, workers, before, after }
   const { eachMs, lastMs } = latenciesOf(reports);
   const residentMiB = after.map(({ residentBytes }) => residentBytes / 2 ** 20);
   return {
+    eachMs,
+    lastMs,
     messagesPerS: (1_000 * sum(sent)) / elapsedMs,
     deliveriesPerS: (1_000 * deliveries) / elapsedMs,
     p50Ms: quantile(eachMs, 0.5),
@@ -107,8 +123,7 @@ export function measuredOf({ roles, reports, elapsedMs, workers, before, after }
   };
 }
 
-/** The latency of each delivery, and that of each message to its last subscriber. */
-function latenciesOf(reports: readonly Report[]): { eachMs: number[]; lastMs: number[] } {
+function latenciesOf(reports: readonly Report[]): Latencies {
   const sentAt = new Map(reports.flatMap((report) => report.sentAt));
   const eachMs = reports.flatMap(({ roundTripsMs }) => roundTripsMs);
   const lastMs = new Map<number, number>();

@@ -10,6 +10,8 @@ export interface Host {
 /** The hosts that all systems of a comparison share. */
 export interface Network {
   readonly broker: Host;
+  /** Aborts if the network stops carrying packets. */
+  readonly failure: AbortSignal;
   hostOf(place: number): Host;
   /** The median one-way delay since the last call, or null if the network adds none. */
   takeDelayMs(): number | null;
@@ -19,4 +21,10 @@ export interface Network {
 const local: Host = { ip: "127.0.0.1", prefix: [] };
 
 /** All processes on this machine's loopback interface. */
-export const loopback: Network = { broker: local, hostOf: () => local, takeDelayMs: () => null, close() {} };
+export const loopback: Network = {
+  broker: local,
+  failure: new AbortController().signal,
+  hostOf: () => local,
+  takeDelayMs: () => null,
+  close() {},
+};

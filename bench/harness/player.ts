@@ -1,7 +1,7 @@
 /** Lets a running system take turns under a load. */
 import type { Group } from "./group.js";
 import type { AssignedRole } from "./loads.js";
-import { expectedDeliveries, type Measured, measuredOf, type Report } from "./measured.js";
+import { expectedDeliveries, lastDeliveryAt, type Measured, measuredOf, type Report } from "./measured.js";
 import { sum } from "./rounds.js";
 
 /** CPU is counted this long after the last call, to include deliveries and acknowledgements. */
@@ -54,7 +54,7 @@ export class Player {
     }
 
     // A system that has fallen behind pays for its backlog, in time and in CPU.
-    const elapsedMs = Math.max(turnMs, ...reports.map(({ arrivedAt }) => (arrivedAt.at(-1)?.[1] ?? from) - from));
+    const elapsedMs = Math.max(turnMs, lastDeliveryAt(reports) - from);
     const after = elapsedMs > turnMs + tailMs ? afterDrain : afterTail;
     return measuredOf({ roles, reports, elapsedMs, workers, before, after });
   }

@@ -1,6 +1,7 @@
 /** Summarizes the rounds of one load as a row for each system. */
+import { quantile } from "../../tools/lab/experiments/rows.js";
 import { baselineNameOf, isOwn, rivalOf, type Systems } from "../systems/catalog.js";
-import { type Faults, type FigureName, faultNames, type Measured, titles } from "./measured.js";
+import { type Faults, type FigureName, faultNames, type Latencies, type Measured, titles } from "./measured.js";
 import { medianOf, type Ratio, ratioOf, rounded, sum } from "./rounds.js";
 
 type ByFigure<Value> = Readonly<Record<FigureName, Value>>;
@@ -25,7 +26,10 @@ export interface Played {
   readonly turns: readonly Measured[];
 }
 
-/** One system under one load. Figures are medians. Faults are sums, with the warm-up, since a median would hide them. */
+/**
+ * One system under one load. Figures are medians, except where a median would hide rare events: a p99 is that of all
+ * rounds together, and faults are sums that include the warm-up.
+ */
 export interface Row extends Conditions, Faults, ByFigure<number | null>, Pick<Played, "node" | "heapKiB"> {
   readonly system: string;
   /** For Hearsay: the measured broker with the same guarantee. */
@@ -52,6 +56,8 @@ export function rowsOf(conditions: Conditions, systems: Systems, played: Readonl
       rival: rival ?? null,
       node,
       ...byFigure((figure) => medianOf(valuesOf(name, figure))),
+      p99Ms: pooledP99Of(turns, "eachMs"),
+      lastP99Ms: pooledP99Of(turns, "lastMs"),
       heapKiB,
       ...faults,
       met: isOwn(system) ? sum(Object.values(faults)) === 0 : null,
@@ -59,6 +65,11 @@ export function rowsOf(conditions: Conditions, systems: Systems, played: Readonl
       rounds: byFigure((figure) => valuesOf(name, figure).map(rounded)),
     };
   });
+}
+
+function pooledP99Of(turns: readonly Measured[], kind: keyof Latencies): number | null {
+  const samples = turns.flatMap((turn) => turn[kind]);
+  return rounded(quantile(samples, 0.99));
 }
 
 /** A variant of the current checkout is compared with its baseline, the last release, and all that is not Hearsay. */

@@ -6,7 +6,7 @@ import { isTimed, payloadOf } from "./messages.mjs";
 /** Publishes or requests at the pace of a role. */
 export class Sender {
   /** See `SenderReport` in `measured.ts`. */
-  report = { sent: 0, rejected: 0, rejection: undefined, sentAt: [], roundTripsMs: [] };
+  report = { sent: 0, rejected: 0, rejection: undefined, sentAt: [], roundTripsMs: [], respondedAt: undefined };
   /** Calls that have not settled. */
   open = 0;
   #plan;
@@ -50,7 +50,8 @@ export class Sender {
   }
 
   #onResponse(sentAt) {
-    this.report.roundTripsMs.push(now() - sentAt);
+    this.report.respondedAt = now();
+    this.report.roundTripsMs.push(this.report.respondedAt - sentAt);
     this.open--;
   }
 

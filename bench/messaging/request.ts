@@ -5,12 +5,7 @@ import { assign } from "../harness/loads.js";
 import { catalog, type Systems } from "../systems/catalog.js";
 import { durationsOf, measure, type TimedFlags, timedCommand } from "./command.js";
 
-const systems: Systems = {
-  hearsay: catalog.hearsay,
-  // By default, the client captures a stack trace for each request, which would limit its throughput.
-  nats: { ...catalog.nats, connection: { noAsyncTraces: true } },
-  mesh: catalog.mesh,
-};
+const systems: Systems = { hearsay: catalog.hearsay, nats: catalog.nats, mesh: catalog.mesh };
 
 /** The command. */
 export const requestCommand: Command = timedCommand("request", { rounds: 5, seconds: 2, warmUpSeconds: 5 })

@@ -70,6 +70,15 @@ export function withBaseline(systems: Systems, build: string): Systems {
   return all;
 }
 
+/** The NATS client captures a stack trace for each request and JetStream publish, which would limit its throughput. */
+export function withoutStackTraces(systems: Systems): Systems {
+  const all = { ...systems };
+  for (const [name, system] of Object.entries(systems)) {
+    if (["nats", "jetstream"].includes(system.adapter)) all[name] = { ...system, connection: { noAsyncTraces: true } };
+  }
+  return all;
+}
+
 /** The name of the broker with the same guarantee and encryption as a variant of Hearsay, if it is among the systems. */
 export function rivalOf(ours: System, isRequest: boolean, systems: Systems): string | undefined {
   if (ours.adapter !== "hearsay") return undefined;

@@ -19,7 +19,10 @@ async function connect(createPeer, deployment, { place, onMessage, onRequest, on
   });
   if (onSuspect) peer.on("suspect", onSuspect);
   if (onDead) peer.on("dead", (event) => onDead(event.peer.id));
-  const listener = reads[place].length > 0 ? peer.listen(reads[place], ({ payload }) => onMessage(payload)) : undefined;
+  // Delivers as many copies as the rival: JetStream returns a publisher's own messages, and core NATS is told not to.
+  const echo = options.publish?.retain !== false;
+  const listener =
+    reads[place].length > 0 ? peer.listen(reads[place], ({ payload }) => onMessage(payload), { echo }) : undefined;
   if (responders.includes(place)) peer.answer(service, ({ payload }) => onRequest(payload));
   const requestOptions = { timeoutMs: deployment.requestTimeoutMs };
   return {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { type AssignedRole, rolesOf } from "../../bench/harness/loads.js";
-import { type Measured, measuredOf, type Report } from "../../bench/harness/measured.js";
-import { orderOf, ratioOf, sum } from "../../bench/harness/rounds.js";
+import { lastDeliveryAt, type Measured, measuredOf, type Report } from "../../bench/harness/measured.js";
+import { orderOf, quantileOfRounds, ratioOf, sum } from "../../bench/harness/rounds.js";
 import { type Row, rowsOf } from "../../bench/harness/rows.js";
 import { harnessTable } from "../../bench/harness/table.js";
 import { presets } from "../../bench/messaging/compare.js";
@@ -53,8 +53,27 @@ test.each([
   expect(sum(roles.map(({ pace = 0 }) => Number(pace)))).toBeCloseTo(perS);
 });
 
-test("the order of the turns alternates", () => {
-  expect([0, 1, 2].map((round) => orderOf([..."abc"], round).join(""))).toEqual(["abc", "cba", "abc"]);
+test("the order of the turns alternates, and gives each system each position equally often", () => {
+  const orders = [0, 1, 2, 3, 4, 5].map((round) => orderOf([..."abc"], round).join(""));
+  expect(orders).toEqual(["abc", "cba", "bca", "acb", "cab", "bac"]);
+});
+
+test("the median of an even number of rounds favors neither system", () => {
+  expect(ratioOf([5, 8, 12, 20], [10, 10, 10, 10])?.median).toBe(1);
+  expect(quantileOfRounds([1, Infinity, Infinity, Infinity], 0.5)).toBe(Infinity);
+  expect(quantileOfRounds([Number.NaN], 0.5)).toBeNaN();
+});
+
+test("a stall in a single round shows in the p99", () => {
+  const turns = [1, 1, 90].map((ms) => turnOf(rolesOf("request", 2), [{ sent: 2, roundTripsMs: [1, ms] }, {}]));
+  const conditions = { load: "request", peers: 2, bytes: 256, isRequest: true, delayMs: null };
+  const played = new Map([["hearsay", { node: "v20", heapKiB: null, warmUps: [], turns }]]);
+  expect(rowsOf(conditions, { hearsay }, played)).toMatchObject([{ p50Ms: 1, p99Ms: 90 }]);
+});
+
+test("a turn lasts until its last message or response", () => {
+  expect(lastDeliveryAt([{ arrivedAt: [[0, 7]] }, { arrivedAt: [], respondedAt: 9 }])).toBe(9);
+  expect(lastDeliveryAt([{ arrivedAt: [[0, 7]] }, { arrivedAt: [] }])).toBe(7);
 });
 
 test("ratios compare turns of the same round, and skip rounds without a value", () => {

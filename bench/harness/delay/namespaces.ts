@@ -4,6 +4,7 @@ import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { quantile } from "../../../tools/lab/experiments/rows.js";
 import type { Host, Network } from "../network.js";
+import { runAfterExit } from "../watchdog.js";
 import { BenchError } from "../workspace.js";
 
 const startTimeoutMs = 10_000;
@@ -27,13 +28,18 @@ export async function delayedNetwork(members: number, delayMs: number): Promise<
     children.push(spawn(program!, words));
     return children.at(-1)!;
   };
+  const failure = new AbortController();
+  const watchdogs = names.map((name) => runAfterExit("ip", "netns", "del", name));
   const close = (): void => {
     for (const child of children) child.stdin?.destroy();
     for (const name of names) spawnSync("ip", ["netns", "del", name]);
+    for (const cancel of watchdogs) cancel();
   };
   try {
     for (const name of names) ip("netns", "add", name);
-    await firstOutput(start("perl", relay, String(delayMs), ...names));
+    const relaying = start("perl", relay, String(delayMs), ...names);
+    relaying.once("exit", (code, cause) => failure.abort(new BenchError(`the relay has ended with ${code ?? cause}`)));
+    await firstOutput(relaying);
     for (const [index, name] of names.entries()) {
       ip("link", "set", name, "netns", name);
       ip("-n", name, "addr", "add", `${hosts[index]!.ip}/24`, "dev", name);
@@ -48,7 +54,13 @@ export async function delayedNetwork(members: number, delayMs: number): Promise<
     const needs = "root, iproute2, Perl and /dev/net/tun";
     throw new BenchError(`cannot set up the delayed network, which needs ${needs}: ${(error as Error).message.trim()}`);
   }
-  return { broker, hostOf: (place) => hosts[place + 1]!, takeDelayMs: () => quantile(delaysMs.splice(0), 0.5), close };
+  return {
+    broker,
+    failure: failure.signal,
+    hostOf: (place) => hosts[place + 1]!,
+    takeDelayMs: () => quantile(delaysMs.splice(0), 0.5),
+    close,
+  };
 }
 
 function firstOutput(child: ChildProcess): Promise<unknown> {
