@@ -55,7 +55,7 @@ export function failureOf(error: unknown): Failure {
 
 /** Names the options of the command line. {@link ExposedError} names those of the library. */
 const exposedRemedies =
-  'Give all peers and seeds the same secret with --secret-file ("npx hearsay secret" prints one), or --insecure if you want links without encryption';
+  'Give all peers and seeds the same secret with --secret-file ("npx --no hearsay secret" prints one), or --insecure if you want links without encryption';
 
 const listenCodes: Readonly<Record<ListenError["code"], number>> = {
   "port-taken": exitPortTaken,

@@ -52,7 +52,7 @@ export class ExposedError extends HearsayError {
   constructor(danger: string) {
     super(
       "bad-option",
-      `${danger}. Give all peers and seeds the same secret ("npx hearsay secret" prints one), or set insecure: true to allow links without encryption`,
+      `${danger}. Give all peers and seeds the same secret ("npx --no hearsay secret" prints one), or set insecure: true to allow links without encryption`,
     );
     this.danger = danger;
   }

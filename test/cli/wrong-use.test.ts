@@ -32,7 +32,7 @@ describe("wrong use: one line on stderr, and a documented exit code", () => {
   /** Nothing reaches another machine without a secret; the remedies are those of the command line. */
   const exposed = (cause: string) =>
     new RegExp(
-      `^error: ${cause}; without a secret, .* --secret-file \\("npx hearsay secret" prints one\\), or --insecure if `,
+      `^error: ${cause}; without a secret, .* --secret-file \\("npx --no hearsay secret" prints one\\), or --insecure if `,
     );
   // What is given a standard input, be it an empty one, is a process.
   const cases: readonly (readonly [args: string, code: number, line: RegExp, input?: string])[] = [

@@ -19,7 +19,7 @@ const refusal = (cause: string) => ({
   code: "bad-option",
   message: expect.stringMatching(
     new RegExp(
-      `^${cause}; without a secret, .*same secret \\("npx hearsay secret" prints one\\), or set insecure: true to `,
+      `^${cause}; without a secret, .*same secret \\("npx --no hearsay secret" prints one\\), or set insecure: true to `,
     ),
   ),
 });
