@@ -23,7 +23,7 @@ export interface HistoryConfig {
   readonly retainedMaxBytes: number;
   /** How long a message is retained after it entered the network, ±1 %. */
   readonly retainedMaxAgeMs: number;
-  /** Limit for messages buffered out of order. Above it, the oldest range of missing messages counts as lost. */
+  /** Limit for messages buffered out of order. Above it, the publisher with the most loses its oldest missing range. */
   readonly reorderMax: number;
   /** Size limit for the messages that are buffered out of order. */
   readonly reorderMaxBytes: number;

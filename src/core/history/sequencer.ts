@@ -26,6 +26,9 @@ type Held = Pick<Retained, "batch" | "arrivedAt">;
 
 interface Waiting extends EpochId {
   readonly held: Map<number, Held>;
+  /** The messages and the memory of the held batches. */
+  count: number;
+  bytes: number;
   lowest: number;
   /** When the wait began, or a missing message last arrived. */
   progressAt: number;
@@ -37,7 +40,7 @@ const overheadBytes = 100;
 /**
  * The reorder buffer: releases the batches of each epoch once, in sequence order.
  *
- * When it is full, it gives up the lowest hole of the epoch that has waited longest. It never drops a waiting batch.
+ * When it is full, it gives up the lowest hole of the epoch that takes the most space. It never drops a waiting batch.
  *
  * Specification: docs/internals/protocol/anti-entropy.md#message-repair
  */
@@ -114,26 +117,51 @@ export class Sequencer {
 
   #hold(now: number, known: Waiting | undefined, held: Held): void {
     const { origin, epoch } = held.batch;
-    const waiting = known ?? { origin, epoch, held: new Map(), lowest: Number.POSITIVE_INFINITY, progressAt: now };
+    const waiting = known ?? {
+      origin,
+      epoch,
+      held: new Map(),
+      count: 0,
+      bytes: 0,
+      lowest: Number.POSITIVE_INFINITY,
+      progressAt: now,
+    };
     if (known === undefined) this.#waiting.set(epochKey(waiting), waiting);
     this.#put(waiting, held);
     this.#enforceLimits(now);
   }
 
-  /** If too many messages wait, gives up the lowest hole of the epoch that has waited for longest. */
+  /**
+   * If too many messages wait, gives up the lowest hole of the epoch that takes the most space. A quiet publisher may
+   * have waited longer, but losing its messages would free almost nothing.
+   */
   #enforceLimits(now: number): void {
     const { reorderMax, reorderMaxBytes } = this.#config;
     this.#isEnforcingLimits = false;
     if (this.size <= reorderMax && this.#bytes <= reorderMaxBytes) return;
-    const [longest] = this.#waiting.values();
-    const isYoung = this.#timer !== undefined && now - longest!.progressAt < evictionGraceMs;
-    if (isYoung && this.#bytes + this.size <= 2 * reorderMaxBytes) return;
     // A slice is about to be released, which will free capacity.
     if (this.#timer?.isOn) return;
-    const hole = this.#history.epoch(longest!.origin, longest!.epoch)?.seen.lowestHole;
+    const largest = this.#largestBy(this.#bytes > reorderMaxBytes ? "bytes" : "count");
+    const isYoung = this.#timer !== undefined && now - largest.progressAt < evictionGraceMs;
+    if (isYoung && this.#bytes + this.size <= 2 * reorderMaxBytes) return;
+    const hole = this.#history.epoch(largest.origin, largest.epoch)?.seen.lowestHole;
     if (hole === undefined) return;
     this.#isEnforcingLimits = true;
-    this.#owner.giveUp(now, longest!, hole);
+    this.#owner.giveUp(now, largest, hole);
+  }
+
+  /** Of equally large epochs, returns the one that has waited for longest. The buffer must not be empty. */
+  #largestBy(measure: "count" | "bytes"): Waiting {
+    return [...this.#waiting.values()].reduce((largest, one) => (one[measure] > largest[measure] ? one : largest));
+  }
+
+  /** Counts a batch that enters (1) or leaves (−1) the buffer. */
+  #account(waiting: Waiting, { count, payloadBytes }: Batch, sign: 1 | -1): void {
+    const bytes = payloadBytes + overheadBytes;
+    waiting.count += sign * count;
+    waiting.bytes += sign * bytes;
+    this.#writable.size += sign * count;
+    this.#bytes += sign * bytes;
   }
 
   #put(waiting: Waiting, held: Held): void {
@@ -141,8 +169,7 @@ export class Sequencer {
     batch.hold?.();
     waiting.held.set(batch.seq, held);
     waiting.lowest = Math.min(waiting.lowest, batch.seq);
-    this.#writable.size += batch.count;
-    this.#bytes += batch.payloadBytes + overheadBytes;
+    this.#account(waiting, batch, 1);
   }
 
   /** @returns false if the slice is full. The next one follows when subscribers have had a turn */
@@ -166,8 +193,7 @@ export class Sequencer {
     for (const seq of due) {
       const { batch, arrivedAt } = held.get(seq)!;
       held.delete(seq);
-      this.#writable.size -= batch.count;
-      this.#bytes -= batch.payloadBytes + overheadBytes;
+      this.#account(waiting, batch, -1);
       this.#owner.ordered(batch, arrivedAt);
       batch.release?.();
     }

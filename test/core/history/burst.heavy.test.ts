@@ -66,3 +66,23 @@ test("messages behind a young hole may exceed the limit, and are released in sli
   while (timers.get("release-slice").isOn) timers.run(timers.next);
   expect(seqs).toEqual(all);
 });
+
+test("a burst behind a young hole does not cost a quiet publisher its messages", () => {
+  const config = { ...peerDefaults.history, reorderMax: 8 };
+  const history = new History(config);
+  const seqs: number[] = [];
+  const sequencer = new Sequencer(
+    config,
+    history,
+    { ordered: ({ seq }) => seqs.push(seq), giveUp: () => expect.unreachable() },
+    new Timers(),
+  );
+  const arrive = (now: number, origin: number, seq: number) => {
+    history.add(now, batch(origin, 1, seq), 1, 0);
+    sequencer.arrived(now, batch(origin, 1, seq));
+  };
+  arrive(0, 1, 2);
+  for (let seq = 2; seq <= 30; seq++) arrive(11_000, 2, seq);
+  arrive(12_000, 1, 1);
+  expect(seqs).toEqual([1, 2]);
+});

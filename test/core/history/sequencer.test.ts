@@ -96,7 +96,7 @@ describe("the sequencer", () => {
     expect(seqs()).toEqual(Array.from({ length: 30 }, (_, i) => i + 1));
   });
 
-  test("a full reorder buffer gives up and reports the oldest hole", () => {
+  test("a full reorder buffer gives up the oldest hole of the publisher that fills it", () => {
     for (const limit of [{ reorderMax: 10 }, { reorderMaxBytes: 2_000 }]) {
       const { sequencer, arrive, told, gaps } = make(limit);
       arrive(batch(2, 1, 5, 100));
@@ -104,15 +104,27 @@ describe("the sequencer", () => {
       expect(sequencer.size).toBe(10);
       expect(told).toEqual([]);
       arrive(batch(1, 1, 13, 100));
-      expect(told).toEqual(["gap 1–4", 5]);
-      arrive(batch(1, 1, 14, 100));
-      expect(told).toEqual(["gap 1–4", 5, "gap 1–2", 3, 4]);
-      expect(gaps.map(({ origin, count }) => [origin, count])).toEqual([
-        [idOf(2), 4],
-        [idOf(1), 2],
-      ]);
+      expect(told).toEqual(["gap 1–2", 3, 4]);
+      expect(gaps.map(({ origin, count }) => [origin, count])).toEqual([[idOf(1), 2]]);
       expect(sequencer.size).toBe(9);
     }
+  });
+
+  test.each([
+    { limit: { reorderMax: 3 }, loser: 1 },
+    { limit: { reorderMaxBytes: 2_000 }, loser: 2 },
+  ])("space is measured by the limit that is exceeded: $limit", ({ limit, loser }) => {
+    const { arrive, gaps } = make(limit);
+    for (const seq of [2, 3, 4]) arrive(batch(1, 1, seq, 10));
+    arrive(batch(2, 1, 2, 1_800));
+    expect(gaps.map(({ origin }) => origin)).toEqual([idOf(loser)]);
+  });
+
+  test("released batches no longer count against their publisher", () => {
+    const { arrive, gaps } = make({ reorderMax: 4 });
+    for (const seq of [2, 3, 4, 9, 1]) arrive(batch(1, 1, seq));
+    for (const seq of [2, 3, 4, 5]) arrive(batch(2, 1, seq));
+    expect(gaps.map(({ origin }) => origin)).toEqual([idOf(2)]);
   });
 
   test("buffered batches are released when the history forgets their epoch", () => {

@@ -47,7 +47,11 @@ function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap"
     [...calls].reduce((sum, call) => sum + (isRetained(call) && isBefore(call.called, gap) ? bytesOf(call) : 0), 0);
   const later = [...history.calls.values()].filter((call) => !isBefore(call.called, called));
   const mayBeEvicted = bytesOfAll(history.calls.values()) > retainedMaxBytes;
-  return wasApart && (mayBeEvicted || bytesOfAll(later) > reorderMaxBytes || gap.at - called.at >= missingMaxMs);
+  // A full reorder buffer gives up on the publisher that takes the most space, which is at least an equal share.
+  const publishers = new Set(later.filter(isRetained).map(({ caller }) => caller)).size;
+  const ownBytes = bytesOfAll(later.filter(({ caller }) => caller === publisher));
+  const mayOverflow = Math.min(bytesOfAll(later), ownBytes * publishers) > reorderMaxBytes;
+  return wasApart && (mayBeEvicted || mayOverflow || gap.at - called.at >= missingMaxMs);
 }
 
 function isRetained({ plan }: CallRecord): boolean {
