@@ -3,6 +3,7 @@ import { describe, expect, test } from "vitest";
 import { isExcused, resultOrStatedError } from "../../../src/sim/checker/checks/calls.js";
 import { failuresAreNoticed } from "../../../src/sim/checker/checks/detection.js";
 import { noFalseGap } from "../../../src/sim/checker/checks/gaps.js";
+import { noIdleWorker } from "../../../src/sim/checker/checks/jobs.js";
 import { dropsAreReported, noIdleDrop } from "../../../src/sim/checker/checks/loops.js";
 import { aliveMeansAlive } from "../../../src/sim/checker/checks/members.js";
 import { callsArrive, handlersKeepUp } from "../../../src/sim/checker/checks/progress.js";
@@ -164,6 +165,16 @@ describe("a gap", () => {
     expect(isReported(new Story(three).outage(20_000, freeze(1, 40_000)), "publish", 61_000)).toBe(false);
     expect(isReported(new Story(three).add(21_020, 1, { event: "ending", how: "crash" }), "publish")).toBe(false);
   });
+
+  test("is explained by a full reorder buffer only if its publisher has filled that", () => {
+    const reported = [1, 3].map((heavy) => {
+      const story = new Story(three).outage(20_000, freeze(1));
+      story.call(21_000, 1, { kind: "publish" }, { at: 21_010, code: "resolved", seq: 1 });
+      for (let i = 0; i < 20; i++) story.call(22_000, heavy, { kind: "enqueue", bytes: 1_000_000 });
+      return story.add(30_000, 2, { event: "gap", subject: "p1", first: 1, last: 1, count: 1 }).violates(noFalseGap);
+    });
+    expect(reported).toEqual([false, true]);
+  });
 });
 
 describe("a loop with a small buffer", () => {
@@ -249,5 +260,41 @@ describe("detection", () => {
       return isLate(story.outage(19_000, freeze(slot)), 15_000, [1], [5]);
     };
     expect([reports(0), reports(1)]).toEqual([false, true]);
+  });
+});
+
+describe("an idle worker", () => {
+  test("is excused by an outage only of the worker that the job was sent to", () => {
+    const reported = [1, 2].map((slot) => {
+      const story = new Story(three).outage(20_000, partition(slot, [0], 20_000));
+      const job = story.call(20_100, 1, { kind: "job" }, { at: 40_100, code: "resolved" });
+      return story.run(40_000, 2, job, "worker").violates(noIdleWorker);
+    });
+    expect(reported).toEqual([false, true]);
+  });
+});
+
+describe("a detection after 13 s", () => {
+  test("of a kill in a large network is late, unless a NAT hides the refusal", () => {
+    const isLate = (isBehindNat: boolean, livedMs: number) => {
+      const story = new Story([{ isBehindNat }, ...Array(14).fill({})]);
+      story.add(20_000 - livedMs, 1, { event: "started", name: "p1", address: "" });
+      story.add(20_000, 1, { event: "ending", how: "crash" });
+      for (let peer = 2; peer <= 15; peer++) story.add(33_000, peer, { event: "dead", subject: "p1" });
+      return story.violates(failuresAreNoticed);
+    };
+    expect([isLate(true, 500), isLate(true, 5_000), isLate(false, 500)]).toEqual([false, true, true]);
+  });
+
+  test("of a freeze is late, unless a witness was returning and has failed too", () => {
+    const isLate = (story: Story) =>
+      story
+        .add(5_000, 1, { event: "dead", subject: "p3" })
+        .add(5_000, 2, { event: "dead", subject: "p3" })
+        .outage(20_000, freeze(1, 60_000))
+        .add(33_000, 1, { event: "dead", subject: "p2" })
+        .violates(failuresAreNoticed);
+    expect(isLate(new Story(three).outage(1_000, freeze(2, 90_000)))).toBe(true);
+    expect(isLate(new Story(three).outage(1_000, freeze(2, 18_000)).outage(21_000, freeze(2, 60_000)))).toBe(false);
   });
 });

@@ -13,6 +13,8 @@ const unconfirmedMs = 35_000;
 const unheardMs = 135_000;
 /** The quorum of accusers that declares a peer dead at once. In a smaller network, all other peers form it. */
 const accusersMin = 3;
+/** A process behind NAT has no relays for up to this long after its start. */
+const withoutRelaysMs = 2_000;
 
 /** A process fails, as one observer sees it. */
 interface Failure {
@@ -65,11 +67,16 @@ function deadlineOf(history: History, failure: Failure, endMs: number): number {
   );
   const limitMs = limitOf(history, failure, reachable, endMs);
   const blockingMs = blockedMs(history, reachable, cause.at, endMs);
-  // A kill shows as a refused connection, so neither `maxPauseMs` nor overload extends its deadline.
-  if (cause.event === "ending") return cause.at + limitMs + blockingMs;
+  // Neither a pause nor overload causes a refusal, so they do not extend its deadline.
+  if (isRefused(failure)) return cause.at + limitMs + blockingMs;
   const isSlowed = history.plan.slots.length > smallNetworkMax || wasOverloaded(reachable, cause.at, endMs);
-  const pauseMs = cause.outage.do === "freeze" ? (subject.slot.maxPauseMs ?? 0) : 0;
+  const pauseMs = cause.event === "outage" && cause.outage.do === "freeze" ? (subject.slot.maxPauseMs ?? 0) : 0;
   return cause.at + (isSlowed ? overload.factor : 1) * limitMs + pauseMs + blockingMs;
+}
+
+/** Whether connections to the subject are refused. A NAT drops them, so only a relay can tell that a process is gone. */
+function isRefused({ subject, cause }: Failure): boolean {
+  return cause.event === "ending" && (!subject.slot.isBehindNat || cause.at - subject.started!.at > withoutRelaysMs);
 }
 
 /** The documented time for the witnesses that an observer has. `reachable`: the processes that it can hear, and itself. */
@@ -79,7 +86,9 @@ function limitOf(history: History, failure: Failure, reachable: readonly Process
   const lasting = listed.filter((one) => reachable.includes(one) && (one.ending?.at ?? endMs) >= endMs);
   // The processes of a crash loop are not waited for, but only a refused connection is evidence enough without them.
   const isKilled = cause.event === "ending";
-  const possible = isKilled ? listed.filter(({ exited }) => (exited?.at ?? endMs) >= cause.at) : listed;
+  const possible = isKilled
+    ? listed.filter(({ exited }) => (exited?.at ?? endMs) >= cause.at)
+    : [...listed, ...returningOf(history, failure).filter((one) => !reachable.includes(one))];
   const accusers = isKilled ? possible.filter((one) => reachable.includes(one)) : lasting;
   const isDoubtful = wasDoubtful(history, failure);
   if (accusers.length >= Math.min(accusersMin, possible.length) && !isDoubtful) return detectionMs;
@@ -91,6 +100,21 @@ function limitOf(history: History, failure: Failure, reachable: readonly Process
   for (const { event, at } of observer.memberEvents)
     if ((event === "alive" || event === "join") && at > heardMs && at < heardMs + aloneMs) heardMs = at;
   return heardMs - cause.at + aloneMs;
+}
+
+/**
+ * The processes that the observer has declared dead, but that run again. It may already have links to them and wait for
+ * their accusations, even though it did not list them when the subject failed.
+ */
+function returningOf(history: History, { observer, cause }: Failure): ProcessRecord[] {
+  const isStopped = ({ spawned }: ProcessRecord): boolean =>
+    history.outages.some(
+      ({ at, outage }) =>
+        isStop(outage) && outage.slot === spawned.slot && at < cause.at && cause.at < at + outage.forMs,
+    );
+  const isDeclaredDead = ({ started }: ProcessRecord): boolean =>
+    observer.memberEvents.findLast((line) => line.subject === started?.name && isBefore(line, cause))?.event === "dead";
+  return runningDuring(history, cause.at, cause.at).filter((one) => isDeclaredDead(one) && !isStopped(one));
 }
 
 /** Whether another outage of the subject's path has hidden a refusal, or has made timeouts longer by refuting accusations. */

@@ -51,6 +51,9 @@ export function* noIdleWorker(history: History): Iterable<Violation> {
       // Checking the end of a long wait is enough, because a stuck worker is still idle then.
       const sinceMs = to.at - allowedMs - blockedMs(history, history.processes, to.at - allowedMs, to.at);
       if (sinceMs < from.at) continue;
+      // A job that was sent to a worker may have started there, so it can't move while an outage holds it up.
+      const receiver = job.runs.find(({ began }) => isBefore(from, began))?.process;
+      if (receiver !== undefined && wasDisconnected(history, job.caller, receiver, sinceMs, to.at)) continue;
       const isIdle = (worker: ProcessRecord): boolean =>
         (listedSince(job.caller, worker, to) ?? to.at) <= sinceMs &&
         isBefore(to, worker.ending) &&
