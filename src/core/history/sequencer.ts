@@ -152,7 +152,9 @@ export class Sequencer {
 
   /** Of equally large epochs, returns the one that has waited for longest. The buffer must not be empty. */
   #largestBy(measure: "count" | "bytes"): Waiting {
-    return [...this.#waiting.values()].reduce((largest, one) => (one[measure] > largest[measure] ? one : largest));
+    let [largest] = this.#waiting.values();
+    for (const one of this.#waiting.values()) if (one[measure] > largest![measure]) largest = one;
+    return largest!;
   }
 
   /** Counts a batch that enters (1) or leaves (−1) the buffer. */

@@ -272,6 +272,13 @@ describe("an idle worker", () => {
     });
     expect(reported).toEqual([false, true]);
   });
+
+  test("is not excused once that worker was declared dead", () => {
+    const story = new Story(three).outage(20_000, partition(1, [0], 20_000));
+    const job = story.call(20_100, 1, { kind: "job" }, { at: 40_100, code: "resolved" });
+    story.add(24_000, 1, { event: "dead", subject: "p2" }).run(40_000, 2, job, "worker");
+    expect(story.violates(noIdleWorker)).toBe(true);
+  });
 });
 
 describe("a detection after 13 s", () => {
@@ -295,6 +302,9 @@ describe("a detection after 13 s", () => {
         .add(33_000, 1, { event: "dead", subject: "p2" })
         .violates(failuresAreNoticed);
     expect(isLate(new Story(three).outage(1_000, freeze(2, 90_000)))).toBe(true);
+    const apart = new Story(three).outage(1_000, partition(2, [0, 1], 90_000));
+    for (const subject of ["p1", "p2"]) apart.add(5_000, 3, { event: "dead", subject });
+    expect(isLate(apart)).toBe(true);
     expect(isLate(new Story(three).outage(1_000, freeze(2, 18_000)).outage(21_000, freeze(2, 60_000)))).toBe(false);
   });
 });

@@ -103,18 +103,17 @@ function limitOf(history: History, failure: Failure, reachable: readonly Process
 }
 
 /**
- * The processes that the observer has declared dead, but that run again. It may already have links to them and wait for
+ * The processes that the observer has declared dead, but can reach again. It may already have links to them and wait for
  * their accusations, even though it did not list them when the subject failed.
  */
 function returningOf(history: History, { observer, cause }: Failure): ProcessRecord[] {
-  const isStopped = ({ spawned }: ProcessRecord): boolean =>
-    history.outages.some(
-      ({ at, outage }) =>
-        isStop(outage) && outage.slot === spawned.slot && at < cause.at && cause.at < at + outage.forMs,
-    );
+  const ongoing = history.outages.flatMap(({ at, outage }) =>
+    at < cause.at && cause.at < at + outage.forMs ? outage : [],
+  );
+  const slots = reachableSlots(history, observer, ongoing);
   const isDeclaredDead = ({ started }: ProcessRecord): boolean =>
     observer.memberEvents.findLast((line) => line.subject === started?.name && isBefore(line, cause))?.event === "dead";
-  return runningDuring(history, cause.at, cause.at).filter((one) => isDeclaredDead(one) && !isStopped(one));
+  return runningDuring(history, cause.at, cause.at).filter((one) => isDeclaredDead(one) && slots.has(one.spawned.slot));
 }
 
 /** Whether another outage of the subject's path has hidden a refusal, or has made timeouts longer by refuting accusations. */

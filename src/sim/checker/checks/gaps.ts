@@ -48,7 +48,7 @@ function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap"
   const later = [...history.calls.values()].filter((call) => !isBefore(call.called, called));
   const mayBeEvicted = bytesOfAll(history.calls.values()) > retainedMaxBytes;
   // A full reorder buffer gives up on the publisher that takes the most space, which is at least an equal share.
-  const publishers = new Set(later.filter(isRetained).map(({ caller }) => caller)).size;
+  const publishers = history.processes.filter(({ calls }) => bytesOfAll(calls) > 0).length;
   const ownBytes = bytesOfAll(later.filter(({ caller }) => caller === publisher));
   const mayOverflow = Math.min(bytesOfAll(later), ownBytes * publishers) > reorderMaxBytes;
   return wasApart && (mayBeEvicted || mayOverflow || gap.at - called.at >= missingMaxMs);

@@ -50,10 +50,7 @@ export function* noIdleWorker(history: History): Iterable<Violation> {
       const allowedMs = idleMaxMs + (from.event === "threw" ? untriedWorkerMs : 0);
       // Checking the end of a long wait is enough, because a stuck worker is still idle then.
       const sinceMs = to.at - allowedMs - blockedMs(history, history.processes, to.at - allowedMs, to.at);
-      if (sinceMs < from.at) continue;
-      // A job that was sent to a worker may have started there, so it can't move while an outage holds it up.
-      const receiver = job.runs.find(({ began }) => isBefore(from, began))?.process;
-      if (receiver !== undefined && wasDisconnected(history, job.caller, receiver, sinceMs, to.at)) continue;
+      if (sinceMs < from.at || isHeldUpInTransit(history, job, sinceMs, to.at)) continue;
       const isIdle = (worker: ProcessRecord): boolean =>
         (listedSince(job.caller, worker, to) ?? to.at) <= sinceMs &&
         isBefore(to, worker.ending) &&
@@ -64,6 +61,18 @@ export function* noIdleWorker(history: History): Iterable<Violation> {
         yield violation("no idle worker", `${job.name} waits while peer ${idle.number} is idle`, from, to);
     }
   }
+}
+
+/**
+ * Whether an outage kept a job from the worker that later ran it. The dispatcher can't tell whether it has started there,
+ * so it must not send it elsewhere while it lists that worker.
+ */
+function isHeldUpInTransit(history: History, { caller, runs }: CallRecord, fromMs: number, toMs: number): boolean {
+  const worker = runs.find(({ began }) => began.at > fromMs)?.process;
+  if (worker === undefined) return false;
+  const last = caller.memberEvents.findLast(({ subject, at }) => subject === worker.started?.name && at <= fromMs);
+  const wasListed = last?.event === "join" || last?.event === "alive";
+  return wasListed && wasDisconnected(history, caller, worker, fromMs, toMs);
 }
 
 /** The long intervals in which a job was open, and no handler ran it. */
