@@ -282,15 +282,18 @@ describe("an idle worker", () => {
 });
 
 describe("a detection after 13 s", () => {
-  test("of a kill in a large network is late, unless a NAT hides the refusal", () => {
-    const isLate = (isBehindNat: boolean, livedMs: number) => {
+  test("of a kill in a large network is late, unless a NAT hides the refusal from an overloaded peer", () => {
+    const isLate = (isBehindNat: boolean, livedMs: number, computeMs = 300) => {
       const story = new Story([{ isBehindNat }, ...Array(14).fill({})]);
       story.add(20_000 - livedMs, 1, { event: "started", name: "p1", address: "" });
       story.add(20_000, 1, { event: "ending", how: "crash" });
+      for (const at of [20_000, 20_300, 20_600])
+        story.run(at, 2, story.call(at, 2, { kind: "job", computeMs }), "worker");
       for (let peer = 2; peer <= 15; peer++) story.add(33_000, peer, { event: "dead", subject: "p1" });
       return story.violates(failuresAreNoticed);
     };
     expect([isLate(true, 500), isLate(true, 5_000), isLate(false, 500)]).toEqual([false, true, true]);
+    expect(isLate(true, 500, 0)).toBe(true);
   });
 
   test("of a freeze is late, unless a witness was returning and has failed too", () => {

@@ -69,7 +69,9 @@ function deadlineOf(history: History, failure: Failure, endMs: number): number {
   const blockingMs = blockedMs(history, reachable, cause.at, endMs);
   // Neither a pause nor overload causes a refusal, so they do not extend its deadline.
   if (isRefused(failure)) return cause.at + limitMs + blockingMs;
-  const isSlowed = history.plan.slots.length > smallNetworkMax || wasOverloaded(reachable, cause.at, endMs);
+  // A large network allows for a slow newcomer only once a connection is accepted, which never happens after a kill.
+  const mayBeSlowNewcomer = cause.event === "outage" && history.plan.slots.length > smallNetworkMax;
+  const isSlowed = mayBeSlowNewcomer || wasOverloaded(reachable, cause.at, endMs);
   const pauseMs = cause.event === "outage" && cause.outage.do === "freeze" ? (subject.slot.maxPauseMs ?? 0) : 0;
   return cause.at + (isSlowed ? overload.factor : 1) * limitMs + pauseMs + blockingMs;
 }
