@@ -1,10 +1,10 @@
 # Three seeds and five peers on one machine. Once before the first start:
 #
-#   docker build -t hearsay:0.6.0 .
-#   (umask 077; docker run --rm hearsay:0.6.0 secret > deploy/secret.txt); sudo chown 1000 deploy/secret.txt
+#   docker build -t hearsay:0.7.0 .
+#   (umask 077; docker run --rm hearsay:0.7.0 secret > deploy/secret.txt); sudo chown 1000 deploy/secret.txt
 #   docker compose -f deploy/compose.yaml up
 x-hearsay: &hearsay
-  image: hearsay:0.6.0
+  image: hearsay:0.7.0
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

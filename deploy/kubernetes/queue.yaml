@@ -58,7 +58,7 @@ spec:
             matchLabels: { app: hearsay-queue }
       containers:
         - name: replica
-          image: hearsay:0.6.0
+          image: hearsay:0.7.0
           args:
             - queue
             - replica

@@ -47,7 +47,7 @@ spec:
             matchLabels: { app: hearsay-seed }
       containers:
         - name: seed
-          image: hearsay:0.6.0
+          image: hearsay:0.7.0
           args:
             - seed
             - --port=5001

@@ -6,7 +6,7 @@ import * as today from "../../src/index.js";
 import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 
-for (const release of [releases["0.3"], releases["0.4"], releases["0.5"]]) {
+for (const release of Object.values(releases).filter(({ version }) => version !== "0.2")) {
   describe.runIf(process.env.CI || hasRelease(release))(`release ${release.version} and this version`, () => {
     let old: typeof today;
 

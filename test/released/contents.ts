@@ -12,6 +12,14 @@ export const everyByte = Buffer.from(Array.from({ length: 256 }, (_byte, value) 
 /** The delay of jobs that must still be delayed whenever the tests run: ninety years. */
 export const longDelayMs = 90 * 365 * 86_400_000;
 
+/** The settings of the queue `reports`. */
+export const queueSettings = {
+  concurrency: 4,
+  rateLimit: { max: 100, perMs: 1_000 },
+  keepCompleted: { count: 10 },
+  keepFailed: { count: 20, ageMs: longDelayMs },
+};
+
 /** Values that were set. Together they are larger than one frame of entries. */
 export const values: ReadonlyMap<string, Buffer> = new Map([
   ["color", Buffer.from("green")],

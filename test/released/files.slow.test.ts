@@ -65,7 +65,7 @@ describe.each(Object.keys(releases))("files of release %s", (version) => {
   );
 
   test.skipIf(["0.2", "0.3", "0.4"].includes(version))("a queue opens with its jobs in every state", async () => {
-    const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
+    const peer = await startTestPeer({ network: "hearsay", listen: { host: "127.0.0.1" } });
     const troubles: string[] = [];
     peer.on("storage", ({ message }) => troubles.push(message));
     const options = { copies: 1, file: join(folder, "mail.queue") };

@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { secret, values, writtenAt } from "./contents.js";
+import { writeExtendedQueues } from "./write-extended-queues.js";
 import { writeQueue } from "./write-queue.js";
 
 const [checkout, folder] = process.argv.slice(2) as [string, string];
@@ -33,6 +34,7 @@ for (const [name, security] of Object.entries({ plain: {}, signed: { secret } })
 
 const queues = resolve(checkout, "lib/queue/index.js");
 if (existsSync(queues)) await writeQueue(hearsay, await import(queues), join(folder, "mail.queue"));
+if (existsSync(resolve(checkout, "lib/bullmq"))) await writeExtendedQueues(checkout, folder);
 
 const scenario = sim.scenario({
   peers: 4,

@@ -17,10 +17,11 @@ export const releases = {
   "0.3": { version: "0.3", commit: "d916d63848e3e8e527a187f93e099a5bf24404a5" },
   "0.4": { version: "0.4", commit: "6429825070831b96403434ce2ac0596f3d81191c" },
   "0.5": { version: "0.5", commit: "b828f28153a4de5632311b695d65cda1b09a421e" },
+  "0.6": { version: "0.6", commit: "2ecdaf70f680fd29a35762b4da1c7034a1776543" },
 } as const satisfies Record<string, Release>;
 
 /** The newest of the {@link releases}. */
-export const lastRelease: Release = releases["0.5"];
+export const lastRelease: Release = releases["0.6"];
 
 const cwd = fileURLToPath(new URL("../..", import.meta.url));
 

@@ -1,10 +1,12 @@
 /** The calling side of the checker's application. It records each call and its outcome. */
+
 import type { Peer } from "../../api/peer.js";
 import type { PeerState } from "../../core/model/record.js";
 import { type Host, labelOf, nameOf, rejectionOf } from "./host.js";
 import type { Result } from "./lines.js";
 import { encode, type Labelled } from "./payloads.js";
 import type { Call, Stages } from "./plan.js";
+import { isAtLeast } from "./release.js";
 
 /** A loop that has blocked a timer for this many iterations of 1 ms counts as endless. */
 const pollsMax = 2_000;
@@ -139,7 +141,7 @@ export class Client {
       this.#host.compute(1);
       await Promise.allSettled([calls[name]!()]);
       // Before release 0.5, an application had to yield to the event loop by itself.
-      if (this.#host.release !== undefined) await this.#host.sleep(0);
+      if (!isAtLeast("0.5", this.#host.release)) await this.#host.sleep(0);
     }
     return {};
   }

@@ -82,8 +82,8 @@ let nextSeed = options.randomSeed;
 let allJobs: Outcome["jobs"];
 
 async function work(): Promise<void> {
-  const hasOlderReplicas = options.workload === "queues" && options.release?.some(hasQueues);
-  const draw = hasOlderReplicas ? drawBasicQueuePlan : workloads[options.workload];
+  const hasBasicReplicas = options.workload === "queues" && options.release?.includes("0.5");
+  const draw = hasBasicReplicas ? drawBasicQueuePlan : workloads[options.workload];
   while (performance.now() < endAt) {
     const plan: Plan = options.plan === undefined ? draw(nextSeed++) : JSON.parse(readFileSync(options.plan, "utf8"));
     if (options.plan === undefined && plan.slots.length > slotsMax) continue;

@@ -1,4 +1,5 @@
 /** Real processes on loopback as a back end of the checker. */
+
 import { type ChildProcess, fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -10,6 +11,7 @@ import { History } from "../../../src/sim/checker/history.js";
 import type { Entry } from "../../../src/sim/checker/lines.js";
 import { keepsAddress, type Outage, type Plan, type Step } from "../../../src/sim/checker/plan.js";
 import { clockAheadMsOf } from "../../../src/sim/checker/queues/clocks.js";
+import { isAtLeast } from "../../../src/sim/checker/release.js";
 import { type CheckReport, runPlan } from "../../../src/sim/checker/run.js";
 import { freePorts } from "../../../test/support/ports.js";
 import { publicIpOf } from "./firewall.js";
@@ -32,7 +34,7 @@ export interface Programs {
 
 /** Whether an earlier release can open a queue. */
 export function hasQueues(version: string): boolean {
-  return version.localeCompare("0.5", "en", { numeric: true }) >= 0;
+  return isAtLeast("0.5", version);
 }
 
 /** Runs a plan in real processes, with a secret. Without a queue, a machine that is cut off is frozen instead. */
@@ -189,11 +191,16 @@ class RealCluster implements Cluster {
   #releasesFor(number: number, slot: number, volume: number): Programs["releases"] {
     const { plan } = this.history;
     const { releases } = this.#programs;
-    if (plan.queue === undefined) return number % 2 === 0 && !isLoneSurvivor(plan, slot) ? releases : [];
+    const since = (first: string) => releases.filter(({ version }) => isAtLeast(first, version));
+    if (plan.queue === undefined) {
+      if (number % 2 !== 0) return [];
+      return isLoneSurvivor(plan, slot) ? since("0.6") : releases;
+    }
+    const isOlder = (number + plan.randomSeed) % 2 === 0;
     // Release 0.5 neither recovers from a takeover of its file, nor knows the file of another network.
-    if (plan.slots.some((one) => one.volume === volume)) return [];
+    if (plan.slots.some((one) => one.volume === volume)) return isOlder ? since("0.6") : [];
     if (plan.slots[slot]!.isBystander) return releases;
-    return (number + plan.randomSeed) % 2 === 0 ? releases.filter(({ version }) => hasQueues(version)) : [];
+    return isOlder ? since("0.5") : [];
   }
 
   #read(): void {

@@ -1,5 +1,7 @@
 /** The conditions under which guarantees apply: which faults were in effect, and what a process knew. */
+
 import { type HandlerRun, type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
+import { isAtLeast } from "../release.js";
 
 /** All peers must have noticed a kill after this time. It is several times what a frozen process takes. */
 export const detectionMs = 10_000;
@@ -75,16 +77,14 @@ export function computedMs(processes: readonly ProcessRecord[], fromMs: number, 
 }
 
 /**
- * Whether all of these processes run the current release. An earlier release can't keep a guarantee that was added
- * later.
+ * Whether all of these processes run release 0.6 or later, whose guarantees the rules check. An earlier release can't
+ * keep a guarantee that was added later. The rule for a newer guarantee names its release with {@link areAtLeast}.
  */
 export function areCurrent(...processes: readonly ProcessRecord[]): boolean {
-  return processes.every(({ spawned }) => spawned.release === undefined);
+  return areAtLeast("0.6", ...processes);
 }
 
 /** Whether all of these processes run this release or a later one. */
 export function areAtLeast(version: string, ...processes: readonly ProcessRecord[]): boolean {
-  return processes.every(
-    ({ spawned }) => (spawned.release ?? version).localeCompare(version, "en", { numeric: true }) >= 0,
-  );
+  return processes.every(({ spawned }) => isAtLeast(version, spawned.release));
 }

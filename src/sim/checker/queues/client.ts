@@ -7,6 +7,7 @@ import { type Host, labelOf, rejectionOf } from "../host.js";
 import type { FailedEntry, Result } from "../lines.js";
 import { encode } from "../payloads.js";
 import type { Call, Stages } from "../plan.js";
+import { isAtLeast } from "../release.js";
 
 /** The options of `add` that decide on retries. The defaults keep runs short. */
 export function retriesOf({ attempts = 5, backoffMs = 200 }: Call): {
@@ -72,7 +73,7 @@ export class QueueClient {
 
   /** Release 0.5 has one list, in which only the error marks a doubtful job. */
   async #listFailed(): Promise<FailedEntry[]> {
-    const isOlder = this.#host.release !== undefined;
+    const isOlder = !isAtLeast("0.6", this.#host.release);
     const failed: FailedEntry[] = [];
     for (const options of isOlder ? [{}] : [{}, { doubtful: true }]) {
       for await (const job of this.#queue.failed(options)) {

@@ -70,7 +70,7 @@ function wasPassedOn(history: History, { holder, from, until }: Copy, copies: re
   const others = replicasOf(history).filter((other) => {
     const { started, killed, exited } = other;
     if (other === holder || started!.at > toMs || (exited?.at ?? toMs) < fromMs) return false;
-    // The last changes before a kill, and all those of an earlier release, are not recorded.
+    // The last changes before a kill, and all those of release 0.5, are not recorded.
     if (!areCurrent(other) || (killed !== undefined && killed.at <= toMs)) return true;
     return copies.some((one) => one.holder === other && one.from.at <= toMs && (one.until?.at ?? toMs) >= fromMs);
   });

@@ -1,20 +1,22 @@
 /** Records which jobs a replica holds and how much it receives. The public API shows neither. */
+
 import { type ExtensionHooks, extensionKey } from "../../../api/extension.js";
 import type { Peer } from "../../../api/peer.js";
 import type { Endpoint } from "../../../queue/endpoint.js";
 import { registryOf } from "../../../queue/local-queues.js";
 import type { Host } from "../host.js";
+import { isAtLeast } from "../release.js";
 
 /** How often a replica records its jobs. */
 export const pollMs = 100;
 
 /**
- * Call it before the queue is opened. An earlier release does not show its jobs, so nothing is recorded for it.
+ * Call it before the queue is opened. Release 0.5 does not show its jobs, so nothing is recorded for it.
  *
  * @returns a function that starts to record, once the queue is open
  */
 export function watchHoldings(peer: Peer, host: Host, queue: string): () => void {
-  if (host.release !== undefined) return () => {};
+  if (!isAtLeast("0.6", host.release)) return () => {};
   const receivedBytes = countReceivedBytes(Reflect.get(peer, extensionKey));
   const watch = async (): Promise<void> => {
     const { byName } = registryOf<Endpoint>(peer);
