@@ -27,7 +27,7 @@ export class App {
   #arrivedCount = 0;
 
   /** Call it when the peer has joined. */
-  constructor(peer: Peer, host: Host, { concurrency, loop, isBystander }: Slot) {
+  constructor(peer: Peer, host: Host, { concurrency, loop, topic, isBystander }: Slot) {
     this.#peer = peer;
     this.#host = host;
     this.#concurrency = concurrency;
@@ -41,10 +41,12 @@ export class App {
     void this.#watchPresence();
     if (isBystander) host.record({ event: "ready" });
     else {
-      this.#subscription = peer.subscribe("message/*", { bufferMaxBytes: Number.POSITIVE_INFINITY });
+      const pattern = patternOf(topic);
+      this.#subscription = peer.subscribe(pattern, { bufferMaxBytes: Number.POSITIVE_INFINITY });
       this.#subscriber = this.#read(this.#subscription);
-      this.#loop = loop && new BoundedLoop(peer, host, loop, (label) => this.#begin("loop", label));
-      this.#listen();
+      this.#loop =
+        loop && new BoundedLoop(peer, host, patternOf(topic ?? loop.kind), loop, (label) => this.#begin("loop", label));
+      this.#listen(pattern);
     }
     if (concurrency > 0) peer.answer("question", (question) => this.#answer(question));
     this.#startWorker();
@@ -67,7 +69,7 @@ export class App {
     this.#host.exit();
   }
 
-  #listen(): void {
+  #listen(pattern: string): void {
     const handle = (message: ReceivedMessage): unknown => {
       const label = labelOf(this.#host, message);
       if (label.waitMs) return this.#handle("listener", message, label);
@@ -77,7 +79,7 @@ export class App {
       return void this.#finish(run, label, 1);
     };
     // The script's errors are expected, and are in the history already.
-    const listening = this.#peer.listen("message/*", handle, { onError() {} });
+    const listening = this.#peer.listen(pattern, handle, { onError() {} });
     listening.ready().then(
       () => this.#host.record({ event: "ready" }),
       (error) => this.#client.isStopped || this.#host.record({ event: "failure", text: `ready() failed: ${error}` }),
@@ -206,4 +208,8 @@ export class App {
       },
     };
   }
+}
+
+function patternOf(topic = "*"): string {
+  return `message/${topic}`;
 }

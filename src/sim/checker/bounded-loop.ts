@@ -20,9 +20,15 @@ export class BoundedLoop {
   #hasAwaited = false;
 
   /** @param onRead - records an iteration */
-  constructor(peer: Peer, host: Host, { kind, waitMs, ...limits }: Loop, onRead: (label: Label) => void) {
+  constructor(
+    peer: Peer,
+    host: Host,
+    pattern: string,
+    { kind: _kind, waitMs, ...limits }: Loop,
+    onRead: (label: Label) => void,
+  ) {
     this.#host = host;
-    this.#subscription = peer.subscribe(`message/${kind ?? "*"}`, { ...limits, history: "none" });
+    this.#subscription = peer.subscribe(pattern, { ...limits, history: "none" });
     this.finished = this.#run(waitMs, onRead).catch((error) => {
       const { code, text } = rejectionOf(error);
       this.inspect();

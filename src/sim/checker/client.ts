@@ -5,7 +5,7 @@ import type { PeerState } from "../../core/model/record.js";
 import { type Host, labelOf, nameOf, rejectionOf } from "./host.js";
 import type { Result } from "./lines.js";
 import { encode, type Labelled } from "./payloads.js";
-import type { Call, Stages } from "./plan.js";
+import { type Call, type Stages, topicOf } from "./plan.js";
 import { isAtLeast } from "./release.js";
 
 /** A loop that has blocked a timer for this many iterations of 1 ms counts as endless. */
@@ -56,7 +56,7 @@ export class Client {
     const { kind, bytes, key, attempts = 1, retry, timeoutMs, inParts, allowAlone, ...script } = plan;
     const { payload, ...headers } = encode({ ...script, id, isStream: kind === "stream" }, bytes);
     const options = { ...headers, ...(inParts && { inParts }), ...(timeoutMs !== undefined && { timeoutMs }) };
-    const topic = `message/${kind}`;
+    const topic = `message/${topicOf(plan)}`;
     const runsOf = (...answers: Labelled[]): string[] => answers.map((answer) => labelOf(this.#host, answer).id);
     switch (kind) {
       case "publish":

@@ -1,6 +1,7 @@
 /** A plan describes one run of the checker: a deployment, its workload and its faults. It is plain JSON. */
 
 import type { Overflow } from "../../api/subscribe/message-buffer.js";
+import type { PeerTuning } from "../../core/config.js";
 import type { QueueSettings } from "../../queue/types.js";
 
 /** The ways to send a message. `live` is `publish` with `retain: false`, and `enqueue-to` has a receiver. */
@@ -64,6 +65,8 @@ export interface Call extends Script {
   readonly times?: number;
   /** The size of the payload. Default: 0. */
   readonly bytes?: number;
+  /** The topic of a message. Default: its kind. */
+  readonly topic?: string;
   /** The receiver's slot. */
   readonly to?: number;
   /** The reader of a stream breaks after `reads` chunks, and waits `readMs` after each. */
@@ -135,7 +138,7 @@ export interface Loop {
   readonly overflow: Overflow;
   readonly bufferMax?: number;
   readonly bufferMaxBytes?: number;
-  /** It reads only messages of this kind. Default: all messages. */
+  /** It reads only this topic, unless its slot names one. Default: all. */
   readonly kind?: (typeof messageKinds)[number];
   /** How long its body awaits a timer. By default the loop is always idle. */
   readonly waitMs?: number;
@@ -152,6 +155,8 @@ export interface Slot {
   readonly isBehindNat?: boolean;
   /** The option of the same name. */
   readonly maxPauseMs?: number;
+  /** The only topic of messages that it subscribes to. Default: all. */
+  readonly topic?: string;
   /** A third reader, besides the listener and the loop with an unlimited buffer. */
   readonly loop?: Loop;
   /** The bandwidth of its uplink, and of each connection to it, for the whole run. */
@@ -179,6 +184,8 @@ export interface Plan {
   readonly latencyMaxMs: number;
   /** The bandwidth of each uplink outside of outages. Default: unlimited. */
   readonly bytesPerS?: number;
+  /** The option of the same name. A low limit is reached with little traffic. */
+  readonly retainedMaxBytes?: number;
   readonly seeds: number;
   /** Processes join through the addresses of this many first slots. */
   readonly contacts: number;
@@ -193,6 +200,21 @@ export interface Plan {
 /** Whether a call is of one of these kinds. */
 export function isKind({ kind }: Pick<Call, "kind">, ...kinds: readonly CallKind[]): boolean {
   return kinds.includes(kind);
+}
+
+/** The last part of a message's topic. */
+export function topicOf({ kind, topic }: Call): string {
+  return topic ?? kind;
+}
+
+/** Whether the processes of a slot subscribe to the topic of a message. */
+export function isSubscribed({ isBystander, topic }: Slot, message: Call): boolean {
+  return !isBystander && (topic === undefined || topic === topicOf(message));
+}
+
+/** The `config` of a plan's peers. */
+export function tuningOf({ retainedMaxBytes }: Pick<Plan, "retainedMaxBytes">): PeerTuning {
+  return retainedMaxBytes === undefined ? {} : { history: { retainedMaxBytes } };
 }
 
 /** Whether all processes of a slot have the same address. */

@@ -130,6 +130,19 @@ describe("progress", () => {
     expect(isLate(new Story(three).outage(19_000, freeze(1)), 10_000)).toBe(false);
   });
 
+  test("depends on a narrow link once the process behind it subscribes to any of the publisher's messages", () => {
+    const isLateAfter = (publisher: number, topic: string) => {
+      const story = new Story([{}, {}, { topic: "invalidations", bytesPerS: 1_000 }]);
+      story.call(10_000, publisher, { kind: "publish", topic }, { at: 10_010, code: "resolved" });
+      return isLate(story, 10_000);
+    };
+    expect([isLateAfter(1, "invalidations"), isLateAfter(1, "rows"), isLateAfter(2, "invalidations")]).toEqual([
+      false,
+      true,
+      true,
+    ]);
+  });
+
   test("resumes when a declared pause ends", () => {
     const paused = () => new Story([{}, { maxPauseMs: 10_000 }]).outage(19_000, freeze(1));
     expect([isLate(paused(), 8_000), isLate(paused(), 15_000)]).toEqual([false, true]);
@@ -164,6 +177,17 @@ describe("a gap", () => {
     expect(isReported(new Story(three).outage(20_000, freeze(1)), "publish")).toBe(true);
     expect(isReported(new Story(three).outage(20_000, freeze(1, 40_000)), "publish", 61_000)).toBe(false);
     expect(isReported(new Story(three).add(21_020, 1, { event: "ending", how: "crash" }), "publish")).toBe(false);
+  });
+
+  test("is explained by a narrow link only if the reader subscribes to nothing of that publisher", () => {
+    const reported = [{ topic: "invalidations" }, {}, { topic: "other" }, { isBystander: true }].map((reader) => {
+      const story = new Story([{}, { ...reader, bytesPerS: 100_000 }], { retainedMaxBytes: 1_000_000 });
+      story.call(20_000, 1, { kind: "publish", topic: "invalidations" }, { at: 20_010, code: "resolved", seq: 1 });
+      for (const seq of [2, 3])
+        story.call(21_000, 1, { kind: "publish", topic: "rows", bytes: 1e6 }, { at: 21_010, code: "resolved", seq });
+      return story.add(30_000, 2, { event: "gap", subject: "p1", first: 2, last: 2, count: 1 }).violates(noFalseGap);
+    });
+    expect(reported).toEqual([true, true, false, false]);
   });
 
   test("is explained by a full reorder buffer only if its publisher has filled that", () => {

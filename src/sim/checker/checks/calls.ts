@@ -1,6 +1,6 @@
 /** Checks of how calls end: each result comes from a handler, and each error has a cause. */
 import { type CallRecord, type HandlerRun, type History, isBefore, type ProcessRecord } from "../history.js";
-import { isKind, messageKinds, modelOf, requestKinds } from "../plan.js";
+import { isKind, isSubscribed, messageKinds, modelOf, requestKinds } from "../plan.js";
 import { areCurrent, detectionMs, endedAbruptly, hadEnding, listedSince, steadyMembers } from "./conditions.js";
 import { blockedMs, bytesOf, queuedMs, transitMs } from "./delays.js";
 import { runningDuring, wasDisconnected } from "./outages.js";
@@ -123,7 +123,7 @@ function partnersOf(history: History, call: CallRecord): ProcessRecord[] {
   if (called.to !== undefined) return history.processes.filter(({ started }) => started?.name === called.to);
   if (!isKind(plan, ...requestKinds)) {
     const mayAcknowledge = (one: ProcessRecord): boolean =>
-      one !== caller && !(plan.kind === "live" && one.slot.isBystander);
+      one !== caller && (plan.kind !== "live" || isSubscribed(one.slot, plan));
     return steadyMembers(history, caller, called, settled).filter(mayAcknowledge);
   }
   // An attempt that has not reached its handler leaves no trace of its destination.

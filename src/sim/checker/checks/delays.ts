@@ -3,7 +3,7 @@ import { sliceMs } from "../../../api/scheduling/handler-slices.js";
 import { smallNetworkMax } from "../../../core/model/members.js";
 import { receiveBuffer } from "../../receive-buffers.js";
 import type { CallRecord, HandlerRun, History, ProcessRecord } from "../history.js";
-import { isKind } from "../plan.js";
+import { isKind, isSubscribed } from "../plan.js";
 import { costOf } from "./conditions.js";
 import { needsRelay, runningDuring } from "./outages.js";
 
@@ -102,7 +102,28 @@ export function transitMs(history: History, call: CallRecord, receiver: ProcessR
   const pausesMs = sum(path, (one) => pausedMs(history, one, called.at, toMs));
   const pacedMs = wasOverloaded(path, called.at, toMs) ? overload.pacingMs + overload.fetchMs : 0;
   const treeMs = mayUseTree(history, call) ? announcementMs + pacedMs : 0;
-  return trips * tripMs + uploadMs(history, path, called.at, toMs) + pausesMs + treeMs;
+  return (
+    trips * tripMs + uploadMs(history, [...path, ...pacersOf(history, call, toMs)], called.at, toMs) + pausesMs + treeMs
+  );
+}
+
+/**
+ * The processes whose links may slow a publisher down. It waits for each one that subscribes to any of its topics, even
+ * while it publishes others, because all of its messages reach that process in one sequence.
+ */
+function pacersOf(history: History, call: CallRecord, toMs: number): ProcessRecord[] {
+  if (!isPublished(call)) return [];
+  const { caller, called } = call;
+  return runningDuring(history, called.at, toMs).filter(
+    (one) => one.slot.bytesPerS !== undefined && followsSince(one, caller) <= toMs,
+  );
+}
+
+/** When a publisher first published a message that a process subscribes to. Infinite if it never did. */
+export function followsSince({ slot }: ProcessRecord, { calls }: ProcessRecord): number {
+  return (
+    calls.find((call) => isPublished(call) && isSubscribed(slot, call.plan))?.called.at ?? Number.POSITIVE_INFINITY
+  );
 }
 
 function isPublished({ plan }: CallRecord): boolean {

@@ -3,13 +3,12 @@
 import { peerConfig } from "../../../core/config.js";
 import { unretainedSeqMin } from "../../../core/model/batch.js";
 import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
-import { isKind } from "../plan.js";
+import { isKind, tuningOf } from "../plan.js";
 import { areAtLeast, areCurrent, gossipMs, listedSince } from "./conditions.js";
-import { blockedMs, bytesOf, pausedMs } from "./delays.js";
+import { blockedMs, bytesOf, followsSince, pausedMs } from "./delays.js";
 import { runningDuring, wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
 
-const { retainedMaxBytes, reorderMaxBytes } = peerConfig({}).history;
 /** A peer reports a missing message after this long without progress. */
 const missingMaxMs = 30_000;
 
@@ -37,7 +36,8 @@ function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap"
   const wasApart =
     knewLate(reader, publisher) ||
     knewLate(publisher, reader) ||
-    reader.slot.bytesPerS !== undefined ||
+    // A publisher waits for a narrow link only if the process behind it subscribes to one of its topics.
+    (reader.slot.bytesPerS !== undefined && followsSince(reader, publisher) > called.at) ||
     wasDisconnected(history, publisher, reader, called.at, gap.at);
   // Messages that the publisher had not sent when it ended are lost for good.
   if (isBefore(publisher.ending, gap)) return true;
@@ -45,6 +45,7 @@ function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap"
   // The publisher still runs, so a missed message can be fetched unless it is evicted, or the reader gives up waiting.
   const bytesOfAll = (calls: Iterable<CallRecord>): number =>
     [...calls].reduce((sum, call) => sum + (isRetained(call) && isBefore(call.called, gap) ? bytesOf(call) : 0), 0);
+  const { retainedMaxBytes, reorderMaxBytes } = peerConfig(tuningOf(history.plan)).history;
   const later = [...history.calls.values()].filter((call) => !isBefore(call.called, called));
   const mayBeEvicted = bytesOfAll(history.calls.values()) > retainedMaxBytes;
   // A full reorder buffer gives up on the publisher that takes the most space, which is at least an equal share.

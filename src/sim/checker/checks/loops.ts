@@ -1,6 +1,6 @@
 /** Checks of subscriptions with a small buffer. */
 import { type History, isBefore, type LineOf } from "../history.js";
-import type { Loop } from "../plan.js";
+import { type Loop, topicOf } from "../plan.js";
 import { areCurrent } from "./conditions.js";
 import { type Violation, violation } from "./violation.js";
 
@@ -29,7 +29,8 @@ export function* dropsAreReported({ survivors, last }: History): Iterable<Violat
     areCurrent(one),
   )) {
     if (slot.loop === undefined) continue;
-    const { overflow, kind } = slot.loop;
+    const { overflow } = slot.loop;
+    const topic = slot.topic ?? slot.loop.kind;
     const wrong = (text: string): Violation =>
       violation("no silent loss", `the ${overflow} loop of peer ${number} ${text}`, drops.at(-1) ?? spawned, last);
     const dropped = drops.reduce((sum, { count }) => sum + count, 0);
@@ -39,7 +40,7 @@ export function* dropsAreReported({ survivors, last }: History): Iterable<Violat
     if (mustFail) continue;
     const read = new Set(runs.flatMap(({ began, call }) => (began.reader === "loop" ? call : [])));
     const offered = runs.flatMap(({ began, call }) =>
-      began.reader === "subscriber" && (kind ?? call.plan.kind) === call.plan.kind ? call : [],
+      began.reader === "subscriber" && (topic === undefined || topic === topicOf(call.plan)) ? call : [],
     );
     // The loop asks for no replay.
     const missed = offered.filter((call) => isBefore(started, call.called) && !read.has(call));

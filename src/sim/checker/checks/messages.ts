@@ -11,7 +11,7 @@ import {
   type ProcessRecord,
 } from "../history.js";
 import type { Reader } from "../lines.js";
-import { isKind, messageKinds } from "../plan.js";
+import { isKind, isSubscribed, messageKinds } from "../plan.js";
 import { areAtLeast, areCurrent, costOf, endedAbruptly, listedSince } from "./conditions.js";
 import { wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
@@ -100,7 +100,7 @@ function causeOf({ calls, runs, byName }: History, line: LineOf): LineOf | undef
 export function* acknowledgedMeansDelivered({ calls, byName, processes }: History): Iterable<Violation> {
   for (const send of [...calls.values()].filter(isConfirmedSend)) {
     const named = byName.get(send.called.to);
-    if (named === undefined || named.slot.isBystander) continue;
+    if (named === undefined || !isSubscribed(named.slot, send.plan)) continue;
     // A message is addressed to an id, which the successors of a process may share.
     const heirs = processes.filter(
       (one) => named.slot.keepsIdentity && one.slot === named.slot && one.number > named.number,
@@ -128,7 +128,7 @@ export function* noSilentLoss(history: History): Iterable<Violation> {
     const covers = ({ subject, first, last, count }: LineOf<"gap">): boolean =>
       subject === caller.started!.name && (count === 0 || seq === undefined || (first < seq + parts && seq <= last));
     for (const process of [...survivors, ...processes.filter((one) => drainsAfter(history, call, one))]) {
-      if (process.slot.isBystander) continue;
+      if (!isSubscribed(process.slot, call.plan)) continue;
       const isOwed = call.plan.kind === "live" ? owesLive : owesRetained;
       const reader = readers.find((one) => !runAt(call, process, one) && isOwed(call, process, one));
       if (reader === undefined || process.gaps.some(covers)) continue;
