@@ -1,6 +1,7 @@
 /** The output that `npm run checker` and `npm run soak` share. */
 import { writeFileSync } from "node:fs";
 import type { Violation } from "../../src/sim/checker/checks/violation.js";
+import type { Harm } from "../../src/sim/checker/harm.js";
 import type { History } from "../../src/sim/checker/history.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
 import type { JobTally } from "../../src/sim/checker/queues/durability.js";
@@ -14,6 +15,8 @@ export interface Outcome {
   /** The names of the rate limits that it has exhausted. */
   readonly exhausted: readonly string[];
   readonly jobs?: JobTally | undefined;
+  /** Undefined if the run did not reach its end. */
+  readonly harm?: Harm | undefined;
 }
 
 /** Adds up the jobs of runs with a queue. */

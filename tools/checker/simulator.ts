@@ -5,6 +5,12 @@ import type { Plan } from "../../src/sim/checker/plan.js";
 import type { Scenario } from "../../src/sim/scenario/scenario.js";
 import type { Outcome } from "./report.js";
 
+/** The library of another commit, to run instead of the one in the thread's bundle. */
+export interface OtherLibrary {
+  readonly url: string;
+  readonly release: string | undefined;
+}
+
 /** One thread. It is replaced after a run that has hung or crashed it. */
 export class Simulator {
   readonly #script: string;
@@ -22,12 +28,12 @@ export class Simulator {
   }
 
   /** @param trace - a file for the history */
-  async run(plan: Plan | Scenario, trace?: string): Promise<Outcome> {
+  async run(plan: Plan | Scenario, trace?: string, library?: OtherLibrary): Promise<Outcome> {
     this.#worker ??= new Worker(this.#script, { workerData: this.#heartbeats, execArgv: [] });
     const hang = new AbortController();
     const watchdog = setInterval(() => Atomics.exchange(this.#heartbeats, 0, 0) === 0 && hang.abort(), this.#hangMs);
     try {
-      this.#worker.postMessage({ plan, trace });
+      this.#worker.postMessage({ plan, trace, library });
       return (await once(this.#worker, "message", { signal: hang.signal }))[0];
     } catch (error) {
       await this.close();

@@ -1,21 +1,31 @@
 /** The worker thread that simulates plans for `simulator.ts`. */
 import { parentPort, workerData } from "node:worker_threads";
+import { harmOf } from "../../src/sim/checker/harm.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
 import { simulate } from "../../src/sim/checker/virtual-cluster.js";
 import { exhausted } from "./rate-limits.js";
 import { type Outcome, writeHistory } from "./report.js";
+import type { OtherLibrary } from "./simulator.js";
+
+interface Task {
+  readonly plan: Plan;
+  readonly trace: string | undefined;
+  readonly library: OtherLibrary | undefined;
+}
 
 const heartbeats: Int32Array = workerData;
 setInterval(() => Atomics.add(heartbeats, 0, 1), 100);
 
-parentPort!.on("message", async ({ plan, trace }: { readonly plan: Plan; readonly trace: string | undefined }) => {
+parentPort!.on("message", async ({ plan, trace, library }: Task) => {
   exhausted.clear();
-  const { violations, history, jobs, excusedCalls } = await simulate(plan);
+  const other = library && { ...(await import(library.url)), release: library.release };
+  const { violations, history, jobs, excusedCalls } = await simulate(plan, other);
   if (trace !== undefined) writeHistory(trace, history);
   parentPort!.postMessage({
     violations,
     jobs,
     excusedCalls,
+    harm: harmOf(history),
     calls: history.calls.size,
     exhausted: [...exhausted],
   } satisfies Outcome);

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, relative } from "node:path";
+import { basename, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { build, type Plugin } from "esbuild";
 import { applyEdits, type Edit } from "../checker/edits.js";
@@ -10,25 +10,28 @@ import { simulatorExports } from "./record.js";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
 
+/** The name of an export. If several files export that name, the name of the right file comes with it. */
+export type Export = string | { readonly name: string; readonly file: string };
+
 /** Returns the bundled code of the working tree, including uncommitted changes. */
 export function bundleWorkingTree(edits: readonly Edit[] = []): Promise<string> {
-  return bundleSources(root, edits);
+  return bundleSources(root, simulatorExports, edits);
 }
 
 /** Returns the bundled code of a commit. It uses the packages that are installed now. */
-export async function bundleCommit(commit: string): Promise<string> {
+export async function bundleCommit(commit: string, exports: readonly Export[] = simulatorExports): Promise<string> {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), "hearsay-sources-")));
   try {
     const paths = ["src", "package.json", "tsconfig.json"];
     execFileSync("git", ["archive", "--output", join(folder, "sources.tar"), commit, ...paths], { cwd: root });
     execFileSync("tar", ["-xf", "sources.tar"], { cwd: folder });
-    return await bundleSources(folder, []);
+    return await bundleSources(folder, exports, []);
   } finally {
     rmSync(folder, { recursive: true });
   }
 }
 
-async function bundleSources(folder: string, edits: readonly Edit[]): Promise<string> {
+async function bundleSources(folder: string, exports: readonly Export[], edits: readonly Edit[]): Promise<string> {
   const patch: Plugin = {
     name: "patch",
     setup: (bundler) =>
@@ -38,7 +41,7 @@ async function bundleSources(folder: string, edits: readonly Edit[]): Promise<st
       })),
   };
   const { outputFiles } = await build({
-    stdin: { contents: entryOf(folder), resolveDir: folder },
+    stdin: { contents: entryOf(folder, exports), resolveDir: folder },
     nodePaths: [join(root, "node_modules")],
     bundle: true,
     write: false,
@@ -54,14 +57,17 @@ async function bundleSources(folder: string, edits: readonly Edit[]): Promise<st
 }
 
 /** Finds each export by its name, because its file may have moved between the two commits. */
-function entryOf(folder: string): string {
+function entryOf(folder: string, exports: readonly Export[]): string {
   const files = readdirSync(join(folder, "src"), { recursive: true, encoding: "utf8" })
     .filter((name) => name.endsWith(".ts"))
     .map((name) => join(folder, "src", name))
     .map((path) => ({ path, source: readFileSync(path, "utf8") }));
-  const lines = simulatorExports.map((name) => {
+  const lines = exports.map((wanted) => {
+    const { name, file } = typeof wanted === "string" ? { name: wanted, file: undefined } : wanted;
     const declaration = new RegExp(`^export (?:async )?(?:function|class|const) ${name}\\b`, "m");
-    const found = files.filter(({ source }) => declaration.test(source));
+    const found = files.filter(
+      ({ path, source }) => (file === undefined || file === basename(path)) && declaration.test(source),
+    );
     if (found.length !== 1) throw new Error(`exactly one file in src/ must export ${name}, but ${found.length} do`);
     return `export { ${name} } from ${JSON.stringify(found[0]!.path)};`;
   });

@@ -7,8 +7,10 @@
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { Command, Option } from "commander";
+import { exitUsage } from "../../src/cli/exit-codes.js";
 import { countValue } from "../../src/cli/options/values.js";
 import { bundleCommit, bundleWorkingTree } from "./build.js";
+import { resolveCommit } from "./commits.js";
 import { Build, type Difference, firstDifference } from "./compare.js";
 import { type Run, workloads } from "./record.js";
 
@@ -22,7 +24,7 @@ interface Options {
 
 const command = new Command("npm run fingerprint --")
   .description("Simulates the same runs with two versions of the sources, and prints the first difference.")
-  .argument("<base>", "the commit to compare with")
+  .argument("<base>", "the commit or release to compare with")
   .argument("[changed]", "the commit to check (default: the working tree)")
   .option("--runs <count>", "number of runs of each workload", countValue(1, 1_000_000), 1)
   .addOption(new Option("--workload <names...>", "what to run").choices(workloads).default(workloads))
@@ -31,7 +33,13 @@ const command = new Command("npm run fingerprint --")
   .option("--cache <folder>", "where results are kept; safe to delete", join(homedir(), ".cache/hearsay-fingerprint"))
   .parse();
 const options = command.opts<Options>();
-const [baseCommit, changedCommit] = command.args;
+const [baseCommit, changedCommit] = command.args.map((name) => {
+  try {
+    return resolveCommit(name).hash;
+  } catch (error) {
+    return command.error(`error: ${(error as Error).message}`, { exitCode: exitUsage });
+  }
+});
 
 const base = new Build(await bundleCommit(baseCommit!), options.cache);
 const changed = new Build(await (changedCommit ? bundleCommit(changedCommit) : bundleWorkingTree()), options.cache);

@@ -1,26 +1,20 @@
 /** The simulator as a back end of the checker. The plan determines the whole run. */
 // biome-ignore lint/style/noRestrictedImports: only a macrotask proves that all microtasks have run. It reads no time.
 import { setImmediate as microtasksDone } from "node:timers/promises";
-import { ownTags } from "../../api/membership/peer-filter.js";
-import { peerConfig } from "../../core/config.js";
 import { type Address, joinAddress } from "../../core/model/address.js";
 import type { PeerId } from "../../core/model/identity.js";
 import { type Random, seededRandom } from "../../core/random.js";
-import { localQueues } from "../../queue/local-queues.js";
-import { openQueue } from "../../queue/open-queue.js";
-import { SeedCore, type SeedEvent, seedDefaults } from "../../seed/seed-core.js";
-import { virtualClassicSide } from "../classic-side.js";
-import { messageBytes } from "../message-bytes.js";
+import type { SeedCore, SeedEvent } from "../../seed/seed-core.js";
 import { VirtualNetwork } from "../network.js";
 import { peerIdOf } from "../test-network.js";
-import { trustingSignatures } from "../trusting-signatures.js";
 import type { AnyMessage } from "../virtual-peer.js";
 import { App } from "./app.js";
 import type { Cluster } from "./cluster.js";
 import { History } from "./history.js";
 import type { Command } from "./host.js";
+import { type Library, ownLibrary } from "./library.js";
 import type { Entry } from "./lines.js";
-import { keepsAddress, type Outage, type Plan } from "./plan.js";
+import { keepsAddress, type Outage, type Plan, tuningOf } from "./plan.js";
 import { QueueApp } from "./queues/app.js";
 import { clockAheadMsOf } from "./queues/clocks.js";
 import { VirtualDisk } from "./queues/virtual-disk.js";
@@ -39,8 +33,8 @@ export interface SimulatedReport extends CheckReport {
 }
 
 /** Runs a plan in the simulator. */
-export async function simulate(plan: Plan): Promise<SimulatedReport> {
-  const cluster = new VirtualCluster(plan);
+export async function simulate(plan: Plan, library: Library = ownLibrary): Promise<SimulatedReport> {
+  const cluster = new VirtualCluster(plan, library);
   const report = await runPlan(cluster);
   const { traceHash, counters } = cluster.network;
   const total = (name: "delivered" | "duplicates"): number =>
@@ -53,6 +47,7 @@ class VirtualCluster implements Cluster {
   readonly history: History;
   readonly network: VirtualNetwork<AnyMessage>;
   readonly hosts: VirtualHost[] = [];
+  readonly #library: Library;
   readonly #startedAt: number;
   readonly #ids: Random;
   readonly #identities: readonly PeerId[];
@@ -65,8 +60,10 @@ class VirtualCluster implements Cluster {
   /** Whether application code may have microtasks pending. */
   #isActive = false;
 
-  constructor(plan: Plan) {
+  constructor(plan: Plan, library: Library) {
     const { randomSeed, latencyMaxMs } = plan;
+    const { messageBytes, SeedCore, seedDefaults } = library;
+    this.#library = library;
     this.history = new History(plan);
     this.network = new VirtualNetwork<AnyMessage>({ randomSeed, latencyMs: [1, latencyMaxMs], measure: messageBytes });
     this.network.setBandwidth({ peerBytesPerS: plan.bytesPerS });
@@ -94,6 +91,7 @@ class VirtualCluster implements Cluster {
 
   spawn(slot: number, volume: number): void {
     const { plan } = this.history;
+    const library = this.#library;
     const { keepsIdentity, isBehindNat, maxPauseMs, isForeign } = plan.slots[slot]!;
     const clockAheadMs = clockAheadMsOf(this.history, slot, this.#outages);
     const epoch = Math.max(this.network.now + clockAheadMs, (this.#epochs.get(slot) ?? 0) + 1);
@@ -103,8 +101,9 @@ class VirtualCluster implements Cluster {
     const contact = { id: keepsIdentity ? this.#identities[slot]! : peerIdOf(this.#ids), address };
     const contacts = Array.from({ length: plan.contacts }, (_none, index) => addressOf(index, port));
     if (isBehindNat) this.network.setUndialable(address, "drop");
-    this.record(number, { event: "spawned", slot, release: undefined, volume });
+    this.record(number, { event: "spawned", slot, release: library.release, volume });
     const host = new VirtualHost(this.network, {
+      library,
       number,
       slot,
       clockAheadMs,
@@ -112,24 +111,18 @@ class VirtualCluster implements Cluster {
         if (plan.queue === undefined) return new App(peer, own, plan.slots[slot]!);
         this.#isActive = true;
         const file = this.diskOf(volume).storageFor(own);
-        return new QueueApp(
-          peer,
-          own,
-          plan.slots[slot]!,
-          { ...plan.queue, features: plan.features, file },
-          { openQueue, localQueues },
-        );
+        return new QueueApp(peer, own, plan.slots[slot]!, { ...plan.queue, features: plan.features, file }, library);
       },
       self: {
         contact,
         epoch,
         network: isForeign ? "staging" : networkName,
-        tags: ownTags({ slot: `${slot}` }, false, maxPauseMs),
-        signatures: trustingSignatures,
+        tags: library.ownTags({ slot: `${slot}` }, false, maxPauseMs),
+        signatures: library.trustingSignatures,
         testsAddress: true,
       },
-      config: peerConfig({}),
-      makeClassic: virtualClassicSide,
+      config: library.peerConfig(tuningOf(plan)),
+      makeClassic: library.virtualClassicSide,
       beginning: isForeign
         ? { seeds: [], peers: [] }
         : { seeds: this.#seeds, peers: contacts.filter((other) => other !== address) },

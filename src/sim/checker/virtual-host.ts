@@ -1,10 +1,11 @@
 /** An application's process in virtual time, with an event loop that its handlers can block. */
-import { AnswerError } from "../../api/errors.js";
+import type { AnswerError } from "../../api/errors.js";
 import type { Peer } from "../../api/peer.js";
 import type { Address } from "../../core/model/address.js";
 import type { VirtualNetwork } from "../network.js";
-import { type AnyMessage, VirtualPeer, type VirtualPeerOptions } from "../virtual-peer.js";
+import type { AnyMessage, VirtualPeer, VirtualPeerOptions } from "../virtual-peer.js";
 import type { Application, Command, Host } from "./host.js";
+import type { Library } from "./library.js";
 import type { Entry } from "./lines.js";
 
 /** As in `createPeer`: its default `joinTimeoutMs`, and how often a closing peer checks what it waits for. */
@@ -14,6 +15,7 @@ const settleStepMs = 10;
 /** What a host gets from its cluster. */
 export interface VirtualHostOptions
   extends Pick<VirtualPeerOptions, "self" | "config" | "makeClassic" | "beginning" | "onActivity" | "clockAheadMs"> {
+  readonly library: Library;
   readonly number: number;
   readonly slot: number;
   startApp(peer: Peer, host: VirtualHost): Application;
@@ -28,7 +30,8 @@ export interface VirtualHostOptions
 export class VirtualHost implements Host {
   readonly number: number;
   readonly slot: number;
-  readonly AnswerError: typeof AnswerError = AnswerError;
+  readonly release: string | undefined;
+  readonly AnswerError: typeof AnswerError;
   readonly virtual: VirtualPeer;
   /** Set during an outage that stops the process. */
   isStopped = false;
@@ -51,11 +54,13 @@ export class VirtualHost implements Host {
   constructor(network: VirtualNetwork<AnyMessage>, options: VirtualHostOptions) {
     this.number = options.number;
     this.slot = options.slot;
+    this.release = options.library.release;
+    this.AnswerError = options.library.AnswerError;
     this.#network = network;
     this.#options = options;
     this.#joinBy = network.now + joinTimeoutMs;
     this.clockAheadMs = this.#seenAheadMs = options.clockAheadMs ?? 0;
-    this.virtual = new VirtualPeer(network, {
+    this.virtual = new options.library.VirtualPeer(network, {
       ...options,
       clockMs: () => network.now + this.#seenAheadMs,
       eventLoop: {

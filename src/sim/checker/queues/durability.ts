@@ -38,6 +38,11 @@ function isLost(history: History, job: JobRecord): boolean {
   );
 }
 
+/** The accepted jobs that are gone without a result, whatever the cause. */
+export function lostJobsOf(history: History): JobRecord[] {
+  return acceptedJobs(history).filter((job) => isLost(history, job));
+}
+
 function isReported({ processes }: History, { id }: JobRecord, before?: LineOf): boolean {
   return processes.some(({ storageEvents }) =>
     storageEvents.some((line) => isBefore(line, before) && line.unsaved.includes(id)),
@@ -54,7 +59,7 @@ function isAtRisk(history: History, { adds, runs }: JobRecord, audit: LineOf): b
  */
 export function* noJobLost(history: History): Iterable<Violation> {
   const audit = auditOf(history)!;
-  for (const job of acceptedJobs(history).filter((one) => isLost(history, one))) {
+  for (const job of lostJobsOf(history)) {
     const { called, settled } = job.adds[0]!;
     const copy = unexplainedCopy(history, job.id, audit);
     if (copy !== undefined)

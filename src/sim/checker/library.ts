@@ -1,0 +1,43 @@
+/** The code under test. Plans, the application, the network and the checks are the same for every version of it. */
+import { AnswerError } from "../../api/errors.js";
+import { ownTags } from "../../api/membership/peer-filter.js";
+import { peerConfig } from "../../core/config.js";
+import { localQueues } from "../../queue/local-queues.js";
+import { openQueue } from "../../queue/open-queue.js";
+import { SeedCore, seedDefaults } from "../../seed/seed-core.js";
+import { virtualClassicSide } from "../classic-side.js";
+import { messageBytes } from "../message-bytes.js";
+import { trustingSignatures } from "../trusting-signatures.js";
+import { VirtualPeer } from "../virtual-peer.js";
+
+/** What a simulated run takes from the version that it checks. `--compare` finds the same names in another commit. */
+export interface Library {
+  /** Set if it is an earlier release, to which the application and the checks must adapt. */
+  readonly release?: string | undefined;
+  readonly VirtualPeer: typeof VirtualPeer;
+  readonly AnswerError: typeof AnswerError;
+  readonly ownTags: typeof ownTags;
+  readonly peerConfig: typeof peerConfig;
+  readonly openQueue: typeof openQueue;
+  readonly localQueues: typeof localQueues;
+  readonly SeedCore: typeof SeedCore;
+  readonly seedDefaults: typeof seedDefaults;
+  readonly virtualClassicSide: typeof virtualClassicSide;
+  readonly messageBytes: typeof messageBytes;
+  readonly trustingSignatures: typeof trustingSignatures;
+}
+
+/** The version that these sources belong to. */
+export const ownLibrary: Library = {
+  VirtualPeer,
+  AnswerError,
+  ownTags,
+  peerConfig,
+  openQueue,
+  localQueues,
+  SeedCore,
+  seedDefaults,
+  virtualClassicSide,
+  messageBytes,
+  trustingSignatures,
+};

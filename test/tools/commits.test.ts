@@ -1,0 +1,42 @@
+/** A commit that can't be compared with must say why. */
+import { execFileSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { expect, test } from "vitest";
+import { resolveCommit } from "../../tools/fingerprint/commits.js";
+import { tempFolder } from "../support/cleanup.js";
+
+function git(cwd: string, ...words: string[]): string {
+  const settings = ["user.name=Test", "user.email=test@example.com", "commit.gpgsign=false"];
+  return execFileSync("git", [...settings.flatMap((one) => ["-c", one]), ...words], { cwd, encoding: "utf8" }).trim();
+}
+
+function repository(): string {
+  const folder = tempFolder();
+  git(folder, "init", "--quiet");
+  for (const version of ["0.9.1", "0.10.0"]) {
+    writeFileSync(join(folder, "package.json"), JSON.stringify({ version }, undefined, 2));
+    git(folder, "add", ".");
+    git(folder, "commit", "--quiet", "--message", version);
+  }
+  return folder;
+}
+
+test("a commit is found by any of its names, with the version of its package", () => {
+  const folder = repository();
+  expect(resolveCommit("HEAD~1", folder)).toEqual({ hash: git(folder, "rev-parse", "HEAD~1"), version: "0.9" });
+  expect(resolveCommit("HEAD", folder).version).toBe("0.10");
+});
+
+test("an unknown name lists the releases, and a missing release names its commit", () => {
+  const folder = repository();
+  expect(() => resolveCommit("mian", folder)).toThrow(/mian is neither a commit .* \(0\.2, .*0\.5/);
+  expect(() => resolveCommit("0.5", folder)).toThrow("release 0.5 is commit b828f28");
+});
+
+test("a shallow clone says how to fetch the rest", () => {
+  const folder = tempFolder();
+  git(folder, "clone", "--quiet", "--depth", "1", pathToFileURL(repository()).href, ".");
+  for (const name of ["0.5", "HEAD~1"]) expect(() => resolveCommit(name, folder)).toThrow("git fetch --unshallow");
+});

@@ -1,0 +1,87 @@
+/** `npm run checker` without `--compare`: checks each run against the guarantees. */
+import type { Plan } from "../../src/sim/checker/plan.js";
+import { shrinkPlan } from "../../src/sim/checker/shrink.js";
+import { type Options, plansOf } from "./options.js";
+import { plantedBugs } from "./planted-bugs.js";
+import {
+  excusedShare,
+  formatPlan,
+  type Outcome,
+  printExcused,
+  printJobs,
+  printViolations,
+  sumOfJobs,
+} from "./report.js";
+import type { SimulatorPool } from "./simulator-pool.js";
+
+/**
+ * @param limitNames - the rate limits that the runs report on
+ * @returns whether all runs have kept the guarantees
+ */
+export async function runChecks(
+  options: Options,
+  pool: SimulatorPool,
+  limitNames: readonly string[],
+): Promise<boolean> {
+  const sought = plantedBugs[options.plant ?? ""]?.violates;
+  /** For each rate limit, the number of runs that have exhausted it. */
+  const limits = new Map(limitNames.map((name) => [name, 0]));
+  const total = { runs: 0, failed: 0, calls: 0, excusedCalls: 0 };
+  let isFound = false;
+  let allJobs: Outcome["jobs"];
+  function* untilFound(): Iterable<Plan> {
+    for (const plan of plansOf(options)) {
+      if (isFound) return;
+      yield plan;
+    }
+  }
+  await pool.forEach(untilFound(), async (plan) => {
+    if (++total.runs % 100 === 0) console.error(`run ${total.runs} of ${options.runs}`);
+    const { violations, calls, excusedCalls = 0, exhausted, jobs } = await pool.run(plan, options.trace);
+    allJobs = sumOfJobs(allJobs, jobs);
+    total.calls += calls;
+    total.excusedCalls += excusedCalls;
+    for (const name of exhausted) limits.set(name, limits.get(name)! + 1);
+    isFound ||= violations.some(({ promise }) => promise === sought);
+    if (violations.length === 0) return;
+    total.failed++;
+    await reportFailure(options, pool, plan, violations);
+  });
+  if (options.json) {
+    const exhausted = Object.fromEntries(limits);
+    console.log(
+      JSON.stringify({ event: "summary", ...total, excusedShare: excusedShare(total), jobs: allJobs, exhausted }),
+    );
+  } else {
+    if (allJobs !== undefined) printJobs(allJobs);
+    else {
+      if (total.runs > 1) printUnexhausted(limits);
+      printExcused(total);
+    }
+    console.log(`${total.runs} runs with ${total.calls} calls: ${total.failed} violated a guarantee`);
+  }
+  return total.failed === 0;
+}
+
+async function reportFailure(
+  { shrink, json }: Options,
+  pool: SimulatorPool,
+  plan: Plan,
+  violations: Outcome["violations"],
+): Promise<void> {
+  const fails = async (smaller: Plan): Promise<boolean> =>
+    (await pool.run(smaller)).violations.some(({ promise }) => promise === violations[0]!.promise);
+  const shrunk = shrink ? await shrinkPlan(plan, fails) : undefined;
+  if (json) console.log(JSON.stringify({ event: "failed", randomSeed: plan.randomSeed, violations, shrunk }));
+  else {
+    printViolations(plan.randomSeed, violations);
+    if (shrunk !== undefined) console.log(formatPlan(shrunk));
+  }
+}
+
+function printUnexhausted(limits: ReadonlyMap<string, number>): void {
+  const never = [...limits.keys()].filter((name) => limits.get(name) === 0);
+  console.log(
+    `${never.length} of ${limits.size} rate limits were never exhausted${never.map((name) => `\n    ${name}`).join("")}`,
+  );
+}

@@ -1,0 +1,56 @@
+/** The commit that the working tree is compared with. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import type { Library } from "../../../src/sim/checker/library.js";
+import type { Plan } from "../../../src/sim/checker/plan.js";
+import { isAtLeast } from "../../../src/sim/checker/release.js";
+import { bundleCommit } from "../../fingerprint/build.js";
+import { resolveCommit } from "../../fingerprint/commits.js";
+import type { OtherLibrary } from "../simulator.js";
+
+/** The names of a library. A name that several files export comes with the right one. */
+const files: Readonly<Record<Exclude<keyof Library, "release">, string | undefined>> = {
+  VirtualPeer: undefined,
+  AnswerError: undefined,
+  ownTags: undefined,
+  peerConfig: undefined,
+  openQueue: "open-queue.ts",
+  localQueues: undefined,
+  SeedCore: undefined,
+  seedDefaults: "seed-core.ts",
+  virtualClassicSide: undefined,
+  messageBytes: undefined,
+  trustingSignatures: undefined,
+};
+
+/** The bundled library of a commit. */
+export interface Base extends OtherLibrary {
+  /** As the user has given it. */
+  readonly name: string;
+  readonly hash: string;
+}
+
+/**
+ * Bundles a commit's library into a folder. Its checker and its virtual network are left out: they would not know what
+ * today's plans ask for, and a difference between two simulators would look like one between two versions.
+ *
+ * @throws Error if the commit is unknown, or too old
+ */
+export async function buildBase(name: string, folder: string): Promise<Base> {
+  const { hash, version = "0" } = resolveCommit(name);
+  if (!isAtLeast("0.5", version)) throw new Error(`${name} is too old: plans need release 0.5 or later`);
+  const exports = Object.entries(files).map(([name, file]) => (file === undefined ? name : { name, file }));
+  const script = join(folder, "base.mjs");
+  writeFileSync(script, await bundleCommit(hash, exports));
+  // A version with all that plans use is treated as today's, so that equal behavior gives equal runs.
+  const release = isAtLeast("0.6", version) ? undefined : version;
+  return { name, hash, url: pathToFileURL(script).href, release };
+}
+
+/** Release 0.5 lacks the newer features of queues, and can't tell whose file it has opened. */
+export function canRun(base: Pick<Base, "release">, { features, slots }: Plan): boolean {
+  return (
+    isAtLeast("0.6", base.release) || (features === undefined && slots.every(({ volume }) => volume === undefined))
+  );
+}

@@ -1,0 +1,80 @@
+/** The command line of `npm run checker`, and the plans that it asks for. */
+import { readFileSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import { Command, Option } from "commander";
+import { exitFine, exitUsage } from "../../src/cli/exit-codes.js";
+import { countValue } from "../../src/cli/options/values.js";
+import type { Plan } from "../../src/sim/checker/plan.js";
+import { plantedBugs } from "./planted-bugs.js";
+import { type Workload, workloadOption, workloads } from "./workloads.js";
+
+/** The flags, by their names. */
+export interface Options {
+  readonly workload: Workload;
+  readonly runs: number;
+  /** Undefined if the user has given none. */
+  readonly randomSeed?: number;
+  readonly threads: number;
+  readonly plan?: string;
+  readonly plant?: string;
+  readonly compare?: string;
+  readonly trace?: string;
+  readonly shrink?: boolean;
+  readonly json?: boolean;
+}
+
+/** Reads the arguments of this process. Exits if they are wrong. */
+export function parseOptions(): Options {
+  const command = new Command("npm run checker --")
+    .description("Runs random workloads and faults in the simulator, and checks each history against the guarantees.")
+    .option("--runs <count>", "number of runs", countValue(1, 10_000_000), 100)
+    .addOption(workloadOption)
+    .option(
+      "--random-seed <number>",
+      "random seed of the first run (default: 1, or the plan's)",
+      countValue(0, 2 ** 31),
+    )
+    .option("--threads <count>", "number of simultaneous runs", countValue(1, 256), availableParallelism())
+    .addOption(new Option("--plan <file>", "run this plan, as printed by --shrink").implies({ runs: 1 }))
+    .addOption(new Option("--trace <file>", "make one run, and write its history").implies({ runs: 1 }))
+    .addOption(new Option("--plant <bug>", "plant a bug, and stop when it is found").choices(Object.keys(plantedBugs)))
+    .addOption(
+      new Option("--compare <commit>", "also run the plans on this commit or release, and compare").conflicts("shrink"),
+    )
+    .option("--shrink", "print a smaller plan for each run that fails")
+    .option("--json", "print one JSON object per line")
+    .addHelpText("after", "\nExit codes: 0 no failure, 1 a violation or a regression, 2 wrong usage.")
+    .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? exitFine : exitUsage))
+    .parse();
+  const options = command.opts<Options>();
+  // A search finds the first seed that shows its bug only if it runs one plan at a time.
+  const isSearch = options.plant !== undefined && options.compare === undefined;
+  return isSearch && command.getOptionValueSource("threads") === "default" ? { ...options, threads: 1 } : options;
+}
+
+/** Prints an error of usage, and exits. */
+export function refuse(message: string): never {
+  console.error(`error: ${message}`);
+  process.exit(exitUsage);
+}
+
+/** One plan for each run, except those that can't show the planted bug. A saved plan gets another seed in each run. */
+export function* plansOf({ plan: file, plant, workload, runs, randomSeed }: Options): Iterable<Plan> {
+  const bug = plantedBugs[plant ?? ""];
+  const saved = file === undefined ? undefined : readPlan(file);
+  const firstSeed = randomSeed ?? saved?.randomSeed ?? 1;
+  for (let seed = firstSeed; seed < firstSeed + runs; seed++) {
+    const plan = saved ? { ...saved, randomSeed: seed } : workloads[bug?.workload ?? workload](seed);
+    if (saved !== undefined || bug?.needs?.(plan) !== false) yield plan;
+  }
+}
+
+function readPlan(file: string): Plan {
+  try {
+    const plan = JSON.parse(readFileSync(file, "utf8"));
+    if (!Array.isArray(plan?.slots) || !Array.isArray(plan.steps)) throw new Error("it lacks slots or steps");
+    return plan;
+  } catch (error) {
+    return refuse(`cannot read the plan ${file}: ${(error as Error).message}`);
+  }
+}

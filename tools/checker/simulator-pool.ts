@@ -1,0 +1,41 @@
+/** Spreads runs over several threads. */
+import type { Outcome } from "./report.js";
+import { Simulator } from "./simulator.js";
+
+/** A fixed number of simulators. A run waits for the next free one. */
+export class SimulatorPool {
+  readonly #all: readonly Simulator[];
+  readonly #free: Simulator[];
+  readonly #waiting: ((simulator: Simulator) => void)[] = [];
+
+  /** @param script - the bundle of `thread.ts` */
+  constructor(script: string, threads: number) {
+    this.#all = Array.from({ length: threads }, () => new Simulator(script));
+    this.#free = [...this.#all];
+  }
+
+  /** See {@link Simulator.run}. */
+  async run(...task: Parameters<Simulator["run"]>): Promise<Outcome> {
+    const simulator = this.#free.pop() ?? (await new Promise<Simulator>((resolve) => this.#waiting.push(resolve)));
+    try {
+      return await simulator.run(...task);
+    } finally {
+      const next = this.#waiting.shift();
+      if (next === undefined) this.#free.push(simulator);
+      else next(simulator);
+    }
+  }
+
+  /** Works on as many items at once as there are threads. Each item is taken only when its turn has come. */
+  async forEach<Item>(items: Iterable<Item>, work: (item: Item) => Promise<void>): Promise<void> {
+    const iterator = items[Symbol.iterator]();
+    const loop = async (): Promise<void> => {
+      for (let next = iterator.next(); !next.done; next = iterator.next()) await work(next.value);
+    };
+    await Promise.all(this.#all.map(loop));
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#all.map((simulator) => simulator.close()));
+  }
+}
