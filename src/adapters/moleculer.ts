@@ -9,6 +9,7 @@ import { warnOfUnknown } from "../api/options/unknown-options.js";
 import type { Peer, Presence } from "../index.js";
 import { whileHolding } from "./drain.js";
 import { Messenger } from "./messenger.js";
+import { holdTimedOutActions } from "./moleculer/timed-out-actions.js";
 
 type Registry = Parameters<Discoverers.Base["init"]>[0];
 
@@ -82,6 +83,12 @@ export class HearsayTransporter extends Transporters.Base {
     this.#messenger = new Messenger(peer);
   }
 
+  /** The broker calls this from its constructor, before it has any service. */
+  override init(...parameters: Parameters<Transporters.Base["init"]>): void {
+    super.init(...parameters);
+    holdTimedOutActions(this.#peer, (this as object as WithBroker).broker.registry.broker);
+  }
+
   override async connect(): Promise<void> {
     await this.onConnected();
   }
@@ -99,9 +106,9 @@ export class HearsayTransporter extends Transporters.Base {
   }
 
   override async subscribe(command: string, target?: string): Promise<void> {
-    this.#messenger.listen(this.getTopicName(command, target), (packet, message) => {
+    this.#messenger.listen(this.getTopicName(command, target), (packet) => {
       const receive = () => this.receive(command, packet);
-      if (command === "REQ") return () => whileHolding(this.#peer, "a Moleculer action", receive, { request: message });
+      if (command === "REQ") return () => whileHolding(this.#peer, "a Moleculer action", receive);
       if (command === "EVENT") return () => whileHolding(this.#peer, "a Moleculer event handler", receive);
       return receive;
     });

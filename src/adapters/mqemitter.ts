@@ -4,8 +4,8 @@ import localEmitter from "mqemitter";
 import { type OptionNames, warnOfUnknown } from "../api/options/unknown-options.js";
 import type { Peer } from "../index.js";
 import { withBuffers } from "./bytes-in-json.js";
-import { DrainHold } from "./drain.js";
 import { Messenger } from "./messenger.js";
+import { ListenerHolds } from "./mqemitter/listener-holds.js";
 
 type LocalOptions = NonNullable<Parameters<typeof localEmitter>[0]>;
 
@@ -45,7 +45,7 @@ const levelsMax = 100;
 export function mqemitter({ peer, topic = "mqemitter", ...options }: MQEmitterOptions): MQEmitter {
   warnOfUnknown("mqemitter", options, optionNames);
   const emitter = localEmitter(options) as MQEmitter;
-  const { on, emit, close } = emitter;
+  const { on, removeListener, emit, close } = emitter;
   const id = randomUUID();
   const separator = options.separator ?? "/";
   let isClosed = false;
@@ -60,21 +60,19 @@ export function mqemitter({ peer, topic = "mqemitter", ...options }: MQEmitterOp
     emit.call(emitter, message, async () => done((await failure) ?? undefined));
   };
 
-  // Without `concurrency`, `mqemitter` also works with listeners that never call back.
-  let usesCallbacks = false;
+  const holds = new ListenerHolds(peer);
   emitter.on = (pattern, listener, done) => {
-    on.call(emitter, pattern, listener, done);
-    usesCallbacks ||= listener.length > 1;
+    on.call(emitter, pattern, holds.wrap(listener), done);
     return emitter;
   };
+  emitter.removeListener = (pattern, listener, done) =>
+    removeListener.call(emitter, pattern, holds.wrap(listener), done);
 
   /** Listeners also get what had arrived before `close`, which `emit` would refuse. */
   const deliver = (message: localEmitter.Message): void => {
     Object.assign(emitter, { closed: false });
     try {
-      const hold = usesCallbacks ? new DrainHold(peer, "an MQEmitter listener", { isBacklog: true }) : undefined;
-      if (hold === undefined) emit.call(emitter, message);
-      else hold.run(() => emit.call(emitter, message, hold.release));
+      emit.call(emitter, message, holds.receive(message));
     } finally {
       Object.assign(emitter, { closed: isClosed });
     }

@@ -16,8 +16,9 @@ import {
 import type { Observable } from "rxjs";
 import { warnOfUnknown } from "../api/options/unknown-options.js";
 import type { Peer, PeerEventMap, Present, ReceivedMessage } from "../index.js";
-import { DrainHold, whileHolding } from "./drain.js";
+import { DrainHold } from "./drain.js";
 import { Messenger } from "./messenger.js";
+import { RequestHold } from "./nestjs/request-hold.js";
 
 /** Binds a handler to this transport only: `@MessagePattern("sum", hearsayTransport)`. */
 export const hearsayTransport: symbol = Symbol.for("hearsay");
@@ -113,9 +114,9 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
   /** Requests and events that are still being handled. */
   readonly #unfinished = new Set<Promise<unknown>>();
   /** The holds of the requests that are being handled, by {@link keyOf}. */
-  readonly #holds = new Map<string, DrainHold>();
+  readonly #holds = new Map<string, RequestHold>();
   #stopAnswering: (() => void) | undefined;
-  /** These end the responders for cancellations, which outlive `close` for as long as a request is open. */
+  /** These end the watch for clients that are gone, which outlives `close` for as long as a request is open. */
   readonly #lingering: (() => void)[] = [];
 
   constructor(options: HearsayServerOptions) {
@@ -167,12 +168,10 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
     const stopRequests = this.#peer.answer(requestTopic + id, (question) => this.#answer(question), {
       awaitOnDrain: false,
     });
-    const stopCancels = this.#peer.answer(cancelTopic + id, (question) => {
-      this.#holds.get(keyOf(question, question.text()))?.release();
-    });
+    const stopWatching = this.#watchClients(id);
     this.#stopAnswering = (): void => {
       stopRequests();
-      this.#lingering.push(stopCancels);
+      this.#lingering.push(stopWatching);
       this.#endLingering();
     };
     const patterns = this.#peer.presence(patternsMap);
@@ -196,10 +195,32 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
     this.#messenger.listen(eventTopic, (json, message) => {
       const packet = JSON.parse(json.toString()) as Packet;
       if (this.getHandlerByPattern(packet.pattern) === null) return undefined;
-      const handle = () => this.#track(this.#handle(packet, message, async () => {}));
-      return () => whileHolding(this.#peer, nameOf(packet), handle).catch((error) => this.handleError(error));
+      return () => {
+        const hold = new DrainHold(this.#peer, nameOf(packet));
+        return this.#track(this.#handle(packet, message, hold, async () => {}))
+          .finally(hold.release)
+          .catch((error) => this.handleError(error));
+      };
     });
     followStatus(this.#peer, signal, this._status$);
+  }
+
+  /** Tells each open request when its client unsubscribes, dies or leaves. @returns a function that stops this */
+  #watchClients(id: number): () => void {
+    const stop = new AbortController();
+    const stopCancels = this.#peer.answer(cancelTopic + id, (question) => {
+      this.#holds.get(keyOf(question, question.text()))?.onClientGone();
+    });
+    for (const type of ["dead", "leave"] as const) {
+      const ended = ({ peer }: PeerEventMap[typeof type]): void => {
+        for (const hold of this.#holds.values()) if (hold.isFrom(peer)) hold.onClientGone();
+      };
+      this.#peer.on(type, ended, { signal: stop.signal });
+    }
+    return () => {
+      stopCancels();
+      stop.abort();
+    };
   }
 
   #endLingering(): void {
@@ -214,10 +235,9 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
     return work;
   }
 
-  /** Holds the drain for as long as the client waits for this request. */
-  #holdFor(question: ReceivedMessage, packet: Packet): DrainHold {
+  #holdFor(question: ReceivedMessage, packet: Packet): RequestHold {
     const key = keyOf(question, packet.id);
-    const hold = new DrainHold(this.#peer, nameOf(packet), { request: question });
+    const hold = new RequestHold(this.#peer, nameOf(packet), question);
     this.#holds.set(key, hold);
     void hold.released.then(() => {
       this.#holds.delete(key);
@@ -232,13 +252,9 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
     const hold = this.#holdFor(question, packet);
     let earlier = 0;
     let sending = Promise.resolve();
-    let markAsStream: () => void;
-    const isStream = new Promise<void>((resolve) => {
-      markAsStream = resolve;
-    });
     // After one failure, no later reply goes out.
     const send = (reply: WritePacket): Promise<void> => {
-      markAsStream();
+      hold.onStreamed();
       sending = sending.then(async () => {
         const json = JSON.stringify({ ...reply, id: packet.id });
         await (await this.#peer.enqueue(replyTopic, json, { to: question.origin })).sent;
@@ -246,9 +262,8 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
       });
       return sending;
     };
-    const handling = hold.run(() => this.#handle(packet, question, send));
-    // Without its client a handler still does its work, which may need the application. A stream may just be idle.
-    void this.#track(Promise.race([handling, isStream.then(() => hold.released)]));
+    const handling = this.#handle(packet, question, hold, send);
+    void this.#track(Promise.race([handling, hold.unread]));
     try {
       const last = await handling;
       await sending;
@@ -259,7 +274,12 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
   }
 
   /** Runs a handler to its end. Resolves with the last reply, and sends the others. */
-  #handle(packet: Packet, message: ReceivedMessage, send: (reply: WritePacket) => Promise<void>): Promise<WritePacket> {
+  #handle(
+    packet: Packet,
+    message: ReceivedMessage,
+    hold: DrainHold,
+    send: (reply: WritePacket) => Promise<void>,
+  ): Promise<WritePacket> {
     const context = new HearsayContext([message, packet.metadata, packet.pattern]);
     let replies: ReturnType<Server["send"]> | undefined;
     return new Promise<WritePacket>((resolve, reject) => {
@@ -268,9 +288,10 @@ export class ServerHearsay extends Server<HearsayEvents, HearsayStatus> implemen
         const result = await this.getHandlerByPattern(packet.pattern)!(packet.data, context);
         replies = this.send(this.transformToObservable(result), respond);
       };
+      const start = () => hold.run(run).catch(reject);
       // NestJS has these hooks from version 11.1 on.
-      if (this.onProcessingStartHook === undefined) run().catch(reject);
-      else this.onProcessingStartHook(this.transportId, context, () => run().catch(reject));
+      if (this.onProcessingStartHook === undefined) void start();
+      else this.onProcessingStartHook(this.transportId, context, start);
     }).finally(() => {
       // If a reply can't be sent, no further ones are needed.
       replies?.unsubscribe();
@@ -399,7 +420,7 @@ export class ClientHearsay extends ClientProxy<HearsayEvents> {
       const how = { to: peer.id!, timeoutMs: Number.POSITIVE_INFINITY, signal };
       const number = Number.parseInt(key, 10);
       const { answers, missing } = await this.#peer.ask(requestTopic + number, request, how).catch((error) => {
-        // `ask` does not tell the server, whose drain would go on waiting for this call.
+        // `ask` does not tell the server, whose drain would go on waiting for an idle stream.
         if (signal.aborted) this.#peer.ask(cancelTopic + number, packet.id, { to: how.to }).catch(() => {});
         throw error;
       });

@@ -6,7 +6,6 @@
  */
 import * as cron from "node-cron";
 import type { Peer, PeerId, Presence, Question } from "../index.js";
-import { prepareToEnter } from "./drain.js";
 import { Messenger } from "./messenger.js";
 import { plannedAt, RunHold, timeLength } from "./node-cron/run-hold.js";
 
@@ -54,7 +53,6 @@ export class HearsayRunCoordinator implements cron.RunCoordinator {
   constructor(peer: Peer) {
     // Older versions ignore the options for it, and run each task everywhere.
     if (!("setRunCoordinator" in cron)) throw new Error("hearsay/node-cron needs node-cron 4.4.1 or newer");
-    prepareToEnter();
     this.#peer = peer;
     this.#messenger = new Messenger(peer);
     peer.answer(topic, (question) => this.#decide(question));

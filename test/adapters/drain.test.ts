@@ -1,8 +1,8 @@
-/** A drain waits for an adapter's handlers only while they can finish, and none of them can fail it. */
+/** A drain waits for an adapter's running handlers, with or without their callers, and none of them can fail it. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { ServiceBroker } from "moleculer";
 import cron from "node-cron";
-import { BehaviorSubject, firstValueFrom, lastValueFrom } from "rxjs";
+import { BehaviorSubject, defer, firstValueFrom, lastValueFrom, NEVER, Subject } from "rxjs";
 import { describe, expect, test, vi } from "vitest";
 import { HearsayTransport } from "../../src/adapters/bentocache.js";
 import { HearsayPubSub } from "../../src/adapters/graphql.js";
@@ -12,6 +12,7 @@ import { ClientHearsay, ServerHearsay } from "../../src/adapters/nestjs.js";
 import { HearsayRunCoordinator } from "../../src/adapters/node-cron.js";
 import { HearsayMessageProvider } from "../../src/adapters/qified.js";
 import { createTestNetwork, type Peer } from "../../src/index.js";
+import { stateOf } from "../support/api/api-world.js";
 import { linkedPeers, startTestPeer } from "../support/api/loopback.js";
 import { atEnd, closedAtEnd } from "../support/cleanup.js";
 
@@ -91,6 +92,16 @@ const libraries: Record<string, (own: Peer, other: Peer, handler: Handler) => Pr
   async "a Moleculer action"(own, other, handler) {
     (await moleculer(own, other, handler)).call("s.call").catch(ignore);
   },
+  async "a Moleculer action with a timeout"(own, other, handler) {
+    (await moleculer(own, other, handler)).call("s.call", {}, { timeout: 600_000 }).catch(ignore);
+  },
+  async "an MQEmitter listener"(own, other, handler) {
+    mqemitter({ peer: own }).on("t", async (_message, done) => {
+      await handler();
+      done();
+    });
+    mqemitter({ peer: other }).emit({ topic: "t" });
+  },
   async "a Moleculer event handler"(own, other, handler) {
     await (await moleculer(own, other, handler)).emit("event");
   },
@@ -109,6 +120,18 @@ describe.each(Object.entries(libraries))("%s", (_name, start) => {
     };
     await start(own, other, async () => resolve(await shutDown()));
     expect(await promise).toBe("resolved");
+  });
+
+  test("may return the drain after other awaits", async () => {
+    const [own, other] = await pair();
+    const isDraining = deferred();
+    await start(own, other, async () => {
+      await sleep(5);
+      isDraining.resolve();
+      return own.drain(unlimited);
+    });
+    await isDraining.promise;
+    await expect(own.drain()).resolves.toBeUndefined();
   });
 
   test("that starts the drain without waiting for it is finished first", async () => {
@@ -139,7 +162,7 @@ describe.each(Object.entries(libraries))("%s", (_name, start) => {
     await started.promise;
     await own.drain({ timeoutMs: 300 });
     expect(JSON.stringify(warnings)).toMatch(
-      /drain has given up after 300 ms on [^"]*(Qified|GraphQL|bus|NestJS|Molec|cron)/,
+      /drain has given up after 300 ms on [^"]*(Qified|GraphQL|bus|NestJS|Molec|MQEm|cron)/,
     );
   });
 });
@@ -189,16 +212,71 @@ test("an MQEmitter listener may call back after the drain, which does not wait f
   expect(network.now - start).toBeLessThan(1_000);
 });
 
-test("a drain does not wait for a Moleculer action whose caller has left", async () => {
-  const [own, other] = await pair();
-  const started = deferred();
-  await libraries["a Moleculer action"]!(own, other, () => {
-    started.resolve();
-    return never();
+test("a handler that awaits the drain from a callback does not fail it", async () => {
+  const network = closedAtEnd(await createTestNetwork({ peers: 2 }));
+  const [other, own] = network.peers as [Peer, Peer];
+  const drained = deferred();
+  const handler = () => new Promise((resolve) => queueMicrotask(() => drained.resolve(own.drain().then(resolve))));
+  await network.until(libraries["a GraphQL subscriber"]!(own, other, handler));
+  await expect(network.until(drained.promise)).resolves.toBeUndefined();
+});
+
+test("a drain waits for a slow MQEmitter listener, also next to one that takes no callback", async () => {
+  const network = closedAtEnd(await createTestNetwork({ peers: 2 }));
+  const [sender, receiver] = network.peers as [Peer, Peer];
+  const callbacks: (() => void)[] = [];
+  mqemitter({ peer: receiver })
+    .on("t", ignore)
+    .on("t", (_message, done) => callbacks.push(done));
+  mqemitter({ peer: sender }).emit({ topic: "t" });
+  await network.advance(500);
+  const drained = receiver.drain();
+  await network.advance(20_000);
+  expect(await stateOf(drained)).toBe("pending");
+  callbacks[0]!();
+  await network.advance(1_000);
+  expect(await stateOf(drained)).not.toBe("pending");
+  await drained;
+});
+
+/** A handler that runs until the test lets it finish. */
+function pausedHandler() {
+  const [started, resumed] = [deferred(), deferred()];
+  return {
+    started: started.promise,
+    handler: async (): Promise<string> => {
+      started.resolve();
+      await resumed.promise;
+      return "saved";
+    },
+    /** Without the handler, a drain ends within its 500 ms for responders. */
+    async expectAwaitedBy(shutdown: Promise<void>): Promise<void> {
+      await sleep(1_500);
+      expect(await stateOf(shutdown)).toBe("pending");
+      resumed.resolve();
+      await shutdown;
+    },
+  };
+}
+
+describe("a drain waits for a Moleculer action", () => {
+  test("whose caller has left", async () => {
+    const [own, other] = await pair();
+    const { handler, started, expectAwaitedBy } = pausedHandler();
+    await libraries["a Moleculer action"]!(own, other, handler);
+    await started;
+    await other.close();
+    await expectAwaitedBy(own.drain(unlimited));
   });
-  await started.promise;
-  await other.close();
-  await expect(own.drain(unlimited)).resolves.toBeUndefined();
+
+  test("whose call has timed out", async () => {
+    const [own, other] = await pair();
+    const { handler, started, expectAwaitedBy } = pausedHandler();
+    const caller = await moleculer(own, other, handler);
+    await expect(caller.call("s.call", {}, { timeout: 50 })).rejects.toThrow(/timed out/);
+    await started;
+    await expectAwaitedBy(own.drain(unlimited));
+  });
 });
 
 describe("NestJS", () => {
@@ -218,6 +296,71 @@ describe("NestJS", () => {
       await expect(own.drain(unlimited)).resolves.toBeUndefined();
     },
   );
+
+  describe.each(["a promise", "an Observable that has not emitted yet"])("a handler that returns %s", (result) => {
+    test.each(["unsubscribes", "closes", "leaves"])("is finished by a drain after its client %s", async (how) => {
+      const [own, other] = await pair();
+      const { handler, started, expectAwaitedBy } = pausedHandler();
+      const { server, client } = await nest(own, other, result === "a promise" ? handler : () => defer(handler));
+      const reading = client.send("call", "").subscribe({ error: ignore });
+      await started;
+      if (how === "unsubscribes") reading.unsubscribe();
+      else await (how === "closes" ? client : other).close();
+      await server.close();
+      await expectAwaitedBy(own.drain(unlimited));
+    });
+  });
+
+  test.each([
+    ["waits for a handler", (work: Promise<void>) => work, "pending"],
+    ["does not wait for a stream", () => new BehaviorSubject(1), undefined],
+  ])("a drain %s whose client has died", async (_title, handle, state) => {
+    const network = closedAtEnd(await createTestNetwork({ peers: 3 }));
+    const [own, other] = network.peers as [Peer, Peer];
+    const [started, work] = [deferred(), deferred()];
+    const server = new ServerHearsay({ peer: own });
+    server.addHandler("call", async () => {
+      started.resolve();
+      return handle(work.promise);
+    });
+    server.listen(ignore);
+    await network.advance(1_000);
+    new ClientHearsay({ peer: other }).send("call", "").subscribe({ error: ignore });
+    await network.until(started.promise);
+    await sleep(0);
+    await network.advance(1_000);
+    network.crash(other);
+    const drained = own.drain(unlimited);
+    await network.advance(120_000);
+    expect(await stateOf(drained)).toBe(state);
+    work.resolve();
+    await sleep(0);
+    await network.until(drained);
+  });
+
+  test("a stream whose client is gone ends the wait with its first value", async () => {
+    const [own, other] = await pair();
+    const stream = new Subject<number>();
+    const { client } = await nest(own, other, () => stream);
+    const reading = client.send("call", "").subscribe();
+    await expect.poll(() => stream.observed).toBe(true);
+    reading.unsubscribe();
+    const drained = own.drain(unlimited);
+    stream.next(1);
+    await expect(drained).resolves.toBeUndefined();
+  });
+
+  test("an Observable that never emits does not fail the drain after its client has left", async () => {
+    const [own, other] = await pair();
+    const started = deferred();
+    await libraries["a NestJS request handler"]!(own, other, () => {
+      started.resolve();
+      return NEVER;
+    });
+    await started.promise;
+    await other.close();
+    await expect(own.drain({ timeoutMs: 300 })).resolves.toBeUndefined();
+  });
 
   test("a graceful close still waits for a handler whose client has given up", async () => {
     const [own, other] = await pair();

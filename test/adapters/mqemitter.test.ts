@@ -199,7 +199,8 @@ describe("two Aedes brokers", () => {
 
 test.each<[string, Parameters<MQEmitter["on"]>[1], number]>([
   ["takes no callback", (_message) => {}, 1_000],
-  ["never calls back", (_message, _done) => {}, 4_000],
+  // It looks like a listener that is still running, so the drain uses up its 25 s.
+  ["never calls back", (_message, _done) => {}, 26_000],
 ])("a drain resolves although a listener %s", async (_how, listener, limitMs) => {
   const network = closedAtEnd(await createTestNetwork({ peers: 2 }));
   const [sender, receiver] = network.peers as [Peer, Peer];

@@ -47,11 +47,11 @@ export class RunHold extends DrainHold {
       if (isThisRun(context)) this.release();
     };
     const listeners = Object.entries({
-      // This comes before the random delay, and in the async context in which the task's function will be called.
+      // This comes before the random delay.
       "execution:started": (context: cron.TaskContext): void => {
         if (!isThisRun(context)) return;
         execution = context.execution;
-        if (child === undefined) this.enter();
+        if (execution !== undefined) runWithin(this, task, execution);
         releaseIfCanceled();
       },
       "task:stopped": (): void => {
@@ -75,6 +75,31 @@ export class RunHold extends DrainHold {
       child?.off("exit", exited);
     });
   }
+}
+
+/** What calls the function of a task in this process. node-cron leaves it out of its public types. */
+interface Runner {
+  onMatch?(date: Date, execution: object): unknown;
+}
+
+const holdsByExecution = new WeakMap<object, DrainHold>();
+const wrappedRunners = new WeakSet<Runner>();
+
+/**
+ * Makes node-cron call the task's function in the hold's context, so that it may await the drain. No public hook
+ * surrounds that call. A background task has no runner here, and can't await this process's drain.
+ */
+function runWithin(hold: DrainHold, task: cron.ScheduledTask, execution: object): void {
+  const { runner } = task as { readonly runner?: Runner };
+  if (runner?.onMatch === undefined) return;
+  holdsByExecution.set(execution, hold);
+  if (wrappedRunners.has(runner)) return;
+  wrappedRunners.add(runner);
+  const onMatch = runner.onMatch.bind(runner);
+  runner.onMatch = (date, current) => {
+    const own = holdsByExecution.get(current);
+    return own === undefined ? onMatch(date, current) : own.run(() => onMatch(date, current));
+  };
 }
 
 /** The tasks with the longest name that fits. A wrapper may have put a prefix in front of it. */

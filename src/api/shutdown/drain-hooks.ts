@@ -22,8 +22,8 @@ export interface DrainTasks extends WithBacklog {
   /** The tasks that have not finished yet. */
   tasks(): Iterable<DrainTask>;
   /**
-   * Called in the async context of any code that starts awaiting the drain. If that code is one of the tasks, stop
-   * listing it, or the task and the drain wait for each other until the timeout.
+   * Called synchronously by any code that starts awaiting the drain. If that code is one of the tasks, stop listing
+   * it, or the task and the drain wait for each other until the timeout.
    */
   onAwait?(): void;
 }

@@ -1,0 +1,56 @@
+/**
+ * Tells which handler the current code belongs to, without slowing down the application.
+ *
+ * `AsyncLocalStorage` knows that best. But before version 24, Node.js implements it with promise hooks, which make each
+ * `await` of the process several times as expensive from the storage's first use on. There, the handler is looked up
+ * in the async stack trace instead. V8 builds that on demand, from the chain of promises that wait for the current
+ * code. It ends at a callback or an Observable, and the handler then stays unknown.
+ */
+import { AsyncLocalStorage } from "node:async_hooks";
+
+/**
+ * `_enable` is the method that turns on the hooks. Bun has it too, but no hooks. A storage can't be made and tried,
+ * because with `--no-async-context-frame` even its constructor turns them on.
+ */
+const usesPromiseHooks = "_enable" in AsyncLocalStorage.prototype && process.versions.bun === undefined;
+const storage = usesPromiseHooks ? undefined : new AsyncLocalStorage<HandlerContext>();
+
+let lastNumber = 0;
+
+/** The context of one call of a handler. */
+export class HandlerContext {
+  readonly #number = ++lastNumber;
+  /** The functions that are on the stack while the handler runs and while it waits, until they are named. */
+  #frames: object[] = [];
+
+  /** Calls a handler in this context. Its result is awaited there too. A synchronous error is thrown, not rejected. */
+  run<Result>(handler: () => Result): Promise<Awaited<Result>> {
+    const wait = async (result: Result): Promise<Awaited<Result>> => await result;
+    const call = (): Promise<Awaited<Result>> => wait(handler());
+    if (storage !== undefined) return storage.run(this, call);
+    this.#frames = [call, wait];
+    return call();
+  }
+
+  /** Finds the context that the current code belongs to. It is slow without a storage, so call it rarely. */
+  static current<Context extends HandlerContext>(candidates: readonly Context[]): Context | undefined {
+    if (storage !== undefined) return candidates.find((context) => context === storage.getStore());
+    // A stack trace shows only the names of functions. Naming them is slow, so it waits until here.
+    for (const context of candidates) {
+      for (const frame of context.#frames.splice(0)) {
+        Object.defineProperty(frame, "name", { value: `hearsayHandler${context.#number}` });
+      }
+    }
+    const number = Number(/\bhearsayHandler(\d+)\b/.exec(wholeStack())?.[1]);
+    return candidates.find((context) => context.#number === number);
+  }
+}
+
+/** `Reflect.set` does not throw if `Error` is frozen. */
+function wholeStack(): string {
+  const limit = Error.stackTraceLimit;
+  Reflect.set(Error, "stackTraceLimit", Number.POSITIVE_INFINITY);
+  const error = new Error();
+  Reflect.set(Error, "stackTraceLimit", limit);
+  return String(error.stack);
+}
