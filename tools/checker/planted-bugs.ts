@@ -112,7 +112,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     edits: [
       {
         file: "src/core/session/broadcast-sender.ts",
-        from: "this.queue.bytes - this.#unsubscribedBytes",
+        from: "this.#subscribedTopics === undefined ? 0 : this.queue.bytes",
         to: "this.queue.bytes",
       },
     ],

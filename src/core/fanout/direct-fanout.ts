@@ -59,7 +59,7 @@ export class DirectFanout {
     this.#table = sessions.table;
     this.#io = io;
     this.bandwidth = new BandwidthEstimator(config.overlay.activeViewMax);
-    this.sender = new FanoutSender(sessions, this.bandwidth, io);
+    this.sender = new FanoutSender(config.publish, sessions, this.bandwidth, io);
     this.#published = new PublishedTopics(sessions);
     this.rounds = new InterestRounds(sessions);
     this.routes = new RouteSelector(config, sources, this.bandwidth);

@@ -1,24 +1,23 @@
 import type { ComponentContext } from "../component.js";
+import type { PublishConfig } from "../config.js";
 import { transferPauseMs } from "../links/connection.js";
 import type { Batch } from "../model/batch.js";
 import type { Forward } from "../model/message.js";
 import { isObserver } from "../model/reserved-tags.js";
 import { queuedBytesOf } from "../session/broadcast-receiver.js";
 import type { BroadcastSender, OutboundBatch } from "../session/broadcast-sender.js";
-import { broadcastLimits } from "../session/lane.js";
 import type { RemoteProcess } from "../session/remote-process.js";
 import type { Session } from "../session/session.js";
 import type { Sessions } from "../session/sessions.js";
 import { longAgo, never, type Timer } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
+import { Backpressure } from "./backpressure.js";
 import type { BandwidthEstimator } from "./bandwidth-estimator.js";
 
 /** How long a retained batch is buffered for a peer that does not subscribe to it. */
 export const holdMs = 250;
 /** Only one reader is asked for an immediate ack at first. If it takes this long, others are asked too. */
 const askAllAfterMs = 250;
-/** A reader with a backlog causes backpressure only while it acknowledges at least this often. */
-const ackIntervalMaxMs = 500;
 
 /** A batch has its first ack. `readers` is 0 if an unretained batch turned out to have no subscriber. */
 export type FanoutSenderEvent = { readonly type: "fanout-acked"; readonly batch: Batch; readonly readers: number };
@@ -45,21 +44,24 @@ export class FanoutSender {
   readonly #checkTimer: Timer;
   /** Awaited batches for which only one reader has been asked so far, oldest first. */
   readonly #awaited = new Set<Writable<OutboundBatch>>();
-  /**
-   * When each reader's large backlog began. Silence before then is ignored, because the reader could delay its acks.
-   */
-  readonly #behind = new Map<BroadcastSender, number>();
+  readonly #backpressure: Backpressure;
   #lastNumber = 0;
   /** The reader that sent the last awaited ack, and so is likely to respond quickly. */
   #lastAcker: BroadcastSender | undefined;
 
-  constructor(sessions: Sessions, bandwidth: BandwidthEstimator, io: ComponentContext<FanoutSenderEvent>) {
+  constructor(
+    config: PublishConfig,
+    sessions: Sessions,
+    bandwidth: BandwidthEstimator,
+    io: ComponentContext<FanoutSenderEvent>,
+  ) {
     this.#sessions = sessions;
     this.#bandwidth = bandwidth;
     this.#io = io;
     this.#holdTimer = io.timers.add("write-held", (now) => this.writeHeld(now));
     this.#askTimer = io.timers.add("ask-all-readers", (now) => this.askAll(now));
     this.#checkTimer = io.timers.get("check-readers");
+    this.#backpressure = new Backpressure(config.publishTimeoutMs, io.load, this.#checkTimer);
   }
 
   /** Whether batches may be buffered for non-subscribers. */
@@ -67,25 +69,14 @@ export class FanoutSender {
     return this.#holdTimer.isOn;
   }
 
-  /** False while the uplink is full or a subscriber is far behind, unless that subscriber has stopped acknowledging. */
+  /** False while the uplink is full or a subscriber is far behind, unless that subscriber has gone silent. */
   hasCapacity(now: number): boolean {
     const { fullUntil } = this.#bandwidth;
     if (now < fullUntil) {
       this.#checkTimer.setBy(fullUntil);
       return false;
     }
-    if (this.#behind.size === 0) return true;
-    for (const [lane, since] of this.#behind) {
-      const deadline = Math.max(since, lane.waitingSince) + ackIntervalMaxMs;
-      const isBehind = lane.subscribedBytes >= broadcastLimits.backlogBytes;
-      if (isBehind && now >= deadline) lane.markLagging();
-      if (!isBehind || lane.isLagging) this.#behind.delete(lane);
-      else {
-        this.#checkTimer.setBy(deadline);
-        return false;
-      }
-    }
-    return true;
+    return this.#backpressure.hasCapacity(now);
   }
 
   /**
@@ -161,7 +152,7 @@ export class FanoutSender {
       return;
     }
     if (lane.add(now, outbound)) this.#holdTimer.setBy(now + holdMs);
-    if (lane.subscribedBytes >= broadcastLimits.backlogBytes && !this.#behind.has(lane)) this.#behind.set(lane, now);
+    this.#backpressure.onQueued(now, lane);
     if (reader.link === undefined) reader.connect(now);
   }
 

@@ -11,7 +11,10 @@ import { SendQueue } from "./send-queue.js";
 /** The read-only view of a pooled connection that other components get. */
 export interface PooledConnection
   extends Readonly<
-    Pick<Connection, "link" | "remote" | "isCongested" | "progressAt" | "receivingAt" | "isDialed" | "capabilities">
+    Pick<
+      Connection,
+      "link" | "remote" | "isCongested" | "heardAt" | "progressAt" | "receivingAt" | "isDialed" | "capabilities"
+    >
   > {
   /** The other side's hello. With encryption, the driver has checked who sent it. */
   readonly hello: Hello;

@@ -11,6 +11,7 @@ import type { Batch } from "../model/batch.js";
 import type { Copy, Entries, Message, Straight } from "../model/message.js";
 import { AckDelay, type AckTiming } from "../timing/ack-delay.js";
 import { packetBytes } from "../timing/flow-start-limiter.js";
+import { longAgo } from "../timing/timers.js";
 import type { Flow, UplinkWindow } from "../timing/uplink-window.js";
 import type { Writable } from "../writable.js";
 
@@ -149,6 +150,11 @@ export class SendQueue {
   /** See {@link Flow.isWaitingForProcess}. */
   get isWaitingForProcess(): boolean {
     return this.#flow?.isWaitingForProcess === true;
+  }
+
+  /** See {@link Flow.waitedForProcessAt}. */
+  get waitedForProcessAt(): number {
+    return this.#flow?.waitedForProcessAt ?? longAgo;
   }
 
   /** See {@link Flow.isCompeting}. */

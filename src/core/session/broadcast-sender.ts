@@ -50,6 +50,16 @@ export interface BatchObserver {
   interestChanged(now: number, remote: RemoteProcess): void;
 }
 
+/**
+ * How well a reader with a backlog keeps up:
+ * - `prompt`: it acknowledges batches in quick succession.
+ * - `lagging`: it has paused. It may be busy or frozen.
+ * - `narrow`: it reads steadily, but its link is too slow for prompt acks.
+ *
+ * Late acks lead from `prompt` through `lagging` to `narrow`, and catching up leads back to `prompt`.
+ */
+export type Pace = "prompt" | "lagging" | "narrow";
+
 /** The parts of its session that the sender uses. */
 interface SessionParts extends RemoteProcess {
   readonly filter: SubscriptionFilter;
@@ -81,8 +91,7 @@ export class BroadcastSender {
   /** Since when an ack is expected, and how long the process may delay it. */
   readonly waitingSince: number = never;
   readonly expectedDelayMs: number = 0;
-  /** Whether the reader has fallen too far behind to be waited for. */
-  readonly isLagging: boolean = false;
+  readonly pace: Pace = "prompt";
   /** The number of batches in flight in the reliable lane. Later ones must not overtake them. */
   readonly relayed: number = 0;
   readonly remote: RemoteProcess;
@@ -96,6 +105,8 @@ export class BroadcastSender {
   /** For each queued batch, the bytes that the process only retains and does not subscribe to. */
   readonly #unsubscribed = new Map<OutboundBatch, number>();
   #unsubscribedBytes = 0;
+  /** The topics of the last batch that the process subscribes to. */
+  #subscribedTopics: readonly string[] | undefined;
   /** Whether only retained batches are awaited, whose acks may be delayed for longer. */
   #isWaitLazy = false;
   /**
@@ -150,8 +161,14 @@ export class BroadcastSender {
   }
 
   /**
-   * The queued bytes that the process subscribes to. Only these cause backpressure, since it can fetch the rest later.
+   * The queued bytes that cause backpressure. A publisher's messages are delivered in order, so a subscriber of any of
+   * its topics has to receive the others too. A process that subscribes to none of them only retains them.
    */
+  get backlogBytes(): number {
+    return this.#subscribedTopics === undefined ? 0 : this.queue.bytes;
+  }
+
+  /** The queued bytes that the process subscribes to. */
   get subscribedBytes(): number {
     return this.queue.bytes - this.#unsubscribedBytes;
   }
@@ -177,6 +194,7 @@ export class BroadcastSender {
   /** The known subscriptions have changed. Batches that were waiting for them are written or discarded. */
   interestChanged(now: number): void {
     this.filter.invalidate();
+    this.#reviewSubscribedTopics();
     this.#context.observer.interestChanged(now, this.remote);
     if (this.#unsureUpTo > 0 && this.filter.isInterestKnown) {
       const isUnwanted = ({ isRetained, batch, number }: Straight): boolean =>
@@ -192,7 +210,9 @@ export class BroadcastSender {
     const { link, reach } = this.remote;
     this.queue.rewind();
     // A full uplink may have caused the stall, and retransmitting would keep it full. Leave retained batches to gossip.
-    if (reach === "stalled") this.#discard(({ isRetained }) => isRetained);
+    // But on a fast uplink a subscriber was only busy. Without its queue, the publisher would no longer wait for it.
+    const isResent = this.#subscribedTopics !== undefined && !this.#context.io.admission.uplink.isSlow;
+    if (reach === "stalled" && !isResent) this.#discard(({ isRetained }) => isRetained);
     this.#isDropWritten = false;
     this.#askedUpTo = 0;
     if (link === undefined) return;
@@ -219,9 +239,10 @@ export class BroadcastSender {
     if (isRetained) this.#knowsPublisher = true;
     else this.#lastUnretained = number;
     // Acks are delayed, so under steady traffic the queue never empties. A short queue counts as caught up.
-    if (this.remote.reach === "healthy" && queue.bytes < 2 * ackEveryBytes) this.#writable.isLagging = false;
+    if (this.remote.reach === "healthy" && queue.bytes < 2 * ackEveryBytes) this.#writable.pace = "prompt";
     if (outbound.lanes++ === 0) batch.hold?.();
     queue.push(outbound);
+    if (isSubscribed) this.#subscribedTopics = batch.topics;
     if (!isSubscribed) this.#countUnsubscribed(outbound, outbound.bytes);
     // Counting unsubscribed bytes scans every message, so do it only for a reader that is falling behind.
     else if (batch.topics.length > 1 && queue.bytes > 2 * ackEveryBytes)
@@ -230,7 +251,7 @@ export class BroadcastSender {
     // On overflow, drop the oldest batches. Dropping a written one frees window space without an ack, so only the
     // connection's congestion limits writing while the queue overflows.
     while (queue.bytes > limits.queueBytes && queue.size > 1) {
-      this.#writable.isLagging = true;
+      this.markLagging();
       const oldest = this.#shift();
       if (!oldest.frame.isRetained) this.lose(oldest);
     }
@@ -402,9 +423,23 @@ export class BroadcastSender {
     this.#writable.waitingSince = never;
   }
 
-  /** Exempts the receiver from backpressure until it has caught up. */
+  /** The reader's ack is late. */
   markLagging(): void {
-    this.#writable.isLagging = true;
+    if (this.pace === "prompt") this.#writable.pace = "lagging";
+  }
+
+  /** The reader's link explains why its ack is late. */
+  markNarrow(): void {
+    this.#writable.pace = "narrow";
+  }
+
+  /** After a change of subscriptions, finds out whether the process still reads anything of this publisher. */
+  #reviewSubscribedTopics(): void {
+    const isRead = (topics: readonly string[]): boolean => this.filter.reads(topics, true);
+    if (this.#subscribedTopics !== undefined && isRead(this.#subscribedTopics)) return;
+    this.#subscribedTopics = this.queue
+      .toArray()
+      .findLast(({ frame }) => isRead(frame.batch.topics))?.frame.batch.topics;
   }
 
   #shift(): OutboundBatch {

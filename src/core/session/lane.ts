@@ -46,8 +46,10 @@ export const reliableLimits = {
 export const broadcastLimits = {
   /** Limit for unacknowledged bytes: enough for 1 Gbit/s at a round trip of 30 ms. */
   windowBytes: 4_194_304,
-  /** Backpressure starts when this many bytes are queued for a subscriber, unless it has stopped acknowledging. */
+  /** Backpressure starts when this many bytes are queued for a subscriber that acknowledges promptly. */
   backlogBytes: 8_388_608,
+  /** The same for any other subscriber. It leaves capacity for one more batch. */
+  laggingBytes: 31_457_280,
   /** Beyond this the oldest batch is dropped. */
   queueBytes: 33_554_432,
 } as const;

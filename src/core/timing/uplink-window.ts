@@ -111,6 +111,7 @@ export class Flow {
   #capBytes = firstWindowBytes;
   #isPathSlow = false;
   #isWaitingForProcess = false;
+  #waitedForProcessAt = longAgo;
   #queuedAt = longAgo;
   #baseDelayMs = baseDelayMaxMs;
   #baseMeasuredAt = longAgo;
@@ -133,6 +134,11 @@ export class Flow {
   /** Whether a busy process explains the delay of the last ack, which then says nothing about the uplink. */
   get isWaitingForProcess(): boolean {
     return this.#isWaitingForProcess;
+  }
+
+  /** When a busy process last explained the delay of an ack. */
+  get waitedForProcessAt(): number {
+    return this.#waitedForProcessAt;
   }
 
   /** The size of the slice that may be written now. If it is 0, ask again after this flow's next ack. */
@@ -196,6 +202,7 @@ export class Flow {
     const gain = isSlowStart ? 1 : Math.min(1, (targetDelayMs - queuedMs) / delayMs);
     const isStalled = ackDelayMs > targetDelayMs && delayMs > targetDelayMs;
     this.#isWaitingForProcess = isStalled && (gain >= 0 || this.usedBytes >= receiveBufferMinBytes);
+    if (this.#isWaitingForProcess) this.#waitedForProcessAt = now;
     if (gain >= 0) {
       uplink.onPromptAck(now, this);
       this.#grow(now, bytes * gain);

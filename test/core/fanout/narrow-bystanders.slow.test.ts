@@ -1,4 +1,4 @@
-/** A peer on a narrow link slows only itself, unless it subscribes to what it can't keep up with. */
+/** A peer on a narrow link slows only itself, unless it subscribes to a topic of the publisher. */
 import { describe, expect } from "vitest";
 import { ApiWorld } from "../../support/api/api-world.js";
 import { seededRuns } from "../../support/seeded.js";
@@ -8,7 +8,7 @@ const megabyte = 1_000_000;
 describe.each([
   ["nothing", 1_500_000, []],
   ["nothing", 30_000, []],
-  ["another topic", 1_500_000, ["status"]],
+  ["none of the publisher's topics", 1_500_000, ["status"]],
 ])("a peer that subscribes to %s, behind %i bytes per second,", (_name, linkBytesPerS, topics) => {
   async function streaming(randomSeed, bytes, forMs) {
     const world = new ApiWorld({ randomSeed, latencyMs: [1, 2], isSettlingByItself: false });
@@ -26,7 +26,7 @@ describe.each([
     for (let atMs = 0; atMs < forMs; atMs += 50) {
       counts.mostBehind = Math.max(counts.mostBehind, (counts.sent - counts.got) * bytes);
       for (let sum = 0; sum < 200_000; sum += bytes, counts.sent++) {
-        if (counts.sent % 5 === 0) sender.publish("status", "ok").catch(({ code }) => trouble.push(code));
+        if (counts.sent % 5 === 0) subscriber.publish("status", "ok").catch(({ code }) => trouble.push(code));
         sender.publish("frames", payload).catch(({ code }) => trouble.push(code));
       }
       await world.run(50);

@@ -109,7 +109,8 @@ describe("loss reports with exact counts", () => {
   });
 
   test("overflow of a stopped subscriber's queue is reported, and backpressure resumes once it keeps up", async () => {
-    const { world, publisher, reader } = await settled(3);
+    // With the default timeout, the publisher would wait out this silence.
+    const { world, publisher, reader } = await settled(3, { publish: { publishTimeoutMs: 1_000 } });
     const { got, lost } = world.read(reader);
     await world.run(20);
     world.network.suspend(reader.address);

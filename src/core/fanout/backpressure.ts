@@ -1,0 +1,76 @@
+import type { BroadcastSender } from "../session/broadcast-sender.js";
+import { broadcastLimits } from "../session/lane.js";
+import type { LocalLoad } from "../timing/local-load.js";
+import { longAgo, type Timer } from "../timing/timers.js";
+
+/** A subscriber counts as prompt while it acknowledges at least this often. */
+const ackIntervalMaxMs = 500;
+/** The share of the publish timeout for which a subscriber may be silent, so that a frozen one fails no call. */
+const silenceShare = 0.75;
+
+/** A subscriber with a backlog. Earlier silence does not count, because the subscriber could delay its acks. */
+interface Backlog {
+  readonly since: number;
+  /** When the subscriber last sent anything, on its current connection or an earlier one. */
+  heardAt: number;
+}
+
+/**
+ * Makes the publisher wait for subscribers that are far behind.
+ *
+ * A subscriber whose acks are late may be frozen, and must not stop the others. It may also be busy, or held up by topics
+ * that it doesn't read, and must not lose messages. So there are two limits. A prompt subscriber is waited for at
+ * `backlogBytes`, and any other just before its queue overflows. Waiting ends when it can't help: the subscriber has
+ * gone silent, or its link is too narrow for the topics that it has asked for.
+ *
+ * Specification: docs/internals/protocol/broadcast.md#acknowledgements-and-backpressure
+ */
+export class Backpressure {
+  readonly #silenceMaxMs: number;
+  readonly #load: LocalLoad;
+  readonly #timer: Timer;
+  readonly #backlogs = new Map<BroadcastSender, Backlog>();
+
+  /** @param timer - makes the publisher ask again */
+  constructor(publishTimeoutMs: number, load: LocalLoad, timer: Timer) {
+    this.#silenceMaxMs = Math.floor(silenceShare * publishTimeoutMs);
+    this.#load = load;
+    this.#timer = timer;
+  }
+
+  /** A batch was added to a lane. */
+  onQueued(now: number, lane: BroadcastSender): void {
+    if (lane.backlogBytes >= broadcastLimits.backlogBytes && !this.#backlogs.has(lane))
+      this.#backlogs.set(lane, { since: now, heardAt: now });
+  }
+
+  /** Whether the next batch may be sent. */
+  hasCapacity(now: number): boolean {
+    if (this.#backlogs.size === 0) return true;
+    for (const [lane, backlog] of this.#backlogs) {
+      if (lane.backlogBytes < broadcastLimits.backlogBytes) this.#backlogs.delete(lane);
+      else {
+        const until = this.#waitUntil(now, lane, backlog);
+        if (now >= until) continue;
+        this.#timer.setBy(until);
+        return false;
+      }
+    }
+    return true;
+  }
+
+  /** Until when the publisher waits for this subscriber, unless it hears from it. */
+  #waitUntil(now: number, lane: BroadcastSender, backlog: Backlog): number {
+    const { link } = lane.remote;
+    backlog.heardAt = Math.max(backlog.heardAt, link?.heardAt ?? longAgo);
+    const ackDueAt = Math.max(backlog.since, lane.waitingSince) + ackIntervalMaxMs;
+    if (now >= ackDueAt) lane.markLagging();
+    if (lane.pace === "prompt") return ackDueAt;
+    // Data still moves after the ack was due, and the subscriber has not reported that it was busy.
+    if (link !== undefined && link.progressAt >= Math.max(ackDueAt, link.queue.waitedForProcessAt + ackIntervalMaxMs))
+      lane.markNarrow();
+    const isOversubscribed = lane.pace === "narrow" && 2 * lane.subscribedBytes > lane.backlogBytes;
+    if (isOversubscribed || lane.backlogBytes < broadcastLimits.laggingBytes) return longAgo;
+    return this.#load.after(backlog.heardAt, this.#silenceMaxMs);
+  }
+}

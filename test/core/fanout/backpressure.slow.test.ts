@@ -1,0 +1,147 @@
+/** Which subscribers a publisher waits for, and which it leaves behind. */
+import { describe, expect, test } from "vitest";
+import { ApiWorld } from "../../support/api/api-world.js";
+
+const rows = new Uint8Array(250_000);
+
+/** An exporter, an importer that reads its rows, and a replica that reads the given topics. */
+async function started(topics, tuning = {}) {
+  const world = new ApiWorld({ latencyMs: [1, 2], isSettlingByItself: false, tuning });
+  const [exporter, importer, replica] = [world.add(), world.add(), world.add()];
+  await world.run(3_000);
+  const seen = { invalidations: 0, gaps: 0, failures: [] };
+  replica.on("gap", () => seen.gaps++);
+  importer.listen("rows", () => {});
+  const listeners = topics.map((topic) =>
+    replica.listen(topic, () => {
+      if (topic === "invalidate") seen.invalidations++;
+    }),
+  );
+  await world.run(1_000);
+  const scene = { world, exporter, replica, listeners, seen, step: () => world.run(50) };
+  return scene;
+}
+
+/** Lets time pass until a condition holds. @returns how long that took */
+async function until({ world, step }, isDone) {
+  const begunAt = world.network.now;
+  while (!isDone() && world.network.now - begunAt < 300_000) {
+    await step();
+    world.frames.length = 0;
+  }
+  return world.network.now - begunAt;
+}
+
+/** Publishes rows as fast as backpressure allows, with an invalidation after each megabyte. @returns how long that took */
+async function exported(scene, megabytes, { retain = true, invalidates = true } = {}) {
+  const publish = (topic, payload) =>
+    scene.exporter.publish(topic, payload, { retain, ack: false }).catch(({ code }) => scene.seen.failures.push(code));
+  let isDone = false;
+  void (async () => {
+    for (let sent = 0; sent < megabytes; sent++) {
+      for (let part = 0; part < 4; part++) await publish("rows", rows);
+      if (invalidates) await publish("invalidate", "key");
+    }
+    isDone = true;
+  })();
+  return until(scene, () => isDone);
+}
+
+async function expectAllInvalidations(scene, invalidations) {
+  await until(scene, () => scene.seen.invalidations === invalidations);
+  expect(scene.seen).toEqual({ invalidations, gaps: 0, failures: [] });
+}
+
+/** From now on, the replica computes all the time, and reads its sockets only between turns of this length. */
+function compute(scene, turnMs) {
+  const { world, replica } = scene;
+  const { process } = world.of(replica);
+  scene.step = async () => {
+    process.freeze();
+    world.network.reportTurn(process, true);
+    await world.run(turnMs);
+    process.thaw();
+    await world.run(1);
+  };
+}
+
+const shortRetention = { history: { retainedMaxBytes: 16_777_216 } };
+/** The 50 MB/s of the other links carry 100 MB in 2 s, and the narrow links of these tests need more than 30 s. */
+const unslowedMs = 5_000;
+
+describe("a subscriber on a narrow link", () => {
+  test.each([3_000_000, 500_000])("loses nothing to an export that it doesn't read, at %i bytes/s", async (rate) => {
+    const scene = await started(["invalidate"], shortRetention);
+    scene.world.network.setIncomingBandwidth(scene.replica.address, rate);
+    await exported(scene, 80);
+    await expectAllInvalidations(scene, 80);
+  });
+
+  test("is waited for between its messages too", async () => {
+    const scene = await started(["invalidate"], shortRetention);
+    scene.world.network.setIncomingBandwidth(scene.replica.address, 3_000_000);
+    await exported(scene, 1);
+    await exported(scene, 80, { invalidates: false });
+    await exported(scene, 1);
+    await expectAllInvalidations(scene, 2);
+  });
+
+  test("gets a first message that follows a long export", async () => {
+    const scene = await started(["invalidate"], shortRetention);
+    scene.world.network.setIncomingBandwidth(scene.replica.address, 3_000_000);
+    expect(await exported(scene, 100, { invalidates: false })).toBeLessThan(unslowedMs);
+    await exported(scene, 40);
+    await until(scene, () => scene.seen.invalidations === 40);
+    expect(scene.seen).toMatchObject({ invalidations: 40, failures: [] });
+  });
+
+  test("no longer slows the publisher once it has unsubscribed", async () => {
+    const scene = await started(["invalidate"]);
+    scene.world.network.setIncomingBandwidth(scene.replica.address, 1_500_000);
+    await exported(scene, 1);
+    await expectAllInvalidations(scene, 1);
+    scene.listeners[0]();
+    expect(await exported(scene, 100)).toBeLessThan(unslowedMs);
+  });
+
+  test.each([true, false])("is left behind if it reads more than its link carries (retain: %s)", async (retain) => {
+    const scene = await started(["rows", "invalidate"]);
+    scene.world.network.setIncomingBandwidth(scene.replica.address, 500_000);
+    expect(await exported(scene, 100, { retain })).toBeLessThan(unslowedMs);
+    await until(scene, () => scene.seen.gaps > 0);
+    expect(scene.seen.gaps).toBeGreaterThan(0);
+    expect(scene.seen.failures).toEqual([]);
+  });
+});
+
+describe("a busy subscriber", () => {
+  describe.each([true, false])("with retain: %s", (retain) => {
+    test.each([300, 1_200, 2_000])("loses nothing of a fast stream in turns of %i ms", async (turnMs) => {
+      const scene = await started(["rows", "invalidate"], shortRetention);
+      compute(scene, turnMs);
+      await exported(scene, 60, { retain });
+      await expectAllInvalidations(scene, 60);
+    });
+  });
+
+  test("loses nothing if it blocks once in the middle of a fast stream", async () => {
+    const scene = await started(["rows", "invalidate"], shortRetention);
+    const { process } = scene.world.of(scene.replica);
+    await exported(scene, 10);
+    process.freeze();
+    void scene.world.sleep(1_500).then(() => process.thaw());
+    await exported(scene, 100);
+    await expectAllInvalidations(scene, 110);
+  });
+});
+
+test("a frozen subscriber that is not declared dead stops the publisher once, and fails no call", async () => {
+  const scene = await started(["rows", "invalidate"], { directory: { silentGraceMs: 60_000 } });
+  await exported(scene, 1);
+  scene.world.of(scene.replica).process.freeze();
+  const [firstMs, secondMs] = [await exported(scene, 100), await exported(scene, 100)];
+  expect(scene.exporter.peers().find(({ id }) => id === scene.replica.id).status).toBe("suspect");
+  expect(firstMs - secondMs).toBeLessThan(5_000);
+  expect(secondMs).toBeLessThan(unslowedMs);
+  expect(scene.seen.failures).toEqual([]);
+});
