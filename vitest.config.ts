@@ -3,8 +3,9 @@
  *
  * - `fast`: the protocol, the API and the formats, without large networks. They run the sources, and need no build.
  * - `main`: all but the slow ones. This is `npm test`.
- * - `slow`: the rest. `.ci/run` runs both.
- * - `long`: all, with many more random seeds.
+ * - `slow`: the rest.
+ * - `gate`: the slow ones that protect the most. `.ci/run` runs `main` and these.
+ * - `long`: all that read `HEARSAY_LONG`, with many more random seeds. `.ci/full` runs `main`, `slow` and these.
  *
  * A file's suffix chooses its tier:
  *
@@ -40,7 +41,25 @@ const main = all.filter((path) => !slow.includes(path));
 const fast = under("api/", "classic/", "compat/", "core/", "seed/", "sim/", "web/", "wire/").filter(
   (path) => main.includes(path) && !heavy.includes(path),
 );
-const filesByMode: Record<string, string[]> = { fast, main, slow };
+const gate = under(
+  // Programs, files and peers of earlier releases, and the original programs.
+  "released/files",
+  "types/types",
+  "environments/upgrade",
+  "queue/older-replicas",
+  "interop/",
+  // Accepted jobs and messages, and running handlers.
+  "queue/replication",
+  "bullmq/processes",
+  "core/fanout/backpressure",
+  "api/shutdown/",
+  "adapters/suite-shutdown",
+  // What users install and see.
+  "environments/installed",
+  "web/queues-page",
+).filter((path) => slow.includes(path));
+const long = all.filter((path) => uses(path, /\bHEARSAY_LONG\b/));
+const filesByMode: Record<string, string[]> = { fast, main, slow, gate, long };
 
 /** Whether a test file has this pattern, or a helper in test/ that it imports. */
 function uses(path: string, pattern: RegExp): boolean {
@@ -94,7 +113,7 @@ export default defineConfig(({ mode }) => {
     sequence: { groupOrder: 1 },
   };
   // Node.js loads the files that were just built. From the sources, Vitest turns each use of an import into a call.
-  const built = ["main", "slow", "long"].includes(mode) && {
+  const built = ["main", "slow", "gate", "long"].includes(mode) && {
     alias: [{ find: /^(?:\.\.\/)+src\//, replacement: fileURLToPath(new URL("dist/", import.meta.url)) }],
     server: { deps: { external: [/\/dist\//] } },
   };

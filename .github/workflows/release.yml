@@ -10,6 +10,7 @@ permissions:
 jobs:
   test:
     uses: ./.github/workflows/test.yml
+    with: { full: true }
 
   publish:
     needs: test

@@ -1,26 +1,31 @@
-# Tests each change. The workflow for releases calls this one too.
+# Tests each change. The nightly and release workflows call this one too, with every check.
 name: Test
 on:
   push:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      full:
+        description: Run .ci/full instead of .ci/run
+        type: boolean
+        default: false
 permissions:
   contents: read
 
 jobs:
   linux:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: ${{ inputs.full && 360 || 45 }}
     steps:
       - uses: actions/checkout@v5
         # A test upgrades from the last release.
         with: { fetch-depth: 0 }
       - uses: actions/setup-node@v5
         with: { node-version: 24 }
-      - name: Everything that must hold
+      - name: Run the checks
         # As root: some tests make machines of their own.
-        run: sudo env "PATH=$PATH" CI=true bash .ci/run
+        run: sudo env "PATH=$PATH" CI=true bash ${{ inputs.full && '.ci/full' || '.ci/run' }}
 
   # The other tests need the signals and the tools of Linux.
   other-systems:

@@ -1,7 +1,7 @@
 /**
  * The package as its users have it: packed, and installed in a new project that has nothing else.
  *
- * Other runtimes, and the programs that check packages, are in a folder that `HEARSAY_RUNTIMES` names: `.ci/run` says what is in
+ * Other runtimes, and the programs that check packages, are in a folder that `HEARSAY_RUNTIMES` names: `.ci/install-programs.sh` says what is in
  * it. Without it they are skipped.
  */
 import { execFile, spawn } from "node:child_process";

@@ -1,4 +1,4 @@
-/** Runtimes that programs with Hearsay run on. `HEARSAY_RUNTIMES` names a folder with more of them: `.ci/run` says what is in it. */
+/** Runtimes that programs with Hearsay run on. `HEARSAY_RUNTIMES` names a folder with more of them: `.ci/install-programs.sh` says what is in it. */
 import { join } from "node:path";
 
 const folder = process.env.HEARSAY_RUNTIMES;

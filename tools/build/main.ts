@@ -1,6 +1,6 @@
 /**
  * `npm run build`. It makes `lib/`, which is the package, and `dist/`, which has each module alone for tests and
- * benchmarks. It needs no shell, so it runs on every system.
+ * benchmarks. It needs no shell, so it runs on every system. With `--if-changed`, it keeps a build of the same files.
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -11,6 +11,7 @@ import { build as buildPage } from "vite";
 import bundles from "../../rolldown.config.js";
 import { compressPages } from "./compress-pages.js";
 import { writeDashboardModule } from "./embed-dashboard.js";
+import { hashOfInputs, isBuiltFrom, markBuiltFrom } from "./inputs.js";
 
 /** Runs the compiler in a process of its own. It prints its errors itself. */
 async function compile(): Promise<boolean> {
@@ -19,6 +20,9 @@ async function compile(): Promise<boolean> {
   const [code] = await once(compiler, "exit");
   return code === 0;
 }
+
+const inputs = hashOfInputs();
+if (process.argv.includes("--if-changed") && isBuiltFrom(inputs)) process.exit(0);
 
 for (const folder of ["dist", "lib"]) rmSync(folder, { recursive: true, force: true });
 
@@ -32,3 +36,4 @@ await import("./lab.js");
 if (!(await compiled)) process.exit(1);
 await build(bundles);
 chmodSync("lib/cli/main.js", 0o755);
+markBuiltFrom(inputs);

@@ -1,5 +1,5 @@
-# Runs fresh random seeds every night. A failure here may be an old bug, so it blocks no change.
-name: Explore
+# Runs every check, and fresh random seeds, each night. A failure here may be an old bug, so it blocks no change.
+name: Nightly
 on:
   schedule:
     - cron: "17 2 * * *"
@@ -8,6 +8,10 @@ permissions:
   contents: read
 
 jobs:
+  full:
+    uses: ./.github/workflows/test.yml
+    with: { full: true }
+
   explore:
     runs-on: ubuntu-latest
     timeout-minutes: 90
