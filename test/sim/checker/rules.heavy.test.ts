@@ -143,6 +143,20 @@ describe("progress", () => {
     ]);
   });
 
+  test("depends on a busy third subscriber only if that is far enough behind for backpressure", () => {
+    const isLateBehind = (megabytes: number) => {
+      const story = new Story(three);
+      for (let at = 15_000; at < 60_000; at += 1_000)
+        story.run(at, 3, story.call(15_000, 3, { kind: "job", computeMs: 1_000 }), "worker");
+      for (let count = 0; count < megabytes; count++) {
+        const call = story.call(19_000, 1, { kind: "publish", bytes: 1_000_000 }, { at: 19_010, code: "resolved" });
+        story.run(19_010, 2, call, "subscriber").run(25_000, 3, call, "subscriber");
+      }
+      return isLate(story, 10_000);
+    };
+    expect([isLateBehind(8), isLateBehind(9)]).toEqual([true, false]);
+  });
+
   test("resumes when a declared pause ends", () => {
     const paused = () => new Story([{}, { maxPauseMs: 10_000 }]).outage(19_000, freeze(1));
     expect([isLate(paused(), 8_000), isLate(paused(), 15_000)]).toEqual([false, true]);

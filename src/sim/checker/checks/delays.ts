@@ -12,6 +12,8 @@ import { needsRelay, runningDuring } from "./outages.js";
  * messages and 768 KiB of other calls. These are not imported, because a bound must not follow the code that it checks.
  */
 const window = { firstBytes: 16_384, publishedBytes: 4_194_304, directBytes: 786_432 } as const;
+/** A publisher may wait for a subscriber that is this far behind. */
+const backpressureBytes = 8_388_608;
 /** Round trips that any call may need: TCP, TLS and the hello for a new connection, and then the call itself. */
 const setupTrips = 4;
 
@@ -90,7 +92,8 @@ export function transitMs(history: History, call: CallRecord, receiver: ProcessR
   const turnOf = (one: ProcessRecord): number => turnMs(one, called.at, toMs);
   const hopMs = 2 * history.plan.latencyMaxMs;
   const forwardingMs = Math.max(0, ...forwarders.map((one) => hopMs + 2 * turnOf(one)));
-  const tripMs = hopMs + turnOf(caller) + turnOf(receiver) + forwardingMs;
+  const tripMs =
+    hopMs + turnOf(caller) + Math.max(...[receiver, ...laggardsOf(history, call, toMs)].map(turnOf)) + forwardingMs;
   const backlog = [...caller.calls, ...receiver.calls].filter(
     (one) => one.called.at <= called.at && endMs(one) >= called.at,
   );
@@ -117,6 +120,18 @@ function pacersOf(history: History, call: CallRecord, toMs: number): ProcessReco
   return runningDuring(history, called.at, toMs).filter(
     (one) => one.slot.bytesPerS !== undefined && followsSince(one, caller) <= toMs,
   );
+}
+
+/** The subscribers that were so far behind when a message was published that it had to wait for their round trips too. */
+function laggardsOf(history: History, call: CallRecord, toMs: number): ProcessRecord[] {
+  const { caller, called } = call;
+  const earlier = isPublished(call) ? caller.calls.filter((one) => isPublished(one) && one.called.at <= called.at) : [];
+  if (sum(earlier, bytesOf) < backpressureBytes) return [];
+  return runningDuring(history, called.at, toMs).filter((one) => {
+    const isOnItsWay = ({ runs }: CallRecord): boolean =>
+      runs.some(({ process, arrived }) => process === one && arrived !== undefined && arrived.at > called.at);
+    return sum(earlier.filter(isOnItsWay), bytesOf) >= backpressureBytes;
+  });
 }
 
 /** When a publisher first published a message that a process subscribes to. Infinite if it never did. */
