@@ -6,6 +6,7 @@ import type { HearsayError } from "../errors.js";
 import { type Note, type NoteOptions, readNote } from "../messages/message-note.js";
 import { type Bytes, viewOf } from "../messages/payload.js";
 import { ReceivedMessage } from "../messages/received-message.js";
+import { sharing } from "../messages/shared-memory.js";
 
 type WithDrainSignal = Added<{
   /**
@@ -83,6 +84,7 @@ export class InboundCall extends ReceivedMessage implements Job {
     return batch.open(
       (seq, topic, memory, offset, length, note) =>
         new InboundCall(batch, seq, topic, viewOf(memory, offset, length), readNote(note)),
+      sharing(),
     );
   }
 

@@ -1,7 +1,7 @@
 /** The values of shared maps, as applications see them. */
 import type { Entry } from "../../core/model/message.js";
 import type { PeerState } from "../../core/model/record.js";
-import { type Bytes, copyOf, readJson, readText, WithPayload } from "../messages/payload.js";
+import { type Bytes, copyOf, isTransferred, readJson, readText, WithPayload } from "../messages/payload.js";
 
 /**
  * The key of a value's bytes. Reactive stores wrap values in proxies, through which a `#private` field is unreadable.
@@ -16,10 +16,24 @@ const payloadProperty: PropertyDescriptor = {
   enumerable: true,
   get(this: SharedValue): Bytes {
     const own = this[held]!;
-    if (!own.isCopy) Object.assign(own, { bytes: copyOf(own.bytes), isCopy: true });
-    return own.bytes as Bytes;
+    if (bytesOf(own) !== own.copy) own.copy = copyOf(own.stored);
+    return own.copy!;
   },
 };
+
+/** The bytes of the map's entry, and the application's copy once it has asked for one. */
+interface Held {
+  readonly stored: Uint8Array;
+  copy: Bytes | undefined;
+}
+
+/**
+ * All readers of a map get the same object for a value. If one of them transfers the copy to a worker thread, that
+ * becomes empty, and the others must get the stored bytes again.
+ */
+function bytesOf({ stored, copy }: Held): Uint8Array {
+  return copy === undefined || isTransferred(copy) ? stored : copy;
+}
 
 /** One value of a shared map. */
 export class SharedValue extends WithPayload {
@@ -30,23 +44,23 @@ export class SharedValue extends WithPayload {
   declare readonly payload: Bytes;
   /** When it was written, in milliseconds since 1970. Always later than the value that it replaced. */
   readonly writtenAt: number;
-  declare [held]?: { bytes: Uint8Array; isCopy: boolean };
+  declare [held]?: Held;
 
   constructor({ map, key, value, time }: Entry) {
     super();
     this.map = map;
     this.key = key;
     this.writtenAt = time;
-    Object.defineProperty(this, held, { value: { bytes: value, isCopy: false }, writable: true });
+    Object.defineProperty(this, held, { value: { stored: value, copy: undefined }, writable: true });
     Object.defineProperty(this, "payload", payloadProperty);
   }
 
   override text(): string {
-    return readText(this[held]!.bytes);
+    return readText(bytesOf(this[held]!));
   }
 
   override json<T = unknown>(): T {
-    return readJson<T>(this[held]!.bytes);
+    return readJson<T>(bytesOf(this[held]!));
   }
 }
 

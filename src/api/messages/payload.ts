@@ -32,6 +32,18 @@ export function copyOf(bytes: Uint8Array): Bytes {
   return viewOf(new Uint8Array(bytes).buffer, 0, bytes.length);
 }
 
+/** Whether the buffer of these bytes has been transferred to another thread, which leaves them empty. */
+export function isTransferred(bytes: Uint8Array): boolean {
+  if (bytes.length > 0) return false;
+  // Node.js 20 lacks `ArrayBuffer.prototype.detached`.
+  try {
+    new Uint8Array(bytes.buffer, 0, 0);
+    return false;
+  } catch {
+    return true;
+  }
+}
+
 /** Turns text into a payload: UTF-8. `publish` does the same with a string. Half surrogate pairs become U+FFFD. */
 export function text(text: string): Uint8Array {
   return encoder.encode(text);
@@ -57,9 +69,13 @@ export function json<Value = any>(value: NoInfer<Value>): Json<Value> {
   return encoder.encode(written) as Json<Value>;
 }
 
-/** @throws HearsayError `bad-payload` unless it is bytes or text */
+/** @throws HearsayError `bad-payload` unless it is text, or bytes that have not been transferred */
 export function checkPayload(payload: unknown): asserts payload is Uint8Array | string {
-  if (typeof payload === "string" || isBytes(payload)) return;
+  if (typeof payload === "string") return;
+  if (isBytes(payload)) {
+    if (isTransferred(payload)) throw new HearsayError("bad-payload", "the payload's buffer has been transferred");
+    return;
+  }
   const hint = "pass a Uint8Array or a string, or json(value)";
   throw new HearsayError("bad-payload", `a payload can't be ${nameOf(payload)}; ${hint}`);
 }

@@ -3,6 +3,7 @@ import type { Batch, BatchHead, Envelope } from "../../core/model/batch.js";
 import type { PeerId } from "../../core/model/identity.js";
 import { type MessageHeaders, type Note, noHeaders, readNote } from "./message-note.js";
 import { type Bytes, copyOf, viewOf, WithPayload } from "./payload.js";
+import { sharing } from "./shared-memory.js";
 
 /** Makes a readable id for logs: `1704067200.123:10.0.0.1:5000:#7` has the time, the publisher's address, and `seq`. */
 export function printMessageId(message: Pick<BatchHead, "publishedAt" | "address" | "seq">): string {
@@ -11,24 +12,39 @@ export function printMessageId(message: Pick<BatchHead, "publishedAt" | "address
   return `${Math.floor(publishedAt / 1000)}.${milliseconds}:${address}:#${seq}`;
 }
 
-/** The messages of a batch for one subscriber. Their payloads share one new copy of the batch. */
+/** The messages of a batch for one subscriber. Their small payloads share one new copy of the batch. */
 export function messagesOf(batch: Batch, isDirect = false): ReceivedMessage[] {
   return batch.open(
     (seq, topic, memory, offset, length, note) =>
       new ReceivedMessage(batch, seq, topic, viewOf(memory, offset, length), isDirect, readNote(note)),
+    sharing(),
   );
 }
 
-/** Some messages of a batch for one subscriber. Their payloads share one new buffer, which holds nothing else. */
+/** Some messages of a batch for one subscriber. Their small payloads share one new buffer, which holds nothing else. */
 export function copiesOf(messages: readonly Envelope[], isDirect = false): ReceivedMessage[] {
-  const memory = new ArrayBuffer(messages.reduce((sum, { payload }) => sum + payload.length, 0));
+  const copy = messages.length > 1 ? sharedCopier(messages) : copyOf;
+  return messages.map(
+    (message) =>
+      new ReceivedMessage(message, message.seq, message.topic, copy(message.payload), isDirect, readNote(message.note)),
+  );
+}
+
+/** Returns a function that copies each of these messages' payloads once. */
+function sharedCopier(messages: readonly Envelope[]): (payload: Uint8Array) => Bytes {
+  const { maxBytes, protect } = sharing();
+  const memory = new ArrayBuffer(
+    messages.reduce((sum, { payload: { length } }) => (length > maxBytes ? sum : sum + length), 0),
+  );
+  protect(memory);
   let offset = 0;
-  return messages.map((message) => {
-    const payload = viewOf(memory, offset, message.payload.length);
-    payload.set(message.payload);
+  return (payload) => {
+    if (payload.length > maxBytes) return copyOf(payload);
+    const copy = viewOf(memory, offset, payload.length);
+    copy.set(payload);
     offset += payload.length;
-    return new ReceivedMessage(message, message.seq, message.topic, payload, isDirect, readNote(message.note));
-  });
+    return copy;
+  };
 }
 
 /** A message as a subscriber gets it. `Value`: the type of its JSON. */
@@ -49,8 +65,8 @@ export class ReceivedMessage<Value = unknown> extends WithPayload<Value> {
    */
   declare readonly isDirect: boolean;
   /**
-   * The payload: a copy for this subscriber. Messages that were published together share one buffer of up to 64 KiB. To
-   * keep a few of them for long, use {@link copy}.
+   * The payload: a copy for this subscriber. Payloads under 4 KiB that arrive together share one buffer of up to 64 KiB,
+   * which can't be transferred to a worker thread. To transfer one, or to keep a few for long, use {@link copy}.
    */
   declare readonly payload: Bytes;
   /** Empty if the sender has set none. */

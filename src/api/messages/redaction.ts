@@ -1,4 +1,5 @@
 /** Keeps payloads out of logs and traces. Parsers, validators and applications all quote their input in errors. */
+import { isTransferred } from "./payload.js";
 
 const placeholder = "[payload]";
 /** Searching a larger payload would stall the event loop, so the whole message is withheld. */
@@ -53,6 +54,8 @@ export const outgoingPayloads = new WeakMap<object, Uint8Array | string>();
  */
 export function redactPayload(message: string, payload: Uint8Array | string): string {
   if (payload.length > searchedMaxBytes) return "[withheld: the message may quote a large payload]";
+  if (typeof payload !== "string" && isTransferred(payload))
+    return "[withheld: the message may quote a transferred payload]";
   const raw = (typeof payload === "string" ? payload : decoder.decode(payload)).replace(fieldNames, " ");
   const unescaped = raw.replace(jsonEscapes, (_escape, hex: string | undefined) =>
     hex === undefined ? " " : String.fromCharCode(Number.parseInt(hex, 16)),

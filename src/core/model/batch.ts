@@ -46,6 +46,14 @@ export type Opener<Opened> = (
   note: string | undefined,
 ) => Opened;
 
+/** Which copies of a batch's payloads may share a buffer. */
+export interface Sharing {
+  /** Larger payloads get a buffer of their own. */
+  readonly maxBytes: number;
+  /** Is called with a buffer before it is shared. */
+  protect(memory: ArrayBuffer): void;
+}
+
 /** Messages `seq` to `seq + count - 1` of one epoch of their origin. */
 export interface Batch extends BatchHead {
   /** At least 1. */
@@ -58,8 +66,8 @@ export interface Batch extends BatchHead {
   readonly payloadBytes: number;
   /** The messages, in order, made anew at each access. Their payloads are read-only, and take one {@link hold}. */
   readonly messages: readonly Envelope[];
-  /** Copies of the messages, for an application. */
-  open<Opened>(opener: Opener<Opened>): Opened[];
+  /** Copies of the messages, for an application. Without `sharing`, each payload has a buffer of its own. */
+  open<Opened>(opener: Opener<Opened>, sharing?: Sharing): Opened[];
   /**
    * Keeps the messages readable after the history has dropped the batch. Without a hold, their memory is used again
    * after the current input. A hold that is never released leaves the memory to the garbage collector.

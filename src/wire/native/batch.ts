@@ -15,6 +15,7 @@ import {
   type Envelope,
   NewBatch,
   type Opener,
+  type Sharing,
 } from "../../core/model/batch.js";
 import type { PeerId } from "../../core/model/identity.js";
 import { proofBytes } from "../../core/model/record.js";
@@ -260,8 +261,22 @@ export class ReceivedBatch implements Batch {
     });
   }
 
-  open<Opened>(opener: Opener<Opened>): Opened[] {
-    return this.#read(new Uint8Array(this.bytes), opener);
+  open<Opened>(opener: Opener<Opened>, sharing?: Sharing): Opened[] {
+    const { bytes } = this;
+    const { byteOffset } = bytes;
+    const maxBytes = sharing === undefined || this.count === 1 ? -1 : sharing.maxBytes;
+    // One copy of the whole batch is much cheaper than one for each small payload.
+    let shared: ArrayBuffer | undefined;
+    return this.#read(bytes, (seq, topic, memory, offset, length, note) => {
+      if (length > maxBytes) {
+        return opener(seq, topic, new Uint8Array(new Uint8Array(memory, offset, length)).buffer, 0, length, note);
+      }
+      if (shared === undefined) {
+        shared = new Uint8Array(bytes).buffer;
+        sharing!.protect(shared);
+      }
+      return opener(seq, topic, shared, offset - byteOffset, length, note);
+    });
   }
 
   #read<Opened>(bytes: Uint8Array, opener: Opener<Opened>): Opened[] {
