@@ -70,6 +70,11 @@ export interface Effects<Message, Event> {
    * measure that only while bulk data moves.
    */
   stalledMs?(): number;
+  /**
+   * Data is being sent or received whose sender sizes a window by the timing of its ack. The driver must then measure
+   * stalls through the pauses of the transfer too. It knows that of its own fragments.
+   */
+  timingAcks?(): void;
   /** Relayed connections. If the driver lacks them, two peers behind NAT can't connect to each other. */
   readonly meetings?: MeetingEffects | undefined;
   /** Frame fragmentation. If the driver lacks it, bulk data queues in the driver and blocks all later frames. */

@@ -228,6 +228,11 @@ export class ConnectionPool {
     return this.#effects.stalledMs?.() ?? 0;
   }
 
+  /** See {@link Effects.timingAcks}. */
+  timingAcks(): void {
+    this.#effects.timingAcks?.();
+  }
+
   isOpen({ link }: Pick<PooledConnection, "link">): boolean {
     return this.#connections.has(link);
   }

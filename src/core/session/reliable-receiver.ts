@@ -84,6 +84,7 @@ export class ReliableReceiver {
     const delayMs = isPrompt ? 0 : kind === "question" ? requestAckDelayMs : replyAckDelayMs;
     this.#writable.ackAt = Math.min(this.ackAt, now + delayMs);
     this.#ackRoute = route;
+    if (taken !== frame) this.#context.links.timingAcks();
     this.#arrivedAt = Math.min(this.#arrivedAt, now - this.#context.links.stalledMs);
     this.#coversSlice ||= taken !== frame;
     this.#burstBytes = batch.payloadBytes + (now - this.#receivedAt > stallResolutionMs ? 0 : this.#burstBytes);

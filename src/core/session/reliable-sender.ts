@@ -222,6 +222,7 @@ export class ReliableSender {
       if (batch === undefined) return;
       if (queue.writtenCount === 0) this.#timedAt = kind === "question" && queue.next.slicedAt === never ? now : never;
       queue.next.writtenAt = now;
+      if (queue.next.slicedAt !== never) this.#context.links.timingAcks();
       queue.advance();
       const heard = this.#remote.reliableIn.takeAck(now);
       // Earlier numbers were acknowledged or given up, so the receiver must not wait for them.

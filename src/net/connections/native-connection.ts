@@ -58,7 +58,7 @@ export interface NativeOwner extends ConnectionOwner {
   readonly inputAt: number;
   readonly reads: ReadSlices;
   readonly readBreak: Pick<ReadBreak, "bulkRead">;
-  readonly stalls: Pick<StallWatch, "watch" | "stalledMs">;
+  readonly stalls: Pick<StallWatch, "watch" | "timingAcks" | "stalledMs">;
   /** Gets the connections that have something to write. The owner has them flushed after the input. */
   readonly writes: { add(connection: NativeConnection): void };
   /** Whether the application awaits each `publish` in a loop. */
@@ -137,6 +137,7 @@ export class NativeConnection extends Connection {
     const fragments = {
       received: () => {
         owner.stalls.watch();
+        owner.stalls.timingAcks();
         this.#writer.addFragmentAck({ sentAt: now(), delayMs: owner.stalls.stalledMs });
         this.#owesAck = true;
       },
@@ -309,6 +310,7 @@ export class NativeConnection extends Connection {
   }
 
   #beginFragment(): Fragmenter {
+    this.#owner.stalls.timingAcks();
     this.#fragmenter ??= new Fragmenter(this.#writer);
     return this.#fragmenter;
   }

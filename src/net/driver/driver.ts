@@ -274,6 +274,7 @@ export class Driver<C extends Core<AnyMessage>, Event> {
       notify: (event) => this.#owner.event(event),
       isConnecting: (link) => this.#table.byLink.get(link)?.isConnecting === true,
       stalledMs: () => this.#links.stalls.stalledMs,
+      timingAcks: () => this.#links.stalls.timingAcks(),
       fragments: {
         canAwaitAcks: (link) => this.#table.native(link)?.canAwaitAcks === true,
         send: (link, message, from, to) => this.#table.native(link)?.sendFragment(message, from, to),

@@ -3,21 +3,28 @@
  *
  * Sockets don't say when their bytes arrived, and the core's timers are too far apart to show each stall. So a timer
  * ticks while bulk data moves. A socket is read between any two ticks, so its bytes are at most two ticks old.
+ *
+ * An idle process pays for each tick, so the timer normally stops with the data. But a window that follows the timing
+ * of acks needs it through the pauses of a transfer too. On a slow link, slices arrive seconds apart. If each restarted
+ * the timer, its ack would report an unmeasured stall, and the sender would never notice the queue on the link.
  */
 import { stallResolutionMs as tickMs } from "../../core/timing/ack-delay.js";
 import { isolatedTimeout } from "../platform/async-context.js";
 
 /** Timers can be this late without a stall. */
 const slackMs = 10;
-/** The timer stops after this long without bulk data, because an idle process pays for each wakeup. */
-const idleMs = 10_000;
+/** The longest pause in bulk data through which the timer runs. */
+const pauseMaxMs = 10_000;
 /**
- * The stall assumed before the first tick, when nothing is measured yet. A longer one would get the peer declared dead.
+ * The stall assumed for a timed ack before the first tick, when nothing is measured yet. A longer one would get the peer
+ * declared dead. Other data assumes none, because each of its messages may restart the timer, and their sender would take
+ * a slow link for a busy process.
  */
 const unwatchedMs = 3_000;
 
 /**
- * Measures event loop stalls for one driver. It ticks from the first bulk transfer until it has been idle for a while.
+ * Measures event loop stalls for one driver. It ticks while bulk data moves. In a pause, it goes on only while acks are
+ * timed or the event loop keeps stalling.
  *
  * Specification: docs/internals/protocol/connections.md, "Ack delay".
  */
@@ -25,7 +32,10 @@ export class StallWatch {
   #timer: NodeJS.Timeout | undefined;
   /** By `performance.now()`. */
   #tickedAt = 0;
+  /** The last tick before the last bulk data. */
   #watchedAt = 0;
+  /** The last call of {@link timingAcks}. */
+  #timedAt = Number.NEGATIVE_INFINITY;
   /** The stall between the last two ticks. Undefined before the first one. */
   #lastStallMs: number | undefined;
 
@@ -39,10 +49,16 @@ export class StallWatch {
     this.#watchedAt = this.#tickedAt;
   }
 
+  /** See `Effects.timingAcks`. */
+  timingAcks(): void {
+    this.#timedAt = performance.now();
+  }
+
   /** See `Effects.stalledMs`. */
   get stalledMs(): number {
     if (this.#timer === undefined) return 0;
-    return (this.#lastStallMs ?? unwatchedMs) + stallOf(performance.now() - this.#tickedAt);
+    const at = performance.now();
+    return (this.#lastStallMs ?? (this.#isTiming(at) ? unwatchedMs : 0)) + stallOf(at - this.#tickedAt);
   }
 
   /** The length of the stall that has just ended, or 0 if none was measured. */
@@ -55,11 +71,17 @@ export class StallWatch {
     this.#timer = undefined;
   }
 
+  #isTiming(at: number): boolean {
+    return at - this.#timedAt < pauseMaxMs;
+  }
+
   readonly #tick = (): void => {
     const at = performance.now();
     this.#lastStallMs = stallOf(at - this.#tickedAt);
+    const isMoving = this.#watchedAt === this.#tickedAt;
+    const mayResume = at - this.#watchedAt < pauseMaxMs && (this.#lastStallMs > 0 || this.#isTiming(at));
     this.#tickedAt = at;
-    this.#timer = at - this.#watchedAt < idleMs ? isolatedTimeout(this.#tick, tickMs) : undefined;
+    this.#timer = isMoving || mayResume ? isolatedTimeout(this.#tick, tickMs) : undefined;
   };
 }
 

@@ -28,7 +28,7 @@ function side() {
   });
   const owner = {
     writes: { add() {} },
-    stalls: { watch() {}, stalledMs: 0 },
+    stalls: { watch() {}, timingAcks() {}, stalledMs: 0 },
     readBreak: { bulkRead() {} },
     onFragmentsAcked(_from, acks) {
       timings.push(...acks);

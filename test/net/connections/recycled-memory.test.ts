@@ -108,7 +108,13 @@ test.each(["whole", "in fragments"])(
     const socket = connect(await serve(server), "127.0.0.1");
     const [other] = await once(server, "connection");
     const limits = { maxPayloadBytes: undefined, queueMaxBytes: 1e6, queueHardMaxBytes: 1e6 };
-    const owner = { writes: { add() {} }, stalls: { watch() {} }, onEnded() {}, onClosed() {}, onDown() {} };
+    const owner = {
+      writes: { add() {} },
+      stalls: { watch() {}, timingAcks() {} },
+      onEnded() {},
+      onClosed() {},
+      onDown() {},
+    };
     const connection = new NativeConnection(owner as never, limits, socket, 1, "10.0.0.1:1" as Address, false);
     connection.block();
     const sent: Batch[] = [];

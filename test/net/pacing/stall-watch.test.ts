@@ -41,12 +41,42 @@ test("bytes may have waited for the stall before the last tick, and for the one 
   expect(stalls.stalledMs).toBe(0);
 });
 
-test("the first bytes may have waited for a stall that nobody has measured", () => {
+test("the first bytes may have waited for an unmeasured stall, which only a timed ack assumes", () => {
   const { stalls } = watched();
+  expect(stalls.stalledMs).toBe(0);
+  stalls.timingAcks();
   expect([stalls.stalledMs, stalls.lastStallMs]).toEqual([3_000, 0]);
 });
 
-test("the timer stops ten seconds after the last bulk data", () => {
+/** Ticks punctually until the timer stops. @returns the number of ticks */
+function ticksUntilStopped({ tickAfter, isTicking }: ReturnType<typeof watched>): number {
+  let ticks = 0;
+  for (; isTicking(); ticks++) tickAfter(50);
+  return ticks;
+}
+
+test("a single message costs two ticks", () => {
+  expect(ticksUntilStopped(watched())).toBe(2);
+});
+
+test("the timer runs for as long as data keeps moving", () => {
+  const { stalls, tickAfter } = watched();
+  for (let tick = 0; tick < 300; tick++) {
+    tickAfter(50);
+    stalls.watch();
+    expect(stalls.stalledMs).toBe(0);
+  }
+});
+
+test("with timed acks, the timer runs through a pause of ten seconds, but later messages don't prolong that", () => {
+  const watch = watched();
+  watch.stalls.timingAcks();
+  for (let tick = 0; tick < 100; tick++) watch.tickAfter(50);
+  watch.stalls.watch();
+  expect([watch.stalls.stalledMs, ticksUntilStopped(watch)]).toEqual([0, 100]);
+});
+
+test("in a process that keeps stalling, the timer stops ten seconds after the last bulk data", () => {
   const { stalls, tickAfter, isTicking } = watched();
   tickAfter(9_000);
   stalls.watch();
