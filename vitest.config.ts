@@ -99,7 +99,7 @@ export default defineConfig(({ mode }) => {
   const common = {
     // Tests start hundreds of processes. With extra certificates, each would take a tenth of a second to read them.
     env: { ...Object.fromEntries(ofNetwork), NODE_EXTRA_CA_CERTS: "", ...(isLong && { HEARSAY_LONG: "1" }) },
-    setupFiles: ["test/support/own-network.ts"],
+    setupFiles: ["test/support/own-network.ts", "test/support/unknown-options.ts"],
     // Limits only end what hangs: a test that waits (see test/support/patience.ts) says for what, before its own time is over.
     testTimeout: isLong ? 900_000 : 150_000,
     hookTimeout: 150_000,

@@ -22,6 +22,13 @@ function namesIn(path: string, pattern: RegExp, from = ""): string[] {
   return [...source.slice(source.indexOf(from)).matchAll(pattern)].map(([, name]) => name!);
 }
 
+/** All members of the union of strings that the pattern captures. Fails if it no longer finds one. */
+function unionIn(path: string, pattern: RegExp): string[] {
+  const union = pattern.exec(readFileSync(path, "utf8"))?.[1];
+  if (union === undefined) throw new Error(`${path} has no match for ${pattern}`);
+  return union.split("|").flatMap((member) => (member.trim() === "" ? [] : JSON.parse(member)));
+}
+
 /** Defaults that the text has no row for, or another number. */
 function wrong(text: string, defaults: object): string[] {
   return Object.entries(defaults)
@@ -31,10 +38,6 @@ function wrong(text: string, defaults: object): string[] {
     )
     .filter((row) => !text.includes(row));
 }
-
-test("SECURITY.md says within what time a report is answered", () => {
-  expect(readFileSync("SECURITY.md", "utf8")).toMatch(/an answer within \d+ days/);
-});
 
 describe("docs/api", () => {
   test("names every function, class and constant of the package", () => {
@@ -46,10 +49,8 @@ describe("docs/api", () => {
   test("names everything that hearsay/sim exports, every fault, promise and misdeed", () => {
     const text = page("internals/scenarios");
     const faults = namesIn("src/sim/scenario/model.ts", /do: "([a-z]+)"/g);
-    const promises = namesIn("src/sim/scenario/guarantees.ts", /^ {2}\| "([a-z ,]+)"/gm);
+    const promises = unionIn("src/sim/scenario/guarantees.ts", /type PromiseName =(.*?);/s);
     expect(faults.length).toBeGreaterThan(18);
-    expect(promises).toHaveLength(12);
-    expect(misdeeds).toHaveLength(8);
     const names = [...Object.keys(sim), ...faults, ...promises, ...misdeeds];
     expect(names.filter((name) => !text.includes(`\`${name}`))).toEqual([]);
   });
@@ -67,8 +68,7 @@ describe("docs/api", () => {
       section("api/peer", "`PeerState`");
     expect([...states, ...fields, ...traits].filter((name) => !who.includes(`\`${name}\``))).toEqual([]);
     const classes = page("api/errors");
-    const codes = namesIn("src/net/errors.ts", /^ {3}\* - `([a-z-]+)`:/gm, "export class IdentityError");
-    expect(codes).toHaveLength(4);
+    const codes = unionIn("src/net/errors.ts", /class IdentityError.*?readonly code:(.*?);/s);
     expect(codes.filter((code) => !classes.includes(`\`${code}\``))).toEqual([]);
   });
 

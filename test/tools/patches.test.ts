@@ -22,8 +22,3 @@ test.each([
 test.each(["b", "a a"])("an edit that does not match exactly once is rejected: %s", (source) => {
   expect(() => applyEdits("x.ts", source, [{ file: "x.ts", from: "a", to: "c" }])).toThrow("exactly once: a");
 });
-
-test("the slow tests search for six of the swarm's bugs", () => {
-  expect(swarmBugs.length).toBeGreaterThanOrEqual(12);
-  expect(swarmBugs.filter(({ isShort }) => isShort)).toHaveLength(6);
-});

@@ -1,15 +1,17 @@
 import { expect, test } from "vitest";
 import { ApiWorld } from "../../support/api/api-world.js";
 
-/** A caller, and replicas of which every second one is `farMs` away in each direction. */
+/** A caller, and replicas of which every second one is `farMs` away in each direction. Each answers one request at a time. */
 async function regions(count, farMs, workMs) {
   const world = new ApiWorld({ bandwidth: "unlimited" });
   const caller = world.add();
   const replicas = Array.from({ length: count }, () => world.add());
   const far = new Set(replicas.filter((_peer, index) => index % 2 === 1).map(({ address }) => address));
   world.network.setLatencyDraw((_random, from, to) => (far.has(from) === far.has(to) ? 1 : farMs));
-  const answer = async () => void (await world.sleep(workMs));
-  for (const peer of replicas) peer.answer("price", answer, { concurrency: 1 });
+  for (const peer of replicas) {
+    let previous = Promise.resolve();
+    peer.answer("price", () => (previous = previous.then(async () => void (await world.sleep(workMs)))));
+  }
   await world.run(5_000);
   const ask = () => caller.request("price").then(({ peer }) => peer.address);
   const farCount = (addresses) => addresses.filter((address) => far.has(address)).length;

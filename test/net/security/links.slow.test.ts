@@ -6,6 +6,7 @@ import { expect, test, vi } from "vitest";
 import type { Address } from "../../../src/core/model/address.js";
 import { NativeConnection } from "../../../src/net/connections/native-connection.js";
 import type { DialectOptions } from "../../../src/net/driver/dialect-options.js";
+import { HandshakeDeadlines } from "../../../src/net/handshakes/handshake-deadlines.js";
 import { createIdentity } from "../../../src/net/security/keys.js";
 import { authorityOf, createSecret } from "../../../src/net/security/secret.js";
 import { trustSecrets } from "../../../src/net/security/secret-trust.js";
@@ -157,9 +158,23 @@ test("a handshake that is not finished ends with its time, and is named", async 
 
 test("very many handshakes that are not finished keep nobody out: the oldest go", async () => {
   const to = await trusted([ours], { connectionsMax: 1_100 });
-  for (let round = 0; round < 12; round++) {
-    await Promise.all(Array.from({ length: 100 }, () => beginHandshake(to.port)));
-  }
+  // On a slow machine, the timeout would close the oldest too.
+  const deadlines = vi.spyOn(HandshakeDeadlines.prototype, "start").mockImplementation(() => {});
+  atEnd(() => deadlines.mockRestore());
+  const begin = (count: number) => Promise.all(Array.from({ length: count }, () => beginHandshake(to.port)));
+  const oldest = await begin(3);
+  const remotes = oldest.map(({ localPort }) => `127.0.0.2:${localPort}`);
+  // Connections are accepted in order, so these three are older than all that follow a finished handshake.
+  await linked(await trusted(), to);
+  const newer: Socket[] = [];
+  while (newer.length < 1_024) newer.push(...(await begin(64)));
+  await until(() => to.turned.length >= 3 && oldest.every(({ closed }) => closed), "the oldest are closed");
+  expect(to.turned.map(({ remote, why }) => [remote, why]).sort()).toEqual(
+    remotes.sort().map((remote) => [remote, "too-many-silent"]),
+  );
+  expect(newer.filter(({ closed }) => closed)).toEqual([]);
+
+  for (let round = 0; round < 3; round++) await begin(64);
   await linked(await trusted(), to);
 });
 
