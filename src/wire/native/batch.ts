@@ -80,6 +80,8 @@ interface Layout {
   readonly messagesAt: number;
   readonly hasIndexes: boolean;
   readonly hasNoteFields: boolean;
+  /** The length of the largest payload. */
+  readonly largestBytes: number;
 }
 
 const heads = new ByteWriter();
@@ -105,8 +107,10 @@ function encoded(batch: Batch, hasNoteFields: boolean, spareBytes = 0): { bytes:
   });
   const hasIndexes = topics.length > 1;
   let messageBytes = hasIndexes ? messages.length : 0;
+  let largestBytes = 0;
   for (let i = 0; i < messages.length; i++) {
     const { payload, note = "" } = messages[i]!;
+    largestBytes = Math.max(largestBytes, payload.length);
     messageBytes += varintBytes(payload.length) + payload.length;
     if (hasNoteFields) messageBytes += varintBytes(note.length) + note.length;
   }
@@ -124,7 +128,7 @@ function encoded(batch: Batch, hasNoteFields: boolean, spareBytes = 0): { bytes:
     bytes.set(payload, at);
     at += payload.length;
   }
-  return { bytes, layout: { messagesAt: head.length, hasIndexes, hasNoteFields } };
+  return { bytes, layout: { messagesAt: head.length, hasIndexes, hasNoteFields, largestBytes } };
 }
 
 function varintBytes(value: number): number {
@@ -161,7 +165,7 @@ export function readBatch(from: ByteReader): ReceivedBatch {
   const count = seqField.read(from);
   if (count > batchMax) from.fail("too-many", `${count} messages, of at most ${batchMax}`);
   if (!Number.isSafeInteger(seq + count)) from.fail("bad-number", "a sequence number beyond the last");
-  const layout = { messagesAt: from.at - start, hasIndexes: list.length > 1, hasNoteFields };
+  const layout = { messagesAt: from.at - start, hasIndexes: list.length > 1, hasNoteFields, largestBytes: 0 };
   let notes: string[] | undefined = hasNoteFields ? [] : undefined;
   let payloadBytes = 0;
   let lastTopic = 0;
@@ -174,6 +178,7 @@ export function readBatch(from: ByteReader): ReceivedBatch {
       from.fail("too-long", `a payload of ${length} bytes, of at most ${from.maxPayloadBytes}`);
     }
     from.skip(length);
+    layout.largestBytes = Math.max(layout.largestBytes, length);
     payloadBytes += length;
   }
   const isSigned = !hasNoteFields && from.left > 0;
@@ -208,6 +213,7 @@ export class ReceivedBatch implements Batch {
   readonly hasNoteFields: boolean;
   readonly #hasIndexes: boolean;
   readonly #messagesAt: number;
+  readonly #largestBytes: number;
   /** Undefined after the memory was recycled. */
   #bytes: Uint8Array | undefined;
   #holds = 1;
@@ -227,6 +233,7 @@ export class ReceivedBatch implements Batch {
     this.hasNoteFields = layout.hasNoteFields;
     this.#hasIndexes = layout.hasIndexes;
     this.#messagesAt = layout.messagesAt;
+    this.#largestBytes = layout.largestBytes;
   }
 
   /** The whole batch, as it travels. */
@@ -262,21 +269,24 @@ export class ReceivedBatch implements Batch {
   }
 
   open<Opened>(opener: Opener<Opened>, sharing?: Sharing): Opened[] {
+    if (this.count === 1) return this.#read(new Uint8Array(this.bytes), opener);
+    const maxBytes = sharing?.maxBytes ?? -1;
+    if (this.#largestBytes <= maxBytes) return this.#read(this.#sharedCopy(sharing!), opener);
     const { bytes } = this;
-    const { byteOffset } = bytes;
-    const maxBytes = sharing === undefined || this.count === 1 ? -1 : sharing.maxBytes;
-    // One copy of the whole batch is much cheaper than one for each small payload.
     let shared: ArrayBuffer | undefined;
     return this.#read(bytes, (seq, topic, memory, offset, length, note) => {
-      if (length > maxBytes) {
+      if (length > maxBytes)
         return opener(seq, topic, new Uint8Array(new Uint8Array(memory, offset, length)).buffer, 0, length, note);
-      }
-      if (shared === undefined) {
-        shared = new Uint8Array(bytes).buffer;
-        sharing!.protect(shared);
-      }
-      return opener(seq, topic, shared, offset - byteOffset, length, note);
+      shared ??= this.#sharedCopy(sharing!).buffer;
+      return opener(seq, topic, shared, offset - bytes.byteOffset, length, note);
     });
+  }
+
+  /** One copy of the whole batch is much cheaper than one for each small payload. */
+  #sharedCopy(sharing: Sharing): Uint8Array<ArrayBuffer> {
+    const copy = new Uint8Array(this.bytes);
+    sharing.protect(copy.buffer);
+    return copy;
   }
 
   #read<Opened>(bytes: Uint8Array, opener: Opener<Opened>): Opened[] {

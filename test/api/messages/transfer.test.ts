@@ -85,6 +85,23 @@ describe.each([
   });
 });
 
+test("a batch of only small messages stays whole, and a copy of each can be transferred", async () => {
+  const [publisher, subscriber] = await linkedPeers(2);
+  const [originals, copies] = [reader(), reader()];
+  const isGone: boolean[] = [];
+  await subscriber
+    .listen("t", (message) => {
+      const copy = message.copy();
+      copies.take(copy);
+      isGone.push(copy.payload.length === 0);
+      originals.take(message);
+    })
+    .ready();
+  await Promise.all([0, 2, 4].map((index) => publisher.publish("t", payloadOf(index))));
+  for (const one of [originals, copies]) await one.expectAll([0, 2, 4].map((index) => expected[index]));
+  expect(isGone).toEqual([true, true, true]);
+});
+
 test.each(["another peer", "the peer itself"])("messages, requests and jobs for %s stay whole", async (who) => {
   const [caller, other] = await linkedPeers(2);
   const callee = who === "another peer" ? other : caller;
