@@ -18,7 +18,7 @@ export interface PooledConnection
   > {
   /** The other side's hello. With encryption, the driver has checked who sent it. */
   readonly hello: Hello;
-  readonly queue: Pick<SendQueue, "backlog" | "dropCopies" | "isWaitingForProcess">;
+  readonly queue: Pick<SendQueue, "backlog" | "dropCopies" | "isWaitingForProcess" | "waitedForProcessAt">;
   /** The components' links by channel number. */
   readonly channels: ReadonlyMap<number, LinkId>;
 }
