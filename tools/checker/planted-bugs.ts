@@ -117,6 +117,17 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
       },
     ],
   },
+  "unread-topics": {
+    needs: ({ slots }) => slots.some(({ topic, bytesPerS }) => topic !== undefined && bytesPerS !== undefined),
+    violates: "no false gap",
+    edits: [
+      {
+        file: "src/core/session/broadcast-sender.ts",
+        from: "this.#subscribedTopics === undefined ? 0 : this.queue.bytes",
+        to: "this.subscribedBytes",
+      },
+    ],
+  },
   "starved-loop": {
     violates: "idle readers lose nothing",
     edits: [

@@ -1,6 +1,7 @@
 /** Generates a plan from a random seed. Each plan leaves some features out: swarm testing (Groce et al., ISSTA 2012). */
 import { Dice } from "./dice.js";
 import { crashLoopBehindNat, drawFaults } from "./draw-faults.js";
+import { withPartialReaders } from "./draw-readers.js";
 import { withStress } from "./draw-stress.js";
 import { competingBacklogs, drawWorkload, parallelDownloads, poisonAfterLargeResults } from "./draw-workload.js";
 import type { Plan, Slot, Step } from "./plan.js";
@@ -52,6 +53,7 @@ export function drawPlan(randomSeed: number, without: readonly string[] = []): P
   const dispatcher = without.includes("crash") ? -1 : slots.findIndex(({ concurrency }) => concurrency === 0);
   const poison = dispatcher >= 0 && dice.oneIn(10) ? poisonAfterLargeResults(dice, dispatcher) : [];
   const steps = [...workload, ...backlogs, ...poison, ...faults, ...downloads, ...natLoop];
-  const plan = withStress(dice, { ...deployment, steps }, !without.includes("bandwidth"));
+  const mayLimitBandwidth = !without.includes("bandwidth");
+  const plan = withPartialReaders(withStress(dice, { ...deployment, steps }, mayLimitBandwidth), mayLimitBandwidth);
   return { ...plan, steps: plan.steps.filter(isWanted).sort((one, other) => one.atMs - other.atMs) };
 }

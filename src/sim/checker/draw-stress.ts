@@ -9,7 +9,7 @@ type Stress = (dice: Dice, plan: Plan) => Plan;
 const longHandlersMs = [300, 700, 1_200, 2_000] as const;
 const policies = ["error", "drop-oldest", "drop-oldest", "drop-newest"] as const;
 /** The simulator has flow control only on links with a limit. This one is a gigabit. */
-const fastBytesPerS = 125_000_000;
+export const fastBytesPerS = 125_000_000;
 
 /** Enough to fill every queue between a publisher and a slow peer, and less than peers retain. */
 const steadyBytes = 60_000_000;
@@ -123,11 +123,12 @@ function steadyTraffic(dice: Dice, plan: Plan, hasBystander: boolean): Plan {
 }
 
 /** A time at which the processes know each other, and the plan's faults may or may not have begun. */
-function startOf(dice: Dice, { slots }: Plan): number {
+export function startOf(dice: Dice, { slots }: Plan): number {
   return Math.max(...slots.map(({ startMs = 0 }) => startMs)) + dice.between(5_000, 15_000);
 }
 
-function anySlot(dice: Dice, { slots }: Plan): number {
+/** The number of a random slot. */
+export function anySlot(dice: Dice, { slots }: Plan): number {
   return dice.between(0, slots.length - 1);
 }
 

@@ -10,8 +10,9 @@ import { Presence } from "../../../src/api/maps/views.js";
 import { Peer } from "../../../src/api/peer.js";
 import { Absence } from "../../../src/core/history/absence.js";
 import { FinalSync } from "../../../src/core/history/final-sync.js";
+import { broadcastLimits } from "../../../src/core/session/lane.js";
 import { drawPlan, isCheckerRun } from "../../../src/sim/checker/draw-plan.js";
-import type { Call, Plan } from "../../../src/sim/checker/plan.js";
+import { type Call, isSubscribed, type Plan } from "../../../src/sim/checker/plan.js";
 import { shrinkPlan } from "../../../src/sim/checker/shrink.js";
 import { simulate } from "../../../src/sim/checker/virtual-cluster.js";
 import { VirtualHost } from "../../../src/sim/checker/virtual-host.js";
@@ -59,6 +60,19 @@ test("plans have long handlers, declared pauses, every overflow policy, and stea
   expect(plans.some(hasPause)).toBe(true);
   const narrow = plans.filter((plan) => plan.slots.some(({ isBystander, bytesPerS }) => isBystander && bytesPerS));
   expect(callsOf(narrow[0]!).reduce((sum, { bytes = 0 }) => sum + bytes, 0)).toBeGreaterThan(19_000_000);
+});
+
+test("plans have subscribers of only one topic, also on a narrow link next to an export that exceeds all buffers", () => {
+  const plans = numbers.map((number) => drawPlan(number));
+  const partial = plans.filter(({ slots }) => slots.some(({ topic }) => topic !== undefined));
+  expect(Math.abs(partial.length / plans.length - 0.2)).toBeLessThan(0.1);
+  const plan = partial.find(({ slots }) => slots.some(({ topic, bytesPerS }) => topic && bytesPerS))!;
+  const published = callsOf(plan).filter(({ topic }) => topic !== undefined);
+  const unread = published.filter((call) => !isSubscribed(plan.slots.at(-1)!, call));
+  expect(unread.length).toBeLessThan(published.length);
+  const unreadBytes = unread.reduce((sum, { bytes = 0, times = 1 }) => sum + bytes * times, 0);
+  expect(unreadBytes).toBeGreaterThan(Math.max(broadcastLimits.queueBytes, plan.retainedMaxBytes!));
+  expect(drawPlan(plan.randomSeed, ["bandwidth"]).slots.some(({ bytesPerS }) => bytesPerS)).toBe(false);
 });
 
 test("after a stall, a process reads only as much of a burst as its receive buffer holds", async () => {

@@ -193,15 +193,15 @@ describe("a gap", () => {
     expect(isReported(new Story(three).add(21_020, 1, { event: "ending", how: "crash" }), "publish")).toBe(false);
   });
 
-  test("is explained by a narrow link only if the reader subscribes to nothing of that publisher", () => {
+  test("is explained by a narrow link only if the reader subscribes to nothing of that publisher, or to too much", () => {
     const reported = [{ topic: "invalidations" }, {}, { topic: "other" }, { isBystander: true }].map((reader) => {
       const story = new Story([{}, { ...reader, bytesPerS: 100_000 }], { retainedMaxBytes: 1_000_000 });
       story.call(20_000, 1, { kind: "publish", topic: "invalidations" }, { at: 20_010, code: "resolved", seq: 1 });
       for (const seq of [2, 3])
-        story.call(21_000, 1, { kind: "publish", topic: "rows", bytes: 1e6 }, { at: 21_010, code: "resolved", seq });
+        story.call(21_000, 1, { kind: "publish", topic: "rows", bytes: 1e7 }, { at: 21_010, code: "resolved", seq });
       return story.add(30_000, 2, { event: "gap", subject: "p1", first: 2, last: 2, count: 1 }).violates(noFalseGap);
     });
-    expect(reported).toEqual([true, true, false, false]);
+    expect(reported).toEqual([true, false, false, false]);
   });
 
   test("is explained by a full reorder buffer only if its publisher has filled that", () => {

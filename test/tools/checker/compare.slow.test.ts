@@ -40,6 +40,37 @@ describe.runIf(hasRelease(releases["0.5"]))("a comparison", () => {
     expect(code).toBe(0);
   });
 
+  describe("with release 0.5, of a narrow subscriber next to an export that it doesn't read,", () => {
+    const round = [
+      [{ kind: "publish", topic: "rows", bytes: 1_000_000 }],
+      [{ kind: "publish", topic: "invalidations" }],
+    ] as const;
+    const plan: Plan = {
+      ...deployment,
+      bytesPerS: 125_000_000,
+      retainedMaxBytes: 16_777_216,
+      slots: [{ concurrency: 1 }, { concurrency: 0 }, { concurrency: 0, topic: "invalidations", bytesPerS: 5_000_000 }],
+      steps: [{ atMs: 5_000, slot: 0, do: "calls", stages: Array.from({ length: 50 }, () => round).flat() }],
+    };
+
+    test("shows the lost invalidations without backpressure", { timeout: 600_000 }, async () => {
+      const words = ["--compare", "0.5", "--plan", fileOf(plan), "--plant", "unread-topics"];
+      const { code, events, stderr } = await eventsOfChecker(...words);
+      const { worse, measures } = events.at(-1);
+      expect([code, worse], stderr).toEqual([1, ["gaps", "lostMessages"]]);
+      expect(measures.lostMessages.changed).toBeGreaterThan(5);
+      expect(measures.lostMessages.worst).toMatchObject([
+        { base: 0, repeats: 10, replay: `npm run checker -- ${words.join(" ")} --runs 1 --random-seed 1` },
+      ]);
+    });
+
+    test("shows no loss in the working tree", async () => {
+      const { code, events, stderr } = await eventsOfChecker("--compare", "0.5", "--plan", fileOf(plan));
+      const measures = { lostMessages: { changed: 0 }, gaps: { changed: 0 } };
+      expect([code, events], stderr).toMatchObject([0, [{ compared: 1, worse: [], measures }]]);
+    });
+  });
+
   test.each([
     ["neither a commit of this clone nor a release", ["no-such-commit"]],
     ["0.4 is too old", ["0.4"]],

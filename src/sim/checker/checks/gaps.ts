@@ -3,7 +3,7 @@
 import { peerConfig } from "../../../core/config.js";
 import { unretainedSeqMin } from "../../../core/model/batch.js";
 import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
-import { isKind, tuningOf } from "../plan.js";
+import { isKind, isSubscribed, tuningOf } from "../plan.js";
 import { areAtLeast, areCurrent, gossipMs, listedSince } from "./conditions.js";
 import { blockedMs, bytesOf, followsSince, pausedMs } from "./delays.js";
 import { runningDuring, wasDisconnected } from "./outages.js";
@@ -11,6 +11,8 @@ import { type Violation, violation } from "./violation.js";
 
 /** A peer reports a missing message after this long without progress. */
 const missingMaxMs = 30_000;
+/** A publisher waits for a slow subscriber with this backlog, unless that subscribes to most of it. */
+const waitAtBytes = 31_457_280;
 
 /** A `gap` occurs only if a fault or a documented limit explains the loss. */
 export function* noFalseGap(history: History): Iterable<Violation> {
@@ -36,8 +38,7 @@ function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap"
   const wasApart =
     knewLate(reader, publisher) ||
     knewLate(publisher, reader) ||
-    // A publisher waits for a narrow link only if the process behind it subscribes to one of its topics.
-    (reader.slot.bytesPerS !== undefined && followsSince(reader, publisher) > called.at) ||
+    isLeftBehind(reader, publisher, called, gap) ||
     wasDisconnected(history, publisher, reader, called.at, gap.at);
   // Messages that the publisher had not sent when it ended are lost for good.
   if (isBefore(publisher.ending, gap)) return true;
@@ -53,6 +54,17 @@ function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap"
   const ownBytes = bytesOfAll(later.filter(({ caller }) => caller === publisher));
   const mayOverflow = Math.min(bytesOfAll(later), ownBytes * publishers) > reorderMaxBytes;
   return wasApart && (mayBeEvicted || mayOverflow || gap.at - called.at >= missingMaxMs);
+}
+
+/**
+ * Whether a publisher may outrun a narrow link. It waits for a subscriber that only other topics hold up, but not for a
+ * process that reads nothing of it, nor for one that has asked for more than its link can carry.
+ */
+function isLeftBehind(reader: ProcessRecord, publisher: ProcessRecord, lost: LineOf, gap: LineOf): boolean {
+  if (reader.slot.bytesPerS === undefined) return false;
+  const wanted = publisher.calls.filter(({ plan, called }) => isSubscribed(reader.slot, plan) && isBefore(called, gap));
+  const wantedBytes = wanted.reduce((sum, call) => sum + bytesOf(call), 0);
+  return followsSince(reader, publisher) > lost.at || 2 * wantedBytes > waitAtBytes;
 }
 
 function isRetained({ plan }: CallRecord): boolean {
