@@ -250,7 +250,7 @@ export class SendQueue {
     if (now - this.#untrackedSince > trickleMs) this.#untrackedBytes = 0;
     if (this.#untrackedBytes === 0) this.#untrackedSince = now;
     this.#untrackedBytes += bytes;
-    if (!flow.needsAck(this.#untrackedBytes)) return;
+    if (!flow.needsAck(now, this.#untrackedBytes)) return;
     const fragments = this.#effects.fragments!;
     if (fragments.canAwaitAcks(this.#link)) {
       fragments.requestAck(this.#link);

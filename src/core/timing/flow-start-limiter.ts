@@ -4,6 +4,10 @@
  * TCP puts an initial window of each connection on the wire before it knows the speed of the link. On a slow uplink,
  * the last of many receivers then hears nothing for seconds, and takes the sender for dead. So only two such windows
  * are written at once. Other flows start with one slice, whose ack shows how long the queue is.
+ *
+ * Small frames are exempt, so that light traffic never waits for an ack. But a stream of them to many receivers fills
+ * the uplink just as well, long before any one flow has enough bytes to request an ack. So they are counted together,
+ * and an occasional ack on any flow confirms that the uplink has carried all that came before it.
  */
 import { longAgo } from "./timers.js";
 
@@ -11,8 +15,10 @@ import { longAgo } from "./timers.js";
 export const firstWindowBytes = 16_384;
 /** Smaller slices would be mostly headers. */
 export const sliceMinBytes = 512;
-/** Frames that fit into one packet are not limited, because they are too short to starve other receivers. */
+/** Frames that fit into one packet count as small. */
 export const packetBytes = 1_400;
+/** Small frames are exempt while less than this is unconfirmed. An ack is requested after each half of it. */
+const smallMaxBytes = 2 * firstWindowBytes;
 /**
  * A measurement of a link's speed is valid for this long. Linux resets the window of an idle connection just as soon.
  */
@@ -34,6 +40,8 @@ export class InFlight {
   /** How many bytes the flow's recent acks allow in flight, until `admittedUntil`. */
   admittedBytes = 0;
   admittedUntil = longAgo;
+  /** The pending ack request that will confirm small frames: its time, and their total bytes until then. */
+  checkpoint: { readonly at: number; readonly smallBytes: number } | undefined;
 }
 
 /**
@@ -50,6 +58,10 @@ export class FlowStartLimiter {
   #untrackedSince = 0;
   /** Whether a flow was limited since the last ack. If so, untracked bytes may still be queued, and must not expire. */
   #awaitsAck = false;
+  /** Running totals of the small frames of all flows: written, covered by an ack request, and confirmed. */
+  #smallBytes = 0;
+  #smallRequestedBytes = 0;
+  #smallConfirmedBytes = 0;
 
   setReceiverCount(count: number): void {
     this.#receiverCount = count;
@@ -72,11 +84,24 @@ export class FlowStartLimiter {
 
   /** Admits a frame that requests no ack, and briefly counts it as in flight. @returns false if the flow is limited */
   admitUntracked(now: number, flow: InFlight, bytes: number): boolean {
-    if (bytes <= packetBytes) return true;
-    if (Number.isFinite(this.limitBytes(now, flow))) return false;
+    const isSmall = bytes <= packetBytes;
+    const isExempt = isSmall && this.#smallBytes - this.#smallConfirmedBytes < smallMaxBytes;
+    if (!isExempt && Number.isFinite(this.limitBytes(now, flow))) return false;
+    if (isSmall && this.#receiverCount > unlimitedMax) this.#smallBytes += bytes;
+    if (isExempt) return true;
     if (this.#untracked.length === 0) this.#untrackedSince = now;
     if (flow.untrackedBytes === 0) this.#untracked.push(flow);
     this.#add(flow, 0, bytes);
+    return true;
+  }
+
+  /** Whether the frame just written must be followed by an ack request, to confirm the small frames of all flows. */
+  takeCheckpoint(now: number, flow: InFlight): boolean {
+    if (this.#smallBytes - this.#smallRequestedBytes < smallMaxBytes / 2) return false;
+    // A flow with a pending request may lead to a frozen receiver, so the next one is asked.
+    if (flow.checkpoint !== undefined && flow.trackedBytes > 0) return false;
+    this.#smallRequestedBytes = this.#smallBytes;
+    flow.checkpoint = { at: now, smallBytes: this.#smallBytes };
     return true;
   }
 
@@ -85,6 +110,11 @@ export class FlowStartLimiter {
     flow.admittedBytes = admitted(now, flow) + (delayMs - ackDelayMs <= promptMs ? firstWindowBytes : bytes);
     this.#awaitsAck = false;
     flow.admittedUntil = now + recentMs + delayMs;
+    const { checkpoint } = flow;
+    // The delay is at least 1 ms, even if the ack came within the same millisecond.
+    if (checkpoint === undefined || now - delayMs < checkpoint.at - 1) return;
+    this.#smallConfirmedBytes = Math.max(this.#smallConfirmedBytes, checkpoint.smallBytes);
+    flow.checkpoint = undefined;
   }
 
   #expire(now: number): void {

@@ -155,8 +155,9 @@ export class Flow {
     return this.#uplink.starts.admitUntracked(now, this.#inFlight, bytes);
   }
 
-  /** Whether whole frames of this total size need an ack. */
-  needsAck(bytes: number): boolean {
+  /** Whether whole frames of this total size need an ack. If so, the caller requests it now. */
+  needsAck(now: number, bytes: number): boolean {
+    if (this.#uplink.starts.takeCheckpoint(now, this.#inFlight)) return true;
     return (bytes >= burstBytes / 4 || !this.#mayBurst) && bytes >= this.#sliceBytes;
   }
 

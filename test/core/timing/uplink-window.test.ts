@@ -111,3 +111,40 @@ test("four receivers get a large frame at once", () => {
   uplink.starts.setReceiverCount(4);
   expect([0, 1, 2, 3].map(() => uplink.open(1_000_000).admitWhole(0, 70_000))).toEqual([true, true, true, true]);
 });
+
+/** Writes 1,000 bytes to 14 flows in turn, one frame per millisecond. @returns the frames admitted and the acks requested */
+function streamSmallFrames(ackAfterMs, receiverCount = 14) {
+  const uplink = new UplinkWindow({ lagMs: 0 });
+  uplink.starts.setReceiverCount(receiverCount);
+  const flows = Array.from({ length: receiverCount }, () => uplink.open(1_000_000));
+  const pending = [];
+  let [admitted, requested] = [0, 0];
+  for (let now = 0; now < 150; now++) {
+    if (pending[0]?.at + ackAfterMs <= now) {
+      const { flow, at } = pending.shift();
+      flow.measured(now, 1_000, at);
+      flow.release(1_000);
+    }
+    const flow = flows[now % receiverCount];
+    if (!flow.admitWhole(now, 1_000)) continue;
+    admitted++;
+    if (!flow.needsAck(now, 1_000)) continue;
+    requested++;
+    flow.take(1_000);
+    pending.push({ flow, at: now });
+  }
+  return { admitted, requested };
+}
+
+test("a stream of small frames to many receivers stops until an ack shows that the uplink has carried them", () => {
+  // 32 KiB are exempt, and up to two first windows follow.
+  expect(1_000 * streamSmallFrames(1_000).admitted).toBeLessThanOrEqual(65_536);
+});
+
+test("on a fast uplink, small frames never wait, and need one ack per 16 KiB of all flows", () => {
+  expect(streamSmallFrames(10)).toEqual({ admitted: 150, requested: 8 });
+});
+
+test("small frames to four receivers need no shared ack", () => {
+  expect(streamSmallFrames(1_000, 4)).toEqual({ admitted: 150, requested: 0 });
+});
