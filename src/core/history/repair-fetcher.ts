@@ -25,6 +25,16 @@ const retryMs = 400;
 const retryMaxMs = 5_000;
 /** While data keeps arriving from a neighbor, its request timeout is extended up to this factor. */
 const extensionsMax = 10;
+/**
+ * A request moves to a neighbor that has sent this much of what follows it. That is an eighth of the default reorder
+ * buffer, which must also take what is still in flight from that neighbor.
+ */
+const aheadMaxBytes = 2_097_152;
+/** The reorder buffer also limits the number of messages, so each weighs at least its share of the bytes. */
+const messageMinBytes = 1_024;
+/** A neighbor is faster than another if it has lately sent this many times as much, and at least `fasterMinBytes`. */
+const fasterFactor = 4;
+const fasterMinBytes = 1_048_576;
 /** Limit for remembered ranges. Anti-entropy rediscovers whatever is left out. */
 const rangesHeldMax = 100_000;
 
@@ -45,12 +55,16 @@ interface Source {
   isSkipped?: boolean;
   /** Whether a draining peer needs these batches, so that they are requested without waiting for the tree. */
   isUrgent?: boolean;
+  /** How much of the epoch's later batches other neighbors have sent since the request. */
+  aheadBytes?: number;
 }
 
 interface Missing extends EpochId {
   sources: Source[];
   /** When to look at the sources again. */
   dueAt: number;
+  /** The neighbor to ask first, because it has overtaken another one. */
+  preferred?: Neighbor;
 }
 
 /** The requests to one neighbor. */
@@ -59,6 +73,10 @@ interface Asked {
   open: number;
   /** When the neighbor last sent a requested batch. */
   sentAt: number;
+  /** The size of the requested batches that it had lately sent at `sentAt`: see {@link recentBytesOf}. */
+  recentBytes: number;
+  /** Whether another neighbor has proved much faster. It is then asked last, until it overtakes one itself. */
+  isSlow: boolean;
   /** When it last sent any other batch. */
   otherAt?: number;
 }
@@ -82,6 +100,11 @@ export type IsComing = (id: MessageId, knownSince?: number) => boolean;
  *
  * A source is *waiting*, then *asked*, and is removed when its batches have arrived, its request times out, or its
  * neighbor is lost. A sequence number is requested from only one neighbor at a time.
+ *
+ * A neighbor on a narrow link keeps sending, so its requests do not time out. They would delay their messages, and the
+ * later ones from other neighbors would overflow the reorder buffer. So a source goes back to waiting when another
+ * neighbor has *overtaken* it. That takes data from the other neighbor as proof: if this peer's own link is the narrow
+ * one, asking again would only add duplicates.
  *
  * Specification: docs/internals/protocol/anti-entropy.md#message-repair
  */
@@ -169,8 +192,9 @@ export class RepairFetcher {
   }
 
   /** Records a new batch from a neighbor. @returns who had offered it and on which tree, if anyone had */
-  arrived(now: number, from: Neighbor, { origin, epoch, seq }: Batch): Expected | undefined {
+  arrived(now: number, from: Neighbor, batch: Batch): Expected | undefined {
     if (this.#missing.size === 0) return undefined;
+    const { origin, epoch, seq } = batch;
     const missing = this.#missing.get(epochKey({ origin, epoch }));
     const sources = missing?.sources.filter(({ seqs }) => includes(seqs, seq)) ?? [];
     const asked = this.#asked.get(from);
@@ -179,12 +203,18 @@ export class RepairFetcher {
     const { tree, knownSince } = sources.find((source) => source.tree !== noTree) ?? sources[0]!;
     const isAsked = sources.some(({ askedAt }) => askedAt !== undefined);
     const askedAt = sources.find(({ neighbor }) => neighbor === from)?.askedAt;
-    if (askedAt !== undefined) this.#asked.get(from)!.sentAt = now;
+    if (asked !== undefined && askedAt !== undefined) {
+      asked.recentBytes = recentBytesOf(now, asked) + batch.payloadBytes;
+      asked.sentAt = now;
+    }
     if (askedAt !== undefined || tree !== noTree) {
       this.#latenessMs = Math.max(now - (askedAt ?? knownSince), this.#latenessMs * (63 / 64));
     }
     this.#dropCompleted(missing);
-    if (askedAt !== undefined) this.#noteSkipped(missing, from, seq, askedAt);
+    if (askedAt !== undefined) {
+      this.#noteSkipped(missing, from, seq, askedAt);
+      this.#noteAhead(now, missing, from, batch);
+    }
     return { tree, knownSince, holders: sources.map(({ neighbor }) => neighbor), isAsked };
   }
 
@@ -197,6 +227,52 @@ export class RepairFetcher {
       if (source.neighbor !== from || source.askedAt === undefined || source.askedAt > askedAt) continue;
       source.isSkipped ||= subtract(source.seqs, seen)[0]! < seq;
     }
+  }
+
+  /**
+   * A requested batch must wait in the reorder buffer while an earlier one is requested from another neighbor. Before
+   * that buffer fills, the sender is asked for the earlier ones too. It sends the lowest first, so it stops running ahead.
+   */
+  #noteAhead(now: number, missing: Missing, from: Neighbor, { seq, count, payloadBytes }: Batch): void {
+    const seen = this.#history.seen(missing.origin, missing.epoch);
+    for (const source of missing.sources) {
+      if (source.neighbor === from || source.askedAt === undefined) continue;
+      const lacking = subtract(source.seqs, seen);
+      if (lacking[0]! > seq) continue;
+      source.aheadBytes = (source.aheadBytes ?? 0) + Math.max(payloadBytes, count * messageMinBytes);
+      if (source.aheadBytes >= aheadMaxBytes && holdersOf(missing, lacking).includes(from))
+        this.#move(now, missing, source, from);
+    }
+  }
+
+  /**
+   * Moves requests to a neighbor that has proved much faster, if it offers their batches. Unless its own neighbor is
+   * known to be slow, a request first gets its usual time.
+   */
+  #moveToFaster(now: number, missing: Missing): void {
+    const bytesOf = (neighbor: Neighbor): number => recentBytesOf(now, this.#asked.get(neighbor));
+    for (const source of missing.sources) {
+      if (source.askedAt === undefined) continue;
+      const asked = this.#asked.get(source.neighbor)!;
+      if (source.dueAt > now && !asked.isSlow) continue;
+      const minBytes = Math.max(fasterMinBytes, fasterFactor * bytesOf(source.neighbor));
+      const lacking = subtract(source.seqs, this.#history.seen(missing.origin, missing.epoch));
+      const faster = holdersOf(missing, lacking).find((neighbor) => bytesOf(neighbor) >= minBytes);
+      if (faster === undefined) continue;
+      asked.isSlow = true;
+      this.#move(now, missing, source, faster);
+    }
+  }
+
+  /** Withdraws a request, so that `to` is asked. The source stays, because `to` may offer only a part of its batches. */
+  #move(now: number, missing: Missing, source: Source, to: Neighbor): void {
+    this.#asked.get(source.neighbor)!.open--;
+    this.#asked.get(to)!.isSlow = false;
+    source.askedAt = undefined;
+    source.isSkipped = false;
+    source.aheadBytes = 0;
+    missing.preferred = to;
+    this.#askNow(now, missing);
   }
 
   /** This peer will leave, so it no longer waits for slow trees. */
@@ -257,7 +333,7 @@ export class RepairFetcher {
     return requests;
   }
 
-  /** Drops timed-out requests and creates those that are due, preferring neighbors with the fewest in flight. */
+  /** Drops timed-out requests and creates those that are due. */
   #requestDue(now: number, missing: Missing, requests: Request[]): void {
     const { origin, epoch } = missing;
     const answerMs = Math.min(
@@ -265,6 +341,7 @@ export class RepairFetcher {
       retryMaxMs,
     );
     this.#dropCompleted(missing);
+    this.#moveToFaster(now, missing);
     this.#keep(missing, (source) => {
       if (source.askedAt === undefined || source.dueAt > now) return true;
       if (source.isSkipped) return false;
@@ -292,7 +369,8 @@ export class RepairFetcher {
       if (mayWait) source.dueAt = Math.max(source.dueAt, waitsUntil);
     }
     const due = missing.sources.filter(({ askedAt, dueAt }) => askedAt === undefined && dueAt <= now);
-    for (const source of due.sort((a, b) => this.#openAt(a.neighbor) - this.#openAt(b.neighbor))) {
+    const rankOf = ({ neighbor }: Source): number => this.#rankOf(neighbor, missing);
+    for (const source of due.sort((a, b) => rankOf(a) - rankOf(b))) {
       const { neighbor, tree, knownSince } = source;
       const seqs = subtract(source.seqs, open).slice(0, 2 * rangesMax);
       source.dueAt = openUntil;
@@ -305,7 +383,8 @@ export class RepairFetcher {
       source.seqs = seqs;
       source.askedAt = now;
       source.dueAt = now + answerMs;
-      this.#asked.set(neighbor, { open: this.#openAt(neighbor) + 1, sentAt: this.#asked.get(neighbor)?.sentAt ?? now });
+      const { open: openCount = 0, sentAt = now, recentBytes = 0, isSlow = false } = this.#asked.get(neighbor) ?? {};
+      this.#asked.set(neighbor, { open: openCount + 1, sentAt, recentBytes, isSlow });
       // An urgent request has not waited for the tree, so it does not show that the tree is broken.
       requests.push({ neighbor, origin, epoch, seqs, tree: source.isUrgent ? noTree : tree, knownSince });
       open = union(open, seqs);
@@ -313,8 +392,11 @@ export class RepairFetcher {
     missing.dueAt = missing.sources.reduce((first, { dueAt }) => Math.min(first, dueAt), Number.POSITIVE_INFINITY);
   }
 
-  #openAt(neighbor: Neighbor): number {
-    return this.#asked.get(neighbor)?.open ?? 0;
+  /** The neighbor with the lowest rank is asked first. Usually that is the one with the fewest requests in flight. */
+  #rankOf(neighbor: Neighbor, { preferred }: Missing): number {
+    const { open = 0, isSlow = false } = this.#asked.get(neighbor) ?? {};
+    if (isSlow) return Number.MAX_SAFE_INTEGER;
+    return neighbor === preferred ? -1 : open;
   }
 
   /** Forgets sources whose batches have all been seen. */
@@ -332,4 +414,15 @@ export class RepairFetcher {
     });
     if (missing.sources.length === 0) this.#missing.delete(epochKey(missing));
   }
+}
+
+/** The bytes that a neighbor has sent on request, fading over the longest timeout of a request. */
+function recentBytesOf(now: number, asked: Asked | undefined): number {
+  return asked === undefined ? 0 : asked.recentBytes * Math.exp((asked.sentAt - now) / retryMaxMs);
+}
+
+/** The neighbors that offer some of these numbers, and have not been asked for them. */
+function holdersOf({ sources }: Missing, seqs: Ranges): Neighbor[] {
+  const offers = sources.filter((source) => source.askedAt === undefined && intersect(source.seqs, seqs).length > 0);
+  return offers.map(({ neighbor }) => neighbor);
 }

@@ -194,7 +194,10 @@ export class RepairSender {
     return backlog === "none" ? !isCongested && openBytes < windowBytes : backlog === "broadcasts";
   }
 
-  /** Sends a part of the neighbor's first request. */
+  /**
+   * Sends a part of the neighbor's first request, and moves the rest to the end. Otherwise a few messages of one
+   * publisher would wait for the whole backlog of another.
+   */
   #serve(now: number, neighbor: Neighbor, requester: Requester): void {
     const [first] = requester.wants;
     const [key, want] = first!;
@@ -214,8 +217,8 @@ export class RepairSender {
     }
     const sent = subtract(want.seqs, union(left, spare));
     requester.sent.set(key, union(requester.sent.get(key) ?? noRanges, sent));
-    if (left.length === 0) requester.wants.delete(key);
-    else requester.wants.set(key, { ...want, seqs: left });
+    requester.wants.delete(key);
+    if (left.length > 0) requester.wants.set(key, { ...want, seqs: left });
     this.#probeIfHalfFull(now, neighbor, requester);
   }
 

@@ -4,6 +4,7 @@ import { History } from "../../../src/core/history/history.js";
 import { noTree, RepairFetcher } from "../../../src/core/history/repair-fetcher.js";
 import { type Neighbor, parsePeerId } from "../../../src/core/model/identity.js";
 import { createTiming } from "../../../src/core/timing/timing.js";
+import { batch, idOf } from "../../support/numbered.js";
 
 test("another neighbor is asked immediately when the first no longer retains a message", () => {
   const fetch = new RepairFetcher(new History(peerDefaults.history), createTiming());
@@ -15,4 +16,88 @@ test("another neighbor is asked immediately when the first no longer retains a m
   expect(fetch.takeDue(1)).toEqual([]);
   fetch.onInventory(2, first!, life, [5, 9]);
   expect(fetch.takeDue(2).map(({ neighbor, seqs }) => [neighbor, seqs])).toEqual([[second, [3, 4]]]);
+});
+
+const batchBytes = 100_000;
+
+/** Two neighbors that offer messages of publishers 1 and 2. Bulk data keeps arriving from both. */
+function scene() {
+  const history = new History(peerDefaults.history);
+  const fetch = new RepairFetcher(history, createTiming(), undefined, () => Number.POSITIVE_INFINITY);
+  const [a, b] = ["a", "b"].map((link, index) => ({ link, contact: { id: idOf(10 + index) } }));
+  return {
+    a,
+    b,
+    offer: (now, from, publisher, ...seqs) =>
+      fetch.add(now, from, { origin: idOf(publisher), epoch: 1 }, seqs, noTree, 0),
+    send: (now, from, publisher, first, last = first) => {
+      for (let seq = first; seq <= last; seq++) {
+        const one = batch(publisher, 1, seq, batchBytes);
+        history.add(now, one, 1, 0);
+        fetch.arrived(now, from, one);
+      }
+    },
+    requests: (now) => fetch.takeDue(now).map(({ neighbor, seqs }) => [neighbor.link, ...seqs]),
+  };
+}
+
+test("a neighbor that runs 2 MiB ahead of another one's request is asked for those messages too", () => {
+  const { a, b, offer, send, requests } = scene();
+  offer(0, a, 1, 1, 5);
+  offer(0, b, 1, 1, 500);
+  expect(requests(0)).toEqual([
+    ["a", 1, 5],
+    ["b", 6, 500],
+  ]);
+  send(1, a, 1, 1);
+  send(1, b, 1, 6, 25);
+  expect(requests(1)).toEqual([]);
+  send(2, b, 1, 26);
+  expect(requests(2)).toEqual([["b", 2, 5]]);
+});
+
+test("a request stays with its neighbor if the one that runs ahead does not offer those messages", () => {
+  const { a, b, offer, send, requests } = scene();
+  offer(0, a, 1, 1, 5);
+  offer(0, b, 1, 6, 500);
+  expect(requests(0)).toHaveLength(2);
+  send(1, b, 1, 6, 100);
+  expect(requests(1)).toEqual([]);
+});
+
+/** `a` is asked for publisher 1 and `b` for publisher 2. `b` sends 3 MB, and `a` this many batches. */
+function race(countOfA) {
+  const all = scene();
+  const { a, b, offer, send, requests } = all;
+  offer(0, a, 1, 1, 50);
+  offer(0, b, 1, 1, 50);
+  offer(0, b, 2, 1, 500);
+  expect(requests(0)).toEqual([
+    ["a", 1, 50],
+    ["b", 1, 500],
+  ]);
+  send(300, a, 1, 1, countOfA);
+  send(300, b, 2, 1, 30);
+  return all;
+}
+
+test("a request moves from a slow neighbor to one that sends another publisher's messages much faster", () => {
+  const { a, b, offer, requests } = race(1);
+  expect(requests(400)).toEqual([["b", 2, 50]]);
+  // The slow neighbor is now idle, and still comes last.
+  for (const neighbor of [a, b]) offer(401, neighbor, 3, 1, 1);
+  expect(requests(401)).toEqual([["b", 1, 1]]);
+});
+
+test("neighbors of similar speed keep their requests, so that a narrow downlink carries no duplicates", () => {
+  expect(race(10).requests(400)).toEqual([]);
+});
+
+test("a request to a neighbor that is known to be slow moves as soon as the faster one offers its messages", () => {
+  const { a, b, offer, requests } = race(1);
+  requests(400);
+  offer(401, a, 3, 1, 1);
+  expect(requests(401)).toEqual([["a", 1, 1]]);
+  offer(402, b, 3, 1, 1);
+  expect(requests(402)).toEqual([["b", 1, 1]]);
 });

@@ -110,3 +110,21 @@ describe("repairs", () => {
     expect(sent).toEqual(Array.from({ length: count }, (_, index) => index + 1));
   });
 });
+
+test("a publisher's few messages do not wait for the backlog of another one", () => {
+  const history = new History(peerDefaults.history);
+  for (let seq = 1; seq <= count; seq++) history.add(0, batch(1, 1, seq, payloadBytes), 1, 0);
+  history.add(0, batch(2, 1, 1, 10), 1, 0);
+  const origins: string[] = [];
+  const { io } = partIo<RepairSenderEvent>((_now, event) => {
+    if (event.type === "served") origins.push(event.batch.origin);
+  });
+  const serve = new RepairSender(history, io);
+  const neighbor = neighborOf(0, 1 as LinkId);
+  serve.neighborUp(neighbor);
+  serve.onWant(0, neighbor, want(1, count));
+  const before = origins.length;
+  serve.onWant(0, neighbor, { ...want(1, 1), origin: idOf(2) });
+  serve.timeout(1);
+  expect(origins.slice(before, before + 3)).toEqual([idOf(1), idOf(1), idOf(2)]);
+});
