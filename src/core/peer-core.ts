@@ -28,6 +28,7 @@ import type { Topics } from "./topics/topics.js";
 import { Components, type PeerEffects } from "./wiring/components.js";
 import { EventRouter } from "./wiring/event-router.js";
 import { FrameDispatcher } from "./wiring/frame-dispatcher.js";
+import { prepareGoodbye } from "./wiring/goodbye.js";
 
 /**
  * The entry point for all inputs of a peer. It reads no clock and opens no socket: see {@link Core}.
@@ -102,7 +103,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#components.fanout.leave(now);
     this.#components.sessions.leave(now);
     this.#router.drain(now);
-    links.leave();
+    links.leave(prepareGoodbye(now, this.#components));
     this.#components.maps.leave();
     this.#components.directory.leave(now);
     this.#router.drain(now);

@@ -291,6 +291,11 @@ const byType: { readonly [Type in Message["type"]]: fc.Arbitrary<Extract<Message
     isCaughtUp: fc.boolean(),
     marks: fc.array(fc.record({ origin: peerId, epoch: number, last: number, ageMs: growing }), { maxLength: 40 }),
   }),
+  goodbye: fc.record({
+    type: fc.constant("goodbye" as const),
+    record: peerRecord,
+    marks: fc.array(fc.record({ origin: peerId, epoch: number, last: number, ageMs: growing }), { maxLength: 40 }),
+  }),
   "catching-up": fc.record({ type: fc.constant("catching-up" as const), distance: number }),
   graft: fc.record({
     type: fc.constant("graft" as const),

@@ -133,10 +133,15 @@ export class Directory implements ReplicatedSet {
     if (this.#hasFullDirectory) this.partitions.start(now);
   }
 
+  /** Issues this peer's last record, which {@link leave} then spreads. */
+  issueLastRecord(): PeerRecord {
+    return this.own.hasLeft ? this.own : this.#own.change({ hasLeft: true });
+  }
+
   /** Tells all neighbors that this peer leaves. The directory does nothing afterwards. */
   leave(now: number): void {
     if (this.#isStopped) return;
-    this.#publishOwn(now, this.#own.change({ hasLeft: true }));
+    this.#publishOwn(now, this.issueLastRecord());
     this.gossip.flush(now);
     this.#isStopped = true;
   }
@@ -207,6 +212,15 @@ export class Directory implements ReplicatedSet {
     for (const accusation of accusations) {
       this.#onAccusation(now, neighbor, accusation, endedIds.has(accusation.subject));
     }
+    return !this.#hasForgery;
+  }
+
+  /** A known process that is not a neighbor has sent its last record. @returns false if the record is forged */
+  receiveLastRecord(now: number, record: PeerRecord): boolean {
+    this.#hasForgery = false;
+    const isKnown = this.table.get(record.id)?.epoch === record.epoch;
+    if (!this.#isStopped && isKnown && canBeOutdone(now, record.incarnation) && this.#isAuthentic(record))
+      this.accept(now, record, undefined);
     return !this.#hasForgery;
   }
 
@@ -301,7 +315,7 @@ export class Directory implements ReplicatedSet {
   }
 
   /** Stores a record if it is newer than the known one, and passes it on. */
-  accept(now: number, record: PeerRecord, from: Neighbor, agoMs = 0): void {
+  accept(now: number, record: PeerRecord, from: Neighbor | undefined, agoMs = 0): void {
     const before = this.table.get(record.id);
     const hasRestarted = before?.epoch !== record.epoch;
     const isRefutation = this.table.statusOf(record.id) === "suspect";

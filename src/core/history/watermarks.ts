@@ -130,6 +130,29 @@ export class Watermarks {
     }
   }
 
+  /** The highest number known of each epoch, for a `goodbye`. Like a new neighbor, its receiver gets only the latest. */
+  lastKnown(now: number): Watermark[] {
+    const { history } = this.#sources;
+    const marks = new Map(this.#marks);
+    for (const { origin, epoch, seen, heardAt } of history.allEpochs()) {
+      const mark = { origin, epoch, last: seen.last, at: heardAt };
+      if (epoch !== 0 && mark.last > (marks.get(keyOf(mark))?.last ?? 0)) marks.set(keyOf(mark), mark);
+    }
+    const latest = [...marks.values()].sort((one, other) => one.at - other.at).slice(-listMax);
+    return latest.map((mark) => watermarkOf(now, mark));
+  }
+
+  /** Whether these marks reveal a message, or a loss, that this peer has not heard of and that it was running for. */
+  revealsMissed(now: number, marks: readonly Watermark[]): boolean {
+    return marks.some((mark) => {
+      const seen = this.#sources.history.seen(mark.origin, mark.epoch);
+      const isKnown = mark.last > 0 && lastOf(seen) >= mark.last;
+      if (isKnown || epochKey(mark) === this.#ownKey || (this.#marks.get(keyOf(mark))?.last ?? -1) >= mark.last)
+        return false;
+      return now - mark.ageMs >= this.#startedAt || (mark.last > 0 && seen.length > 0);
+    });
+  }
+
   timeout(now: number): void {
     for (const [neighbor, unsent] of this.#unsent) {
       const keys = [...unsent];
@@ -199,16 +222,17 @@ export class Watermarks {
   }
 
   #send(now: number, { link }: Neighbor, keys: readonly string[]): void {
-    const marks = keys.map((key) => {
-      const { origin, epoch, last, at } = this.#marks.get(key)!;
-      return { origin, epoch, last, ageMs: Math.max(0, now - at) };
-    });
+    const marks = keys.map((key) => watermarkOf(now, this.#marks.get(key)!));
     const knownForMs = Math.max(0, now - this.#knownSince);
     this.#io.send(link, { type: "watermarks", knownForMs, isCaughtUp: this.#sources.isCaughtUp(), marks });
   }
 }
 
+function watermarkOf(now: number, { origin, epoch, last, at }: Mark): Watermark {
+  return { origin, epoch, last, ageMs: Math.max(0, now - at) };
+}
+
 /** `last: 0` means that an unknown number of messages was lost. It has its own key, apart from the normal watermark. */
-function keyOf(mark: Mark): string {
+function keyOf(mark: Omit<Mark, "at">): string {
   return mark.last === 0 ? `${epochKey(mark)}?` : epochKey(mark);
 }

@@ -12,6 +12,7 @@ import type { PeerId } from "../model/identity.js";
 import {
   type Channel,
   type Direct,
+  type Goodbye,
   type Hello,
   type Message,
   type Receipt,
@@ -337,10 +338,18 @@ export class ConnectionPool {
     if (connection !== undefined) this.#close(connection);
   }
 
-  /** From now on, each connection ends with its last channel. */
-  leave(): void {
+  /**
+   * From now on, each connection ends with its last channel.
+   *
+   * @param goodbyeTo - the frame, if any, that follows the queued ones on each pooled connection to a process
+   */
+  leave(goodbyeTo: (hello: Hello) => Goodbye | undefined = () => undefined): void {
     this.#hasLeft = true;
-    for (const { queue } of this.#connections.values()) queue.flush(this.#clock.now);
+    for (const connection of this.#connections.values()) {
+      connection.queue.flush(this.#clock.now);
+      const goodbye = connection.isPooled ? goodbyeTo(connection.hello!) : undefined;
+      if (goodbye !== undefined) this.#write(connection, goodbye);
+    }
     for (const connection of this.#connections.values()) if (connection.channels.size === 0) this.#close(connection);
   }
 

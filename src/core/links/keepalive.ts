@@ -221,6 +221,16 @@ export class Keepalive {
   }
 
   /**
+   * Whether some neighbor cannot have dropped this peer as silent yet, because it has answered a recent probe. One probe
+   * timeout is left as a margin for the next frame to reach it.
+   */
+  hasSureNeighbor(now: number): boolean {
+    const { probeIntervalMs, probeTimeoutMs, silencesMax } = this.#config;
+    const since = now - probeIntervalMs - (silencesMax - 1) * probeTimeoutMs;
+    return [...this.#all.values()].some(({ confirmedAt }) => confirmedAt > since);
+  }
+
+  /**
    * Another peer reports that a neighbor has failed its health check. With round-robin probing, peers notice a failure
    * at different times, so to save time, one missed probe here confirms the report. But if we heard from the neighbor
    * during the accuser's check, only the accuser's link was at fault, and a later silence needs a full check.

@@ -167,6 +167,15 @@ export interface WatermarkList {
   readonly marks: readonly Watermark[];
 }
 
+/** The last frame of a leaving process that may have no neighbor left to spread its record. */
+export interface Goodbye {
+  readonly type: "goodbye";
+  /** The sender's own record, with `hasLeft`. */
+  readonly record: PeerRecord;
+  /** The highest number that the sender knows of each epoch, whether or not it still retains that message. */
+  readonly marks: readonly Watermark[];
+}
+
 /** The sender is new. It asks for a whole inventory, as soon as the receiver has caught up itself. */
 export interface CatchingUp {
   readonly type: "catching-up";
@@ -632,6 +641,7 @@ export type Message =
   | Ack
   | InventoryList
   | WatermarkList
+  | Goodbye
   | CatchingUp
   | Want
   | Repair

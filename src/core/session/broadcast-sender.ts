@@ -185,6 +185,12 @@ export class BroadcastSender {
     return this.#losses.pending.size > 0 && this.filter.isInterestKnown;
   }
 
+  /** Whether the reader may lack an unretained message, and has not been told so. */
+  get mayHaveUnreportedLoss(): boolean {
+    if (this.#dropped !== undefined || this.relayed > 0 || this.#hasSkipped) return true;
+    return this.queue.toArray().some(({ frame }) => !frame.isRetained);
+  }
+
   /** Whether to dial. An unretained batch causes no dial until the process's subscriptions are known. */
   get needsLink(): boolean {
     if (!this.isAwaited) return false;

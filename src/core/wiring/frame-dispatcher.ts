@@ -8,6 +8,7 @@ import { mayPauseBehindNat, needsReverseDial, usesRelay } from "../nat/relay-rul
 import { BatchVerifier } from "./batch-verifier.js";
 import type { Components } from "./components.js";
 import type { EventRouter } from "./event-router.js";
+import { receiveGoodbye } from "./goodbye.js";
 
 /** A component that opens links of its own, and receives their events. */
 type LinkUser = Pick<LinkOwner, "linkUp" | "linkDown" | "receive">;
@@ -161,6 +162,7 @@ export class FrameDispatcher {
     else if (type === "timed-receipt") sessions.receiveTimed(now, connection, message);
     else if (type === "interest" || type === "dropped" || type === "spread")
       fanout.receiver.receive(now, connection, message);
+    else if (type === "goodbye") receiveGoodbye(now, this.#components, connection, message);
     else if (type === "dial-request") requestedDials.onTestRequest(now, connection, message);
     else if (type === "dial-report") dialability.onReport(now, connection, message);
     else if (type === "call") requestedDials.onReverseDialRequest(now, connection, message);

@@ -72,6 +72,8 @@ export const firstSkippable = 128;
 
 type FieldsOf<Body> = { readonly [Name in Exclude<keyof Body, "type">]-?: Field<Body[Name]> };
 
+const watermarks = list(record<Watermark>({ origin: peerId, epoch: varint, last: varint, ageMs: growing }), listMax);
+
 /** Every message of the protocol. */
 export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>> } = {
   // Open, because all versions must be able to read what a hello says about versions.
@@ -97,8 +99,9 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
   watermarks: plain("watermarks", 140, {
     knownForMs: growing,
     isCaughtUp: choice(false, true),
-    marks: list(record<Watermark>({ origin: peerId, epoch: varint, last: varint, ageMs: growing }), listMax),
+    marks: watermarks,
   }),
+  goodbye: plain("goodbye", 144, { record: peerRecord, marks: watermarks }),
   "catching-up": plain("catching-up", 141, { distance: varint }),
   want: plain("want", 26, { origin: peerId, epoch: varint, seqs: bounds }),
   entries: plain("entries", 36, { isAll: choice(false, true), entries: list(entry, listMax) }),

@@ -1,0 +1,38 @@
+/**
+ * A leaving peer tells its neighbors, and they tell everyone else. But after a pause or an outage, its neighbors may
+ * have dropped it, so that nobody would learn that it has left. It would be declared dead, and if a new process replaced
+ * it, the others would have to report a loss of unknown size. So such a peer says goodbye on all of its connections.
+ *
+ * News of a process ends the suspicion that its messages were missed, because it can then be asked. A leaving one
+ * cannot, so it lists what it knows, and its goodbye counts only for a peer that has missed none of that.
+ *
+ * Specification: docs/internals/protocol/directory.md#leaving-without-a-neighbor
+ */
+
+import type { PooledConnection } from "../links/connection.js";
+import type { Goodbye, Hello } from "../model/message.js";
+import type { Components } from "./components.js";
+
+type Parts = Pick<Components, "directory" | "keepalive" | "links" | "neighbors" | "sessions" | "watermarks">;
+
+/** @returns a function that gives the `goodbye` for a connected process, or undefined if it gets none */
+export function prepareGoodbye(now: number, parts: Parts): (to: Hello) => Goodbye | undefined {
+  const { directory, keepalive, sessions, watermarks } = parts;
+  if (keepalive.hasSureNeighbor(now)) return () => undefined;
+  let goodbye: Goodbye | undefined;
+  return ({ self, epoch }) => {
+    // Marks do not cover unretained messages.
+    if (sessions.table.find(self.id, epoch)?.broadcastOut.mayHaveUnreportedLoss) return undefined;
+    goodbye ??= { type: "goodbye", record: directory.issueLastRecord(), marks: watermarks.lastKnown(now) };
+    return goodbye;
+  };
+}
+
+/** Handles a `goodbye`. A neighbor's is ignored, because its record follows on the neighbor's link. */
+export function receiveGoodbye(now: number, parts: Parts, from: PooledConnection, { record, marks }: Goodbye): void {
+  const { directory, links, neighbors, watermarks } = parts;
+  const isOwn = record.id === from.hello.self.id && record.epoch === from.hello.epoch;
+  if (!isOwn || !record.hasLeft || neighbors.some(({ contact }) => contact.id === record.id)) return;
+  if (watermarks.revealsMissed(now, marks)) return;
+  if (!directory.receiveLastRecord(now, record)) links.cut(from.link);
+}
