@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
@@ -73,6 +74,10 @@ describe.runIf(hasRelease(releases["0.6"]))("with a process of release 0.6", () 
   let library: string;
   beforeAll(async () => {
     library = await buildRelease(releases["0.6"], tempFolder());
+  });
+
+  test("its build loads outside of this project, as the soak needs it to", () => {
+    expect(() => execFileSync(process.execPath, [join(dirname(library), "queue.js")])).not.toThrow();
   });
 
   test.each(["an upgrade", "a rollback"])("%s keeps keys, settings and schedules, and its file opens", async (way) => {

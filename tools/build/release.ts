@@ -47,6 +47,8 @@ export async function buildRelease(release: Release, folder: string): Promise<st
   execFileSync("tar", ["-x", "-C", folder], { input: archive });
   const queue = "src/queue/index.ts";
   const input = { index: "src/index.ts", ...(existsSync(join(folder, queue)) && { queue }) };
-  await build({ cwd: folder, input, platform: "node", output: { dir: "lib" } });
+  // As in the package, the libraries that it uses are bundled. The folder has none of its own.
+  const resolve = { modules: [join(cwd, "node_modules")] };
+  await build({ cwd: folder, input, platform: "node", resolve, output: { dir: "lib" } });
   return join(folder, "lib/index.js");
 }
