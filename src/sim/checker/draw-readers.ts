@@ -14,7 +14,7 @@ export function withPartialReaders(plan: Plan, mayLimitBandwidth: boolean): Plan
   const dice = new Dice(plan.randomSeed * 547 + 31);
   const narrowed = dice.oneIn(7) ? narrowSubscriptions(dice, plan) : plan;
   const { slots } = plan;
-  // A fast peer must acknowledge the rows, a broadcast tree has no backpressure, and one narrow link is enough.
+  // A fast peer must acknowledge the rows, a large network would take long, and one narrow link is enough.
   const mayExport =
     slots.length > 1 && slots.length < smallNetworkMax && slots.every(({ bytesPerS }) => bytesPerS === undefined);
   return dice.oneIn(14) && mayExport && mayLimitBandwidth ? bulkExport(dice, narrowed) : narrowed;

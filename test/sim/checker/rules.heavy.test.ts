@@ -204,6 +204,16 @@ describe("a gap", () => {
     expect(reported).toEqual([true, false, false, false]);
   });
 
+  test("is explained by a narrow link if the publisher may have used a tree, which has no backpressure", () => {
+    const isReportedWith = (others: number, outage?: Outage) => {
+      const slots = [{}, { bytesPerS: 100_000 }, ...Array.from({ length: others }, () => ({}))];
+      const story = new Story(slots, { retainedMaxBytes: 1_000 });
+      story.call(21_005, 1, { kind: "enqueue", bytes: 2_000 });
+      return isReported(outage ? story.outage(20_000, outage) : story, "publish");
+    };
+    expect([isReportedWith(4), isReportedWith(5), isReportedWith(4, partition(0, [2]))]).toEqual([true, false, false]);
+  });
+
   test("is explained by a full reorder buffer only if its publisher has filled that", () => {
     const reported = [1, 3].map((heavy) => {
       const story = new Story(three).outage(20_000, freeze(1));

@@ -4,7 +4,7 @@ import { peerConfig } from "../../../core/config.js";
 import { unretainedSeqMin } from "../../../core/model/batch.js";
 import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
 import { isKind, isSubscribed, tuningOf } from "../plan.js";
-import { areAtLeast, areCurrent, gossipMs, listedSince } from "./conditions.js";
+import { areAtLeast, areCurrent, detectionMs, gossipMs, listedSince } from "./conditions.js";
 import { blockedMs, bytesOf, followsSince, pausedMs } from "./delays.js";
 import { runningDuring, wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
@@ -13,6 +13,8 @@ import { type Violation, violation } from "./violation.js";
 const missingMaxMs = 30_000;
 /** A publisher waits for a slow subscriber with this backlog, unless that subscribes to most of it. */
 const waitAtBytes = 31_457_280;
+/** On a tree, a publisher sends a copy to this many neighbors at most. */
+const treeCopiesMax = 5;
 
 /** A `gap` occurs only if a fault or a documented limit explains the loss. */
 export function* noFalseGap(history: History): Iterable<Violation> {
@@ -38,7 +40,7 @@ function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap"
   const wasApart =
     knewLate(reader, publisher) ||
     knewLate(publisher, reader) ||
-    isLeftBehind(reader, publisher, called, gap) ||
+    isLeftBehind(history, reader, publisher, called, gap) ||
     wasDisconnected(history, publisher, reader, called.at, gap.at);
   // Messages that the publisher had not sent when it ended are lost for good.
   if (isBefore(publisher.ending, gap)) return true;
@@ -58,13 +60,27 @@ function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap"
 
 /**
  * Whether a publisher may outrun a narrow link. It waits for a subscriber that only other topics hold up, but not for a
- * process that reads nothing of it, nor for one that has asked for more than its link can carry.
+ * process that reads nothing of it, nor for one that has asked for more than its link can carry. And it waits only
+ * with direct fan-out, because a broadcast tree has no backpressure.
  */
-function isLeftBehind(reader: ProcessRecord, publisher: ProcessRecord, lost: LineOf, gap: LineOf): boolean {
+function isLeftBehind(
+  history: History,
+  reader: ProcessRecord,
+  publisher: ProcessRecord,
+  lost: LineOf,
+  gap: LineOf<"gap">,
+): boolean {
   if (reader.slot.bytesPerS === undefined) return false;
+  if (gap.first < unretainedSeqMin && mayFallBackToTree(history, publisher, lost.at, gap.at)) return true;
   const wanted = publisher.calls.filter(({ plan, called }) => isSubscribed(reader.slot, plan) && isBefore(called, gap));
   const wantedBytes = wanted.reduce((sum, call) => sum + bytesOf(call), 0);
   return followsSince(reader, publisher) > lost.at || 2 * wantedBytes > waitAtBytes;
+}
+
+/** Bulk data takes a tree if that needs fewer copies, and any retained message does while a peer is unreachable. */
+function mayFallBackToTree(history: History, publisher: ProcessRecord, fromMs: number, toMs: number): boolean {
+  const others = runningDuring(history, fromMs - detectionMs, toMs).filter((one) => one !== publisher);
+  return others.length > treeCopiesMax || others.some((one) => wasDisconnected(history, publisher, one, fromMs, toMs));
 }
 
 function isRetained({ plan }: CallRecord): boolean {
