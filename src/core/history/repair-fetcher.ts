@@ -35,6 +35,8 @@ const messageMinBytes = 1_024;
 /** A neighbor is faster than another if it has lately sent this many times as much, and at least `fasterMinBytes`. */
 const fasterFactor = 4;
 const fasterMinBytes = 1_048_576;
+/** The shortest interval between cancellations to one neighbor. Duplicates that are in flight need none. */
+const cancelIntervalMs = 50;
 /** Limit for remembered ranges. Anti-entropy rediscovers whatever is left out. */
 const rangesHeldMax = 100_000;
 
@@ -77,8 +79,10 @@ interface Asked {
   recentBytes: number;
   /** Whether another neighbor has proved much faster. It is then asked last, until it overtakes one itself. */
   isSlow: boolean;
+  /** From when a duplicate from it is answered with a cancellation. Undefined until a request to it is withdrawn. */
+  cancelAt?: number;
   /** When it last sent any other batch. */
-  otherAt?: number;
+  otherAt?: number | undefined;
 }
 
 /** What was known of a batch before it arrived. */
@@ -266,13 +270,27 @@ export class RepairFetcher {
 
   /** Withdraws a request, so that `to` is asked. The source stays, because `to` may offer only a part of its batches. */
   #move(now: number, missing: Missing, source: Source, to: Neighbor): void {
-    this.#asked.get(source.neighbor)!.open--;
+    const asked = this.#asked.get(source.neighbor)!;
+    asked.open--;
+    asked.cancelAt ??= now;
     this.#asked.get(to)!.isSlow = false;
     source.askedAt = undefined;
     source.isSkipped = false;
     source.aheadBytes = 0;
     missing.preferred = to;
     this.#askNow(now, missing);
+  }
+
+  /**
+   * A neighbor has sent a duplicate. It does not know that a request was withdrawn, and would send all the rest too.
+   *
+   * @returns whether to send it an inventory, which cancels the request for all that has arrived
+   */
+  takeCancellation(now: number, from: Neighbor): boolean {
+    const asked = this.#asked.get(from);
+    if (asked?.cancelAt === undefined || now < asked.cancelAt) return false;
+    asked.cancelAt = now + cancelIntervalMs;
+    return true;
   }
 
   /** This peer will leave, so it no longer waits for slow trees. */
@@ -383,8 +401,8 @@ export class RepairFetcher {
       source.seqs = seqs;
       source.askedAt = now;
       source.dueAt = now + answerMs;
-      const { open: openCount = 0, sentAt = now, recentBytes = 0, isSlow = false } = this.#asked.get(neighbor) ?? {};
-      this.#asked.set(neighbor, { open: openCount + 1, sentAt, recentBytes, isSlow });
+      const asked = this.#asked.get(neighbor) ?? { open: 0, sentAt: now, recentBytes: 0, isSlow: false };
+      this.#asked.set(neighbor, { ...asked, open: asked.open + 1, otherAt: undefined });
       // An urgent request has not waited for the tree, so it does not show that the tree is broken.
       requests.push({ neighbor, origin, epoch, seqs, tree: source.isUrgent ? noTree : tree, knownSince });
       open = union(open, seqs);

@@ -23,7 +23,9 @@ export type PlumtreeEvent =
   /** A new batch, received or published here. `round`: hops so far. `arrivedAt`: when it entered the network. */
   | { readonly type: "delivered"; readonly batch: Batch; readonly round: number; readonly arrivedAt: number }
   /** Another copy of a known batch arrived. */
-  | { readonly type: "duplicate" };
+  | { readonly type: "duplicate" }
+  /** A neighbor still serves a request that has moved to another one. It must be told what has arrived. */
+  | { readonly type: "repair-unwanted"; readonly neighbor: Neighbor; readonly origin: PeerId };
 
 /** After a neighbor is lost, the request to the other neighbors for missed messages is repeated this many times. */
 const inquiriesMax = 3;
@@ -166,6 +168,8 @@ export class Plumtree {
   #repaired(now: number, neighbor: Neighbor, { batch, round, ageMs }: Repair): void {
     if (!this.#history.add(now, batch, round, neighbor.slot, ageMs)) {
       this.#io.emit(now, { type: "duplicate" });
+      if (this.#fetch.takeCancellation(now, neighbor))
+        this.#io.emit(now, { type: "repair-unwanted", neighbor, origin: batch.origin });
       return;
     }
     const expected = this.#fetch.arrived(now, neighbor, batch);

@@ -133,6 +133,9 @@ export class EventRouter {
       case "served":
         components.publisher.onRepairSent(now, event.neighbor, event.batch);
         break;
+      case "repair-unwanted":
+        components.inventory.offer(now, event.neighbor, [event.origin]);
+        break;
       case "unconfirmed":
         components.keepalive.probeNow(now, event.neighbor);
         break;

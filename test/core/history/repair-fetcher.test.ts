@@ -28,6 +28,7 @@ function scene() {
   return {
     a,
     b,
+    fetch,
     offer: (now, from, publisher, ...seqs) =>
       fetch.add(now, from, { origin: idOf(publisher), epoch: 1 }, seqs, noTree, 0),
     send: (now, from, publisher, first, last = first) => {
@@ -100,4 +101,12 @@ test("a request to a neighbor that is known to be slow moves as soon as the fast
   expect(requests(401)).toEqual([["a", 1, 1]]);
   offer(402, b, 3, 1, 1);
   expect(requests(402)).toEqual([["b", 1, 1]]);
+});
+
+test("duplicates from a neighbor cause a cancellation once its request has moved, but not one each", () => {
+  const { a, b, fetch, requests } = race(1);
+  expect(fetch.takeCancellation(399, a)).toBe(false);
+  requests(400);
+  expect([400, 401, 450].map((now) => fetch.takeCancellation(now, a))).toEqual([true, false, true]);
+  expect(fetch.takeCancellation(450, b)).toBe(false);
 });
