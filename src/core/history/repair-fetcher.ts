@@ -208,7 +208,7 @@ export class RepairFetcher {
     const isAsked = sources.some(({ askedAt }) => askedAt !== undefined);
     const askedAt = sources.find(({ neighbor }) => neighbor === from)?.askedAt;
     if (asked !== undefined && askedAt !== undefined) {
-      asked.recentBytes = recentBytesOf(now, asked) + batch.payloadBytes;
+      asked.recentBytes = recentBytesOf(now, asked) + weightOf(batch);
       asked.sentAt = now;
     }
     if (askedAt !== undefined || tree !== noTree) {
@@ -235,17 +235,18 @@ export class RepairFetcher {
 
   /**
    * A requested batch must wait in the reorder buffer while an earlier one is requested from another neighbor. Before
-   * that buffer fills, the sender is asked for the earlier ones too. It sends the lowest first, so it stops running ahead.
+   * that buffer fills, a much faster sender is asked for the earlier ones too. It sends the lowest first, so it stops
+   * running ahead.
    */
-  #noteAhead(now: number, missing: Missing, from: Neighbor, { seq, count, payloadBytes }: Batch): void {
+  #noteAhead(now: number, missing: Missing, from: Neighbor, batch: Batch): void {
     const seen = this.#history.seen(missing.origin, missing.epoch);
     for (const source of missing.sources) {
       if (source.neighbor === from || source.askedAt === undefined) continue;
       const lacking = subtract(source.seqs, seen);
-      if (lacking[0]! > seq) continue;
-      source.aheadBytes = (source.aheadBytes ?? 0) + Math.max(payloadBytes, count * messageMinBytes);
-      if (source.aheadBytes >= aheadMaxBytes && holdersOf(missing, lacking).includes(from))
-        this.#move(now, missing, source, from);
+      if (lacking[0]! > batch.seq) continue;
+      source.aheadBytes = (source.aheadBytes ?? 0) + weightOf(batch);
+      if (source.aheadBytes < aheadMaxBytes || !this.#isFaster(now, from, source.neighbor)) continue;
+      if (holdersOf(missing, lacking).includes(from)) this.#move(now, missing, source, from);
     }
   }
 
@@ -254,18 +255,21 @@ export class RepairFetcher {
    * known to be slow, a request first gets its usual time.
    */
   #moveToFaster(now: number, missing: Missing): void {
-    const bytesOf = (neighbor: Neighbor): number => recentBytesOf(now, this.#asked.get(neighbor));
     for (const source of missing.sources) {
       if (source.askedAt === undefined) continue;
       const asked = this.#asked.get(source.neighbor)!;
       if (source.dueAt > now && !asked.isSlow) continue;
-      const minBytes = Math.max(fasterMinBytes, fasterFactor * bytesOf(source.neighbor));
       const lacking = subtract(source.seqs, this.#history.seen(missing.origin, missing.epoch));
-      const faster = holdersOf(missing, lacking).find((neighbor) => bytesOf(neighbor) >= minBytes);
+      const faster = holdersOf(missing, lacking).find((neighbor) => this.#isFaster(now, neighbor, source.neighbor));
       if (faster === undefined) continue;
       asked.isSlow = true;
       this.#move(now, missing, source, faster);
     }
+  }
+
+  #isFaster(now: number, neighbor: Neighbor, other: Neighbor): boolean {
+    const otherBytes = recentBytesOf(now, this.#asked.get(other));
+    return recentBytesOf(now, this.#asked.get(neighbor)) >= Math.max(fasterMinBytes, fasterFactor * otherBytes);
   }
 
   /** Withdraws a request, so that `to` is asked. The source stays, because `to` may offer only a part of its batches. */
@@ -432,6 +436,10 @@ export class RepairFetcher {
     });
     if (missing.sources.length === 0) this.#missing.delete(epochKey(missing));
   }
+}
+
+function weightOf({ payloadBytes, count }: Batch): number {
+  return Math.max(payloadBytes, count * messageMinBytes);
 }
 
 /** The bytes that a neighbor has sent on request, fading over the longest timeout of a request. */

@@ -110,3 +110,13 @@ test("duplicates from a neighbor cause a cancellation once its request has moved
   expect([400, 401, 450].map((now) => fetch.takeCancellation(now, a))).toEqual([true, false, true]);
   expect(fetch.takeCancellation(450, b)).toBe(false);
 });
+
+test("neighbors of similar speed keep their parts of one publisher's backlog", () => {
+  const { a, b, offer, send, requests } = scene();
+  offer(0, a, 1, 1, 250);
+  offer(0, b, 1, 1, 500);
+  expect(requests(0)).toHaveLength(2);
+  send(1, a, 1, 1, 30);
+  send(1, b, 1, 251, 300);
+  expect(requests(1)).toEqual([]);
+});
