@@ -344,6 +344,16 @@ describe("a detection after 13 s", () => {
     expect(isLate(true, 500, 0)).toBe(true);
   });
 
+  test("of a freeze may take four probe and check timeouts if the process was busy just before", () => {
+    const isLate = (computeMs: number, tookMs: number) => {
+      const story = new Story(three).outage(20_000, freeze(1, 60_000));
+      story.run(17_000, 2, story.call(17_000, 3, { kind: "job", computeMs }), "worker");
+      for (const peer of [1, 3]) story.add(20_000 + tookMs, peer, { event: "dead", subject: "p2" });
+      return story.violates(failuresAreNoticed);
+    };
+    expect([isLate(2_000, 15_000), isLate(2_000, 16_000), isLate(1, 15_000)]).toEqual([false, true, true]);
+  });
+
   test("of a freeze is late, unless a witness was returning and has failed too", () => {
     const isLate = (story: Story) =>
       story

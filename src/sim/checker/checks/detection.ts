@@ -15,6 +15,8 @@ const unheardMs = 135_000;
 const accusersMin = 3;
 /** A process behind NAT has no relays for up to this long after its start. */
 const withoutRelaysMs = 2_000;
+/** The timeouts of a probe and of the check that follows it, before an accusation. */
+const timeoutsMs = 1_800;
 
 /** A process fails, as one observer sees it. */
 interface Failure {
@@ -73,7 +75,12 @@ function deadlineOf(history: History, failure: Failure, endMs: number): number {
   const mayBeSlowNewcomer = cause.event === "outage" && history.plan.slots.length > smallNetworkMax;
   const isSlowed = mayBeSlowNewcomer || wasOverloaded(reachable, cause.at, endMs);
   const pauseMs = cause.event === "outage" && cause.outage.do === "freeze" ? (subject.slot.maxPauseMs ?? 0) : 0;
-  return cause.at + (isSlowed ? overload.factor : 1) * limitMs + pauseMs + blockingMs;
+  // Timeouts follow the delay that was measured to the subject, so its last handlers stretch them at an idle observer.
+  const wasBusy = wasOverloaded([subject], cause.at, cause.at);
+  const stretchedMs = isSlowed
+    ? overload.factor * limitMs
+    : limitMs + (wasBusy ? (overload.factor - 1) * timeoutsMs : 0);
+  return cause.at + stretchedMs + pauseMs + blockingMs;
 }
 
 /** Whether connections to the subject are refused. A NAT drops them, so only a relay can tell that a process is gone. */
