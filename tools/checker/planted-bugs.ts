@@ -7,6 +7,8 @@ import type { Workload } from "./workloads.js";
 /** A change to the sources, and the guarantee that it violates. */
 export interface PlantedBug {
   readonly violates: Guarantee;
+  /** The random seed that the tests try first, because it has revealed the bug before. */
+  readonly foundBy: number;
   /** The plans that find it. Default: `peers`. */
   readonly workload?: Workload;
   /** What a plan must have to show it. The search skips other plans, which would only cost time. */
@@ -14,8 +16,8 @@ export interface PlantedBug {
   readonly edits: readonly Edit[];
 }
 
-function queueBug(violates: Guarantee, file: string, from: string, to: string): PlantedBug {
-  return { violates, workload: "queues", edits: [{ file: `src/queue/${file}.ts`, from, to }] };
+function queueBug(violates: Guarantee, foundBy: number, file: string, from: string, to: string): PlantedBug {
+  return { violates, foundBy, workload: "queues", edits: [{ file: `src/queue/${file}.ts`, from, to }] };
 }
 
 function callsOf({ steps }: Plan): Call[] {
@@ -30,10 +32,12 @@ function hasSchedule(plan: Plan): boolean {
 export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   freeze: {
     violates: "host keeps running",
+    foundBy: 57,
     edits: [{ file: "src/core/wiring/join-routes.ts", from: "overlay.fallBackOn(now,", to: "overlay.meet(now," }],
   },
   "stalled-queue": {
     violates: "no idle worker",
+    foundBy: 35,
     // Either side prevents it alone, because the other may run 0.4.
     edits: [
       {
@@ -46,6 +50,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   reordering: {
     violates: "arrival order",
+    foundBy: 1,
     edits: [
       {
         file: "src/api/scheduling/handler-queue.ts",
@@ -56,12 +61,14 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   starvation: {
     violates: "no starvation",
+    foundBy: 30,
     edits: [
       { file: "src/api/scheduling/handler-queue.ts", from: "this.#order.charge(tookMs)", to: "this.#order.charge(0)" },
     ],
   },
   "dropped-send": {
     violates: "acknowledged means delivered",
+    foundBy: 71,
     edits: [
       {
         file: "src/api/subscribe/listeners.ts",
@@ -72,12 +79,14 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   "missing-gap": {
     violates: "no silent loss",
+    foundBy: 15,
     edits: [{ file: "src/core/fanout/published-topics.ts", from: "losses.add(topic, tally)", to: "void tally" }],
   },
   "leaked-stream": {
     needs: (plan) =>
       callsOf(plan).some(({ kind }) => kind === "stream") && plan.steps.some((step) => "relapses" in step),
     violates: "nothing left over",
+    foundBy: 606,
     edits: [
       {
         file: "src/api/calls/providers.ts",
@@ -88,6 +97,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   "ended-witness": {
     violates: "failures are noticed",
+    foundBy: 3,
     edits: [
       {
         file: "src/core/failure/suspicion.ts",
@@ -98,10 +108,12 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   "short-isolation": {
     violates: "poison fails alone",
+    foundBy: 123,
     edits: [{ file: "src/api/calls/runs.ts", from: "!run.hasBegun && request.credit", to: "request.credit" }],
   },
   "starved-stream": {
     violates: "progress",
+    foundBy: 131,
     edits: [
       { file: "src/core/timing/ack-delay.ts", from: 'if (timing === "prompt") return stalledMs;', to: "return 0;" },
     ],
@@ -109,6 +121,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "narrow-bystander": {
     needs: ({ slots }) => slots.some(({ isBystander }) => isBystander),
     violates: "progress",
+    foundBy: 16,
     edits: [
       {
         file: "src/core/session/broadcast-sender.ts",
@@ -120,6 +133,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "unread-topics": {
     needs: ({ slots }) => slots.some(({ topic, bytesPerS }) => topic !== undefined && bytesPerS !== undefined),
     violates: "no false gap",
+    foundBy: 100,
     edits: [
       {
         file: "src/core/session/broadcast-sender.ts",
@@ -130,6 +144,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   "starved-loop": {
     violates: "idle readers lose nothing",
+    foundBy: 42,
     edits: [
       {
         file: "src/api/subscribe/subscription.ts",
@@ -142,6 +157,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "slow-last-replica": {
     needs: ({ seeds, slots }) => seeds > 0 && slots.length > 2,
     violates: "failures are noticed",
+    foundBy: 214,
     edits: [
       {
         file: "src/core/failure/connectivity.ts",
@@ -153,6 +169,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "alone-during-pause": {
     needs: ({ slots }) => slots.length === 2 && slots.some(({ maxPauseMs }) => maxPauseMs !== undefined),
     violates: "result or stated error",
+    foundBy: 191,
     edits: [
       {
         file: "src/core/publish/publisher.ts",
@@ -165,32 +182,43 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "double-stall": {
     needs: (plan) => callsOf(plan).some(({ computeMs = 0 }) => computeMs >= 2_000),
     violates: "alive means alive",
+    foundBy: 168,
     edits: [
       { file: "src/api/scheduling/handler-slices.ts", from: "hasBlocked && this.#handlersMs >= sliceMs", to: "false" },
     ],
   },
-  "ack-before-replication": queueBug("no job lost", "replication/replication", "await this.commit()", "this.commit()"),
+  "ack-before-replication": queueBug(
+    "no job lost",
+    52,
+    "replication/replication",
+    "await this.commit()",
+    "this.commit()",
+  ),
   "ack-before-sync": queueBug(
     "no job lost",
+    75,
     "replication/file/journal",
     "await this.#watchdog.append(bytes);",
     "this.#watchdog.append(bytes).catch((error) => this.#fail(error));",
   ),
   "no-handover": queueBug(
     "drain reports losses",
+    1,
     "replication/replica",
     "async handOver(deadline: number): Promise<void> {",
     "async handOver(deadline: number): Promise<void> { return;",
   ),
   "leader-overwrites": queueBug(
     "no job lost",
+    2,
     "replication/replica-link",
     "merge.wanted.push(record);",
     'this.term.write({ ...record, type: "done", last: record.seq, at: 0 });',
   ),
-  "impatient-last-replica": queueBug("drain reports losses", "replication/handover", "!group.mayBeJoined", "true"),
+  "impatient-last-replica": queueBug("drain reports losses", 43, "replication/handover", "!group.mayBeJoined", "true"),
   "forgetful-survivor": queueBug(
     "no job lost",
+    8,
     "replication/replica",
     "membersChanged(hasNewLeader: boolean): void {",
     `membersChanged(hasNewLeader: boolean): void {
@@ -202,6 +230,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "counted-interruption": {
     ...queueBug(
       "attempts count",
+      84,
       "jobs/worker",
       'this.#finish(attempt, "returned");',
       'this.#finish(attempt, "error", "its worker was closed");',
@@ -210,6 +239,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   },
   "repeated-handover": {
     violates: "each job is sent once",
+    foundBy: 3,
     workload: "queues",
     // An empty replica takes the lead, and fetches the backlog from all others at once.
     edits: [
@@ -219,30 +249,33 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     ],
   },
   "doubt-as-failure": {
-    ...queueBug("no job repeated", "jobs/transitions", "detail: doubtfulError", 'detail: "outdated"'),
+    ...queueBug("no job repeated", 354, "jobs/transitions", "detail: doubtfulError", 'detail: "outdated"'),
     needs: ({ steps }) => steps.some((step) => step.do === "skip"),
   },
   "foreign-file": queueBug(
     "a file has one owner",
+    28,
     "replication/file/journal",
     "networkBlockOf(network, this.#marker),",
     "",
   ),
   "followed-clock-step": queueBug(
     "no early start",
+    68,
     "replication/queue-clock",
     "if (stepMs < stepMinMs) return now;",
     "return now;",
   ),
-  "no-poison-guard": queueBug("no job lost", "jobs/scheduler", "link.member.name !== reserved", "true"),
-  "unreported-attempts": queueBug("no job repeated", "jobs/worker", 'unsent.push(resultOf(state, "running"));', ";"),
-  "silent-drain": queueBug("drain reports losses", "replication/replica", "unsaved.length === 0 ||", "true ||"),
-  "short-delay": queueBug("no early start", "jobs/admission", "now + record.dueAt", "now + (record.dueAt >> 1)"),
-  "extra-attempt": queueBug("attempts count", "jobs/transitions", "made >= attempts", "made > attempts"),
-  "forgotten-pause": queueBug("commands take effect", "replication/store", "yield pause;", ""),
+  "no-poison-guard": queueBug("no job lost", 16, "jobs/scheduler", "link.member.name !== reserved", "true"),
+  "unreported-attempts": queueBug("no job repeated", 1, "jobs/worker", 'unsent.push(resultOf(state, "running"));', ";"),
+  "silent-drain": queueBug("drain reports losses", 1, "replication/replica", "unsaved.length === 0 ||", "true ||"),
+  "short-delay": queueBug("no early start", 1, "jobs/admission", "now + record.dueAt", "now + (record.dueAt >> 1)"),
+  "extra-attempt": queueBug("attempts count", 2, "jobs/transitions", "made >= attempts", "made > attempts"),
+  "forgotten-pause": queueBug("commands take effect", 39, "replication/store", "yield pause;", ""),
   "skipped-run": {
     ...queueBug(
       "no run skipped",
+      2,
       "schedules/schedules",
       "nextDueAt(old.timing, old.nextAt, now)",
       "nextDueAt(old.timing, old.run.seq === 2 ? nextDueAt(old.timing, old.nextAt, now) : old.nextAt, now)",
@@ -252,6 +285,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "doubled-run": {
     ...queueBug(
       "no run doubled",
+      95,
       "schedules/schedules",
       "nextDueAt(old.timing, old.nextAt, now)",
       "old.run.seq === 2 ? old.nextAt : nextDueAt(old.timing, old.nextAt, now)",
@@ -259,11 +293,12 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     needs: (plan) => hasSchedule(plan) && plan.steps.every((step) => step.do === "calls"),
   },
   "exceeded-rate": {
-    ...queueBug("limits hold", "jobs/limits", "window.starts >= limit!.max", "window.starts > limit!.max"),
+    ...queueBug("limits hold", 51, "jobs/limits", "window.starts >= limit!.max", "window.starts > limit!.max"),
     needs: ({ features }) => features?.settings.rateLimit !== undefined,
   },
   "exceeded-concurrency": {
     violates: "limits hold",
+    foundBy: 4,
     workload: "queues",
     needs: ({ features }) => features?.settings.concurrency !== undefined,
     edits: [
@@ -274,6 +309,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "ignored-key": {
     ...queueBug(
       "a key names one job",
+      4,
       "jobs/admission",
       "record.key ? store.find(record.key) : undefined",
       "undefined",
@@ -281,8 +317,8 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     needs: (plan) => callsOf(plan).some(({ kind }) => kind === "get"),
   },
   "excess-retention": {
-    ...queueBug("retention holds", "jobs/retention", "list.size <= count", "list.size <= count + 1"),
+    ...queueBug("retention holds", 9, "jobs/retention", "list.size <= count", "list.size <= count + 1"),
     needs: ({ features }) => features?.settings.keepCompleted?.count !== undefined,
   },
-  "orphaned-job": queueBug("queue finishes", "jobs/scheduler", "this.outcomes.fail(job, crash);", ";"),
+  "orphaned-job": queueBug("queue finishes", 8, "jobs/scheduler", "this.outcomes.fail(job, crash);", ";"),
 };

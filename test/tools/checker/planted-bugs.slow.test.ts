@@ -1,43 +1,58 @@
 /** A checker that could not fail would prove nothing. */
-import { execFile } from "node:child_process";
 import { join } from "node:path";
-import { expect, test, vi } from "vitest";
+import { assert, expect, test, vi } from "vitest";
+import type { Plan } from "../../../src/sim/checker/plan.js";
 import { bundle } from "../../../tools/checker/bundle.js";
-import { plantedBugs } from "../../../tools/checker/planted-bugs.js";
+import { type PlantedBug, plantedBugs } from "../../../tools/checker/planted-bugs.js";
 import { Simulator } from "../../../tools/checker/simulator.js";
-import { atEnd, tempFolder } from "../../support/cleanup.js";
+import { SimulatorPool } from "../../../tools/checker/simulator-pool.js";
+import { workloads } from "../../../tools/checker/workloads.js";
+import { atEnd, closedAtEnd, tempFolder } from "../../support/cleanup.js";
+import { eventsOfChecker } from "./run-checker.js";
 
-// One after the other, the searches would outlast all other tests. More at once would starve those.
+// More at once would starve the other tests.
 vi.setConfig({ maxConcurrency: 2 });
 
-function runChecker(...words: string[]) {
-  return new Promise((resolve) => {
-    execFile(
-      process.execPath,
-      ["--import", "tsx", "tools/checker/main.ts", "--json", ...words],
-      (error, stdout, stderr) => {
-        const events = stdout.split("\n").flatMap((line) => (line === "" ? [] : JSON.parse(line)));
-        resolve({ code: error?.code ?? 0, events, stderr });
-      },
-    );
-  });
+const seedsMax = 2_000;
+const folder = tempFolder();
+const unplanted = join(folder, "unplanted.mjs");
+await bundle("tools/checker/thread.ts", unplanted);
+const control = closedAtEnd(new SimulatorPool(unplanted, 2));
+
+/** Tries the seed that has found the bug before, and then all from 1. */
+async function search(name: string, bug: PlantedBug): Promise<Plan | undefined> {
+  const script = join(folder, `${name}.mjs`);
+  await bundle("tools/checker/thread.ts", script, bug.edits);
+  const simulator = new Simulator(script);
+  try {
+    for (const randomSeed of new Set([bug.foundBy, ...Array.from({ length: seedsMax }, (_none, index) => index + 1)])) {
+      const plan = workloads[bug.workload ?? "peers"](randomSeed);
+      if (bug.needs?.(plan) === false) continue;
+      if ((await simulator.run(plan)).violations.some(({ promise }) => promise === bug.violates)) return plan;
+    }
+    return undefined;
+  } finally {
+    await simulator.close();
+  }
 }
 
 test.concurrent.each(Object.entries(plantedBugs))(
   "random plans find the planted bug %s",
   { timeout: 900_000 },
   async (name, bug) => {
-    const { code, events, stderr } = await runChecker("--plant", name, "--runs", "2000");
-    const found = events.findLast(({ event }) => event === "failed");
-    expect([code, found?.violations.map(({ promise }) => promise)], stderr).toEqual([
-      1,
-      expect.arrayContaining([bug.violates]),
-    ]);
-    const workload = bug.workload === undefined ? [] : ["--workload", bug.workload];
-    const control = await runChecker(...workload, "--runs", "1", "--random-seed", `${found.randomSeed}`);
-    expect(control).toMatchObject({ code: 0, events: [{ runs: 1, failed: 0 }] });
+    const plan = await search(name, bug);
+    assert(plan !== undefined, `none of ${seedsMax} plans violates "${bug.violates}"`);
+    if (plan.randomSeed !== bug.foundBy) console.warn(`to save this search, give ${name} foundBy: ${plan.randomSeed}`);
+    expect((await control.run(plan)).violations, "without the bug").toEqual([]);
   },
 );
+
+test("the command stops at the first plan that shows a planted bug", async () => {
+  const { code, events, stderr } = await eventsOfChecker("--plant", "short-delay", "--runs", `${seedsMax}`);
+  const [found, summary] = events.slice(-2);
+  expect([code, found?.violations[0].promise], stderr).toEqual([1, "no early start"]);
+  expect(summary).toMatchObject({ runs: found.randomSeed, failed: 1 });
+});
 
 test.each([
   ["an endless loop", "for (;;);"],
