@@ -83,15 +83,18 @@ export class BandwidthEstimator {
     this.neighborsMax = neighborsMax;
   }
 
+  /** Whether more bytes are unacknowledged than the uplink has proved to carry promptly. */
+  isOverdrawn(now: number): boolean {
+    // Dead readers never acknowledge, so after a long pause nothing counts as in flight.
+    if (now - this.#sentAt > fallbackMs) this.#writable.ackedBytes = this.sentBytes;
+    return this.sentBytes - this.ackedBytes > Math.max(trustedMinBytes, trustFactor * this.#provenBytes);
+  }
+
   /**
    * Whether a batch of this size may be sent directly to all readers. During a fallback, this also records the load.
    */
   admits(now: number, payloadBytes: number, readers: number): boolean {
     const bytes = payloadBytes * readers;
-    // Dead readers never acknowledge, so after a long pause nothing counts as in flight.
-    if (now - this.#sentAt > fallbackMs) this.#writable.ackedBytes = this.sentBytes;
-    const trustedBytes = Math.max(trustedMinBytes, trustFactor * this.#provenBytes);
-    if (readers > this.neighborsMax && this.sentBytes - this.ackedBytes > trustedBytes) return false;
     const fallback = this.#fallback;
     if (fallback === undefined) return true;
     if (now >= Math.min(fallback.until, fallback.since + fallbackMaxMs)) {

@@ -77,11 +77,25 @@ export class RouteSelector {
     return self.tags !== undefined && isObserver({ tags: self.tags }) && members.present > io.neighbors.length + 1;
   }
 
-  #shouldSendDirectly(now: number, { payloadBytes }: Batch, all: readonly Session[]): boolean {
-    if (all.length === 0 || !this.#bandwidth.admits(now, payloadBytes, all.length)) return false;
-    if (all.length > this.#config.overlay.activeViewMax && payloadBytes * all.length > copiesMaxBytes) return false;
+  #shouldSendDirectly(now: number, batch: Batch, all: readonly Session[]): boolean {
+    if (all.length === 0) return false;
+    const { payloadBytes } = batch;
+    if (this.#bandwidth.isOverdrawn(now) && this.#prefersTree(batch, all)) return false;
+    if (!this.#bandwidth.admits(now, payloadBytes, all.length)) return false;
+    if (payloadBytes * all.length > copiesMaxBytes && this.#prefersTree(batch, all)) return false;
     for (const session of all) if (session.reach !== "healthy" && this.#needsTree(session)) return false;
     return true;
+  }
+
+  /**
+   * Whether bulk data should take a tree, which needs fewer copies. A tree has no backpressure, though, so a subscriber
+   * of the publisher's other topics could lose those. In a small network, the few copies saved are not worth that.
+   */
+  #prefersTree({ topics }: Batch, all: readonly Session[]): boolean {
+    if (all.length <= this.#config.overlay.activeViewMax) return false;
+    const readsOnlyOthers = ({ broadcastOut, filter }: Session): boolean =>
+      broadcastOut.isSubscriber && !filter.reads(topics, true);
+    return all.length >= smallNetworkMax || !all.some(readsOnlyOthers);
   }
 
   /** Whether only a tree can reach this process. Suspects don't count: a frozen one would delay its whole subtree. */

@@ -160,6 +160,11 @@ export class BroadcastSender {
     return hasBacklog && this.subscribedBytes === 0 && queue.at(queue.size - 1)?.isAcked === true;
   }
 
+  /** Whether the process subscribes to a topic that this publisher has sent it. */
+  get isSubscriber(): boolean {
+    return this.#subscribedTopics !== undefined;
+  }
+
   /**
    * The queued bytes that cause backpressure. A publisher's messages are delivered in order, so a subscriber of any of
    * its topics has to receive the others too. A process that subscribes to none of them only retains them.
@@ -217,7 +222,7 @@ export class BroadcastSender {
     this.queue.rewind();
     // A full uplink may have caused the stall, and retransmitting would keep it full. Leave retained batches to gossip.
     // But on a fast uplink a subscriber was only busy. Without its queue, the publisher would no longer wait for it.
-    const isResent = this.#subscribedTopics !== undefined && !this.#context.io.admission.uplink.isSlow;
+    const isResent = this.isSubscriber && !this.#context.io.admission.uplink.isSlow;
     if (reach === "stalled" && !isResent) this.#discard(({ isRetained }) => isRetained);
     this.#isDropWritten = false;
     this.#askedUpTo = 0;

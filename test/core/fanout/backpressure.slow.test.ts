@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { ApiWorld } from "../../support/api/api-world.js";
 
-const rows = new Uint8Array(250_000);
+const smallRows = new Uint8Array(250_000);
 
 /** An exporter, an importer that reads its rows, and a replica that reads the given topics. */
 async function started(topics, tuning = {}) {
@@ -33,13 +33,13 @@ async function until({ world, step }, isDone) {
 }
 
 /** Publishes rows as fast as backpressure allows, with an invalidation after each megabyte. @returns how long that took */
-async function exported(scene, megabytes, { retain = true, invalidates = true } = {}) {
+async function exported(scene, megabytes, { retain = true, invalidates = true, rows = smallRows } = {}) {
   const publish = (topic, payload) =>
     scene.exporter.publish(topic, payload, { retain, ack: false }).catch(({ code }) => scene.seen.failures.push(code));
   let isDone = false;
   void (async () => {
     for (let sent = 0; sent < megabytes; sent++) {
-      for (let part = 0; part < 4; part++) await publish("rows", rows);
+      for (let bytes = 0; bytes < 1_000_000; bytes += rows.length) await publish("rows", rows);
       if (invalidates) await publish("invalidate", "key");
     }
     isDone = true;
@@ -75,6 +75,15 @@ describe("a subscriber on a narrow link", () => {
     scene.world.network.setIncomingBandwidth(scene.replica.address, rate);
     await exported(scene, 80);
     await expectAllInvalidations(scene, 80);
+  });
+
+  test("loses nothing to an export whose copies would otherwise take a tree", async () => {
+    const scene = await started(["invalidate"], shortRetention);
+    while (scene.world.peers.length < 13) scene.world.add();
+    await scene.world.run(3_000);
+    scene.world.network.setIncomingBandwidth(scene.replica.address, 1_500_000);
+    await exported(scene, 60, { rows: new Uint8Array(1_000_000) });
+    await expectAllInvalidations(scene, 60);
   });
 
   test("is waited for between its messages too", async () => {

@@ -211,7 +211,11 @@ describe("a gap", () => {
       story.call(21_005, 1, { kind: "enqueue", bytes: 2_000 });
       return isReported(outage ? story.outage(20_000, outage) : story, "publish");
     };
-    expect([isReportedWith(4), isReportedWith(5), isReportedWith(4, partition(0, [2]))]).toEqual([true, false, false]);
+    expect([isReportedWith(11), isReportedWith(12), isReportedWith(4, partition(0, [2]))]).toEqual([
+      true,
+      false,
+      false,
+    ]);
   });
 
   test("is explained by a full reorder buffer only if its publisher has filled that", () => {

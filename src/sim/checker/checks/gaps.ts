@@ -2,6 +2,7 @@
 
 import { peerConfig } from "../../../core/config.js";
 import { unretainedSeqMin } from "../../../core/model/batch.js";
+import { smallNetworkMax } from "../../../core/model/members.js";
 import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
 import { isKind, isSubscribed, tuningOf } from "../plan.js";
 import { areAtLeast, areCurrent, detectionMs, gossipMs, listedSince } from "./conditions.js";
@@ -13,8 +14,6 @@ import { type Violation, violation } from "./violation.js";
 const missingMaxMs = 30_000;
 /** A publisher waits for a slow subscriber with this backlog, unless that subscribes to most of it. */
 const waitAtBytes = 31_457_280;
-/** On a tree, a publisher sends a copy to this many neighbors at most. */
-const treeCopiesMax = 5;
 
 /** A `gap` occurs only if a fault or a documented limit explains the loss. */
 export function* noFalseGap(history: History): Iterable<Violation> {
@@ -77,10 +76,12 @@ function isLeftBehind(
   return followsSince(reader, publisher) > lost.at || 2 * wantedBytes > waitAtBytes;
 }
 
-/** Bulk data takes a tree if that needs fewer copies, and any retained message does while a peer is unreachable. */
+/** Bulk data takes a tree in a large network, and any retained message does while a peer is unreachable. */
 function mayFallBackToTree(history: History, publisher: ProcessRecord, fromMs: number, toMs: number): boolean {
   const others = runningDuring(history, fromMs - detectionMs, toMs).filter((one) => one !== publisher);
-  return others.length > treeCopiesMax || others.some((one) => wasDisconnected(history, publisher, one, fromMs, toMs));
+  return (
+    others.length >= smallNetworkMax || others.some((one) => wasDisconnected(history, publisher, one, fromMs, toMs))
+  );
 }
 
 function isRetained({ plan }: CallRecord): boolean {
