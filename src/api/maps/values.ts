@@ -16,23 +16,24 @@ const payloadProperty: PropertyDescriptor = {
   enumerable: true,
   get(this: SharedValue): Bytes {
     const own = this[held]!;
-    if (bytesOf(own) !== own.copy) own.copy = copyOf(own.stored);
-    return own.copy!;
+    if (!own.isCopy || isTransferred(own.bytes)) Object.assign(own, { bytes: copyOf(own.stored), isCopy: true });
+    return own.bytes as Bytes;
   },
 };
 
-/** The bytes of the map's entry, and the application's copy once it has asked for one. */
+/** The bytes of the map's entry. `bytes` are the same, until the application asks for its copy. */
 interface Held {
   readonly stored: Uint8Array;
-  copy: Bytes | undefined;
+  bytes: Uint8Array;
+  isCopy: boolean;
 }
 
 /**
  * All readers of a map get the same object for a value. If one of them transfers the copy to a worker thread, that
  * becomes empty, and the others must get the stored bytes again.
  */
-function bytesOf({ stored, copy }: Held): Uint8Array {
-  return copy === undefined || isTransferred(copy) ? stored : copy;
+function bytesOf({ stored, bytes }: Held): Uint8Array {
+  return isTransferred(bytes) ? stored : bytes;
 }
 
 /** One value of a shared map. */
@@ -51,7 +52,7 @@ export class SharedValue extends WithPayload {
     this.map = map;
     this.key = key;
     this.writtenAt = time;
-    Object.defineProperty(this, held, { value: { stored: value, copy: undefined }, writable: true });
+    Object.defineProperty(this, held, { value: { stored: value, bytes: value, isCopy: false }, writable: true });
     Object.defineProperty(this, "payload", payloadProperty);
   }
 
