@@ -2,5 +2,6 @@
 
 /** Whether a release is this version or a later one. Undefined stands for today's code. */
 export function isAtLeast(version: string, release: string | undefined): boolean {
-  return (release ?? version).localeCompare(version, "en", { numeric: true }) >= 0;
+  // Checks ask this millions of times, and a comparison by locale is slow.
+  return release === undefined || release.localeCompare(version, "en", { numeric: true }) >= 0;
 }

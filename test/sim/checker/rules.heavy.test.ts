@@ -58,6 +58,16 @@ describe("an error", () => {
     return story.violates(resultOrStatedError);
   }
 
+  test("of a retried request may be a refusal once failovers have used up its timeout", () => {
+    const reports = (at: number) => {
+      const story = new Story(three);
+      const call = story.call(21_000, 1, { kind: "request", retry: true }, { at, code: "busy" });
+      story.run(at - 1_000, 2, call, "responder").add(at - 900, 2, { event: "ending", how: "crash" });
+      return story.violates(resultOrStatedError);
+    };
+    expect([reports(50_900), reports(30_000)]).toEqual([false, true]);
+  });
+
   test("of a send is excused only by an outage of its own path", () => {
     const reports = (slot: number) =>
       isReported(new Story(three).outage(20_000, freeze(slot)), { kind: "send", to: 1 }, "gone");

@@ -84,6 +84,9 @@ function hasCause(history: History, call: CallRecord): boolean {
       return isExcused(history, call) || runs.some(({ ended }) => ended?.event === "threw");
     case "busy":
       if (isExcused(history, call) || plan.timeoutMs !== undefined) return true;
+      // Failovers may leave so little of the timeout that even an idle responder expects to miss it.
+      if (plan.retry && settled.at - called.at >= 0.9 * requestTimeoutMs && hasFailedOverUntil(runs, settled.at))
+        return true;
       return (isRequest && isOverloaded()) || hadFullQueue(history, call, partners);
     case "timeout":
       if (isExcused(history, call) || plan.timeoutMs !== undefined) return true;

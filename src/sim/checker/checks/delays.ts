@@ -22,9 +22,18 @@ const announcementMs = 8_000;
 /** Timers that are 50 ms late multiply timeouts by four, and slow a large network down, until up to 8 s later. */
 export const overload = { lateMs: 50, factor: 4, lastsMs: 8_000, pacingMs: 12_000, fetchMs: 20_000 } as const;
 
+/**
+ * Of each process's first `count` runs, those that compute. Each late message needs them for each process on its path.
+ * Searching all runs every time can take so long that the checker mistakes itself for an endless loop.
+ */
+const computingRuns = new WeakMap<ProcessRecord, { readonly count: number; readonly runs: readonly HandlerRun[] }>();
+
 /** The runs that have blocked the event loop of a process between two times. */
-function blockingRuns({ runs }: ProcessRecord, fromMs: number, toMs: number): HandlerRun[] {
-  return runs.filter((run) => run.began.at <= toMs && costOf(run) > 0 && run.began.at + costOf(run) >= fromMs);
+function blockingRuns(process: ProcessRecord, fromMs: number, toMs: number): HandlerRun[] {
+  const count = process.runs.length;
+  if (computingRuns.get(process)?.count !== count)
+    computingRuns.set(process, { count, runs: process.runs.filter((run) => costOf(run) > 0) });
+  return computingRuns.get(process)!.runs.filter((run) => run.began.at <= toMs && run.began.at + costOf(run) >= fromMs);
 }
 
 /** The longest turn of a process's event loop between two times: a time slice, and a handler that starts at its end. */
@@ -92,8 +101,7 @@ export function transitMs(history: History, call: CallRecord, receiver: ProcessR
   const turnOf = (one: ProcessRecord): number => turnMs(one, called.at, toMs);
   const hopMs = 2 * history.plan.latencyMaxMs;
   const forwardingMs = Math.max(0, ...forwarders.map((one) => hopMs + 2 * turnOf(one)));
-  const tripMs =
-    hopMs + turnOf(caller) + Math.max(...[receiver, ...laggardsOf(history, call, toMs)].map(turnOf)) + forwardingMs;
+  const tripMs = hopMs + turnOf(caller) + Math.max(...[receiver, ...laggardsOf(call)].map(turnOf)) + forwardingMs;
   const backlog = [...caller.calls, ...receiver.calls].filter(
     (one) => one.called.at <= called.at && endMs(one) >= called.at,
   );
@@ -122,16 +130,27 @@ function pacersOf(history: History, call: CallRecord, toMs: number): ProcessReco
   );
 }
 
+/** Each receiver of a message needs the same result of {@link laggardsOf}. Delays are judged only after the run. */
+const laggards = new WeakMap<CallRecord, ProcessRecord[]>();
+
 /** The subscribers that were so far behind when a message was published that it had to wait for their round trips too. */
-function laggardsOf(history: History, call: CallRecord, toMs: number): ProcessRecord[] {
-  const { caller, called } = call;
-  const earlier = isPublished(call) ? caller.calls.filter((one) => isPublished(one) && one.called.at <= called.at) : [];
-  if (sum(earlier, bytesOf) < backpressureBytes) return [];
-  return runningDuring(history, called.at, toMs).filter((one) => {
-    const isOnItsWay = ({ runs }: CallRecord): boolean =>
-      runs.some(({ process, arrived }) => process === one && arrived !== undefined && arrived.at > called.at);
-    return sum(earlier.filter(isOnItsWay), bytesOf) >= backpressureBytes;
-  });
+function laggardsOf(call: CallRecord): ProcessRecord[] {
+  if (!isPublished(call)) return [];
+  if (!laggards.has(call)) {
+    const { caller, called } = call;
+    const behindBytes = new Map<ProcessRecord, number>();
+    for (const earlier of caller.calls.filter((one) => isPublished(one) && one.called.at <= called.at)) {
+      for (const { process, arrived } of earlier.runs) {
+        if (arrived !== undefined && arrived.at > called.at)
+          behindBytes.set(process, (behindBytes.get(process) ?? 0) + bytesOf(earlier));
+      }
+    }
+    laggards.set(
+      call,
+      [...behindBytes].flatMap(([one, bytes]) => (bytes >= backpressureBytes ? one : [])),
+    );
+  }
+  return laggards.get(call)!;
 }
 
 /** When a publisher first published a message that a process subscribes to. Infinite if it never did. */

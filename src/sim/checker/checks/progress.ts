@@ -62,7 +62,9 @@ function wasHealthy(history: History, { call, process }: HandlerRun, toMs: numbe
   const responders = isKind(plan, "request", "stream")
     ? runningDuring(history, called.at, toMs).filter(({ slot }) => slot.concurrency > 0)
     : [];
-  return [caller, process, ...responders, ...forwardersOf(history, call, process, toMs)].every(
-    (one) => (one.ending?.at ?? toMs) >= toMs && !wasDisconnected(history, caller, one, called.at, toMs),
+  const path = [caller, process, ...responders, ...forwardersOf(history, call, process, toMs)];
+  return (
+    path.every(({ ending }) => (ending?.at ?? toMs) >= toMs) &&
+    !path.some((one) => wasDisconnected(history, caller, one, called.at, toMs))
   );
 }
