@@ -71,7 +71,9 @@ function holdsOf(peer: Peer): Holds {
     tasks: () => holds.tasks,
     backlog: () => holds.backlog.size,
     // Only this peer's holds count. A handler may also drain another peer, and its own peer can wait for that.
-    onAwait: () => HandlerContext.current([...holds.tasks])?.release(),
+    onAwait: () => {
+      for (const hold of HandlerContext.current([...holds.tasks])) hold.release();
+    },
   });
   return holds;
 }

@@ -15,6 +15,9 @@ import { AsyncLocalStorage } from "node:async_hooks";
 const usesPromiseHooks = "_enable" in AsyncLocalStorage.prototype && process.versions.bun === undefined;
 const storage = usesPromiseHooks ? undefined : new AsyncLocalStorage<HandlerContext>();
 
+/** Handlers that keep starting each other would otherwise remember ever more callers. */
+const lineageMax = 16;
+
 let lastNumber = 0;
 
 /** The context of one call of a handler. */
@@ -22,27 +25,40 @@ export class HandlerContext {
   readonly #number = ++lastNumber;
   /** The functions that are on the stack while the handler runs and while it waits, until they are named. */
   #frames: object[] = [];
+  /** The numbers of this context and of those that its handler was called in. Only for a storage. */
+  #lineage: readonly number[] = [];
 
   /** Calls a handler in this context. Its result is awaited there too. A synchronous error is thrown, not rejected. */
   run<Result>(handler: () => Result): Promise<Awaited<Result>> {
     const wait = async (result: Result): Promise<Awaited<Result>> => await result;
     const call = (): Promise<Awaited<Result>> => wait(handler());
-    if (storage !== undefined) return storage.run(this, call);
+    if (storage !== undefined) {
+      this.#lineage = [this.#number, ...HandlerContext.#storedLineage().slice(0, lineageMax)];
+      return storage.run(this, call);
+    }
     this.#frames = [call, wait];
     return call();
   }
 
-  /** Finds the context that the current code belongs to. It is slow without a storage, so call it rarely. */
-  static current<Context extends HandlerContext>(candidates: readonly Context[]): Context | undefined {
-    if (storage !== undefined) return candidates.find((context) => context === storage.getStore());
+  /** Finds the contexts that the current code belongs to. It is slow without a storage, so call it rarely. */
+  static current<Context extends HandlerContext>(candidates: readonly Context[]): Context[] {
+    const numbers = storage === undefined ? HandlerContext.#numbersOnStack(candidates) : HandlerContext.#storedLineage();
+    return candidates.filter((context) => numbers.includes(context.#number));
+  }
+
+  static #storedLineage(): readonly number[] {
+    const context = storage?.getStore();
+    return context === undefined ? [] : context.#lineage;
+  }
+
+  static #numbersOnStack(candidates: readonly HandlerContext[]): number[] {
     // A stack trace shows only the names of functions. Naming them is slow, so it waits until here.
     for (const context of candidates) {
       for (const frame of context.#frames.splice(0)) {
         Object.defineProperty(frame, "name", { value: `hearsayHandler${context.#number}` });
       }
     }
-    const number = Number(/\bhearsayHandler(\d+)\b/.exec(wholeStack())?.[1]);
-    return candidates.find((context) => context.#number === number);
+    return [...wholeStack().matchAll(/\bhearsayHandler(\d+)\b/g)].map(([, number]) => Number(number));
   }
 }
 

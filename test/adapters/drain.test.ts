@@ -279,6 +279,22 @@ describe("a drain waits for a Moleculer action", () => {
   });
 });
 
+test.each([
+  ["before", 50],
+  ["long before", 60_000],
+])("a drain does not wait for a Moleculer action that awaits it %s its call times out", async (_when, timeout) => {
+  const [own, other] = await pair();
+  const drained = deferred();
+  // It keeps the drain open until the shorter timeout has passed.
+  own.onDrain(() => new Promise((resolve) => setTimeout(resolve, 300)));
+  const caller = await moleculer(own, other, async () => {
+    await own.drain(unlimited);
+    drained.resolve();
+  });
+  caller.call("s.call", {}, { timeout }).catch(ignore);
+  await expect(drained.promise).resolves.toBeUndefined();
+});
+
 describe("NestJS", () => {
   test.each(["unsubscribes", "closes", "leaves"])(
     "neither a graceful close nor a drain waits for an idle stream whose client %s",
