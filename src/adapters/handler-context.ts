@@ -42,7 +42,8 @@ export class HandlerContext {
 
   /** Finds the contexts that the current code belongs to. It is slow without a storage, so call it rarely. */
   static current<Context extends HandlerContext>(candidates: readonly Context[]): Context[] {
-    const numbers = storage === undefined ? HandlerContext.#numbersOnStack(candidates) : HandlerContext.#storedLineage();
+    const numbers =
+      storage === undefined ? HandlerContext.#numbersOnStack(candidates) : HandlerContext.#storedLineage();
     return candidates.filter((context) => numbers.includes(context.#number));
   }
 

@@ -20,8 +20,7 @@ import type { Check, Eventually, Phase, Violation } from "./checks/violation.js"
 import type { Cluster } from "./cluster.js";
 import type { History } from "./history.js";
 import type { Call } from "./plan.js";
-import { type JobTally, tallyJobs } from "./queues/durability.js";
-import { queueRecovery, queueSafety } from "./queues/phases.js";
+import type { JobTally } from "./queues/durability.js";
 import { Supervisor } from "./supervisor.js";
 
 /** These must hold for every history. */
@@ -75,20 +74,34 @@ export interface CheckReport {
   readonly jobs?: JobTally;
 }
 
+/** What is checked in one kind of plan. */
+export interface WorkloadChecks {
+  readonly safety: readonly Check[];
+  /** The phases between the last fault and the final drain. */
+  recovery(cluster: Cluster, eventually: Eventually): Phase[];
+  tally(history: History): Pick<CheckReport, "excusedCalls" | "jobs">;
+}
+
+/** The checks of a plan without a queue. */
+export const peerChecks: WorkloadChecks = {
+  safety,
+  recovery,
+  tally: (history) => ({ excusedCalls: [...history.calls.values()].filter((call) => isExcused(history, call)).length }),
+};
+
 /** Plays the steps, waits for recovery, verifies that everything works again, and drains all processes. */
-export async function runPlan(cluster: Cluster): Promise<CheckReport> {
+export async function runPlan(cluster: Cluster, checks: WorkloadChecks): Promise<CheckReport> {
   const { history } = cluster;
   const supervisor = new Supervisor(cluster);
-  const eventually: Eventually = (checks, limitMs = stallMs) =>
-    waitFor(cluster, supervisor, checks, limitMs + catchUpMs(history));
-  const isQueue = history.plan.queue !== undefined;
+  const eventually: Eventually = (awaited, limitMs = stallMs) =>
+    waitFor(cluster, supervisor, awaited, limitMs + catchUpMs(history));
   const phases: readonly Phase[] = [
     async () => {
       await supervisor.play();
       cluster.record(0, { event: "phase", phase: "recovery" });
       return [];
     },
-    ...(isQueue ? queueRecovery : recovery)(cluster, eventually),
+    ...checks.recovery(cluster, eventually),
     () => {
       cluster.record(0, { event: "phase", phase: "shutdown" });
       supervisor.shutDown();
@@ -99,16 +112,11 @@ export async function runPlan(cluster: Cluster): Promise<CheckReport> {
   for (const phase of phases) if (violations.length + history.failures.length === 0) violations = await phase();
   // A failure cuts the history short, so other checks would only report its consequences.
   violations =
-    history.failures.length > 0
-      ? [...recordedFailures(history)]
-      : [...run(isQueue ? queueSafety : safety, history), ...violations];
+    history.failures.length > 0 ? [...recordedFailures(history)] : [...run(checks.safety, history), ...violations];
   const outcomes: Record<string, number> = {};
   for (const { settled } of history.calls.values())
     if (settled) outcomes[settled.code] = (outcomes[settled.code] ?? 0) + 1;
-  const tally = isQueue
-    ? { jobs: tallyJobs(history) }
-    : { excusedCalls: [...history.calls.values()].filter((call) => isExcused(history, call)).length };
-  return { violations, history, lastedMs: cluster.now, outcomes, ...tally };
+  return { violations, history, lastedMs: cluster.now, outcomes, ...checks.tally(history) };
 }
 
 function recovery(cluster: Cluster, eventually: Eventually): Phase[] {

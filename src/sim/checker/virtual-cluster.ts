@@ -1,6 +1,7 @@
 /** The simulator as a back end of the checker. The plan determines the whole run. */
 // biome-ignore lint/style/noRestrictedImports: only a macrotask proves that all microtasks have run. It reads no time.
 import { setImmediate as microtasksDone } from "node:timers/promises";
+import type { Peer } from "../../api/peer.js";
 import { type Address, joinAddress } from "../../core/model/address.js";
 import type { PeerId } from "../../core/model/identity.js";
 import { type Random, seededRandom } from "../../core/random.js";
@@ -14,11 +15,12 @@ import { History } from "./history.js";
 import type { Command } from "./host.js";
 import { type Library, ownLibrary } from "./library.js";
 import type { Entry } from "./lines.js";
-import { keepsAddress, type Outage, type Plan, tuningOf } from "./plan.js";
+import { keepsAddress, type Outage, type Plan, type Slot, tuningOf } from "./plan.js";
 import { QueueApp } from "./queues/app.js";
 import { clockAheadMsOf } from "./queues/clocks.js";
+import { queueChecks } from "./queues/phases.js";
 import { VirtualDisk } from "./queues/virtual-disk.js";
-import { type CheckReport, runPlan } from "./run.js";
+import { type CheckReport, peerChecks, runPlan, type WorkloadChecks } from "./run.js";
 import { VirtualHost } from "./virtual-host.js";
 
 const networkName = "checker";
@@ -33,9 +35,24 @@ export interface SimulatedReport extends CheckReport {
 }
 
 /** Runs a plan in the simulator. */
-export async function simulate(plan: Plan, library: Library = ownLibrary): Promise<SimulatedReport> {
-  const cluster = new VirtualCluster(plan, library);
-  const report = await runPlan(cluster);
+export function simulate(plan: Plan, library: Library = ownLibrary): Promise<SimulatedReport> {
+  if (plan.queue === undefined) return simulatePeers(plan, library);
+  const settings = { ...plan.queue, features: plan.features };
+  const startApp: StartApp = (peer, own, slot, disk) =>
+    new QueueApp(peer, own, slot, { ...settings, file: disk.storageFor(own) }, library);
+  return runCluster(new VirtualCluster(plan, library, startApp), queueChecks);
+}
+
+/** Runs a plan without a queue. The CLI needs only these, so the queue's checks stay out of the package. */
+export function simulatePeers(plan: Plan, library: Library = ownLibrary): Promise<SimulatedReport> {
+  return runCluster(new VirtualCluster(plan, library, (peer, own, slot) => new App(peer, own, slot)), peerChecks);
+}
+
+/** Starts the application of one process. */
+type StartApp = (peer: Peer, host: VirtualHost, slot: Slot, disk: VirtualDisk) => App | QueueApp<unknown>;
+
+async function runCluster(cluster: VirtualCluster, checks: WorkloadChecks): Promise<SimulatedReport> {
+  const report = await runPlan(cluster, checks);
   const { traceHash, counters } = cluster.network;
   const total = (name: "delivered" | "duplicates"): number =>
     cluster.hosts.reduce((sum, { virtual }) => sum + virtual.process.core.counters[name], 0);
@@ -48,6 +65,7 @@ class VirtualCluster implements Cluster {
   readonly network: VirtualNetwork<AnyMessage>;
   readonly hosts: VirtualHost[] = [];
   readonly #library: Library;
+  readonly #startApp: StartApp;
   readonly #startedAt: number;
   readonly #ids: Random;
   readonly #identities: readonly PeerId[];
@@ -60,10 +78,11 @@ class VirtualCluster implements Cluster {
   /** Whether application code may have microtasks pending. */
   #isActive = false;
 
-  constructor(plan: Plan, library: Library) {
+  constructor(plan: Plan, library: Library, startApp: StartApp) {
     const { randomSeed, latencyMaxMs } = plan;
     const { messageBytes, SeedCore, seedDefaults } = library;
     this.#library = library;
+    this.#startApp = startApp;
     this.history = new History(plan);
     this.network = new VirtualNetwork<AnyMessage>({ randomSeed, latencyMs: [1, latencyMaxMs], measure: messageBytes });
     this.network.setBandwidth({ peerBytesPerS: plan.bytesPerS });
@@ -108,10 +127,8 @@ class VirtualCluster implements Cluster {
       slot,
       clockAheadMs,
       startApp: (peer, own) => {
-        if (plan.queue === undefined) return new App(peer, own, plan.slots[slot]!);
-        this.#isActive = true;
-        const file = this.diskOf(volume).storageFor(own);
-        return new QueueApp(peer, own, plan.slots[slot]!, { ...plan.queue, features: plan.features, file }, library);
+        if (plan.queue !== undefined) this.#isActive = true;
+        return this.#startApp(peer, own, plan.slots[slot]!, this.diskOf(volume));
       },
       self: {
         contact,

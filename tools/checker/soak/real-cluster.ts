@@ -11,8 +11,9 @@ import { History } from "../../../src/sim/checker/history.js";
 import type { Entry } from "../../../src/sim/checker/lines.js";
 import { keepsAddress, type Outage, type Plan, type Step } from "../../../src/sim/checker/plan.js";
 import { clockAheadMsOf } from "../../../src/sim/checker/queues/clocks.js";
+import { queueChecks } from "../../../src/sim/checker/queues/phases.js";
 import { isAtLeast } from "../../../src/sim/checker/release.js";
-import { type CheckReport, runPlan } from "../../../src/sim/checker/run.js";
+import { type CheckReport, peerChecks, runPlan } from "../../../src/sim/checker/run.js";
 import { freePorts } from "../../../test/support/ports.js";
 import { publicIpOf } from "./firewall.js";
 import { HistoryFile, monotonicMs } from "./history-file.js";
@@ -54,7 +55,7 @@ export async function runInProcesses(plan: Plan, programs: Programs): Promise<Ch
   process.on("exit", cluster.close);
   try {
     await cluster.startSeeds();
-    return await runPlan(cluster);
+    return await runPlan(cluster, cluster.history.plan.queue === undefined ? peerChecks : queueChecks);
   } finally {
     process.off("exit", cluster.close);
     cluster.close();

@@ -4,7 +4,7 @@ import { closeSync, openSync, writeFileSync } from "node:fs";
 import { createLogUpdate } from "log-update";
 import type { PeerTuning } from "../../../core/config.js";
 import { drawPlan, isCheckerRun } from "../../../sim/checker/draw-plan.js";
-import { type SimulatedReport, simulate } from "../../../sim/checker/virtual-cluster.js";
+import { type SimulatedReport, simulatePeers } from "../../../sim/checker/virtual-cluster.js";
 import type { ProcessorModel } from "../../../sim/processors/model.js";
 import { randomSeedMax } from "../../../sim/scenario/checks.js";
 import { type ScenarioReport, ScenarioRun } from "../../../sim/scenario/run.js";
@@ -154,7 +154,7 @@ async function runOneOfCalls(
 ): Promise<SimulatedReport | undefined> {
   const trace = options.trace === undefined ? undefined : new TraceFile(options.trace);
   try {
-    const report = await simulate(drawPlan(number, options.without));
+    const report = await simulatePeers(drawPlan(number, options.without));
     for (const line of report.history.lines) trace?.write({ ...line });
     return isStopped() ? undefined : report;
   } finally {

@@ -9,9 +9,10 @@ import { type Check, type Eventually, type Phase, type Violation, violation } fr
 import type { Cluster } from "../cluster.js";
 import { type History, isBefore, type ProcessRecord } from "../history.js";
 import type { Call } from "../plan.js";
+import type { WorkloadChecks } from "../run.js";
 import { attemptsCount, failedListIsTrue, noEarlyStart, noJobRepeated } from "./attempts.js";
 import { deduplication, errorsHaveCauses, pauseHolds, resumeHolds, retryAndRemove } from "./commands.js";
-import { drainFinishes, drainReportsLosses, noJobLost } from "./durability.js";
+import { drainFinishes, drainReportsLosses, noJobLost, tallyJobs } from "./durability.js";
 import { fileHasOneOwner, finishedStaysFinished } from "./files.js";
 import { gracefulStopRepeatsNothing, interruptionIsFree } from "./graceful-stops.js";
 import { eachJobIsSentOnce, reportNamesOnlyLosses } from "./handover.js";
@@ -23,7 +24,7 @@ import { oneRunEachTime, runsAreDue, schedulesGoOn, schedulesSurvive } from "./s
 import { dueJobsStart } from "./stalls.js";
 
 /** These must hold for every history with a queue. */
-export const queueSafety: readonly Check[] = [
+const queueSafety: readonly Check[] = [
   noJobLost,
   noJobRepeated,
   noEarlyStart,
@@ -59,7 +60,7 @@ const runsMax = 100;
 const dayMs = 86_400_000;
 
 /** Waits until the queue has done its work, adds a job from each process, and reads the failed list. */
-export function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[] {
+function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[] {
   const { history } = cluster;
   const sendCommand = ({ number }: ProcessRecord, ...calls: Call[]): void =>
     cluster.sendCommand(number, { do: "calls", stages: calls.map((call) => [call]) });
@@ -171,3 +172,10 @@ function* workIsDone(history: History): Iterable<Violation> {
     );
   }
 }
+
+/** The checks of a plan with a queue. */
+export const queueChecks: WorkloadChecks = {
+  safety: queueSafety,
+  recovery: queueRecovery,
+  tally: (history) => ({ jobs: tallyJobs(history) }),
+};
