@@ -98,7 +98,12 @@ export default defineConfig(({ mode }) => {
   const ofNetwork = ["SEEDS", "PEERS", "LISTEN", "ADVERTISE", "SECRET"].map((name) => [`HEARSAY_${name}`, ""]);
   const common = {
     // Tests start hundreds of processes. With extra certificates, each would take a tenth of a second to read them.
-    env: { ...Object.fromEntries(ofNetwork), NODE_EXTRA_CA_CERTS: "", ...(isLong && { HEARSAY_LONG: "1" }) },
+    env: {
+      ...Object.fromEntries(ofNetwork),
+      NODE_EXTRA_CA_CERTS: "",
+      ...(isLong && { HEARSAY_LONG: "1" }),
+      ...(mode === "gate" && { HEARSAY_GATE: "1" }),
+    },
     setupFiles: ["test/support/own-network.ts", "test/support/unknown-options.ts"],
     // Limits only end what hangs: a test that waits (see test/support/patience.ts) says for what, before its own time is over.
     testTimeout: isLong ? 900_000 : 150_000,

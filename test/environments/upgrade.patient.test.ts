@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
 import { createSecret } from "../../src/net/security/secret.js";
-import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
+import { buildRelease, hasRelease, lastRelease, releases } from "../../tools/build/release.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { patienceMs } from "../support/patience.js";
 import { freePorts } from "../support/ports.js";
@@ -281,7 +281,8 @@ class Network {
   }
 }
 
-for (const release of Object.values(releases)) {
+// Each release takes a minute, so the gate tries only the last one.
+for (const release of process.env.HEARSAY_GATE ? [lastRelease] : Object.values(releases)) {
   describe.runIf(process.env.CI || hasRelease(release))(`release ${release.version} and this version`, () => {
     const hasCalls = release.version !== "0.2";
     const current: Version = { name: "new", library: resolve("lib/index.js") };
