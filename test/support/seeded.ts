@@ -4,8 +4,9 @@
 import { relative } from "node:path";
 import { chai, expect, test } from "vitest";
 
-/** For one of the numbers that were asked for. */
-const eachMs = 30_000;
+/** Each run gets as long as a test of its own. This only ends what hangs. */
+const runTimeoutMs = 150_000;
+const timerMaxMs = 2 ** 31 - 1;
 /** The short tests run one in so many: the simulator's swarm draws far more networks than they could. */
 const shortShare = 3;
 
@@ -15,18 +16,18 @@ const shortShare = 3;
  *
  * @param share - the share of the runs that must meet the assertions in {@link statistically}, rounded down to whole
  *   runs, but at least one. Any other error always fails the test
+ * @param timeoutMs - for each run
  */
 export function seededRuns(
   name: string,
   count: number,
   body: (randomSeed: number) => void | Promise<void>,
-  { share = 1 } = {},
+  { share = 1, timeoutMs = runTimeoutMs } = {},
 ): void {
   const isLong = process.env.HEARSAY_LONG !== undefined || process.env.HEARSAY_RANDOM_SEED !== undefined;
-  // As many as one likes, on a machine as slow as it is.
-  const options = isLong ? { timeout: eachMs * randomSeeds(count).length } : {};
   const runs = isLong ? count : Math.ceil(count / shortShare);
-  test(name, options, () => runSeeds(name, randomSeeds(runs), body, share));
+  const timeout = Math.min(timerMaxMs, timeoutMs * (isLong ? randomSeeds(count).length : 1));
+  test(name, { timeout }, () => runSeeds(name, randomSeeds(runs), body, share));
 }
 
 /** The runs of one test of {@link seededRuns}. */

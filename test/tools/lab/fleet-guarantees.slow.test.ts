@@ -1,6 +1,9 @@
 /** Peers that start together on few cores carry the load of services. `npm run lab -- fleet` shows such a run. */
+import { join } from "node:path";
 import { expect, test } from "vitest";
+import { bundle } from "../../../tools/checker/bundle.js";
 import { type FleetReport, runFleet } from "../../../tools/lab/fleet/fleet.js";
+import { tempFolder } from "../../support/cleanup.js";
 import { seededRuns } from "../../support/seeded.js";
 
 const isLong = process.env.HEARSAY_LONG !== undefined;
@@ -77,11 +80,25 @@ seededRuns("128 peers that start together batch their news before any round trip
   expect((join.frames.news! + join.frames.topics!) / 128, "frames of a peer").toBeLessThan(100);
 });
 
-seededRuns("a saturated fleet delivers its queued broadcasts before it builds links", 3, async (randomSeed) => {
-  const { last, failed, falseDeaths } = await runFleet({ peers: 128, processors: twoSlowCores, randomSeed });
-  expect({ failed, falseDeaths }).toEqual({ failed: {}, falseDeaths: 0 });
-  expect(last.delays.publish!.p99Ms, "p99 in the last 10 s").toBeLessThan(9_000);
-});
+// In a saturated fleet, the delays of two random seeds differ by more than this rule saves. No fixed bound can tell
+// whether it works, so each run is compared with the same run without the rule.
+seededRuns(
+  "a saturated fleet delivers its queued broadcasts before it builds links",
+  3,
+  async (randomSeed) => {
+    const script = join(tempFolder(), "eager-fleet.mjs");
+    await bundle("tools/lab/fleet/fleet.ts", script, [
+      { file: "src/core/timing/dial-queue.ts", from: "dialTrips * this.#delays.queueingMs > yieldMs", to: "false" },
+    ]);
+    const options = { peers: 128, processors: twoSlowCores, randomSeed };
+    const { last, failed, falseDeaths } = await runFleet(options);
+    const eager = await (await import(script)).runFleet(options);
+    expect({ failed, falseDeaths }).toEqual({ failed: {}, falseDeaths: 0 });
+    expect(last.dials, "dials in the last 10 s").toBeLessThan(eager.last.dials);
+    expect(last.delays.publish!.p99Ms, "p99 in the last 10 s").toBeLessThan(eager.last.delays.publish.p99Ms);
+  },
+  { timeoutMs: 300_000 },
+);
 
 seededRuns("a caller has links to its neighbors and to responders only", 3, async (randomSeed) => {
   const report = await runFleet({ peers: 64, processors: coreEach, randomSeed, kinds: ["request"], forMs: 10_000 });
