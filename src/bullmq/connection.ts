@@ -1,8 +1,8 @@
 /** What one object of BullMQ has instead of a connection to Redis: an open queue, and its calls in progress. */
 import { json } from "../api/messages/payload.js";
-import type { Send } from "../queue/commands/paging.js";
-import type { CommandOptions } from "../queue/jobs/client.js";
-import { queuePrefix } from "../queue/replication/members.js";
+import type { CommandOptions } from "../queue/client/client.js";
+import type { Send } from "../queue/client/paging.js";
+import { queuePrefix } from "../queue/group/members.js";
 import { connectionClosedError } from "./errors.js";
 import type { OpenQueue, Queues } from "./queues.js";
 

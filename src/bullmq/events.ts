@@ -1,8 +1,8 @@
 /** The queue's events as the entries of a Redis stream, which is what `QueueEvents` reads. */
 import type { StreamReadRaw } from "bullmq";
 import { HearsayError } from "../api/errors.js";
-import { type EventHead, idsPerMs } from "../queue/events/event-log.js";
-import type { EventRecord } from "../queue/records.js";
+import { type EventHead, idsPerMs } from "../queue/model/event-log.js";
+import type { EventRecord } from "../queue/model/records.js";
 import type { Connection } from "./connection.js";
 import { connectionClosedError } from "./errors.js";
 import { integerOf, stateOf } from "./translate.js";

@@ -1,8 +1,8 @@
 /** Claims jobs for one `Worker`, and lets it sleep until the leader has another one. */
 import type { JobJson, WorkerOptions } from "bullmq";
-import type { Claims, Grant } from "../queue/claims/claims.js";
-import type { ClaimTerms } from "../queue/commands/commands.js";
 import { checkedKey } from "../queue/options.js";
+import type { ClaimTerms } from "../queue/protocol/commands.js";
+import type { Claims, Grant } from "../queue/worker/claims.js";
 import type { Connection } from "./connection.js";
 import { durationOf, integerOf, jobJsonOf } from "./translate.js";
 

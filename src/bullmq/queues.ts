@@ -5,10 +5,10 @@ import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
 import type { Endpoint } from "../queue/endpoint.js";
+import { DiskFile } from "../queue/file/disk-file.js";
 import { openQueue, type Queue, type QueueOptions } from "../queue/index.js";
 import { registryOf } from "../queue/local-queues.js";
 import { badOption, replicaSettingsOf } from "../queue/options.js";
-import { DiskFile } from "../queue/replication/file/disk-file.js";
 import type { BackendOptions } from "./options.js";
 
 /** A handle, and the engine behind it. */

@@ -1,8 +1,8 @@
 /** The methods with which BullMQ reads jobs. */
 import type { IQueueBackend, JobJson, JobState } from "bullmq";
-import type { Selection } from "../queue/commands/commands.js";
-import { readLog, readNames, readSchedules } from "../queue/commands/paging.js";
-import { viewsOf } from "../queue/jobs/views.js";
+import { readLog, readNames, readSchedules } from "../queue/client/paging.js";
+import { viewsOf } from "../queue/model/views.js";
+import type { Selection } from "../queue/protocol/commands.js";
 import type { Connection } from "./connection.js";
 import { integerOf, jobJsonOf, rangeOf, selections, sliced, stateOf } from "./translate.js";
 

@@ -4,11 +4,11 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { IQueueBackend, JobsOptions, RepeatableOptions } from "bullmq";
-import type { ResultOf } from "../queue/commands/commands.js";
-import { readSchedules, type Send } from "../queue/commands/paging.js";
-import { type EntryRecord, idOf, runKeyOf } from "../queue/records.js";
-import type { ScheduleEntry } from "../queue/schedules/schedule-entry.js";
-import { nextDueAt } from "../queue/schedules/timing.js";
+import { readSchedules, type Send } from "../queue/client/paging.js";
+import { type EntryRecord, idOf, runKeyOf } from "../queue/model/records.js";
+import type { ScheduleEntry } from "../queue/model/schedule-entry.js";
+import { nextDueAt } from "../queue/model/timing.js";
+import type { ResultOf } from "../queue/protocol/commands.js";
 import { checkedScheduleName } from "../queue/stored-options.js";
 import type { Connection } from "./connection.js";
 import { codedError, flowError } from "./errors.js";

@@ -1,10 +1,10 @@
 /** Converts jobs, states and numbers between BullMQ and the queue. */
 import type { JobJson, JobState, JobsOptions } from "bullmq";
-import type { Range, Selection } from "../queue/commands/commands.js";
-import { extensionOf } from "../queue/jobs/transitions.js";
-import type { JobView } from "../queue/jobs/views.js";
+import { type DedupeMode, durationMaxMs, type JobRecord, nameOf, settingsOf } from "../queue/model/records.js";
+import { extensionOf } from "../queue/model/transitions.js";
+import type { JobView } from "../queue/model/views.js";
 import { badOption, jobOf } from "../queue/options.js";
-import { type DedupeMode, durationMaxMs, type JobRecord, nameOf, settingsOf } from "../queue/records.js";
+import type { Range, Selection } from "../queue/protocol/commands.js";
 import type { JobListState } from "../queue/types.js";
 import { flowError } from "./errors.js";
 

@@ -1,8 +1,8 @@
 /** The methods with which BullMQ takes jobs, and says where each goes afterwards. */
 import type { IQueueBackend, KeepJobs, WorkerOptions } from "bullmq";
-import type { Destination } from "../queue/commands/commands.js";
-import type { AttributeValues } from "../queue/jobs/attributes.js";
-import { idOf } from "../queue/records.js";
+import type { AttributeValues } from "../queue/model/attributes.js";
+import { idOf } from "../queue/model/records.js";
+import type { Destination } from "../queue/protocol/commands.js";
 import type { Connection } from "./connection.js";
 import { connectionClosedError, mustSucceed } from "./errors.js";
 import { anyToken, type BullWorker, Fetcher, type NextJob, nextJobOf } from "./fetcher.js";

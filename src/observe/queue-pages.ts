@@ -1,6 +1,6 @@
 /** The paged calls that the tools need, where a queue's handle offers only the whole result. The queue must be open. */
 import type { Peer } from "../api/peer.js";
-import { readLog, type Send, sweep } from "../queue/commands/paging.js";
+import { readLog, type Send, sweep } from "../queue/client/paging.js";
 import type { Endpoint } from "../queue/endpoint.js";
 import type { JobListState, PurgeOptions, Queue, QueueCallOptions } from "../queue/index.js";
 import { registryOf } from "../queue/local-queues.js";

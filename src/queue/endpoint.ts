@@ -2,19 +2,19 @@
 import { HearsayError } from "../api/errors.js";
 import type { ExtensionHooks } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
-import { Listeners } from "./events/listeners.js";
+import { Client } from "./client/client.js";
+import { Listeners } from "./client/listeners.js";
+import { Group, type GroupListener } from "./group/group.js";
 import { TroubleWatch } from "./health/trouble-watch.js";
-import { Client } from "./jobs/client.js";
-import { JobStarter, type LocalReplica } from "./jobs/job-starter.js";
-import { Worker } from "./jobs/worker.js";
 import { registryOf } from "./local-queues.js";
-import { type Reply, type Request, refusal } from "./messages.js";
+import { idOf } from "./model/records.js";
 import type { ReplicaSettings } from "./options.js";
-import { idOf } from "./records.js";
-import { Group, type GroupListener } from "./replication/group.js";
-import { Replica } from "./replication/replica.js";
+import { type Reply, type Request, refusal } from "./protocol/messages.js";
+import { Replica } from "./replica.js";
 import type { Totals } from "./replication/term.js";
 import type { JobHandler, LocalQueue } from "./types.js";
+import { JobStarter, type LocalReplica } from "./worker/job-starter.js";
+import { Worker } from "./worker/worker.js";
 
 /** The queues of a peer share its event loop, and so one starter. */
 const starters = new WeakMap<Peer, JobStarter>();

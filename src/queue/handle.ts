@@ -4,15 +4,13 @@ import { HearsayError } from "../api/errors.js";
 import { limit } from "../api/options/call-options.js";
 import { checkNames, choice } from "../api/options/option-names.js";
 import type { PayloadOf } from "../api/topics/topic-types.js";
-import type { Cursor } from "./commands/commands.js";
-import { readLog, readSchedules, type Send, sweep } from "./commands/paging.js";
+import { errorOf, queueClosedError } from "./client/client.js";
+import { readLog, readSchedules, type Send, sweep } from "./client/paging.js";
+import { deliverTo } from "./client/queue-events.js";
 import type { Endpoint } from "./endpoint.js";
-import { deliverTo } from "./events/queue-events.js";
-import { attributeRecords } from "./jobs/attributes.js";
-import { errorOf, queueClosedError } from "./jobs/client.js";
-import { DeadLetter, JobSnapshot } from "./jobs/jobs.js";
-import { viewsOf } from "./jobs/views.js";
-import type { FailedCursor, LeaderRequest, Reply } from "./messages.js";
+import { attributeRecords } from "./model/attributes.js";
+import { durationMaxMs, isDoubtful, type JobRecord, keyOf, type StateRecord } from "./model/records.js";
+import { viewsOf } from "./model/views.js";
 import {
   badOption,
   checkedPriority,
@@ -24,8 +22,9 @@ import {
   waitMsOf,
   withDefaults,
 } from "./options.js";
-import { durationMaxMs, isDoubtful, type JobRecord, keyOf, type StateRecord } from "./records.js";
-import type { Replica } from "./replication/replica.js";
+import type { Cursor } from "./protocol/commands.js";
+import type { FailedCursor, LeaderRequest, Reply } from "./protocol/messages.js";
+import type { Replica } from "./replica.js";
 import { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.js";
 import type {
   AddOptions,
@@ -47,6 +46,7 @@ import type {
   ScheduleInfo,
   ScheduleOptions,
 } from "./types.js";
+import { DeadLetter, JobSnapshot } from "./worker/jobs.js";
 
 /** A very long name would not fit into a request. Cut to this length, it still matches no key or ID. */
 const jobNameMax = 1_025;

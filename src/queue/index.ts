@@ -1,9 +1,9 @@
 /** `hearsay/queue`: durable job queues, replicated among the application's own processes. */
 import { getHeapStatistics } from "node:v8";
 import type { Peer } from "../api/peer.js";
-import { heapBudget } from "./jobs/heap-budget.js";
+import { heapBudget } from "./client/heap-budget.js";
+import { DiskFile } from "./file/disk-file.js";
 import { openQueue as open } from "./open-queue.js";
-import { DiskFile } from "./replication/file/disk-file.js";
 import type { Queue, QueueOptions } from "./types.js";
 
 export { localQueues } from "./local-queues.js";

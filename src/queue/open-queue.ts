@@ -4,10 +4,10 @@ import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
 import { Endpoint } from "./endpoint.js";
+import { memoryFile } from "./file/memory-file.js";
+import { memberOf, queuePrefix } from "./group/members.js";
 import { QueueHandle } from "./handle.js";
 import { checkName, defaultsOf, replicaSettingsOf } from "./options.js";
-import { memoryFile } from "./replication/file/memory-file.js";
-import { memberOf, queuePrefix } from "./replication/members.js";
 import type { Queue, QueueCallOptions, QueueListing, QueueOptions, QueueStorage } from "./types.js";
 
 /** Room for a page of records beside the head of a message. */

@@ -8,8 +8,8 @@ import { checkNames, choice } from "../api/options/option-names.js";
 import { checkedBackoff } from "../api/options/retry-backoff.js";
 import type { OptionNames } from "../api/options/unknown-options.js";
 import { checkTopic, isBroad } from "../api/topics/topic.js";
-import { asBuffer } from "./codec.js";
-import { contentBytes, defaultBackoff, durationMaxMs, type JobRecord, type JobSettings } from "./records.js";
+import { contentBytes, defaultBackoff, durationMaxMs, type JobRecord, type JobSettings } from "./model/records.js";
+import { asBuffer } from "./protocol/codec.js";
 import type { AddOptions, JobDefaults, JobListState, QueueCallOptions, QueueOptions, QueueStorage } from "./types.js";
 
 const nameMaxBytes = 200;

@@ -1,9 +1,9 @@
 /** Checks the settings and schedules that a queue stores. All functions throw `HearsayError`. */
 import { HearsayError } from "../api/errors.js";
 import { checkNames } from "../api/options/option-names.js";
+import { durationMaxMs } from "./model/records.js";
+import { nextDueAt, type Timing } from "./model/timing.js";
 import { badOption, checkedKey, integer } from "./options.js";
-import { durationMaxMs } from "./records.js";
-import { nextDueAt, type Timing } from "./schedules/timing.js";
 import type { QueueSettings, QueueSettingsChanges, RateLimit, Retention, ScheduleOptions } from "./types.js";
 
 /** The key of a run contains the name. */

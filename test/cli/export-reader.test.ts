@@ -3,8 +3,8 @@ import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { itemLines } from "../../src/cli/commands/queue/export-format.js";
 import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
-import { isJob } from "../../src/queue/backup/items.js";
-import { doubtfulError } from "../../src/queue/records.js";
+import { isJob } from "../../src/queue/model/export-items.js";
+import { doubtfulError } from "../../src/queue/model/records.js";
 
 const stored = readFileSync("test/cli/queue-export-1.jsonl", "utf8");
 const jobLines = stored.split(/(?<=\n)/).slice(1, -1);

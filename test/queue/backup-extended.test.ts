@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
-import { type Item, isJob, withProducers } from "../../src/queue/backup/items.js";
-import { Leader } from "../../src/queue/leader.js";
+import { Leader } from "../../src/queue/leader/leader.js";
+import { type Item, isJob, withProducers } from "../../src/queue/model/export-items.js";
 import { transferWorld } from "./transfer-world.js";
 import { empty, numbers } from "./world.js";
 

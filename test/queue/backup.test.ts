@@ -1,9 +1,9 @@
 /** Exports and imports of queues that keep running. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import { AnswerError } from "../../src/index.js";
-import { isJob, type WholeJob } from "../../src/queue/backup/items.js";
-import { Leader } from "../../src/queue/leader.js";
-import { doubtfulError, idOf } from "../../src/queue/records.js";
+import { Leader } from "../../src/queue/leader/leader.js";
+import { isJob, type WholeJob } from "../../src/queue/model/export-items.js";
+import { doubtfulError, idOf } from "../../src/queue/model/records.js";
 import { transferWorld } from "./transfer-world.js";
 import { empty, numbers, TestDisk } from "./world.js";
 

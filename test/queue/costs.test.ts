@@ -1,14 +1,14 @@
 /** The work per job must not grow with the size of the queue, and memory must be bounded. These tests count both. */
 import { expect, onTestFinished, test } from "vitest";
 import { sample, seededRandom } from "../../src/core/random.js";
+import { heapBudget } from "../../src/queue/client/heap-budget.js";
 import { openQueue } from "../../src/queue/index.js";
-import { heapBudget } from "../../src/queue/jobs/heap-budget.js";
-import { Operations } from "../../src/queue/jobs/operations.js";
-import { RangeSet } from "../../src/queue/jobs/range-set.js";
-import { blockMax, SortedList } from "../../src/queue/jobs/sorted-list.js";
+import { Operations } from "../../src/queue/leader/operations.js";
+import { RangeSet } from "../../src/queue/model/range-set.js";
+import type { StateRecord } from "../../src/queue/model/records.js";
+import { blockMax, SortedList } from "../../src/queue/model/sorted-list.js";
+import { Store } from "../../src/queue/model/store.js";
 import { jobOf } from "../../src/queue/options.js";
-import type { StateRecord } from "../../src/queue/records.js";
-import { Store } from "../../src/queue/replication/store.js";
 import { seededRuns } from "../support/seeded.js";
 import { numbers, queueWorld } from "./world.js";
 

@@ -12,8 +12,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createPeer } from "../../src/index.js";
+import { DiskFile } from "../../src/queue/file/disk-file.js";
 import { openQueue } from "../../src/queue/index.js";
-import { DiskFile } from "../../src/queue/replication/file/disk-file.js";
 
 function temporaryFile() {
   const folder = mkdtempSync(join(tmpdir(), "hearsay-queue-"));

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { AnswerError } from "../../src/index.js";
+import { blockOf, headOf, newMarker, readBlocks, whyForeign } from "../../src/queue/file/format.js";
 import { openQueue } from "../../src/queue/index.js";
-import { doubtfulError, type StateRecord } from "../../src/queue/records.js";
-import { blockOf, headOf, newMarker, readBlocks, whyForeign } from "../../src/queue/replication/file/format.js";
+import { doubtfulError, type StateRecord } from "../../src/queue/model/records.js";
 import { empty, numbers, queueWorld, sleep, TestDisk } from "./world.js";
 
 function diskWith(content: Buffer) {

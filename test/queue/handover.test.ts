@@ -2,8 +2,8 @@
 import { describe, expect, test } from "vitest";
 import { AnswerError, createTestNetwork, type Peer } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
-import { decodeMessage, type Reply, type Request } from "../../src/queue/messages.js";
-import { transition } from "../../src/queue/replication/life-cycle.js";
+import { decodeMessage, type Reply, type Request } from "../../src/queue/protocol/messages.js";
+import { transition } from "../../src/queue/replication/replica-life-cycle.js";
 import { empty, hooksOf, numbers, queueWorld, sleep, TestDisk } from "./world.js";
 
 const later = { delayMs: 1e9 };

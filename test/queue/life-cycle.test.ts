@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { StoredJob } from "../../src/queue/jobs/job-index.js";
-import { stateOf } from "../../src/queue/jobs/life-cycle.js";
-import { failed, retried, returned, started } from "../../src/queue/jobs/transitions.js";
+import type { StoredJob } from "../../src/queue/model/job-index.js";
+import { stateOf } from "../../src/queue/model/job-life-cycle.js";
+import { failed, retried, returned, started } from "../../src/queue/model/transitions.js";
 import { jobOf } from "../../src/queue/options.js";
 
 function newJob(): StoredJob {

@@ -1,16 +1,9 @@
 /** A file belongs to one queue of one network, and to one process at a time. */
 import { expect, test } from "vitest";
+import { blockOf, headOf, networkBlockOf, networkOf, newMarker, readBlocks } from "../../src/queue/file/format.js";
+import type { LockedStorage } from "../../src/queue/file/locked-storage.js";
 import { openQueue } from "../../src/queue/index.js";
-import { doubtfulError, type QueueRecord, type StateRecord } from "../../src/queue/records.js";
-import {
-  blockOf,
-  headOf,
-  networkBlockOf,
-  networkOf,
-  newMarker,
-  readBlocks,
-} from "../../src/queue/replication/file/format.js";
-import type { LockedStorage } from "../../src/queue/replication/file/locked-storage.js";
+import { doubtfulError, type QueueRecord, type StateRecord } from "../../src/queue/model/records.js";
 import { empty, numbers, queueWorld, TestDisk } from "./world.js";
 
 /** A volume that several containers mount. Each `open` takes the lock from whoever has it. */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { sample, seededRandom } from "../../src/core/random.js";
-import { RangeSet } from "../../src/queue/jobs/range-set.js";
-import { Store } from "../../src/queue/replication/store.js";
+import { RangeSet } from "../../src/queue/model/range-set.js";
+import { Store } from "../../src/queue/model/store.js";
 import { seededRuns } from "../support/seeded.js";
 
 seededRuns("ranges that are added in any order merge into one", 30, (randomSeed) => {

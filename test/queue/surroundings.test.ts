@@ -1,8 +1,8 @@
 /** Queues beside an application's own wildcards, limits, errors and disks. */
 import { expect, test, vi } from "vitest";
 import { createPeer, HearsayError, type TestNetwork } from "../../src/index.js";
+import { queuePrefix } from "../../src/queue/group/members.js";
 import { openQueue, type QueueOptions } from "../../src/queue/index.js";
-import { queuePrefix } from "../../src/queue/replication/members.js";
 import { empty, hooksOf, numbers, queueWorld, sleep, TestDisk } from "./world.js";
 
 const small = { maxPayloadBytes: 32_768 };

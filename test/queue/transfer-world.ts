@@ -1,7 +1,7 @@
 /** A queue with two replicas, which a test exports and imports. */
 
-import type { Item } from "../../src/queue/backup/items.js";
-import { Transfer } from "../../src/queue/backup/transfer.js";
+import { Transfer } from "../../src/queue/client/transfer.js";
+import type { Item } from "../../src/queue/model/export-items.js";
 import { queueWorld } from "./world.js";
 
 export async function transferWorld(options = {}, skewMs = 0) {

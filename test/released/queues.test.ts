@@ -8,7 +8,7 @@ import { Queue as BullQueue } from "bullmq";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { createBackendFactory } from "../../src/bullmq/index.js";
 import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
-import { Transfer } from "../../src/queue/backup/transfer.js";
+import { Transfer } from "../../src/queue/client/transfer.js";
 import { openQueue } from "../../src/queue/index.js";
 import { releases } from "../../tools/build/release.js";
 import { failedOf } from "../queue/world.js";

@@ -197,14 +197,14 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "ack-before-sync": queueBug(
     "no job lost",
     75,
-    "replication/file/journal",
+    "file/journal",
     "await this.#watchdog.append(bytes);",
     "this.#watchdog.append(bytes).catch((error) => this.#fail(error));",
   ),
   "no-handover": queueBug(
     "drain reports losses",
     1,
-    "replication/replica",
+    "replica",
     "async handOver(deadline: number): Promise<void> {",
     "async handOver(deadline: number): Promise<void> { return;",
   ),
@@ -219,7 +219,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "forgetful-survivor": queueBug(
     "no job lost",
     8,
-    "replication/replica",
+    "replica",
     "membersChanged(hasNewLeader: boolean): void {",
     `membersChanged(hasNewLeader: boolean): void {
       const { length } = this.#group.replicas;
@@ -231,7 +231,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     ...queueBug(
       "attempts count",
       84,
-      "jobs/worker",
+      "worker/worker",
       'this.#finish(attempt, "returned");',
       'this.#finish(attempt, "error", "its worker was closed");',
     ),
@@ -249,16 +249,10 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     ],
   },
   "doubt-as-failure": {
-    ...queueBug("no job repeated", 354, "jobs/transitions", "detail: doubtfulError", 'detail: "outdated"'),
+    ...queueBug("no job repeated", 354, "model/transitions", "detail: doubtfulError", 'detail: "outdated"'),
     needs: ({ steps }) => steps.some((step) => step.do === "skip"),
   },
-  "foreign-file": queueBug(
-    "a file has one owner",
-    28,
-    "replication/file/journal",
-    "networkBlockOf(network, this.#marker),",
-    "",
-  ),
+  "foreign-file": queueBug("a file has one owner", 28, "file/journal", "networkBlockOf(network, this.#marker),", ""),
   "followed-clock-step": queueBug(
     "no early start",
     68,
@@ -266,17 +260,23 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     "if (stepMs < stepMinMs) return now;",
     "return now;",
   ),
-  "no-poison-guard": queueBug("no job lost", 16, "jobs/scheduler", "link.member.name !== reserved", "true"),
-  "unreported-attempts": queueBug("no job repeated", 1, "jobs/worker", 'unsent.push(resultOf(state, "running"));', ";"),
-  "silent-drain": queueBug("drain reports losses", 1, "replication/replica", "unsaved.length === 0 ||", "true ||"),
-  "short-delay": queueBug("no early start", 1, "jobs/admission", "now + record.dueAt", "now + (record.dueAt >> 1)"),
-  "extra-attempt": queueBug("attempts count", 2, "jobs/transitions", "made >= attempts", "made > attempts"),
-  "forgotten-pause": queueBug("commands take effect", 39, "replication/store", "yield pause;", ""),
+  "no-poison-guard": queueBug("no job lost", 16, "leader/scheduler", "link.member.name !== reserved", "true"),
+  "unreported-attempts": queueBug(
+    "no job repeated",
+    1,
+    "worker/worker",
+    'unsent.push(resultOf(state, "running"));',
+    ";",
+  ),
+  "silent-drain": queueBug("drain reports losses", 1, "replica", "unsaved.length === 0 ||", "true ||"),
+  "short-delay": queueBug("no early start", 1, "leader/admission", "now + record.dueAt", "now + (record.dueAt >> 1)"),
+  "extra-attempt": queueBug("attempts count", 2, "model/transitions", "made >= attempts", "made > attempts"),
+  "forgotten-pause": queueBug("commands take effect", 39, "model/store", "yield pause;", ""),
   "skipped-run": {
     ...queueBug(
       "no run skipped",
       2,
-      "schedules/schedules",
+      "leader/schedules",
       "nextDueAt(old.timing, old.nextAt, now)",
       "nextDueAt(old.timing, old.run.seq === 2 ? nextDueAt(old.timing, old.nextAt, now) : old.nextAt, now)",
     ),
@@ -286,14 +286,14 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     ...queueBug(
       "no run doubled",
       95,
-      "schedules/schedules",
+      "leader/schedules",
       "nextDueAt(old.timing, old.nextAt, now)",
       "old.run.seq === 2 ? old.nextAt : nextDueAt(old.timing, old.nextAt, now)",
     ),
     needs: (plan) => hasSchedule(plan) && plan.steps.every((step) => step.do === "calls"),
   },
   "exceeded-rate": {
-    ...queueBug("limits hold", 51, "jobs/limits", "window.starts >= limit!.max", "window.starts > limit!.max"),
+    ...queueBug("limits hold", 51, "leader/limits", "window.starts >= limit!.max", "window.starts > limit!.max"),
     needs: ({ features }) => features?.settings.rateLimit !== undefined,
   },
   "exceeded-concurrency": {
@@ -302,23 +302,23 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     workload: "queues",
     needs: ({ features }) => features?.settings.concurrency !== undefined,
     edits: [
-      { file: "src/queue/jobs/limits.ts", from: "index.running.size >=", to: "index.running.size >" },
-      { file: "src/queue/jobs/scheduler.ts", from: "< concurrency", to: "<= concurrency" },
+      { file: "src/queue/leader/limits.ts", from: "index.running.size >=", to: "index.running.size >" },
+      { file: "src/queue/leader/scheduler.ts", from: "< concurrency", to: "<= concurrency" },
     ],
   },
   "ignored-key": {
     ...queueBug(
       "a key names one job",
       4,
-      "jobs/admission",
+      "leader/admission",
       "record.key ? store.find(record.key) : undefined",
       "undefined",
     ),
     needs: (plan) => callsOf(plan).some(({ kind }) => kind === "get"),
   },
   "excess-retention": {
-    ...queueBug("retention holds", 9, "jobs/retention", "list.size <= count", "list.size <= count + 1"),
+    ...queueBug("retention holds", 9, "leader/retention", "list.size <= count", "list.size <= count + 1"),
     needs: ({ features }) => features?.settings.keepCompleted?.count !== undefined,
   },
-  "orphaned-job": queueBug("queue finishes", 8, "jobs/scheduler", "this.outcomes.fail(job, crash);", ";"),
+  "orphaned-job": queueBug("queue finishes", 8, "leader/scheduler", "this.outcomes.fail(job, crash);", ";"),
 };

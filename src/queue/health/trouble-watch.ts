@@ -8,7 +8,7 @@ import type { Presence } from "../../api/maps/shared-maps.js";
 import { json } from "../../api/messages/payload.js";
 import { queuePrefix } from "../../api/outbound/queue-name-hints.js";
 import type { Peer } from "../../api/peer.js";
-import type { Group } from "../replication/group.js";
+import type { Group } from "../group/group.js";
 import type { QueueStatus } from "../types.js";
 import { LastingTroubles } from "./lasting-troubles.js";
 import { shortageOf, type Trouble, troublesOf } from "./troubles.js";

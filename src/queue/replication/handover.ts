@@ -6,7 +6,7 @@
  * - The last leader, which drains like all others, lets its followers go and keeps the jobs for a successor.
  * - It leaves when the jobs are finished or in a file, or when no successor can come.
  */
-import { type Reply, refusal } from "../messages.js";
+import { type Reply, refusal } from "../protocol/messages.js";
 import type { Durability } from "./durability.js";
 import type { ReplicaLink } from "./replica-link.js";
 import type { Replication } from "./replication.js";

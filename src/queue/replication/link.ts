@@ -1,7 +1,7 @@
 /** The leader's calls to one member, one at a time. After any failure, a new session reconciles from the start. */
-import { repeatDelayMs } from "../condition.js";
-import type { ListenerRequest, ReplicaRequest, Reply, WithRecords, WorkerRequest } from "../messages.js";
-import type { Member } from "./members.js";
+import { repeatDelayMs } from "../group/condition.js";
+import type { Member } from "../group/members.js";
+import type { ListenerRequest, ReplicaRequest, Reply, WithRecords, WorkerRequest } from "../protocol/messages.js";
 import type { Term } from "./term.js";
 
 /** How long the queue waits for a member that is alive, but makes no progress in reconciling. */

@@ -1,14 +1,14 @@
 /** What a replica holds, whether it leads or follows: the state, its file, and the queue's clock. */
 
-import { quarantined } from "../jobs/transitions.js";
+import { Journal } from "../file/journal.js";
+import type { Group } from "../group/group.js";
+import type { QueueRecord } from "../model/records.js";
+import { Store } from "../model/store.js";
+import { quarantined } from "../model/transitions.js";
 import type { ReplicaSettings } from "../options.js";
-import type { QueueRecord } from "../records.js";
-import { Custody } from "./custody.js";
-import { Journal } from "./file/journal.js";
-import type { Group } from "./group.js";
+import { Custody } from "./holdings.js";
 import { mergeState } from "./merge-state.js";
 import { QueueClock } from "./queue-clock.js";
-import { Store } from "./store.js";
 
 /** A smaller lead of the clock over its record in the file is not worth a write. */
 const skewStepMs = 100;

@@ -1,7 +1,7 @@
 /** Merges two states of one job, whether the other one comes from a replica or from a file. */
-import type { StoredJob } from "../jobs/job-index.js";
-import { doubted, versionOf, wouldRevive } from "../jobs/transitions.js";
-import type { QueueRecord, StateRecord } from "../records.js";
+import type { StoredJob } from "../model/job-index.js";
+import type { QueueRecord, StateRecord } from "../model/records.js";
+import { doubted, versionOf, wouldRevive } from "../model/transitions.js";
 
 /**
  * The higher version wins. But a state from before a doubt of release 0.5 can outrank that doubt and

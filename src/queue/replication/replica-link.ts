@@ -1,10 +1,9 @@
 /** Merges another replica's state into the leader's, sends it what it lacks, and then streams changes to it. */
 import { Queue } from "../../core/collections/queue.js";
-import type { StoredJob } from "../jobs/job-index.js";
-import { stateOf } from "../jobs/life-cycle.js";
-import { quarantined } from "../jobs/transitions.js";
-import type { Reply } from "../messages.js";
-import { sourceOf, takeBulkPage, takePage } from "../pages.js";
+import { fits, isOutdated, type ReplicaMember, whyOutdated, whyTooLarge } from "../group/members.js";
+import type { StoredJob } from "../model/job-index.js";
+import { stateOf } from "../model/job-life-cycle.js";
+import { sourceOf, takeBulkPage, takePage } from "../model/pages.js";
 import {
   type EventRecord,
   type JobKey,
@@ -12,12 +11,13 @@ import {
   type QueueRecord,
   recordBytes,
   recordOverheadBytes,
-} from "../records.js";
-import type { Holding } from "./custody.js";
+} from "../model/records.js";
+import { recordsOf } from "../model/store.js";
+import { quarantined } from "../model/transitions.js";
+import type { Reply } from "../protocol/messages.js";
+import type { Holding } from "./holdings.js";
 import { Link, SessionEnded } from "./link.js";
-import { fits, isOutdated, type ReplicaMember, whyOutdated, whyTooLarge } from "./members.js";
 import { equalRecordOf, mergeState } from "./merge-state.js";
-import { recordsOf } from "./store.js";
 import type { Term } from "./term.js";
 
 /** A follower whose backlog exceeds the whole state by this much starts again from a snapshot. */

@@ -1,9 +1,9 @@
 /** Decides which replicas hold copies, and when a change has enough of them. */
 
-import type { Change, Reply, StreamPosition } from "../messages.js";
-import type { QueueRecord } from "../records.js";
+import { byPreference } from "../group/members.js";
+import type { QueueRecord } from "../model/records.js";
+import type { Change, Reply, StreamPosition } from "../protocol/messages.js";
 import { type Durability, type Followers, hasQuorum } from "./durability.js";
-import { byPreference } from "./members.js";
 import { ReplicaLink } from "./replica-link.js";
 import { holdMs, type Term } from "./term.js";
 

@@ -1,11 +1,11 @@
 /** What the parts of a leader share, from its election until it resigns. */
-import type { Condition } from "../condition.js";
+import type { Condition } from "../group/condition.js";
+import type { Group } from "../group/group.js";
+import type { QueueRecord } from "../model/records.js";
 import type { ReplicaSettings } from "../options.js";
-import type { QueueRecord } from "../records.js";
 import type { QueueTotals } from "../types.js";
-import type { Group } from "./group.js";
-import type { ReplicaState } from "./life-cycle.js";
 import type { LocalCopy } from "./local-copy.js";
+import type { ReplicaState } from "./replica-life-cycle.js";
 
 /** How long a request waits for the leader to become ready, before its sender is told to try again. */
 export const holdMs = 1_000;

@@ -1,7 +1,7 @@
 /** The checker's plans with a durable queue, and which losses it excuses. */
 import { afterEach, expect, test, vi } from "vitest";
 import { QueueHandle } from "../../../src/queue/handle.js";
-import { Admission } from "../../../src/queue/jobs/admission.js";
+import { Admission } from "../../../src/queue/leader/admission.js";
 import type { Plan } from "../../../src/sim/checker/plan.js";
 import { drawQueuePlan } from "../../../src/sim/checker/queues/draw-plan.js";
 import { simulate } from "../../../src/sim/checker/virtual-cluster.js";

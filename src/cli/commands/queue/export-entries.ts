@@ -1,9 +1,9 @@
 /** The lines for a queue's entries in an export. A leader trusts its entries, so each kind is checked completely. */
 import { isDeepStrictEqual } from "node:util";
-import { splitName } from "../../../queue/backup/items.js";
+import type { EntryKind } from "../../../queue/model/entries.js";
+import { splitName } from "../../../queue/model/export-items.js";
+import { contentBytes, durationMaxMs, type EntryRecord } from "../../../queue/model/records.js";
 import { checkedKey } from "../../../queue/options.js";
-import { contentBytes, durationMaxMs, type EntryRecord } from "../../../queue/records.js";
-import type { EntryKind } from "../../../queue/replication/entries.js";
 import { checkedScheduleName, checkedSettings, timingOf } from "../../../queue/stored-options.js";
 import {
   checkedObject,

@@ -1,5 +1,5 @@
 /** Writes and checks the fields of an export's lines. An error says what is wrong, and quotes no payload. */
-import { type JobKey, keyOf } from "../../../queue/records.js";
+import { type JobKey, keyOf } from "../../../queue/model/records.js";
 
 /** A parsed line, or an object in it. */
 export type Fields = Readonly<Record<string, unknown>>;

@@ -1,8 +1,7 @@
 /** The lines of a job in an export: its own, and one for each attribute, since a log can be larger than any job. */
 import { isUtf8 } from "node:buffer";
-import type { WholeJob } from "../../../queue/backup/items.js";
-import { type AttributeName, logFloor, logPrefix } from "../../../queue/jobs/attributes.js";
-import { jobOf, optionsOf } from "../../../queue/options.js";
+import { type AttributeName, logFloor, logPrefix } from "../../../queue/model/attributes.js";
+import type { WholeJob } from "../../../queue/model/export-items.js";
 import {
   type AttributeRecord,
   dedupeRoles,
@@ -17,7 +16,8 @@ import {
   type StateExtension,
   type StateRecord,
   settingsOf,
-} from "../../../queue/records.js";
+} from "../../../queue/model/records.js";
+import { jobOf, optionsOf } from "../../../queue/options.js";
 import type { AddOptions } from "../../../queue/types.js";
 import {
   checkedObject,

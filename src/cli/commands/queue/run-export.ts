@@ -2,9 +2,9 @@
 import { type FileHandle, open, rename, stat } from "node:fs/promises";
 import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/format.js";
-import { isJob } from "../../../queue/backup/items.js";
-import { Transfer } from "../../../queue/backup/transfer.js";
+import { Transfer } from "../../../queue/client/transfer.js";
 import { storedJobsOf } from "../../../queue/health/troubles.js";
+import { isJob } from "../../../queue/model/export-items.js";
 import type { Queue } from "../../../queue/types.js";
 import { removeDrafts, targetOf, writeWhole } from "../../../storage/whole-file.js";
 import { exitFine, exitUnwritable } from "../../exit-codes.js";

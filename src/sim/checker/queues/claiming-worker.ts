@@ -3,14 +3,14 @@
  * It follows the retry policy of assigned jobs, so that the same checks apply to both.
  */
 import type { Peer } from "../../../api/peer.js";
-import type { Grant } from "../../../queue/claims/claims.js";
-import type { Destination } from "../../../queue/commands/commands.js";
 import type { Endpoint } from "../../../queue/endpoint.js";
-import type { AttributeValues } from "../../../queue/jobs/attributes.js";
-import type { JobView } from "../../../queue/jobs/views.js";
 import { registryOf } from "../../../queue/local-queues.js";
-import { idOf, nameOf, settingsOf } from "../../../queue/records.js";
+import type { AttributeValues } from "../../../queue/model/attributes.js";
+import { idOf, nameOf, settingsOf } from "../../../queue/model/records.js";
+import type { JobView } from "../../../queue/model/views.js";
+import type { Destination } from "../../../queue/protocol/commands.js";
 import type { Job, QueueSettings } from "../../../queue/types.js";
+import type { Grant } from "../../../queue/worker/claims.js";
 import { type Host, rejectionOf } from "../host.js";
 import type { Labelled } from "../payloads.js";
 

@@ -1,6 +1,6 @@
 /** The calling side of the queue's application. It records each call and its outcome. */
 
-import { doubtfulError } from "../../../queue/records.js";
+import { doubtfulError } from "../../../queue/model/records.js";
 import type { Queue, QueueSettings } from "../../../queue/types.js";
 import type { HandlerRun } from "../history.js";
 import { type Host, labelOf, rejectionOf } from "../host.js";

@@ -1,5 +1,5 @@
 /** A queue's file in the simulator. It holds the real format, behind a page cache that takes time to sync. */
-import { type LockedStorage, lockLostMessage } from "../../../queue/replication/file/locked-storage.js";
+import { type LockedStorage, lockLostMessage } from "../../../queue/file/locked-storage.js";
 import type { VirtualHost } from "../virtual-host.js";
 import type { Disk } from "./disk.js";
 

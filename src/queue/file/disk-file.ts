@@ -1,0 +1,134 @@
+/** A queue file on a real disk. */
+import { constants, existsSync, fstatSync, statSync } from "node:fs";
+import { copyFile, type FileHandle, link, open, rename } from "node:fs/promises";
+import { dirname } from "node:path";
+import { whenUnlocked } from "../../net/platform/file-locks.js";
+import { createFolder, removeDrafts, targetOf, writeWhole } from "../../storage/whole-file.js";
+import { FileLock, LockWatch } from "./lock.js";
+import type { LockedStorage } from "./locked-storage.js";
+
+const readMaxBytes = 67_108_864;
+/**
+ * `O_DSYNC` saves each commit a second trip through the thread pool. It is used only where it is known to equal
+ * `fdatasync`: on macOS it does not flush the drive's cache, and other runtimes may ignore the flag.
+ */
+const syncFlag =
+  process.platform === "linux" && !("bun" in process.versions || "deno" in process.versions) ? constants.O_DSYNC : 0;
+
+/** See {@link LockedStorage}. */
+export class DiskFile implements LockedStorage {
+  readonly path: string;
+  wasEmpty = false;
+  readonly #target: string;
+  readonly #watch: LockWatch;
+  #lock: FileLock | undefined;
+  #file: FileHandle | undefined;
+
+  constructor(path: string) {
+    this.path = path;
+    this.#target = targetOf(path);
+    this.#watch = new LockWatch(this.#target);
+  }
+
+  async peek(): Promise<Uint8Array | undefined> {
+    const target = this.#target;
+    if (!existsSync(`${target}.lock`) || !statSync(target, { throwIfNoEntry: false })?.isFile()) return undefined;
+    return await whenUnlocked(() => readAll(target));
+  }
+
+  isHeld(): boolean {
+    try {
+      return this.#lock?.isHeld === true;
+    } catch {
+      // The disk fails, which says nothing about the lock.
+      return true;
+    }
+  }
+
+  isFree(): boolean {
+    return this.#watch.isFree();
+  }
+
+  async open(): Promise<Uint8Array> {
+    const target = this.#target;
+    // A device or a pipe must be neither read nor replaced.
+    if (statSync(target, { throwIfNoEntry: false })?.isFile() === false) throw new Error("it is not a regular file");
+    await this.close();
+    await createFolder(dirname(target));
+    this.wasEmpty = false;
+    this.#lock = new FileLock(target);
+    try {
+      await removeDrafts(target);
+      const content = await whenUnlocked(() => readAll(target));
+      this.wasEmpty = content.length === 0;
+      return content;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === "ENOENT") return new Uint8Array(0);
+      await this.close();
+      throw error;
+    }
+  }
+
+  async append(bytes: Uint8Array): Promise<void> {
+    const file = this.#file!;
+    await writeAll(file, bytes);
+    if (syncFlag === 0) await file.datasync();
+    // After the write: a process that takes the lock later will read these bytes.
+    this.#lock!.check();
+    if (fstatSync(file.fd).nlink === 0) throw new Error("it was deleted or replaced");
+  }
+
+  async replace(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    this.#lock!.check();
+    const fill = async (draft: FileHandle): Promise<void> => {
+      for await (const chunk of chunks) await writeAll(draft, chunk);
+    };
+    await writeWhole(this.#target, fill, async (draft) => {
+      // Windows can't replace an open file.
+      await this.#closeFile();
+      this.#lock!.check();
+      await rename(draft, this.#target);
+    });
+    this.#file = await open(this.#target, constants.O_WRONLY | constants.O_APPEND | syncFlag);
+  }
+
+  /** The file keeps its name too, so a crash before `replace` loses none of the recovered jobs. */
+  async setAside(): Promise<string> {
+    let aside = `${this.#target}.damaged`;
+    for (let number = 2; existsSync(aside); number++) aside = `${this.#target}.damaged.${number}`;
+    await link(this.#target, aside).catch(() => copyFile(this.#target, aside));
+    return aside;
+  }
+
+  async close(): Promise<void> {
+    this.#lock?.release();
+    this.#lock = undefined;
+    await this.#closeFile();
+  }
+
+  async #closeFile(): Promise<void> {
+    const file = this.#file;
+    this.#file = undefined;
+    await file?.close();
+  }
+}
+
+/** `readFile` refuses files above 2 GiB. */
+async function readAll(path: string): Promise<Uint8Array> {
+  const file = await open(path, "r");
+  try {
+    const bytes = Buffer.alloc((await file.stat()).size);
+    let done = 0;
+    for (let read = 1; read > 0 && done < bytes.length; done += read) {
+      read = (await file.read(bytes, done, Math.min(readMaxBytes, bytes.length - done), done)).bytesRead;
+    }
+    return bytes.subarray(0, done);
+  } finally {
+    await file.close();
+  }
+}
+
+/** A nearly full disk takes only a part of a write, without an error. */
+async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {
+  for (let done = 0; done < bytes.length; ) done += (await file.write(bytes, done, bytes.length - done)).bytesWritten;
+}

@@ -1,0 +1,22 @@
+/** A file whose lock another process can take away. */
+import type { QueueStorage } from "../types.js";
+
+/** What a real file adds to {@link QueueStorage}. Its `open` may be called again after the lock was lost. */
+export interface LockedStorage extends QueueStorage {
+  /** Reads the file without taking it. @returns undefined if `open` would take it from nobody */
+  peek(): Promise<Uint8Array | undefined>;
+  /** Whether this process has the lock. */
+  isHeld(): boolean;
+  /** Whether the process that took the lock has released it or died. That may show only after repeated calls. */
+  isFree(): boolean;
+  /** Whether `open` has found a file without any bytes, as opposed to no file. */
+  readonly wasEmpty: boolean;
+}
+
+/** Why a write was refused. */
+export const lockLostMessage = "another process has taken it over, or its lock file was deleted";
+
+/** @returns undefined if nobody can take this storage away */
+export function asLocked(storage: QueueStorage): LockedStorage | undefined {
+  return "isHeld" in storage && "isFree" in storage ? (storage as LockedStorage) : undefined;
+}

@@ -1,0 +1,48 @@
+/** Which files a replica refuses. All functions throw an `Error` that says why. */
+import type { Schedule } from "../../api/scheduling/schedule.js";
+import { contentBytes } from "../model/records.js";
+import { Store } from "../model/store.js";
+import { networkOf, readBlocks, whyForeign } from "./format.js";
+
+/** The replica that wants to use a file. */
+export interface FileOwner {
+  readonly name: string;
+  readonly network: string;
+  /** Another network whose files it accepts. */
+  readonly adoptFrom: string | undefined;
+  readonly jobMaxBytes: number;
+  readonly schedule: Schedule;
+}
+
+/** The file of another queue or network would bring its jobs, its pause and its horizon into this one. */
+export function mustOwn(file: Buffer, { name, network, adoptFrom }: FileOwner): void {
+  const why = whyForeign(file, name);
+  if (why !== undefined) throw new Error(why);
+  const origin = networkOf(file);
+  if (origin === undefined || origin === network || origin === adoptFrom) return;
+  const quoted = JSON.stringify(origin);
+  throw new Error(
+    `it belongs to the network ${quoted}, not to ${JSON.stringify(network)}. If that network was renamed, pass adoptFrom: ${quoted}, or --adopt-from to hearsay queue replica`,
+  );
+}
+
+/** A job above the payload limit could be neither replicated nor run. */
+export function mustFit(store: Store, { jobMaxBytes }: FileOwner): void {
+  const largest = store.jobs().reduce((most, { record }) => Math.max(most, contentBytes(record)), 0);
+  if (largest > jobMaxBytes)
+    throw new Error(`it has a job of ${largest} bytes: raise maxPayloadBytes by ${largest - jobMaxBytes} or more`);
+}
+
+/** Makes both checks without restoring the whole state. */
+export async function validate(file: Buffer, owner: FileOwner): Promise<void> {
+  mustOwn(file, owner);
+  const oversized = new Store();
+  for (const block of readBlocks(file)) {
+    for (const record of block) {
+      if (record.type === "job" ? contentBytes(record) > owner.jobMaxBytes : oversized.size > 0)
+        oversized.apply(record);
+    }
+    await owner.schedule.slices.turnIfOver();
+  }
+  mustFit(oversized, owner);
+}

@@ -1,0 +1,237 @@
+/** One process's view of a queue's members, and its calls to them. */
+import type { ExtensionHooks } from "../../api/extension.js";
+import type { Presence } from "../../api/maps/shared-maps.js";
+import { json } from "../../api/messages/payload.js";
+import type { Peer } from "../../api/peer.js";
+import type { Schedule } from "../../api/scheduling/schedule.js";
+import { pageMaxBytes } from "../model/pages.js";
+import { latestFormat, processOf } from "../model/records.js";
+import { decodeMessage, encodeMessage, type Reply, type Request, refusal } from "../protocol/messages.js";
+import { Condition, repeatDelayMs } from "./condition.js";
+import {
+  type Announcement,
+  type Member,
+  memberOf,
+  queuePrefix,
+  type ReplicaMember,
+  replicasOf,
+  reservedBytes,
+} from "./members.js";
+
+/** A call ends earlier if its receiver dies. */
+const callTimeoutMs = 30_000;
+const presenceKey = "member";
+
+/** The roles of this process. */
+export interface GroupListener {
+  respond(request: Request, from: string): Reply | Promise<Reply>;
+  membersChanged(hasNewLeader: boolean): void;
+  statusChanged(): void;
+}
+
+/** Its fields are read-only outside. */
+export class Group {
+  readonly queue: string;
+  /** The name of this process as a member and producer. */
+  readonly self: string;
+  readonly hooks: ExtensionHooks;
+  readonly schedule: Schedule;
+  /** Notified when the members change. It ends when the queue is closed. */
+  readonly changes: Condition;
+  /** The largest job that this peer can send. */
+  readonly ownJobMaxBytes: number;
+  /** The largest job that every member can receive. A larger one would block all that follow it. */
+  jobMaxBytes: number;
+  /** Whether the members from before this peer's start are known. */
+  isReady = false;
+  /** When a member that listens for events was last declared dead, by `schedule.now`. */
+  listenerLostAt: number = Number.NEGATIVE_INFINITY;
+  members: readonly Member[] = [];
+  replicas: readonly ReplicaMember[] = [];
+  readonly #peer: Peer;
+  readonly #topic: string;
+  readonly #presence: Presence;
+  readonly #listener: GroupListener;
+  readonly #stop: () => void;
+  #announcement: Announcement | undefined;
+  #greetings = 0;
+  #sessions = 0;
+  #producers = 0;
+
+  constructor(peer: Peer, hooks: ExtensionHooks, names: { queue: string; self: string }, listener: GroupListener) {
+    this.queue = names.queue;
+    this.self = names.self;
+    this.hooks = hooks;
+    this.schedule = hooks.schedule;
+    this.changes = new Condition(hooks.schedule);
+    this.ownJobMaxBytes = this.jobMaxBytes = hooks.maxPayloadBytes - reservedBytes;
+    this.#topic = queuePrefix + names.queue;
+    this.#presence = peer.presence(this.#topic);
+    this.#peer = peer;
+    this.#listener = listener;
+    const stopAnswering = hooks.answer(this.#topic, ({ payload, origin }) => {
+      const request = decodeMessage<Request>(payload);
+      const reply = request === undefined ? refusal : listener.respond(request, origin);
+      return reply instanceof Promise ? reply.then(encodeMessage) : encodeMessage(reply);
+    });
+    const updates = this.#presence.changes();
+    this.#stop = () => {
+      stopAnswering();
+      void updates.return?.();
+    };
+    // `ready` rejects only if the peer closes, which ends the queue too.
+    this.#presence.ready().then(
+      () => this.#watch(updates),
+      () => {},
+    );
+  }
+
+  get network(): string {
+    return this.#peer.network;
+  }
+
+  get leader(): ReplicaMember | undefined {
+    return this.replicas[0];
+  }
+
+  get pageBytes(): number {
+    return Math.min(pageMaxBytes, Math.floor(this.jobMaxBytes / 2));
+  }
+
+  /** Whether a running peer is no replica, and so may be about to become one. */
+  get mayGrow(): boolean {
+    return (
+      this.#peer.peers({ where: { status: ["alive", "suspect"], dialect: "native" } }).length > this.replicas.length
+    );
+  }
+
+  /** The leader calls this when its status may have changed. */
+  statusChanged(): void {
+    this.#listener.statusChanged();
+  }
+
+  /** Whether a new replica could find this peer: it has contacts, or has met another peer that may lead one to it. */
+  get mayBeJoined(): boolean {
+    const { id } = this.#peer;
+    // A tool such as the CLI is an observer, and nothing comes of its visit once it has left.
+    return (
+      this.hooks.hasContacts ||
+      this.#peer.peers().some((peer) => peer.id !== id && (peer.status !== "left" || !peer.isObserver))
+    );
+  }
+
+  /** A name for a session that no other one has. */
+  newSession(): string {
+    return `${this.self}/${++this.#sessions}`;
+  }
+
+  /** A name for jobs that this process creates as a leader, which no other producer has. */
+  newProducer(): string {
+    return `${this.self}-${(++this.#producers).toString(36)}`;
+  }
+
+  /** Whether a member's process has neither left gracefully nor is still running. */
+  isDead(member: string): boolean {
+    const { id, epoch } = processOf(member);
+    const peer = this.hooks.peer(id);
+    return peer?.epoch !== epoch || peer.status === "dead";
+  }
+
+  /** Changes this process's presence entry. */
+  announce(change: Omit<Announcement, "name">): void {
+    if (this.changes.isEnded) return;
+    this.#announcement = {
+      ...this.#announcement,
+      ...change,
+      name: this.self,
+      format: latestFormat,
+      maxPayloadBytes: this.hooks.maxPayloadBytes,
+    };
+    this.#track(0);
+  }
+
+  /** @returns undefined if there is no reply, so that the outcome is unknown */
+  async call(to: Member | undefined, request: Request): Promise<Reply | undefined> {
+    if (to === undefined || this.changes.isEnded) return refusal;
+    if (to.name === this.self) {
+      // A loop of local calls must not starve the event loop.
+      await this.schedule.slices.turnIfOver();
+      return this.changes.isEnded ? refusal : this.#listener.respond(request, to.id);
+    }
+    const answer = await this.hooks.ask(to.id, this.#topic, encodeMessage(request), callTimeoutMs);
+    return answer === undefined ? undefined : decodeMessage<Reply>(answer);
+  }
+
+  /** Waits before the next try after a call to this leader has failed, or until there is another leader. */
+  backOff(
+    tried: Member | undefined,
+    earlierFailures: number,
+    maxMs: number = Number.POSITIVE_INFINITY,
+  ): Promise<boolean> {
+    return this.changes.until(() => this.leader?.name !== tried?.name, Math.min(maxMs, repeatDelayMs(earlierFailures)));
+  }
+
+  /** Makes the leader call this member. An idle leader would not notice that its session has ended. */
+  async greet(): Promise<void> {
+    const greeting = ++this.#greetings;
+    for (let failures = 0; this.#announcement !== undefined && greeting === this.#greetings; failures++) {
+      const { leader } = this;
+      if ((await this.call(leader, { op: "hello", member: this.self })) !== undefined) return;
+      await this.backOff(leader, failures);
+    }
+  }
+
+  /** For people: why a call has not succeeded. `reason`: what the leader has said last. */
+  explain(reason: string | undefined): string {
+    const advice = "with store: true, or in one with store: true and copies: 1 for development";
+    if (this.leader === undefined)
+      return `it has no replica, so all copies are missing. Open it in two processes ${advice}`;
+    const { copies } = this.leader.replica;
+    const missing = copies - this.replicas.length;
+    if (missing <= 0) return reason ?? "its replicas have not answered";
+    return `it needs ${copies} replicas, and ${missing} ${missing === 1 ? "is" : "are"} missing. Open it in more processes ${advice}`;
+  }
+
+  end(): void {
+    this.changes.end();
+    this.#stop();
+    if (this.#announcement !== undefined && !this.schedule.isEnded) this.#presence.untrack(presenceKey);
+  }
+
+  /** Full shared maps refuse the entry, and most callers have nobody to throw that to. */
+  #track(earlierFailures: number): void {
+    const announcement = this.#announcement;
+    try {
+      this.#presence.track(presenceKey, json(announcement));
+    } catch (error) {
+      if (this.schedule.isEnded) return;
+      const message = `cannot join the queue ${JSON.stringify(this.queue)} yet: ${(error as Error).message}`;
+      if (earlierFailures === 0) this.hooks.emit({ type: "storage", path: "", message });
+      this.schedule.after(repeatDelayMs(earlierFailures), () => {
+        if (!this.changes.isEnded && announcement === this.#announcement) this.#track(earlierFailures + 1);
+      });
+    }
+    this.#refresh();
+  }
+
+  async #watch(updates: AsyncIterable<unknown>): Promise<void> {
+    this.isReady = true;
+    this.#refresh();
+    for await (const _ of updates) this.#refresh();
+  }
+
+  #refresh(): void {
+    if (!this.isReady || this.changes.isEnded) return;
+    const before = this.leader?.name;
+    if (this.members.some(({ name, listens }) => listens && this.isDead(name))) this.listenerLostAt = this.schedule.now;
+    this.members = this.#presence.list().flatMap((entry) => memberOf(entry) ?? []);
+    this.replicas = replicasOf(this.members);
+    const limits = this.members.flatMap(({ maxPayloadBytes }) => maxPayloadBytes ?? []);
+    this.jobMaxBytes = Math.min(this.hooks.maxPayloadBytes, ...limits) - reservedBytes;
+    const hasNewLeader = this.leader?.name !== before;
+    // The loops that start here must not inherit the async context of whoever has called the queue.
+    this.schedule.runner.isolated(() => this.#listener.membersChanged(hasNewLeader));
+    if (hasNewLeader) void this.greet();
+    this.changes.notify();
+  }
+}

@@ -1,0 +1,100 @@
+/** The replicas and workers of a queue, which announce themselves through presence. */
+
+import type { Present } from "../../api/maps/shared-maps.js";
+import { type Address, splitAddress } from "../../core/model/address.js";
+import { contentBytes, idOf, latestFormat, type QueueRecord } from "../model/records.js";
+
+export { queuePrefix } from "../../api/outbound/queue-name-hints.js";
+
+/** Room in a message for its head and for a job's last error. */
+export const reservedBytes = 8_192;
+
+/** What a replica announces. */
+export interface ReplicaTraits {
+  /** Higher than that of all replicas that it saw at its start, whatever its clock says. The lowest leads. */
+  readonly rank: number;
+  readonly copies: number;
+  readonly hasFile: boolean;
+  readonly isDraining: boolean;
+}
+
+/** The value of a presence entry. */
+export interface Announcement {
+  /** Unique for each time that a process opens the queue. */
+  readonly name: string;
+  /** The limit of its peer. */
+  readonly maxPayloadBytes?: number | undefined;
+  /** The newest format of records that it knows. Release 0.5 leaves it out. */
+  readonly format?: number | undefined;
+  /** Whether it wants the queue's events. */
+  readonly listens?: boolean | undefined;
+  readonly replica?: ReplicaTraits | undefined;
+  /** A stopped worker may still have jobs and results. */
+  readonly worker?: "active" | "stopped" | undefined;
+}
+
+/** A replica or worker, with the id and address of its peer. */
+export interface Member extends Announcement {
+  readonly id: string;
+  readonly address: Address;
+}
+
+/** A member that stores jobs. */
+export type ReplicaMember = Member & { readonly replica: ReplicaTraits };
+
+/** @returns undefined if the entry is no announcement */
+export function memberOf(entry: Present): Member | undefined {
+  try {
+    const { name, maxPayloadBytes, format, listens, replica, worker } = entry.json<Announcement>();
+    if (typeof name !== "string" || (replica !== undefined && !Number.isFinite(replica.rank))) return undefined;
+    return { name, maxPayloadBytes, format, listens, replica, worker, id: entry.peer.id!, address: entry.peer.address };
+  } catch {
+    return undefined;
+  }
+}
+
+/** Whether a record fits a member's limit. It may have been written before that member joined. */
+export function fits(record: QueueRecord, { maxPayloadBytes = Number.POSITIVE_INFINITY }: Member): boolean {
+  return record.type === "state" || contentBytes(record) + reservedBytes <= maxPayloadBytes;
+}
+
+/** For people: what to do about a record that does not fit. */
+export function whyTooLarge(record: QueueRecord, { address }: Member): string {
+  const what = "seq" in record ? `the job ${idOf(record)}` : "a schedule or setting";
+  return `${what} is too large for the peer at ${address}: raise its maxPayloadBytes to ${contentBytes(record) + reservedBytes} or more`;
+}
+
+/** Whether a member can't read format 2. */
+export function isOutdated({ format = 1 }: Member): boolean {
+  return format < latestFormat;
+}
+
+/** For people: what to do about a replica that can't read format 2. */
+export function whyOutdated({ address }: Member): string {
+  return `the replica at ${address} runs release 0.5, which has no keys, listings, retention, schedules, limits, progress or events: upgrade all replicas first`;
+}
+
+/** The replicas in order of succession. The first one leads. */
+export function replicasOf(members: readonly Member[]): ReplicaMember[] {
+  return members
+    .filter((member): member is ReplicaMember => member.replica !== undefined)
+    .sort(
+      (one, other) =>
+        Number(one.replica.isDraining) - Number(other.replica.isDraining) ||
+        one.replica.rank - other.replica.rank ||
+        (one.name < other.name ? -1 : 1),
+    );
+}
+
+/** Orders followers by preference: those that stay, then those with a file, then the first of each further host. */
+export function byPreference(leader: Member, followers: readonly ReplicaMember[]): ReplicaMember[] {
+  const hostOf = ({ address }: Member): string => splitAddress(address).ip;
+  const hosts = new Set([hostOf(leader)]);
+  const scored = followers.map((member) => {
+    const { isDraining, hasFile } = member.replica;
+    const score = 4 * Number(isDraining) + 2 * Number(!hasFile) + Number(hosts.has(hostOf(member)));
+    hosts.add(hostOf(member));
+    return { member, score };
+  });
+  return scored.sort((one, other) => one.score - other.score).map(({ member }) => member);
+}

@@ -1,0 +1,152 @@
+/**
+ * The commands that change stored jobs. A resent one that finds its job in another state counts as done, because an
+ * earlier leader has most likely made that very change.
+ */
+import { logFloor, logPrefix } from "../../model/attributes.js";
+import { priorityOf, type StoredJob } from "../../model/job-index.js";
+import { type AttributeRecord, contentBytes, nameOf, type QueueRecord, settingsOf } from "../../model/records.js";
+import { extensionOf, requeued, retried } from "../../model/transitions.js";
+import { whyViewTooLarge } from "../../model/views.js";
+import type { ArgsOf, CommandResult, Handlers } from "../../protocol/commands.js";
+import type { LeaderParts } from "../leader-parts.js";
+import { nameBytes, visit } from "./selections.js";
+
+/** Refusing the progress or log of running jobs would fail the very jobs that empty a full queue. They may exceed it. */
+const runningReserve = 1.25;
+
+/** When a job was finished, claimed or added, in milliseconds since 1970. */
+function lastActivityOf(job: StoredJob, skewMs: number): number {
+  const { record, state } = job;
+  const { finishedAt, claimedAt } = extensionOf(job);
+  if (state?.phase === "completed" || state?.phase === "failed")
+    return finishedAt >= 0 ? finishedAt : state.at - skewMs;
+  return claimedAt >= 0 ? claimedAt : (settingsOf(record).createdAt ?? record.addedAt - skewMs);
+}
+
+/** Their handlers for one term. */
+export function jobChanges({
+  term,
+  writer,
+  retainer,
+  schedules,
+  claims,
+}: LeaderParts): Handlers<"update" | "rerun" | "removeIdle" | "sweep" | "annotate" | "log"> {
+  const { copy, group } = term;
+  const { store } = copy;
+
+  function annotate(job: StoredJob | undefined, records: readonly QueueRecord[]): CommandResult<never> {
+    if (job === undefined) return { refusal: "missing" };
+    const attributes = records as readonly AttributeRecord[];
+    const reason = whyViewTooLarge(job, attributes, group.jobMaxBytes);
+    if (reason !== undefined) return { refusal: "too-large", reason };
+    const growth = attributes.reduce(
+      (sum, { name, value }) => sum + value.length - (job.attributes?.get(name)?.value.length ?? 0),
+      0,
+    );
+    return write(job, attributes, growth);
+  }
+
+  function write(
+    job: StoredJob,
+    attributes: readonly Pick<AttributeRecord, "name" | "value">[],
+    growth: number,
+  ): CommandResult<never> {
+    const hasReserve =
+      job.list === store.index.running && store.bytes + growth <= runningReserve * term.settings.maxBytes;
+    if (growth > 0 && !retainer.makeSpace(0, growth) && !hasReserve)
+      return { refusal: "busy", reason: retainer.whyFull };
+    // Making space may have evicted it.
+    if (job.list === undefined) return { refusal: "missing" };
+    for (const { name, value } of attributes) writer.annotate(job, name, value);
+    return {};
+  }
+
+  function rerun(job: StoredJob, { isFirst, resetsAttempts, resetsClaims }: Partial<ArgsOf<"rerun">>): void {
+    const outcome = job.state!.phase === "completed" ? "result" : "error";
+    const extended = {
+      placement: isFirst ? "first" : "last",
+      claims: resetsClaims ? 0 : extensionOf(job).claims,
+    } as const;
+    writer.requeue(job, retried(job, copy.now, resetsAttempts ? { attempts: 0 } : {}, extended));
+    if (job.attributes?.get(outcome) !== undefined) writer.annotate(job, outcome, "");
+  }
+
+  /** @returns false if the job is spared */
+  function act(job: StoredJob, action: ArgsOf<"sweep">["action"]): boolean {
+    const isFinished = job.state?.phase === "completed" || job.state?.phase === "failed";
+    if (action === "rerun") rerun(job, {});
+    else if (action === "promote") writer.requeue(job, requeued(job, copy.now, 0));
+    else if ((!isFinished && schedules.isNextRun(job.record)) || (action === "removeIdle" && claims.isLeased(job)))
+      return false;
+    else writer.purge(job);
+    return true;
+  }
+
+  return {
+    update({ job: name, from, delayMs, priority, place }, { records, isResent }) {
+      const job = store.find(name);
+      if (job === undefined) return isResent ? {} : { refusal: "missing" };
+      const state = store.index.listStateOf(job);
+      const hasStarted = state !== "waiting" && state !== "delayed";
+      if ((from ?? state) !== state || (delayMs !== undefined && hasStarted))
+        return isResent ? {} : { refusal: "wrong-state" };
+      const result = records.length === 0 ? {} : annotate(job, records);
+      if (result.refusal !== undefined) return result;
+      const { now } = copy;
+      const extended = { priority: priority ?? priorityOf(job) };
+      if (delayMs !== undefined) writer.requeue(job, requeued(job, now, delayMs, extended), now);
+      else if (place !== undefined && state === "waiting")
+        writer.reorder(job, requeued(job, now, 0, { ...extended, placement: place }));
+      else if (priority !== undefined) writer.amend(job, extended);
+      return {};
+    },
+
+    rerun(args, { isResent }) {
+      const job = store.find(args.job);
+      if (job !== undefined && store.index.listStateOf(job) === args.from) rerun(job, args);
+      else if (!isResent) return { refusal: job === undefined ? "missing" : "wrong-state" };
+      return {};
+    },
+
+    removeIdle({ job: name }) {
+      const job = store.find(name);
+      if (job === undefined) return { refusal: "missing" };
+      if (schedules.isNextRun(job.record)) return { refusal: "scheduled" };
+      if (claims.isLeased(job)) return { refusal: "claimed" };
+      writer.remove(job);
+      return {};
+    },
+
+    sweep({ selection, action, before, limit = Number.POSITIVE_INFINITY, cursor: from }) {
+      const { skewMs } = writer;
+      const names: string[] = [];
+      let bytes = 0;
+      const cursor = visit(term, selection, from, (job) => {
+        if (names.length >= limit || bytes > group.pageBytes) return false;
+        const isOldEnough = before === undefined || lastActivityOf(job, skewMs) <= before;
+        if (job.list !== undefined && isOldEnough && act(job, action)) {
+          names.push(nameOf(job.record));
+          bytes += nameBytes(names.at(-1)!);
+        }
+        return true;
+      });
+      return { value: { names, cursor } };
+    },
+
+    annotate: ({ job }, { records }) => annotate(store.find(job), records),
+
+    log({ job: jobName, keep }, { records, member, number, isResent }) {
+      const job = store.find(jobName);
+      if (job === undefined) return { refusal: "missing" };
+      const line = records[0] as AttributeRecord | undefined;
+      const name = `${logPrefix}${member}.${number}`;
+      if (line !== undefined && !(isResent && job.attributes?.lines.some((one) => one.name === name))) {
+        const result = write(job, [{ name, value: line.value }], name.length + contentBytes(line));
+        if (result.refusal !== undefined) return result;
+      }
+      const lastDropped = keep === undefined ? undefined : job.attributes?.lines.at(-keep - 1);
+      if (lastDropped !== undefined) term.write({ ...lastDropped, name: logFloor, value: "" });
+      return { value: job.attributes?.lines.length ?? 0 };
+    },
+  };
+}

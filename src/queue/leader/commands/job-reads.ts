@@ -1,0 +1,56 @@
+/** The commands that read jobs. */
+import { priorityOf } from "../../model/job-index.js";
+import { nameOf, type QueueRecord, recordBytes } from "../../model/records.js";
+import { viewRecordsOf } from "../../model/views.js";
+import { itemBytes } from "../../protocol/batch.js";
+import type { Handlers } from "../../protocol/commands.js";
+import type { LeaderParts } from "../leader-parts.js";
+import { countOf, nameBytes, pageOfRange, sliceOf, visit } from "./selections.js";
+
+/** Their handlers for one term. */
+export function jobReads({ term, writer }: LeaderParts): Handlers<"get" | "list" | "names" | "count" | "logs"> {
+  const { group } = term;
+  const { store } = term.copy;
+  return {
+    get({ job: name, isBrief }) {
+      const job = store.find(name);
+      if (job === undefined) return { refusal: "missing" };
+      const value = { state: store.index.listStateOf(job), priority: priorityOf(job), skewMs: writer.skewMs };
+      return { value, records: isBrief ? [] : viewRecordsOf(job, group.jobMaxBytes) };
+    },
+
+    list({ state, cursor: from }) {
+      const records: QueueRecord[] = [];
+      let bytes = 0;
+      const cursor = visit(term, { state }, from, (job) => {
+        const view = viewRecordsOf(job, group.jobMaxBytes);
+        bytes += itemBytes(undefined, view);
+        if (bytes > group.pageBytes && records.length > 0) return false;
+        records.push(...view);
+        return true;
+      });
+      return { value: { cursor, skewMs: writer.skewMs }, records };
+    },
+
+    names({ selection, range }) {
+      const total = countOf(term, selection);
+      const slice = (from: number, to: number): string[] =>
+        sliceOf(term, selection, from, to).map(({ record }) => nameOf(record));
+      const { items, rest } = pageOfRange({ total, slice, bytesOf: nameBytes }, range, group.pageBytes);
+      return { value: { names: items, total, rest } };
+    },
+
+    count: ({ selections }) => ({ value: selections.map((selection) => countOf(term, selection)) }),
+
+    logs({ job, range }) {
+      const lines = store.find(job)?.attributes?.lines ?? [];
+      const total = lines.length;
+      const { items, rest } = pageOfRange(
+        { total, slice: (from, to) => lines.slice(from, to), bytesOf: recordBytes },
+        range,
+        group.pageBytes,
+      );
+      return { value: { total, rest }, records: items };
+    },
+  };
+}

@@ -1,0 +1,233 @@
+/**
+ * The leader's side of workers that ask for each job, and then say where it goes, as BullMQ's do.
+ *
+ * A claim is an attempt like an assigned one, so failover, drains and crashes treat both alike. It also has a token,
+ * which fences a late result, and a lease, which frees a job that a running process has abandoned.
+ */
+import { lruSet } from "../../../core/collections/lru.js";
+import type { StoredJob } from "../../model/job-index.js";
+import { stateOf } from "../../model/job-life-cycle.js";
+import {
+  type AttributeRecord,
+  errorCharactersMax,
+  idOf,
+  keyOf,
+  type StateExtension,
+  type StateRecord,
+  scheduleOf,
+} from "../../model/records.js";
+import {
+  adopted,
+  completed,
+  done,
+  extensionOf,
+  isClaimed,
+  next,
+  started,
+  versionOf,
+  workerOf,
+} from "../../model/transitions.js";
+import { viewRecordsOf, whyViewTooLarge } from "../../model/views.js";
+import type { ArgsOf, CommandContext, Destination, Handlers, Refusal, ResultOf } from "../../protocol/commands.js";
+import type { JobWriter } from "../job-writer.js";
+import type { Limits } from "../limits.js";
+import type { Retainer } from "../retention.js";
+import type { Scheduler } from "../scheduler.js";
+import { countInHistory } from "./finish-counts.js";
+import { nameBytes } from "./selections.js";
+
+const refusedTokensMax = 10_000;
+
+/** The claims of one term. */
+export class LeaderClaims {
+  readonly handlers: Handlers<"claim" | "finish" | "renew" | "reclaim"> = {
+    claim: (args, context) => this.#claim(args, context),
+    finish: (args, context) => {
+      const result = this.#finish(args, context);
+      if (result.refusal !== undefined) lruSet(this.#refusedTokens, args.token, true, refusedTokensMax);
+      return result;
+    },
+    renew: (args, context) => this.#renew(args, context),
+    reclaim: () => this.#reclaim(),
+  };
+  /**
+   * A worker whose result is refused tries to fail the job next, with the same token. So the claim that has come with
+   * that result gets no job: it could be that very job, for which the token would then be valid again.
+   */
+  readonly #refusedTokens = new Map<string | undefined, true>();
+  readonly #writer: JobWriter;
+  readonly #scheduler: Scheduler;
+  readonly #limits: Limits;
+  readonly #retainer: Retainer;
+
+  constructor(writer: JobWriter, scheduler: Scheduler, limits: Limits, retainer: Retainer) {
+    this.#writer = writer;
+    this.#scheduler = scheduler;
+    this.#limits = limits;
+    this.#retainer = retainer;
+  }
+
+  /** Whether a job runs, and its worker has not abandoned it. The scheduler judges workers that are not attached. */
+  isLeased(job: StoredJob): boolean {
+    const worker = workerOf(job);
+    if (worker === undefined) return false;
+    const link = this.#scheduler.links.get(worker);
+    const id = idOf(job.record);
+    if (!isClaimed(job) || !link?.attempts.has(id)) return true;
+    const { now } = this.#writer.term.copy;
+    // Renewals are not replicated, so a lease begins anew with each session.
+    if (link.leaseEndOf(id) === undefined) link.renew(id, now + extensionOf(job).leaseMs);
+    return link.leaseEndOf(id)! > now;
+  }
+
+  #claim({ session, terms }: ArgsOf<"claim">, { member }: CommandContext): ResultOf<"claim"> {
+    const { copy, group } = this.#writer.term;
+    const { now } = copy;
+    const link = this.#scheduler.links.get(member);
+    if (!link?.isReconciled || link.session !== session || !link.claims || link.member.worker !== "active")
+      return { refusal: "unattached" };
+    const { token, claimer, leaseMs, at, rateLimit, maxCrashes } = terms;
+    if (this.#refusedTokens.delete(token) && terms.followsFinish) return { value: {} };
+    const limitedMs = this.#limits.waitMs(now, rateLimit);
+    if (limitedMs > 0) return { value: { limitedMs } };
+    const job = this.#scheduler.nextFor(link, now);
+    if (job === undefined) {
+      link.awaitJob();
+      return {};
+    }
+    const { claims, isStalled } = extensionOf(job);
+    const isOverCrashLimit = isStalled && job.state!.crashes > maxCrashes && !this.#isScheduled(job);
+    if (!isOverCrashLimit) this.#limits.countStart(now, rateLimit);
+    this.#writer.start(job, started(job, member, { token, claimer, leaseMs, claimedAt: at, claims: claims + 1 }));
+    link.grant(job, now + leaseMs);
+    return {
+      value: isOverCrashLimit ? { isOverCrashLimit } : undefined,
+      records: viewRecordsOf(job, group.jobMaxBytes),
+    };
+  }
+
+  /** BullMQ never gives up the run of an existing schedule because it has stalled. */
+  #isScheduled({ record }: StoredJob): boolean {
+    const name = scheduleOf(record);
+    return name !== undefined && Boolean(this.#writer.term.copy.store.entries.record("schedule", name)?.value);
+  }
+
+  #finish(
+    { job: name, token, claim, destination }: ArgsOf<"finish">,
+    { member, records, isResent }: CommandContext,
+  ): ResultOf<"finish"> {
+    const { term } = this.#writer;
+    const { store, now } = term.copy;
+    const job = claim === undefined ? store.find(name) : store.get(keyOf(name));
+    let attributes = records as readonly AttributeRecord[];
+    const reason = job && attributes.length > 0 ? whyViewTooLarge(job, attributes, term.group.jobMaxBytes) : undefined;
+    if (reason !== undefined && destination.to === "completed") return { refusal: "too-large", reason };
+    if (claim !== undefined) this.#scheduler.links.get(member)?.release(name, claim.version);
+    if (job === undefined) {
+      // The job is at a replica that this leader has not met yet, and must not run again when that one returns.
+      const isNews = claim !== undefined && destination.to === "completed" && term.write(done(keyOf(name), now));
+      return isNews || isResent ? {} : { refusal: "missing" };
+    }
+    const isOver = claim === undefined ? workerOf(job) === undefined : claim.version <= extensionOf(job).endedVersion;
+    if (isOver && isResent) return {};
+    // The worker was taken for dead, but nobody else has started the job since.
+    if (claim !== undefined && !isOver && stateOf(job) === "waiting") term.write(adopted(job, member, claim));
+    const refusal = whyFenced(job, token, member);
+    if (refusal !== undefined) return { refusal };
+    this.#scheduler.links.get(workerOf(job)!)?.revoke(job.record);
+    const data = attributes.find(({ name }) => name === "result" || name === "error")?.value ?? "";
+    // A failure must always be recorded, even if its stack trace does not fit beside the payload.
+    if (reason !== undefined) attributes = [];
+    if (destination.to === "waiting" || destination.keep.count !== 0)
+      for (const attribute of attributes) this.#writer.annotate(job, attribute.name, attribute.value);
+    this.#move(job, destination, data, now);
+    return {};
+  }
+
+  #move(job: StoredJob, destination: Destination, data: string, now: number): void {
+    const writer = this.#writer;
+    const { attempts } = job.state!;
+    const endedVersion = versionOf(job);
+    if (destination.to === "waiting") {
+      const { delayMs, isFirst, usesAttempt } = destination;
+      const change = { at: now + delayMs, attempts: usesAttempt ? attempts : attempts - 1 };
+      const placement = isFirst ? "first" : "last";
+      writer.requeue(
+        job,
+        next(job, usesAttempt ? "backOff" : "handBack", change, {
+          token: "",
+          isStalled: false,
+          endedVersion,
+          delayMs,
+          placement,
+        }),
+        now,
+      );
+      if (usesAttempt) writer.term.totals.retried++;
+      return;
+    }
+    const { to: type, at, keep, historyMinutes } = destination;
+    const ended: Partial<StateExtension> = {
+      token: "",
+      isStalled: false,
+      endedVersion,
+      finishedAt: at,
+      dedupeRole: "none",
+    };
+    const retained = (): StateRecord =>
+      type === "completed"
+        ? completed(job, now, ended)
+        : next(job, "fail", { at: now, detail: data.slice(0, errorCharactersMax) }, ended);
+    const isExhausted = attempts >= (destination.attempts ?? Number.POSITIVE_INFINITY);
+    writer.finish(
+      job,
+      { type, state: keep.count === 0 ? undefined : retained(), data, attempts: isExhausted ? attempts : undefined },
+      now,
+    );
+    if (keep.count !== 0) this.#retainer.trim(type, keep, at, finishedAtOf, keep.expiredMax);
+    this.#retainer.evict();
+    if (historyMinutes !== undefined) countInHistory(writer, type, at, historyMinutes);
+  }
+
+  #renew({ job: name, token, leaseMs }: ArgsOf<"renew">, { member }: CommandContext): ResultOf<"renew"> {
+    const { store, now } = this.#writer.term.copy;
+    const job = store.find(name);
+    if (job === undefined) return { refusal: "missing" };
+    const refusal = whyFenced(job, token, member);
+    if (refusal !== undefined) return { refusal };
+    this.#scheduler.links.get(workerOf(job)!)?.renew(idOf(job.record), now + leaseMs);
+    return {};
+  }
+
+  #reclaim(): ResultOf<"reclaim"> {
+    const { copy, group } = this.#writer.term;
+    // Each goes to the front, so the oldest must go last.
+    for (const job of [...copy.store.index.running].reverse()) {
+      if (this.isLeased(job)) continue;
+      this.#scheduler.links.get(workerOf(job)!)!.revoke(job.record);
+      this.#scheduler.outcomes.stall(job, { endedVersion: versionOf(job) });
+    }
+    let bytes = 0;
+    return {
+      value: this.#scheduler.outcomes.takeStalled().filter((name) => {
+        bytes += nameBytes(name);
+        return bytes <= group.pageBytes;
+      }),
+    };
+  }
+}
+
+/** By its worker's clock, which is the one that BullMQ's applications see. */
+function finishedAtOf(job: StoredJob): number {
+  const { finishedAt } = extensionOf(job);
+  return finishedAt < 0 ? job.state!.at : finishedAt;
+}
+
+/** Why the sender of a token may not act for a job's worker. */
+function whyFenced(job: StoredJob, token: string | undefined, member: string): Refusal | undefined {
+  const worker = workerOf(job);
+  if (worker === undefined) return token === undefined ? "wrong-state" : "unclaimed";
+  const stored = extensionOf(job).token;
+  // A leader that has adopted an attempt knows its worker, but not its token.
+  return token === undefined || (stored === "" ? worker === member : stored === token) ? undefined : "claimed";
+}

@@ -1,0 +1,107 @@
+/** The commands about the queue as a whole: its settings, schedules, deduplication keys and events. */
+
+import type { EntryKind } from "../../model/entries.js";
+import { sourceOf, takePage } from "../../model/pages.js";
+import type { EventRecord, JobRecord } from "../../model/records.js";
+import { jobListStates } from "../../options.js";
+import type { Handlers } from "../../protocol/commands.js";
+import type { LeaderParts } from "../leader-parts.js";
+import { historyOf } from "./finish-counts.js";
+import { sliceOf, visitsMax } from "./selections.js";
+
+type Names =
+  | "settings"
+  | "configure"
+  | "throttle"
+  | "erase"
+  | "history"
+  | "schedule"
+  | "schedules"
+  | "setSchedule"
+  | "planRun"
+  | "removeSchedule"
+  | "dedupeHolder"
+  | "releaseDedupeKey"
+  | "subscribe"
+  | "emit"
+  | "trimEvents";
+
+/** Their handlers for one term. */
+export function queueCommands({
+  term,
+  writer,
+  admission,
+  operations,
+  limits,
+  schedules,
+}: LeaderParts): Handlers<Names> {
+  const { copy, group } = term;
+  const { store } = copy;
+  const { entries } = store;
+
+  /** @returns the names that had a value */
+  function setAll(kind: EntryKind, values: Record<string, unknown>): string[] {
+    const existed = Object.keys(values).filter((name) => entries.value(kind, name) !== undefined);
+    for (const [name, value] of Object.entries(values)) writer.setEntry(kind, name, value ?? undefined);
+    return existed;
+  }
+
+  return {
+    settings: () => ({
+      value: {
+        // A caller in this process must not get the leader's own objects.
+        settings: Object.fromEntries(entries.values("setting")),
+        labels: Object.fromEntries(entries.values<string>("label")),
+        isPaused: store.pause.isPaused,
+        isSaturated: limits.isSaturated,
+        window: limits.window(copy.now),
+      },
+    }),
+    configure: ({ settings = {}, labels = {} }) => ({
+      value: { existed: [...setAll("setting", settings), ...setAll("label", labels)] },
+    }),
+    throttle: ({ forMs }) => ({ value: limits.throttle(forMs) }),
+    history: ({ state }) => ({ value: historyOf(entries, state) }),
+
+    erase({ evenRunning }, { isResent }) {
+      if (!store.pause.isPaused) return isResent ? { value: false } : { refusal: "wrong-state" };
+      if (store.index.running.size > 0 && !evenRunning) return { refusal: "claimed" };
+      for (const kind of ["schedule", "setting", "label", "history"] as const)
+        for (const [name] of entries.values(kind)) writer.deleteEntry(kind, name);
+      for (const job of [...store.index.parked]) writer.discard(job);
+      for (const state of jobListStates) for (const job of sliceOf(term, { state }, 0, visitsMax)) writer.purge(job);
+      if (store.size === 0) operations.setPaused(false);
+      return { value: store.size > 0 };
+    },
+
+    schedule({ name }) {
+      const schedule = schedules.get(name);
+      if (schedule === undefined) return { refusal: "missing" };
+      return {
+        value: {
+          isPending: schedules.pendingRunOf(schedule) !== undefined,
+          runKey: store.get(schedule.run)?.record.key,
+        },
+        records: [entries.record("schedule", name)!],
+      };
+    },
+    schedules({ after }) {
+      const source = sourceOf(entries.ofKind("schedule", after));
+      const records = takePage(source, group.pageBytes);
+      return { value: { hasMore: source.first !== undefined, skewMs: writer.skewMs }, records };
+    },
+    setSchedule: ({ name, timing }, { records }) => schedules.set(name, timing, records[0] as JobRecord),
+    planRun: (args, { records }) => schedules.plan(args, records[0] as JobRecord),
+    removeSchedule: ({ name }) => ({ value: schedules.remove(name) }),
+
+    dedupeHolder: ({ dedupeKey }) => ({ value: admission.holderOf(dedupeKey)?.name }),
+    releaseDedupeKey: ({ dedupeKey, holder }) => ({ value: admission.release(dedupeKey, holder) }),
+
+    subscribe: () => ({ value: writer.events.subscribe() }),
+    emit(_args, { records }) {
+      const { head, data } = records[0] as EventRecord;
+      return { value: writer.events.log(JSON.parse(head), data) };
+    },
+    trimEvents: ({ keep }) => ({ value: store.events.trim(keep) }),
+  };
+}

@@ -1,0 +1,100 @@
+/** The leader's side of events: it logs them while a member listens, and streams the log to each such member. */
+
+import { fits } from "../group/members.js";
+import { type EventHead, idsPerMs } from "../model/event-log.js";
+import { sourceOf, takePage } from "../model/pages.js";
+import { idOf, type JobRecord } from "../model/records.js";
+import { Link } from "../replication/link.js";
+import type { Term } from "../replication/term.js";
+
+/** A new listener's first request may overtake its announcement by this much. */
+const announcementMs = 60_000;
+/** A listener that was taken for dead may come back, and must then find what it has missed. */
+const absenceMs = 600_000;
+
+class ListenerLink extends Link {
+  protected reset(): void {}
+
+  protected async serve(): Promise<never> {
+    const { copy, group } = this.term;
+    const { events } = copy.store;
+    let { after } = await this.call("events");
+    this.markReconciled();
+    for (;;) {
+      await this.until(() => this.isGreeted || (after !== undefined && events.hasAfter(after)));
+      const page = after === undefined ? [] : takePage(sourceOf(events.after(after)), group.pageBytes);
+      // An event from before this member joined can exceed its payload limit.
+      const records = page.map((event) => (fits(event, this.member) ? event : { ...event, data: "" }));
+      ({ after } = await this.call("events", { records, after }));
+    }
+  }
+}
+
+/** The events of one term. */
+export class EventSource {
+  readonly #term: Term;
+  /** By member name. */
+  readonly #links = new Map<string, ListenerLink>();
+  /** Set while a listener is expected that is not announced. */
+  #expectation: { readonly until: number; cancel(): void } | undefined;
+
+  constructor(term: Term) {
+    this.#term = term;
+  }
+
+  /** Whether anybody listens. */
+  get isOn(): boolean {
+    return this.#links.size > 0 || this.#expectation !== undefined;
+  }
+
+  /** Logs events from now on. @returns the ID that they follow */
+  subscribe(): number {
+    this.#expect(this.#term.group.schedule.now + announcementMs);
+    return this.#term.copy.store.events.lastId;
+  }
+
+  /** Logs an event if anybody listens. */
+  emit(head: EventHead, job?: JobRecord, data = ""): void {
+    if (this.isOn) this.log(job === undefined ? head : { ...head, id: idOf(job), key: job.key || undefined }, data);
+  }
+
+  /** @returns the event's ID */
+  log(head: EventHead, data: string): number {
+    const { store, now } = this.#term.copy;
+    const previousId = store.events.lastId;
+    const id = Math.max(previousId + 1, now * idsPerMs);
+    this.#term.write({ type: "event", id, previousId, head: JSON.stringify(head), data });
+    return id;
+  }
+
+  greeted(member: string): void {
+    this.#links.get(member)?.greeted();
+  }
+
+  membersChanged(): void {
+    this.#expect(this.#term.group.listenerLostAt + absenceMs);
+    const listeners = this.#term.group.members.filter(({ listens }) => listens);
+    for (const [name, link] of this.#links) {
+      if (listeners.some((member) => member.name === name)) continue;
+      link.close();
+      this.#links.delete(name);
+    }
+    for (const member of listeners)
+      if (!this.#links.has(member.name)) this.#links.set(member.name, new ListenerLink(this.#term, member));
+  }
+
+  end(): void {
+    this.#expectation?.cancel();
+    for (const link of this.#links.values()) link.close();
+  }
+
+  #expect(until: number): void {
+    const { schedule } = this.#term.group;
+    if (until <= (this.#expectation?.until ?? schedule.now)) return;
+    this.#expectation?.cancel();
+    const cancel = schedule.after(until - schedule.now, () => {
+      this.#expectation = undefined;
+    });
+    this.#expectation = { until, cancel };
+  }
+}

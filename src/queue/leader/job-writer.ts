@@ -1,0 +1,196 @@
+/**
+ * Applies a leader's decisions about jobs, together with what each entails: events, and the release of a `dedupeKey`.
+ *
+ * A crash can cut the log between any two records. So an event is written before its change, which may repeat the event
+ * but never loses it.
+ */
+
+import type { EntryKind } from "../model/entries.js";
+import type { EventHead } from "../model/event-log.js";
+import { priorityOf, type StoredJob } from "../model/job-index.js";
+import { idOf, type JobRecord, type StateRecord, settingsOf } from "../model/records.js";
+import { amended, done, extensionOf, next, requeued } from "../model/transitions.js";
+import type { Term } from "../replication/term.js";
+import type { JobListState } from "../types.js";
+import type { EventSource } from "./event-source.js";
+
+/** Two clocks are never read at the same instant, and equal times must stay equal when they are converted. */
+const skewJitterMs = 20;
+
+/** The value of a `dedupe` entry: the job that has opened the window. It may be gone. */
+export interface DedupeWindow {
+  readonly id: string;
+  readonly name: string;
+}
+
+/** The parts of a leader that react to changes. */
+export interface JobObserver {
+  /** A job is about to be removed, so its handler should stop. */
+  onRemove(job: JobRecord): void;
+  /** A job with a key has started, finished or been removed. */
+  onKeyedJobTaken(job: JobRecord): void;
+}
+
+/** How a job has finished. */
+export interface Ending {
+  readonly type: "completed" | "failed";
+  /** Undefined if the job is not retained. */
+  readonly state: StateRecord | undefined;
+  /** The result or the error, for the event. */
+  readonly data: string;
+  readonly attempts?: number | undefined;
+}
+
+/** The writer of one term. */
+export class JobWriter {
+  readonly term: Term;
+  readonly events: EventSource;
+  readonly #observer: JobObserver;
+  #skewMs = 0;
+
+  constructor(term: Term, events: EventSource, observer: JobObserver) {
+    this.term = term;
+    this.events = events;
+    this.#observer = observer;
+  }
+
+  /** How far the queue's clock is ahead of this machine's. */
+  get skewMs(): number {
+    const skewMs = Math.round(this.term.copy.now - this.term.group.schedule.clockMs());
+    if (Math.abs(skewMs - this.#skewMs) > skewJitterMs) this.#skewMs = skewMs;
+    return this.#skewMs;
+  }
+
+  /** Stores a job that the queue does not know. */
+  add(record: JobRecord, isFirst = false): void {
+    if (this.events.isOn) {
+      this.#emitAdded(record);
+      this.events.emit(this.#headOfWait(record.dueAt, record.addedAt, undefined), record);
+    }
+    this.term.write(record);
+    this.term.totals.added++;
+    if (isFirst && record.dueAt === record.addedAt)
+      this.amend(this.term.copy.store.get(record)!, { placement: "first" });
+  }
+
+  /** Stores a job that waits for the holder of its `dedupeKey`, in place of any that waited before. */
+  park(record: JobRecord): void {
+    const { store } = this.term.copy;
+    const earlier = store.index.parkedByDedupeKey.all(record.dedupeKey);
+    this.term.write(record);
+    this.term.write(next(store.get(record)!, "park", {}, {}));
+    this.term.totals.added++;
+    for (const job of earlier) this.discard(job);
+  }
+
+  /** Lets the job that is parked behind a `dedupeKey` go, unless another job holds that key. */
+  unpark(dedupeKey: string): void {
+    const { store, now } = this.term.copy;
+    const job = store.index.parkedByDedupeKey.first(dedupeKey);
+    if (job === undefined || store.index.byDedupeKey.first(dedupeKey) !== undefined) return;
+    const { delayMs } = extensionOf(job);
+    const placement = settingsOf(job.record).isFirst && delayMs === 0 ? "first" : "last";
+    this.#emitAdded(job.record);
+    this.events.emit(this.#headOfWait(now + delayMs, now, undefined), job.record);
+    this.reorder(job, requeued(job, now, delayMs, { placement }));
+  }
+
+  start(job: StoredJob, state: StateRecord): void {
+    if (this.events.isOn) this.events.emit({ type: "running", from: "waiting" }, job.record);
+    this.term.write(state);
+    if (job.record.key) this.#observer.onKeyedJobTaken(job.record);
+  }
+
+  /** Makes a job waiting or delayed. */
+  requeue(job: StoredJob, state: StateRecord, now: number = this.term.copy.now): void {
+    if (this.events.isOn)
+      this.events.emit(this.#headOfWait(state.at, now, this.term.copy.store.index.listStateOf(job)), job.record);
+    this.reorder(job, state, now);
+  }
+
+  /** Like {@link requeue}, without an event. */
+  reorder(job: StoredJob, state: StateRecord, now: number = this.term.copy.now): void {
+    this.term.write(state);
+    if (state.at <= now) this.term.copy.store.index.markDue(job);
+  }
+
+  amend(job: StoredJob, change: Parameters<typeof amended>[1]): void {
+    this.reorder(job, amended(job, change));
+  }
+
+  /** Makes the delayed jobs that are due wait for a worker. */
+  promote(now: number): void {
+    this.term.copy.store.index.promote(now, this.#emitDue);
+  }
+
+  finish(job: StoredJob, { type, state, data, attempts }: Ending, now: number): void {
+    const { term, events } = this;
+    const { index } = term.copy.store;
+    const { record } = job;
+    if (events.isOn) events.emit({ type, from: index.listStateOf(job), attempts }, record, data);
+    term.write(state ?? done(record, now));
+    term.totals[type]++;
+    if (record.dedupeKey !== "") this.unpark(record.dedupeKey);
+    if (record.key) this.#observer.onKeyedJobTaken(record);
+    if (events.isOn && index.waiting === 0 && index.running.size === 0) events.emit({ type: "drained" });
+  }
+
+  /** Deletes a job at an application's request. */
+  remove(job: StoredJob): void {
+    this.events.emit(
+      { type: "removed", priority: priorityOf(job), from: this.term.copy.store.index.listStateOf(job) },
+      job.record,
+    );
+    this.purge(job);
+  }
+
+  /** Like {@link remove}, without an event. */
+  purge(job: StoredJob): void {
+    const { store, now } = this.term.copy;
+    const { record } = job;
+    const { dedupeKey } = record;
+    this.#observer.onRemove(record);
+    if (dedupeKey !== "") {
+      if (store.index.byDedupeKey.first(dedupeKey) === job)
+        for (const parked of store.index.parkedByDedupeKey.all(dedupeKey)) this.discard(parked);
+      if (store.entries.value<DedupeWindow>("dedupe", dedupeKey, now)?.id === idOf(record))
+        this.deleteEntry("dedupe", dedupeKey);
+    }
+    this.discard(job);
+    if (record.key) this.#observer.onKeyedJobTaken(record);
+  }
+
+  /** Deletes a job on which nothing depends. */
+  discard(job: StoredJob): void {
+    this.term.write(done(job.record, this.term.copy.now));
+  }
+
+  /** The version follows the clock, so that the later write wins when a partition heals. */
+  annotate(job: StoredJob, name: string, value: string): void {
+    const { producer, seq } = job.record;
+    const version = Math.max((job.attributes?.versionOf(name) ?? 0) + 1, this.term.copy.now);
+    if (name === "progress") this.events.emit({ type: "progress" }, job.record, value);
+    this.term.write({ type: "attribute", producer, seq, name, version, value });
+  }
+
+  setEntry(kind: EntryKind, name: string, value: unknown, expiresAt = 0): void {
+    const { store, now } = this.term.copy;
+    this.term.write(store.entries.change(kind, name, value, now, expiresAt));
+  }
+
+  /** The tombstone is needed only for as long as the value would have lasted. */
+  deleteEntry(kind: EntryKind, name: string): void {
+    this.setEntry(kind, name, undefined, this.term.copy.store.entries.record(kind, name)?.expiresAt);
+  }
+
+  readonly #emitDue = ({ record }: StoredJob): void => this.events.emit({ type: "waiting", from: "delayed" }, record);
+
+  #emitAdded(record: JobRecord): void {
+    this.events.emit({ type: "added", label: settingsOf(record).label }, record);
+  }
+
+  #headOfWait(dueAt: number, now: number, from: JobListState | undefined): EventHead {
+    if (dueAt <= now) return { type: "waiting", from };
+    return { type: "delayed", from, dueAt: Math.floor(this.term.group.schedule.clockMs()) + dueAt - now };
+  }
+}

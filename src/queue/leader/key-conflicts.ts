@@ -1,0 +1,44 @@
+/**
+ * Both sides of a partition may accept a job with the same key. The one that a single leader would have kept wins: the
+ * first, unless a later one was added with `replace`. The others were acknowledged too, so they are set aside as
+ * doubtful instead of being dropped. One that has already started is left to finish, and so is one that an
+ * operator has retried.
+ */
+
+import { compareFailures, type StoredJob } from "../model/job-index.js";
+import { stateOf } from "../model/job-life-cycle.js";
+import { scheduleOf, settingsOf } from "../model/records.js";
+import { doubted, isRetriedSince } from "../model/transitions.js";
+import type { JobWriter } from "./job-writer.js";
+
+function compareAdds({ record: one }: StoredJob, { record: other }: StoredJob): number {
+  return compareFailures({ ...one, at: one.addedAt }, { ...other, at: other.addedAt });
+}
+
+function maySetAside(job: StoredJob): boolean {
+  // A lost claim counts as a crash, but not as an attempt.
+  const hasStarted = job.state !== undefined && job.state.attempts + job.state.crashes > 0;
+  // A schedule would stop at a doubtful run, and removes its surplus runs itself.
+  return !hasStarted && !isRetriedSince(job, 0) && scheduleOf(job.record) === undefined;
+}
+
+/** Restores the rules for keys after a merge. */
+export function resolveKeyConflicts(writer: JobWriter): void {
+  const { term } = writer;
+  const { store, now } = term.copy;
+  let setAside = 0;
+  for (const key of store.index.byKey.sharedKeys) {
+    const jobs = store.index.byKey.all(key).sort(compareAdds);
+    const winner = jobs.findLast(({ record }) => settingsOf(record).replace) ?? jobs[0]!;
+    for (const job of jobs) {
+      if (job === winner) continue;
+      const state = stateOf(job);
+      if (state === "completed") writer.discard(job);
+      else if (state === "waiting" && maySetAside(job) && term.write(doubted(job, now))) setAside++;
+    }
+  }
+  for (const { record } of [...store.index.parked]) writer.unpark(record.dedupeKey);
+  if (setAside === 0) return;
+  const message = `${setAside} jobs of the queue ${JSON.stringify(term.group.queue)} got the key of another job during a partition, so they are set aside as doubtful. List them with hearsay queue failed --doubtful, and retry or remove them`;
+  term.group.hooks.emit({ type: "storage", path: "", message });
+}

@@ -1,0 +1,119 @@
+/** Decides what follows an attempt that a worker has reported, or has lost. */
+import { HearsayError } from "../../api/errors.js";
+import { type Random, seededRandom } from "../../core/random.js";
+import { failureEventOf } from "../model/failure-event.js";
+import type { StoredJob } from "../model/job-index.js";
+import { idOf, isDoubtful, nameOf, type ResultRecord, type StateExtension } from "../model/records.js";
+import {
+  adopted,
+  attemptFailed,
+  closedWorkerError,
+  completed,
+  done,
+  type Failure,
+  failed,
+  isClaimed,
+  isRetriedSince,
+  postponed,
+  returned,
+  stalled,
+  versionOf,
+  workerOf,
+} from "../model/transitions.js";
+import type { JobWriter } from "./job-writer.js";
+import type { Retainer } from "./retention.js";
+
+/** Nobody may ever ask for the names of stalled jobs. */
+const stalledNamesMax = 1_000;
+
+/** The outcomes of one term. */
+export class Outcomes {
+  readonly #writer: JobWriter;
+  readonly #retainer: Retainer;
+  readonly #random: Random;
+  readonly #stalled: string[] = [];
+
+  constructor(writer: JobWriter, retainer: Retainer) {
+    const { group, copy } = writer.term;
+    this.#writer = writer;
+    this.#retainer = retainer;
+    this.#random = seededRandom(Number.parseInt(group.self.slice(0, 8), 16) ^ copy.now);
+  }
+
+  /** @param isExpected - whether the result is about the attempt that has occupied a slot of the worker */
+  readonly apply = (result: ResultRecord, worker: string, isExpected: boolean): void => {
+    const { term } = this.#writer;
+    const job = term.copy.store.get(result);
+    const { outcome, error } = result;
+    if (job?.state?.phase === "completed") return;
+    if (outcome === "completed") {
+      if (job === undefined) term.write(done(result, term.copy.now));
+      else this.#complete(job, error);
+      return;
+    }
+    if (job === undefined || isDoubtful(job.state)) return;
+    if (result.version <= (job.state?.extension?.endedVersion ?? 0) && !isExpected) return;
+    // Adopting or detaching a job raises its version, although the attempt stays the same.
+    const isSameAttempt =
+      isExpected || (job.state?.attempts === result.attempts && !isRetriedSince(job, result.version));
+    if (!isSameAttempt || workerOf(job) !== worker) {
+      // Workers repeat results for each new leader, so this one may have been applied before.
+      if (versionOf(job) > result.version || !term.write(adopted(job, worker, result))) return;
+    }
+    if (outcome === "error" || outcome === "fatal")
+      this.fail(job, { kind: error === closedWorkerError ? "crash" : outcome, error });
+    else if (error === "") this.handBack(job);
+    else this.#writer.requeue(job, postponed(job, term.copy.now + Number(error)));
+  };
+
+  handBack(job: StoredJob): void {
+    this.#writer.requeue(job, returned(job));
+  }
+
+  /** The running attempt has failed. */
+  fail(job: StoredJob, failure: Failure): void {
+    if (failure.kind === "crash" && isClaimed(job)) {
+      this.stall(job);
+      return;
+    }
+    const { copy, group, totals } = this.#writer.term;
+    const { now } = copy;
+    const state = attemptFailed(job, failure, now, this.#random);
+    const isLast = state.phase === "failed";
+    if (isLast) this.#writer.finish(job, { type: "failed", state, data: failure.error }, now);
+    else {
+      this.#writer.requeue(job, state, now);
+      totals.retried++;
+    }
+    // A worker announces all other failures itself, because only it has the error with its stack.
+    if (failure.kind !== "crash") return;
+    const attempt = { queue: group.queue, jobId: idOf(state), attempt: state.attempts, isLast };
+    group.hooks.emit(failureEventOf({ ...attempt, error: new HearsayError("gone", failure.error) }, failure.error));
+  }
+
+  /** A waiting job must not start. */
+  reject(job: StoredJob, error: string): void {
+    const { now } = this.#writer.term.copy;
+    this.#writer.finish(job, { type: "failed", state: failed(job, error, now), data: error }, now);
+  }
+
+  /** A claim is lost. */
+  stall(job: StoredJob, extended?: Partial<StateExtension>): void {
+    this.#writer.requeue(job, stalled(job, this.#writer.term.copy.now, extended));
+    this.#writer.events.emit({ type: "stalled" }, job.record);
+    if (this.#stalled.length < stalledNamesMax) this.#stalled.push(nameOf(job.record));
+  }
+
+  /** The names of the jobs that have stalled since the last call. */
+  takeStalled(): string[] {
+    return this.#stalled.splice(0);
+  }
+
+  #complete(job: StoredJob, result: string): void {
+    const { store, now } = this.#writer.term.copy;
+    const isKept = store.entries.settings.keepCompleted !== undefined;
+    if (isKept && result !== "") this.#writer.annotate(job, "result", result);
+    this.#writer.finish(job, { type: "completed", state: isKept ? completed(job, now) : undefined, data: result }, now);
+    if (isKept) this.#retainer.evict();
+  }
+}

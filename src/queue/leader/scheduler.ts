@@ -1,0 +1,298 @@
+/** Gives due jobs to free workers, and keeps the stored states in agreement with what the workers run. */
+
+import { fits, whyTooLarge } from "../group/members.js";
+import type { StoredJob } from "../model/job-index.js";
+import { stateOf } from "../model/job-life-cycle.js";
+import { idOf, isDoubtful, type JobKey } from "../model/records.js";
+import { adopted, detached, type Failure, started, workerOf } from "../model/transitions.js";
+import { currentRecordOf } from "../model/views.js";
+import type { Replication } from "../replication/replication.js";
+import type { Term, Work } from "../replication/term.js";
+import type { JobWriter } from "./job-writer.js";
+import type { Limits } from "./limits.js";
+import { Outcomes } from "./outcomes.js";
+import type { Retainer } from "./retention.js";
+import { WorkerLink } from "./worker-link.js";
+
+/** How long a job stays with a worker that this leader has never seen. Its announcement may be on the way. */
+const unknownWorkerMs = 3_000;
+/** Jobs that start in one turn of the event loop. The workers' replies start the next ones. */
+const startsMax = 2_048;
+const crash: Failure = { kind: "crash", error: "its worker crashed or became unreachable" };
+
+/** A worker that has jobs, but is not a member. */
+interface Absence {
+  /** When its jobs are given up. */
+  readonly until: number;
+  /** Undefined if this leader has never seen it. */
+  readonly hasCrashed?: boolean;
+}
+
+/** A worker lists a claim until the reply to its `finish` has arrived, which may be after a leader has applied it. */
+function hasEnded({ state }: StoredJob, attempt: { readonly version: number }): boolean {
+  return attempt.version <= (state?.extension?.endedVersion ?? 0);
+}
+
+/** What a scheduler needs of its leader. */
+export interface SchedulerParts {
+  readonly writer: JobWriter;
+  readonly replication: Replication;
+  readonly limits: Limits;
+  readonly retainer: Retainer;
+  /** Whether all replicas are shutting down, and will leave the jobs in their files. */
+  isWindingDown(): boolean;
+  /** Restores the rules that a merge may have broken, before any further job starts. */
+  repair(): void;
+}
+
+/** The workers of a leader. */
+export class Scheduler implements Work {
+  /** By member name. Read-only outside. */
+  readonly links = new Map<string, WorkerLink>();
+  readonly outcomes: Outcomes;
+  readonly #term: Term;
+  readonly #replication: Replication;
+  readonly #parts: SchedulerParts;
+  /** By member name. */
+  #absent = new Map<string, Absence>();
+  #hasTakenOver = false;
+  #areJobsDetached = false;
+  #auditAt = Number.NEGATIVE_INFINITY;
+  #timer: { readonly at: number; cancel(): void } | undefined;
+  #turn = 0;
+
+  constructor(parts: SchedulerParts) {
+    this.#parts = parts;
+    this.#term = parts.writer.term;
+    this.#replication = parts.replication;
+    this.outcomes = new Outcomes(parts.writer, parts.retainer);
+  }
+
+  /**
+   * Whether all replicas and workers have told what they know. Only a new leader waits for workers. One that joins
+   * later may begin to compute at once, and its jobs from an earlier leader are kept for it anyway.
+   */
+  get isReconciled(): boolean {
+    if (!this.#replication.isReconciled) return false;
+    this.#hasTakenOver ||= ![...this.links.values()].some((link) => link.isAwaited);
+    return this.#hasTakenOver;
+  }
+
+  get awaitsResults(): boolean {
+    return [...this.links.values()].some((link) => link.member.worker === "stopped" && link.attempts.size > 0);
+  }
+
+  get hasRunningJobs(): boolean {
+    if ([...this.links.values()].some((link) => link.attempts.size > 0)) return true;
+    return [...this.#term.copy.store.index.running].some(
+      (job) => this.links.get(workerOf(job)!)?.isReconciled === false,
+    );
+  }
+
+  get hasDueJobs(): boolean {
+    const { index, pause } = this.#term.copy.store;
+    return index.running.size > 0 || (index.waiting > 0 && !pause.isPaused && this.workers.length > 0);
+  }
+
+  /** The workers that can be given jobs. */
+  get workers(): WorkerLink[] {
+    const { reserved } = this.#replication;
+    return [...this.links.values()].filter(
+      (link) => link.isReconciled && link.takesJobs && link.member.worker === "active" && link.member.name !== reserved,
+    );
+  }
+
+  membersChanged(): void {
+    const workers = new Map(this.#term.group.members.filter(({ worker }) => worker).map((one) => [one.name, one]));
+    for (const [name, link] of this.links) {
+      if (workers.has(name)) continue;
+      link.close();
+      this.links.delete(name);
+      this.#absent.set(name, { until: Number.NEGATIVE_INFINITY, hasCrashed: this.#term.group.isDead(name) });
+    }
+    for (const [name, member] of workers) {
+      if (!this.links.has(name))
+        this.links.set(name, new WorkerLink(this.#term, member, this.#replication, this.outcomes.apply));
+      this.links.get(name)!.member = member;
+    }
+    this.merged();
+  }
+
+  /** The running jobs and the clock may have changed. */
+  merged(): void {
+    this.#auditAt = Number.NEGATIVE_INFINITY;
+    this.#areJobsDetached = false;
+    this.#wakeAt(Number.POSITIVE_INFINITY, 0);
+  }
+
+  /** Does all that is due. */
+  run(): void {
+    if (!this.isReconciled) return;
+    const { store, now } = this.#term.copy;
+    // A leader that is cut off must not use up the attempts of jobs that run on the other side.
+    const { isReplicated } = this.#replication;
+    if (isReplicated && this.#auditAt <= now) this.#audit(now);
+    const { writer, retainer, limits, isWindingDown } = this.#parts;
+    writer.promote(now);
+    // A job that started now could finish when no replica is left to take its result.
+    if (isWindingDown()) this.#detachJobs();
+    else if (this.#mayStart(now)) this.#startJobs(now);
+    const limitedMs = store.index.waiting > 0 ? limits.waitMs(now) : 0;
+    const workAt = Math.min(
+      store.index.nextDueAt,
+      retainer.run(now),
+      limitedMs > 0 ? now + limitedMs : Number.POSITIVE_INFINITY,
+    );
+    this.#wakeAt(isReplicated ? Math.min(this.#auditAt, workAt) : workAt, now);
+  }
+
+  /** The job that a worker may claim now. */
+  nextFor(link: WorkerLink, now: number): StoredJob | undefined {
+    const { index } = this.#term.copy.store;
+    this.#parts.writer.promote(now);
+    if (!this.#mayStart(now) || this.#parts.isWindingDown() || link.member.name === this.#replication.reserved)
+      return undefined;
+    while (this.#isWithinLimits(now)) {
+      const job = index.next(true);
+      const verdict = job === undefined ? "other-worker" : this.#screen(job, idOf(job.record), link);
+      if (verdict !== "settled") return verdict === "start" ? job : undefined;
+    }
+    return undefined;
+  }
+
+  /** Fires the signal of a job at any worker that has it. */
+  cancel(key: JobKey): void {
+    for (const link of this.links.values()) link.cancel(key);
+  }
+
+  end(): void {
+    this.#timer?.cancel();
+    for (const link of this.links.values()) link.close();
+  }
+
+  /** While delayed jobs remain to be promoted, one of them may be more urgent than those that wait. */
+  #mayStart(now: number): boolean {
+    const { index, pause } = this.#term.copy.store;
+    return index.waiting > 0 && index.nextDueAt > now && !pause.isPaused && this.#replication.isReplicated;
+  }
+
+  /** The handler of a removed job may still be running, so `concurrency` also counts the workers' attempts. */
+  #isWithinLimits(now: number): boolean {
+    const { limits } = this.#parts;
+    const { concurrency } = this.#term.copy.store.entries.settings;
+    if (limits.waitMs(now) > 0) return false;
+    if (concurrency === undefined) return true;
+    return (
+      !limits.isSaturated && [...this.links.values()].reduce((sum, link) => sum + link.attempts.size, 0) < concurrency
+    );
+  }
+
+  /** Round robin over the workers with a free slot. Each gets one suspect at most, so the innocent ones finish. */
+  #startJobs(now: number): void {
+    const { index } = this.#term.copy.store;
+    const { writer, limits } = this.#parts;
+    const { workers } = this;
+    const hasMore = (): boolean => index.waiting > 0 && this.#isWithinLimits(now);
+    for (let starts = 0, skipped = 0; starts < startsMax && skipped < workers.length && hasMore(); ) {
+      this.#turn = (this.#turn + 1) % workers.length;
+      const link = workers[this.#turn]!;
+      const job = link.hasFreeSlot ? index.next(!link.hasSuspect) : undefined;
+      skipped++;
+      if (job === undefined) continue;
+      const id = idOf(job.record);
+      const verdict = this.#screen(job, id, link);
+      if (verdict !== "other-worker") skipped = 0;
+      if (verdict !== "start") continue;
+      limits.countStart(now);
+      writer.start(job, started(job, link.member.name));
+      link.assign(job, id);
+      starts++;
+    }
+    for (const link of workers)
+      if (link.awaitsJob && hasMore() && !this.#needsOtherWorker(index.next(true)!, link)) link.wake();
+  }
+
+  /** Whether a due job can start at a worker. `settled`: it runs already or never can, and no longer waits. */
+  #screen(job: StoredJob, id: string, link: WorkerLink): "start" | "settled" | "other-worker" {
+    const record = currentRecordOf(job);
+    const isTooLarge = !fits(record, link.member);
+    if (isTooLarge && this.#needsOtherWorker(job, link)) return "other-worker";
+    if (this.#adopt(job, id)) return "settled";
+    if (!isTooLarge) return "start";
+    // It would block all the jobs behind it.
+    this.outcomes.reject(job, whyTooLarge(record, link.member));
+    return "settled";
+  }
+
+  #needsOtherWorker(job: StoredJob, link: WorkerLink): boolean {
+    const record = currentRecordOf(job);
+    return !fits(record, link.member) && this.workers.some(({ member }) => fits(record, member));
+  }
+
+  /** @returns whether a worker already runs the job */
+  #adopt(job: StoredJob, id: string): boolean {
+    for (const link of this.links.values()) {
+      const attempt = link.attempts.get(id);
+      if (attempt === undefined || hasEnded(job, attempt)) continue;
+      this.#parts.writer.start(job, adopted(job, link.member.name, attempt));
+      return true;
+    }
+    return false;
+  }
+
+  /**
+   * A worker that has already died must still count as a crash. So must this process's own worker, because it can
+   * report to this replica until the very end.
+   */
+  #detachJobs(): void {
+    if (this.#areJobsDetached) return;
+    this.#areJobsDetached = true;
+    const { copy, group } = this.#term;
+    for (const job of [...copy.store.index.running]) {
+      const worker = workerOf(job)!;
+      if (stateOf(job) === "running" && worker !== group.self && !this.#term.group.isDead(worker))
+        this.#term.write(detached(job));
+    }
+  }
+
+  /** Makes the stored states agree with what the workers say they run. */
+  #audit(now: number): void {
+    const { store } = this.#term.copy;
+    for (const link of this.links.values()) {
+      for (const [id, attempt] of link.attempts) {
+        const job = store.get(attempt);
+        const isFinished = job === undefined ? store.knows(attempt) : stateOf(job) === "completed";
+        if (job !== undefined && hasEnded(job, attempt)) link.revoke(attempt);
+        else if (isFinished) link.cancel(attempt);
+        // Only an operator may make a doubtful job runnable again, which a failure of this attempt would do.
+        if (job === undefined || isFinished || isDoubtful(job.state)) continue;
+        if (!this.links.get(workerOf(job) ?? "")?.attempts.has(id)) this.#adopt(job, id);
+      }
+    }
+    const absent = new Map<string, Absence>();
+    for (const job of [...store.index.running]) {
+      const worker = workerOf(job)!;
+      const link = this.links.get(worker);
+      if (link === undefined) {
+        const absence = this.#absent.get(worker) ?? { until: now + unknownWorkerMs };
+        if (absence.until > now) absent.set(worker, absence);
+        else if (absence.hasCrashed ?? (stateOf(job) === "running" && this.#term.group.isDead(worker)))
+          this.outcomes.fail(job, crash);
+        else this.outcomes.handBack(job);
+      } else if (link.isReconciled && !link.attempts.has(idOf(job.record))) this.outcomes.handBack(job);
+    }
+    this.#parts.repair();
+    this.#absent = absent;
+    this.#auditAt = Math.min(...Array.from(absent.values(), ({ until }) => until));
+  }
+
+  #wakeAt(at: number, now: number): void {
+    if (this.#timer?.at === at) return;
+    this.#timer?.cancel();
+    const cancel = this.#term.group.schedule.after(at - now, () => {
+      this.#timer = undefined;
+      this.#term.changed();
+    });
+    this.#timer = { at, cancel };
+  }
+}

@@ -1,0 +1,247 @@
+/** Sends jobs to one worker, and takes its results. */
+import { Queue } from "../../core/collections/queue.js";
+import { isOutdated, type Member } from "../group/members.js";
+import { isSuspect, type StoredJob } from "../model/job-index.js";
+import { takePage } from "../model/pages.js";
+import {
+  idOf,
+  type JobKey,
+  type QueueRecord,
+  type ResultRecord,
+  resultOf,
+  type StateRecord,
+} from "../model/records.js";
+import { currentRecordOf, format1RecordsOf } from "../model/views.js";
+import type { Reply } from "../protocol/messages.js";
+import { Link } from "../replication/link.js";
+import type { Replication } from "../replication/replication.js";
+import type { Term } from "../replication/term.js";
+
+/** A worker that has not replied after one or two such times is probably computing. */
+const stallMs = 1_000;
+
+/** Applies a result. `isExpected`: it is about the attempt that has occupied a slot of the worker. */
+export type ResultListener = (result: ResultRecord, worker: string, isExpected: boolean) => void;
+
+/** Its fields are read-only outside. */
+export class WorkerLink extends Link {
+  slots = 0;
+  /** Whether it asks for jobs, apart from those that it is assigned. */
+  claims = false;
+  /** The attempts that occupy its slots, by job id. */
+  readonly attempts = new Map<string, StateRecord | ResultRecord>();
+  readonly #replication: Replication;
+  readonly #onResult: ResultListener;
+  readonly #outbox = new Queue<QueueRecord>();
+  /** Results that the worker must keep for the next leader until they are replicated. */
+  readonly #unsettled = new Queue<{ readonly isReplicated: () => boolean; readonly results: ResultRecord[] }>();
+  /** When the leases of its claims end, by job id. */
+  readonly #leaseEnds = new Map<string, number>();
+  /** `waiting`: a claim has found no job. `due`: the next page tells the worker to try again. */
+  #wakeUp: "none" | "waiting" | "due" = "none";
+  #suspect: string | undefined;
+  #isDismissed = false;
+  /** The page that the worker has yet to confirm. */
+  #sent: readonly QueueRecord[] | undefined;
+  #isWatching = false;
+  #isStalled = false;
+
+  constructor(term: Term, member: Member, replication: Replication, onResult: ResultListener) {
+    super(term, member);
+    this.#replication = replication;
+    this.#onResult = onResult;
+  }
+
+  get isLocal(): boolean {
+    return this.member.name === this.term.group.self;
+  }
+
+  get takesJobs(): boolean {
+    return this.slots > 0 || this.claims;
+  }
+
+  get awaitsJob(): boolean {
+    return this.#wakeUp === "waiting";
+  }
+
+  get hasFreeSlot(): boolean {
+    return this.attempts.size < this.slots && !this.#isStalled;
+  }
+
+  /** Whether it runs a job that may crash it. */
+  get hasSuspect(): boolean {
+    return this.#suspect !== undefined && this.attempts.has(this.#suspect);
+  }
+
+  /** Sends a job whose state says that it runs at this worker. */
+  assign(job: StoredJob, id: string): void {
+    this.attempts.set(id, job.state!);
+    if (isSuspect(job)) this.#suspect = id;
+    for (const record of isOutdated(this.member) ? format1RecordsOf(job) : [currentRecordOf(job), job.state!])
+      this.#outbox.push(record);
+  }
+
+  /** Notes a job that the worker gets in the reply to its claim. */
+  grant(job: StoredJob, leaseEnd: number): void {
+    const id = idOf(job.record);
+    this.attempts.set(id, job.state!);
+    this.#leaseEnds.set(id, leaseEnd);
+  }
+
+  leaseEndOf(id: string): number | undefined {
+    return this.#leaseEnds.get(id);
+  }
+
+  renew(id: string, leaseEnd: number): void {
+    if (this.attempts.has(id)) this.#leaseEnds.set(id, leaseEnd);
+  }
+
+  /** The worker has ended the attempt that began with this version. @returns whether that one occupied a slot */
+  release(id: string, version: number): boolean {
+    if (this.attempts.get(id)?.version !== version) return false;
+    if (this.#leaseEnds.size > 0) this.#leaseEnds.delete(id);
+    return this.attempts.delete(id);
+  }
+
+  /** Somebody else has ended a claim, so the worker must be told. */
+  revoke({ producer, seq }: JobKey): void {
+    const id = idOf({ producer, seq });
+    const version = this.attempts.get(id)?.version;
+    if (version !== undefined && this.release(id, version))
+      this.#outbox.push({ type: "settled", producer, seq, version });
+  }
+
+  /** A claim has found no job. */
+  awaitJob(): void {
+    this.#wakeUp = "waiting";
+  }
+
+  /** Tells the worker to claim again. */
+  wake(): void {
+    this.#wakeUp = "due";
+  }
+
+  /** Fires the signal of a job, if the worker has it. */
+  cancel({ producer, seq }: JobKey): void {
+    if (this.attempts.has(idOf({ producer, seq }))) this.#outbox.push({ type: "cancel", producer, seq });
+  }
+
+  takeResults(records: readonly QueueRecord[] = []): void {
+    const results: ResultRecord[] = [];
+    for (const result of records) {
+      if (result.type !== "result") continue;
+      const id = idOf(result);
+      if (result.outcome === "running") this.attempts.set(id, result);
+      else {
+        this.#onResult(result, this.member.name, this.release(id, result.version));
+        results.push(result);
+      }
+    }
+    if (results.length === 0) return;
+    this.#unsettled.push({ isReplicated: this.#replication.barrier("recorded"), results });
+    this.term.changed();
+    // The leader's own worker can't repeat its results after a crash. The next jobs' starts share this write.
+    if (this.isLocal) this.term.group.schedule.soon(() => this.#replication.flush());
+  }
+
+  override close(): void {
+    super.close();
+    this.#sent = undefined;
+  }
+
+  protected reset(): void {
+    this.attempts.clear();
+    this.#leaseEnds.clear();
+    this.#wakeUp = "none";
+    this.#outbox.takeAll();
+    this.#unsettled.takeAll();
+    this.#sent = undefined;
+    this.#isDismissed = false;
+  }
+
+  protected async serve(): Promise<never> {
+    const replication = this.#replication;
+    // A failure can be recorded only for a job that the leader has.
+    await this.until(() => replication.isReconciled);
+    let reply = await this.call("attach", {}, this.#take);
+    while (reply.hasMore) reply = await this.call("run", {}, this.#take);
+    this.markReconciled();
+    const isFinished = (): boolean => !this.takesJobs && this.attempts.size === 0 && !this.#isDismissed;
+    const hasNews = (): boolean => this.#outbox.size > 0 || this.isGreeted || this.#wakeUp === "due";
+    for (;;) {
+      await this.until(() => hasNews() || isFinished());
+      if (hasNews()) await this.#sendPage();
+      else {
+        replication.flush(replication.links);
+        await this.until(replication.barrier("everywhere"));
+        await this.call("dismiss", {}, this.#take);
+        this.#isDismissed = true;
+      }
+    }
+  }
+
+  readonly #take = ({ slots = 0, claims = false, records }: Reply): void => {
+    this.slots = slots;
+    this.claims = claims;
+    this.#sent = undefined;
+    this.#isStalled = false;
+    this.takeResults(records);
+  };
+
+  async #sendPage(): Promise<void> {
+    this.#isDismissed = false;
+    while (this.#unsettled.first?.isReplicated()) {
+      for (const { producer, seq, version } of this.#unsettled.shift()!.results)
+        this.#outbox.push({ type: "settled", producer, seq, version });
+    }
+    const page = takePage(this.#outbox, this.term.group.pageBytes);
+    const { concurrency, rateLimit, keepCompleted } = this.term.copy.store.entries.settings;
+    if ((this.isLocal || (concurrency ?? rateLimit) !== undefined) && page.some(({ type }) => type === "job")) {
+      // If a job crashes this process, its attempt must still count. Limits must also hold under the next leader.
+      const isReplicated = this.#replication.barrier("recorded");
+      this.#replication.flush();
+      await this.until(() => isReplicated() || this.member.worker !== "active");
+    }
+    this.#sent = page;
+    if (!this.#isWatching) this.#watch(page);
+    const hasJobs = this.#wakeUp === "due" || undefined;
+    if (hasJobs) this.#wakeUp = "none";
+    await this.call(
+      "run",
+      { records: this.#withoutDeleted(page), hasJobs, keepsResults: keepCompleted && true },
+      this.#take,
+    );
+  }
+
+  /** A timer for each page would cost too much, so one timer checks whether the same page is still unconfirmed. */
+  #watch(page: readonly QueueRecord[]): void {
+    this.#isWatching = true;
+    this.term.group.schedule.after(stallMs, () => {
+      this.#isWatching = false;
+      if (this.#sent === page) this.#stall();
+      else if (this.#sent !== undefined) this.#watch(this.#sent);
+    });
+  }
+
+  /** Other workers get the jobs that have not been sent yet. Those that have may already be running. */
+  #stall(): void {
+    this.#isStalled = true;
+    for (const record of this.#outbox.takeAll()) {
+      if (record.type === "state") {
+        this.attempts.delete(idOf(record));
+        this.#onResult(resultOf(record, "returned"), this.member.name, true);
+      } else if (record.type !== "job") this.#outbox.push(record);
+    }
+    this.term.changed();
+  }
+
+  /** Jobs may have been removed, or completed elsewhere, since they were assigned. */
+  #withoutDeleted(page: readonly QueueRecord[]): QueueRecord[] {
+    return page.filter((record) => {
+      if ((record.type !== "job" && record.type !== "state") || this.term.copy.store.get(record) !== undefined)
+        return true;
+      this.attempts.delete(idOf(record));
+      return false;
+    });
+  }
+}

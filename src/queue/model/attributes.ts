@@ -1,0 +1,96 @@
+/**
+ * The values of a job that change independently of its state. Each has its own version, so progress from one side of a
+ * partition does not undo a new payload from the other. Log lines are attributes too, and a merge keeps all of them.
+ */
+import { type AttributeRecord, contentBytes } from "./records.js";
+import { firstReaching } from "./sorted-list.js";
+
+/** The attributes that callers can set. `trace` holds the stack traces of failed attempts. */
+export type AttributeName = "payload" | "progress" | "result" | "error" | "trace";
+
+/** Values by name. An empty one deletes the attribute. */
+export type AttributeValues = { readonly [Name in AttributeName]?: string | undefined };
+
+/** Begins the name of a log line. The rest identifies the call that wrote it, and its version is its place. */
+export const logPrefix = "log:";
+/** The lines up to the version of this attribute have been dropped. */
+export const logFloor = "logFloor";
+
+/** Even an empty attribute takes memory, so it must count toward `maxBytes`. */
+const overheadBytes = 32;
+const noLines: readonly AttributeRecord[] = [];
+
+const bytesOf = (record: AttributeRecord): number => overheadBytes + contentBytes(record);
+
+/** Attributes for a command. The leader fills in the job and the version. */
+export function attributeRecords(values: Readonly<Record<string, string | undefined>>): AttributeRecord[] {
+  const records: AttributeRecord[] = [];
+  for (const name in values) {
+    const value = values[name];
+    if (value !== undefined) records.push({ type: "attribute", producer: "", seq: 0, name, version: 0, value });
+  }
+  return records;
+}
+
+/** The attributes of one job. */
+export class Attributes {
+  #bytes = 0;
+  /** A job has a handful at most, for which an array is smaller than a map. */
+  #named: readonly AttributeRecord[] = [];
+  #lines: AttributeRecord[] | undefined;
+
+  /** What counts toward `maxBytes`. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** All but the log lines. */
+  get named(): readonly AttributeRecord[] {
+    return this.#named;
+  }
+
+  /** The log, oldest line first. */
+  get lines(): readonly AttributeRecord[] {
+    return this.#lines ?? noLines;
+  }
+
+  get(name: string): AttributeRecord | undefined {
+    return this.#named.find((one) => one.name === name);
+  }
+
+  /** The version that a new attribute of this name must exceed. */
+  versionOf(name: string): number {
+    return (name.startsWith(logPrefix) ? (this.lines.at(-1) ?? this.get(logFloor)) : this.get(name))?.version ?? 0;
+  }
+
+  records(): AttributeRecord[] {
+    return this.#named.concat(this.lines);
+  }
+
+  /** @returns false if the record is outdated */
+  apply(record: AttributeRecord): boolean {
+    if (record.name.startsWith(logPrefix)) return this.#addLine(record);
+    const old = this.get(record.name);
+    if (old && (old.version === record.version ? old.value >= record.value : old.version > record.version))
+      return false;
+    this.#named = this.#named.filter((one) => one !== old).concat(record);
+    this.#bytes += bytesOf(record) - (old === undefined ? 0 : bytesOf(old));
+    if (record.name === logFloor) {
+      const dropped = firstReaching(this.lines, ({ version }) => version > record.version);
+      for (const line of this.#lines?.splice(0, dropped) ?? []) this.#bytes -= bytesOf(line);
+    }
+    return true;
+  }
+
+  #addLine(line: AttributeRecord): boolean {
+    if (line.version <= (this.get(logFloor)?.version ?? 0)) return false;
+    this.#lines ??= [];
+    const place = firstReaching(this.#lines, ({ version, name }) =>
+      version === line.version ? name >= line.name : version > line.version,
+    );
+    if (this.#lines[place]?.name === line.name) return false;
+    this.#lines.splice(place, 0, line);
+    this.#bytes += bytesOf(line);
+    return true;
+  }
+}

@@ -1,0 +1,133 @@
+/**
+ * The named values of a queue. The later write wins a merge. A deletion leaves a tombstone, or a replica that missed it
+ * would bring the value back.
+ */
+
+import type { QueueSettings } from "../types.js";
+import { type EntryRecord, recordBytes } from "./records.js";
+import { SortedList } from "./sorted-list.js";
+
+/** An entry's name is its kind, a colon, and a name within that kind. */
+export type EntryKind = "setting" | "label" | "schedule" | "dedupe" | "rate" | "history";
+
+const tombstonesMax = 10_000;
+
+const compareNames = (one: EntryRecord, other: EntryRecord): number =>
+  one.name === other.name ? 0 : one.name < other.name ? -1 : 1;
+
+function isNewer(one: EntryRecord, other: EntryRecord): boolean {
+  const lead = one.at - other.at || one.step - other.step || one.expiresAt - other.expiresAt;
+  return lead === 0 ? one.value > other.value : lead > 0;
+}
+
+/** The entries of one replica. */
+export class Entries {
+  readonly #byName = new Map<string, EntryRecord>();
+  /** Each entry is in one of these three. */
+  readonly #lasting = new SortedList(compareNames);
+  readonly #expiring = new SortedList<EntryRecord>(
+    (one, other) => one.expiresAt - other.expiresAt || compareNames(one, other),
+  );
+  readonly #tombstones = new SortedList<EntryRecord>((one, other) => one.at - other.at || compareNames(one, other));
+  #bytes = 0;
+  #tombstoneBytes = 0;
+  #settings: QueueSettings | undefined;
+
+  /** What counts toward `maxBytes`. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get tombstoneBytes(): number {
+    return this.#tombstoneBytes;
+  }
+
+  /** Each start and completion reads these, so they are parsed only after a change. */
+  get settings(): QueueSettings {
+    this.#settings ??= Object.fromEntries(this.values("setting"));
+    return this.#settings;
+  }
+
+  /** It may be a tombstone, or have expired. */
+  record(kind: EntryKind, name: string): EntryRecord | undefined {
+    return this.#byName.get(`${kind}:${name}`);
+  }
+
+  /** @param now - needed only for entries that expire */
+  value<Value>(kind: EntryKind, name: string, now = 0): Value | undefined {
+    const entry = this.record(kind, name);
+    return entry?.value && (entry.expiresAt === 0 || entry.expiresAt > now) ? JSON.parse(entry.value) : undefined;
+  }
+
+  /** The entries of a kind that never expire, in order of their names. None may change during the iteration. */
+  *ofKind(kind: EntryKind, after?: string): Iterable<EntryRecord> {
+    const prefix = `${kind}:`;
+    for (const entry of this.#lasting.from(({ name }) =>
+      after === undefined ? name >= prefix : name > prefix + after,
+    )) {
+      if (!entry.name.startsWith(prefix)) return;
+      yield entry;
+    }
+  }
+
+  /** The names and values of those entries. */
+  values<Value>(kind: EntryKind): [name: string, value: Value][] {
+    return Array.from(this.ofKind(kind), ({ name, value }) => [name.slice(kind.length + 1), JSON.parse(value)]);
+  }
+
+  holds(record: EntryRecord): boolean {
+    return this.#byName.get(record.name) === record;
+  }
+
+  records(): EntryRecord[] {
+    return [...this.#byName.values()];
+  }
+
+  /** The record that sets an entry, or deletes it if the value is undefined. */
+  change(kind: EntryKind, name: string, value: unknown, now: number, expiresAt = 0): EntryRecord {
+    const old = this.record(kind, name);
+    const at = Math.max(now, old?.at ?? now);
+    const step = old?.at === at ? old.step + 1 : 0;
+    return { type: "entry", name: `${kind}:${name}`, at, step, expiresAt, value: JSON.stringify(value) ?? "" };
+  }
+
+  /** @returns false if the record is outdated */
+  apply(record: EntryRecord): boolean {
+    const old = this.#byName.get(record.name);
+    if (old !== undefined && !isNewer(record, old)) return false;
+    if (old !== undefined) this.#delete(old);
+    // Only a new entry makes them grow, and it tells the time, so a follower needs no timer.
+    this.expire(record.at);
+    this.#byName.set(record.name, record);
+    this.#listOf(record).add(record);
+    this.#count(record, 1);
+    if (this.#tombstones.size > tombstonesMax) this.#delete(this.#tombstones.first!);
+    return true;
+  }
+
+  /** Frees the entries that have expired. */
+  expire(now: number): void {
+    while (this.#expiring.size > 0 && this.#expiring.first!.expiresAt < now) this.#delete(this.#expiring.first!);
+  }
+
+  /** A standby's schedules would fall behind, and later repeat runs, so they go with its jobs. */
+  clearSchedules(): void {
+    for (const entry of [...this.ofKind("schedule")]) this.#delete(entry);
+  }
+
+  #delete(entry: EntryRecord): void {
+    this.#byName.delete(entry.name);
+    this.#listOf(entry).delete(entry);
+    this.#count(entry, -1);
+  }
+
+  #count(entry: EntryRecord, sign: 1 | -1): void {
+    if (this.#listOf(entry) === this.#tombstones) this.#tombstoneBytes += sign * recordBytes(entry);
+    else this.#bytes += sign * recordBytes(entry);
+    if (entry.name.startsWith("setting:")) this.#settings = undefined;
+  }
+
+  #listOf({ expiresAt, value }: EntryRecord): SortedList<EntryRecord> {
+    return expiresAt !== 0 ? this.#expiring : value === "" ? this.#tombstones : this.#lasting;
+  }
+}

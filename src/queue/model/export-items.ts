@@ -1,0 +1,70 @@
+/** The units of an export: whole jobs, and the entries that hold a queue's settings, schedules and windows. */
+import type { DedupeWindow } from "../leader/job-writer.js";
+import type { EntryKind } from "./entries.js";
+import {
+  type AttributeRecord,
+  type EntryRecord,
+  idOf,
+  type JobKey,
+  type JobRecord,
+  keyOf,
+  type StateRecord,
+} from "./records.js";
+import type { ScheduleEntry } from "./schedule-entry.js";
+
+/** A job with its current payload, and with its state, which is undefined until its first attempt. */
+export interface WholeJob {
+  readonly record: JobRecord;
+  readonly state: StateRecord | undefined;
+  readonly attributes?: readonly AttributeRecord[] | undefined;
+}
+
+/** One unit of an export. */
+export type Item = WholeJob | EntryRecord;
+
+/** Whether an item is a job. */
+export function isJob(item: Item): item is WholeJob {
+  return "record" in item;
+}
+
+/** The two parts of an entry's name. */
+export function splitName({ name }: EntryRecord): [kind: EntryKind, name: string] {
+  const colon = name.indexOf(":");
+  return [name.slice(0, colon) as EntryKind, name.slice(colon + 1)];
+}
+
+/** The value of an entry, if it is a schedule. */
+export function scheduleIn(entry: EntryRecord): ScheduleEntry | undefined {
+  return splitName(entry)[0] === "schedule" ? JSON.parse(entry.value) : undefined;
+}
+
+/** The same item on a clock that is ahead by `byMs`. Times that are not on the queue's clock stay as they are. */
+export function shifted(item: Item, byMs: number): Item {
+  const moved = <Times extends ScheduleEntry["run"]>(job: Times): Times => ({
+    ...job,
+    addedAt: job.addedAt + byMs,
+    dueAt: job.dueAt + byMs,
+  });
+  if (isJob(item))
+    return { ...item, record: moved(item.record), state: item.state && { ...item.state, at: item.state.at + byMs } };
+  const schedule = scheduleIn(item);
+  if (schedule === undefined) return { ...item, expiresAt: item.expiresAt && item.expiresAt + byMs };
+  const isInterval = schedule.timing !== undefined && "everyMs" in schedule.timing;
+  const nextAt = schedule.nextAt + (isInterval ? byMs : 0);
+  return { ...item, value: JSON.stringify({ ...schedule, nextAt, run: moved(schedule.run) }) };
+}
+
+/** The same item with another producer in each job ID that it contains. */
+export function withProducers(item: Item, rename: (producer: string) => string): Item {
+  const renamed = <Key extends JobKey>(key: Key): Key => ({ ...key, producer: rename(key.producer) });
+  if (isJob(item)) {
+    const { record, state, attributes } = item;
+    return { record: renamed(record), state: state && renamed(state), attributes: attributes?.map(renamed) };
+  }
+  const schedule = scheduleIn(item);
+  if (schedule !== undefined) return { ...item, value: JSON.stringify({ ...schedule, run: renamed(schedule.run) }) };
+  if (splitName(item)[0] !== "dedupe") return item;
+  const window: DedupeWindow = JSON.parse(item.value);
+  const id = idOf(renamed(keyOf(window.id)));
+  return { ...item, value: JSON.stringify({ id, name: window.name === window.id ? id : window.name }) };
+}

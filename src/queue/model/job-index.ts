@@ -1,0 +1,170 @@
+/** Orders the stored jobs by state. Followers keep it up to date too, so a new leader has nothing to sort. */
+
+import type { JobListState, QueueCounts } from "../types.js";
+import type { Attributes } from "./attributes.js";
+import { stateOf } from "./job-life-cycle.js";
+import { MultiMap } from "./multi-map.js";
+import { type JobKey, type JobRecord, runKeyPrefix, type StateRecord } from "./records.js";
+import { SortedList } from "./sorted-list.js";
+
+/** A job at a replica. */
+export interface StoredJob {
+  readonly record: JobRecord;
+  /** Undefined until its first attempt. */
+  state: StateRecord | undefined;
+  /** Undefined until it has one. */
+  attributes: Attributes | undefined;
+  /** Order of arrival. */
+  readonly order: number;
+  /** Breaks ties between jobs that are due at the same time. Negative if the job was put first. */
+  turn: number;
+  /** The collection that has it. Undefined once it is deleted. */
+  list: Set<StoredJob> | SortedList<StoredJob> | undefined;
+}
+
+/** One lost worker is usually no fault of the job. */
+const suspectCrashes = 2;
+/** Jobs that become due in one turn of the event loop. */
+const promotionsMax = 8_192;
+
+/** Whether the job may be what crashes its workers. A worker that claims its jobs judges that itself. */
+export function isSuspect({ state }: StoredJob): boolean {
+  return state !== undefined && state.crashes >= suspectCrashes && !state.extension?.leaseMs;
+}
+
+/** When a job is or was due. */
+export function dueAtOf({ state, record }: StoredJob): number {
+  return state === undefined ? record.dueAt : state.at;
+}
+
+/** The current priority of a job. */
+export function priorityOf({ state, record }: StoredJob): number {
+  return (state?.extension ?? record).priority;
+}
+
+/** Orders the jobs of one priority: those that were put first, latest first, and then the others by due time. */
+export function rankOf(job: StoredJob): number {
+  return job.turn < 0 ? -dueAtOf(job) : dueAtOf(job);
+}
+
+/** The order in which due jobs start. */
+export function compareStarts(one: StoredJob, other: StoredJob): number {
+  return priorityOf(one) - priorityOf(other) || rankOf(one) - rankOf(other) || one.turn - other.turn;
+}
+
+/** The order of finished jobs, which is the same at all replicas. */
+export function compareFailures(one: JobKey & { at: number }, other: JobKey & { at: number }): number {
+  return (
+    one.at - other.at ||
+    (one.producer === other.producer ? one.seq - other.seq : one.producer < other.producer ? -1 : 1)
+  );
+}
+
+/** The index of one replica. A job must be removed while its state changes. */
+export class JobIndex {
+  readonly running = new Set<StoredJob>();
+  /** Oldest failure first. */
+  readonly failed = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
+  readonly doubtful = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
+  readonly completed = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
+  /** Due jobs, apart from the suspects. */
+  readonly ready = new SortedList(compareStarts);
+  readonly suspects = new SortedList(compareStarts);
+  readonly delayed = new SortedList<StoredJob>((one, other) => dueAtOf(one) - dueAtOf(other) || one.turn - other.turn);
+  readonly parked = new Set<StoredJob>();
+  /** The waiting and delayed jobs whose key is that of a schedule's run. */
+  readonly pendingRuns = new Set<StoredJob>();
+  /** A merge or a `retry` can give one key several jobs. A doubtful job holds no key. */
+  readonly byKey = new MultiMap<StoredJob>();
+  readonly byDedupeKey = new MultiMap<StoredJob>();
+  readonly parkedByDedupeKey = new MultiMap<StoredJob>();
+
+  get waiting(): number {
+    return this.ready.size + this.suspects.size;
+  }
+
+  get counts(): QueueCounts {
+    const { waiting, running, failed } = this;
+    return { waiting, delayed: this.delayed.size, running: running.size, failed: failed.size };
+  }
+
+  /** When the next delayed job is due. Infinity if there is none. */
+  get nextDueAt(): number {
+    const job = this.delayed.first;
+    return job === undefined ? Number.POSITIVE_INFINITY : dueAtOf(job);
+  }
+
+  /** When the oldest waiting job became due. Infinity if there is none. */
+  get oldestDueAt(): number {
+    let oldest = Number.POSITIVE_INFINITY;
+    for (const block of [...this.ready.blocks, ...this.suspects.blocks]) {
+      // Each `counts` and `status` reads this, so it must not visit every job. Within a priority, the first is the oldest.
+      const isByTime = priorityOf(block[0]!) === priorityOf(block.at(-1)!) && block[0]!.turn > 0;
+      for (const job of isByTime ? [block[0]!] : block) oldest = Math.min(oldest, dueAtOf(job));
+    }
+    return oldest;
+  }
+
+  add(job: StoredJob): void {
+    const { dedupeKey, key, addedAt } = job.record;
+    const state = stateOf(job);
+    if (state !== "waiting") job.list = this[state === "detached" ? "running" : state];
+    // No clock is read, so clock skew can't hold back a job without a delay.
+    else job.list = dueAtOf(job) > addedAt ? this.delayed : this.#dueListOf(job);
+    job.list.add(job);
+    if (dedupeKey !== "") this.#dedupeMapOf(job)?.add(dedupeKey, job);
+    if (!key || state === "doubtful" || state === "parked") return;
+    this.byKey.add(key, job);
+    if (state === "waiting" && key.startsWith(runKeyPrefix)) this.pendingRuns.add(job);
+  }
+
+  remove(job: StoredJob): void {
+    const { dedupeKey, key } = job.record;
+    job.list!.delete(job);
+    job.list = undefined;
+    if (dedupeKey !== "") this.#dedupeMapOf(job)?.delete(dedupeKey, job);
+    if (!key) return;
+    this.byKey.delete(key, job);
+    this.pendingRuns.delete(job);
+  }
+
+  /** The state in which applications see a job. */
+  listStateOf(job: StoredJob): JobListState {
+    const state = stateOf(job);
+    return job.list === this.delayed || state === "parked" ? "delayed" : state === "detached" ? "running" : state;
+  }
+
+  /** Makes delayed jobs wait for a worker if they are due. It may need several calls: see {@link nextDueAt}. */
+  promote(now: number, onDue?: (job: StoredJob) => void): void {
+    for (let count = 0; count < promotionsMax && this.nextDueAt <= now; count++) {
+      const job = this.delayed.first!;
+      this.markDue(job);
+      onDue?.(job);
+    }
+  }
+
+  /** Makes one job wait for a worker, if it is delayed. */
+  markDue(job: StoredJob): void {
+    if (job.list !== this.delayed) return;
+    this.delayed.delete(job);
+    job.list = this.#dueListOf(job);
+    job.list.add(job);
+  }
+
+  /** The job to start next. */
+  next(allowsSuspect: boolean): StoredJob | undefined {
+    const ready = this.ready.first;
+    const suspect = allowsSuspect ? this.suspects.first : undefined;
+    return suspect !== undefined && (ready === undefined || compareStarts(suspect, ready) < 0) ? suspect : ready;
+  }
+
+  #dedupeMapOf({ state }: StoredJob): MultiMap<StoredJob> | undefined {
+    const role = state?.extension?.dedupeRole ?? "holder";
+    if (role === "none" || state?.phase === "failed" || state?.phase === "completed") return undefined;
+    return role === "parked" ? this.parkedByDedupeKey : this.byDedupeKey;
+  }
+
+  #dueListOf(job: StoredJob): SortedList<StoredJob> {
+    return isSuspect(job) ? this.suspects : this.ready;
+  }
+}

@@ -1,0 +1,312 @@
+/** The replicated state of a queue. Records are its only way to change, and applying one twice does no harm. */
+
+import { Attributes } from "./attributes.js";
+import { Entries } from "./entries.js";
+import { EventLog } from "./event-log.js";
+import { JobIndex, type StoredJob } from "./job-index.js";
+import { RangeSet } from "./range-set.js";
+import {
+  type AttributeRecord,
+  contentBytes,
+  type DoneRecord,
+  isExtended,
+  type JobKey,
+  type JobRecord,
+  keyOf,
+  type PauseRecord,
+  type QueueRecord,
+  recordOverheadBytes,
+  type StateRecord,
+} from "./records.js";
+
+/** The completion records of a producer without stored jobs are kept this long, and for this many producers. */
+const completionsMaxAgeMs = 86_400_000;
+const idleProducersMax = 10_000;
+/** Upper bound for an encoded completion record. */
+const rangeBytes = 25;
+const neverForgotten = -1;
+
+interface ProducerJobs {
+  readonly name: string;
+  readonly jobs: Map<number, StoredJob>;
+  readonly done: RangeSet;
+  doneAt: number;
+}
+
+/** The records that restore a job. */
+export function recordsOf({ record, state, attributes }: StoredJob): QueueRecord[] {
+  const records: QueueRecord[] = state === undefined ? [record] : [record, state];
+  return attributes === undefined ? records : records.concat(attributes.records());
+}
+
+/** What a job counts toward `maxBytes`. */
+export function bytesOf({ record, state, attributes }: StoredJob): number {
+  // The name of a worker is no data of the application. An extension can outweigh a small job, so it must count.
+  const isCounted = state !== undefined && (state.phase === "failed" || state.extension !== undefined);
+  return contentBytes(record) + (isCounted ? contentBytes(state) : 0) + (attributes?.bytes ?? 0);
+}
+
+/** The state of one replica. Its fields are read-only outside. */
+export class Store {
+  index = new JobIndex();
+  size = 0;
+  readonly entries = new Entries();
+  readonly events = new EventLog();
+  /** The part of {@link bytes} that completed jobs take. */
+  completedBytes = 0;
+  /** Whether it has stored a record that needs format 2. */
+  isExtended = false;
+  pause: PauseRecord = { type: "pause", version: 0, isPaused: false };
+  /** An unknown job that was added up to this time may have been completed and forgotten. */
+  horizon: number = neverForgotten;
+  /** Whether it was emptied because other replicas had the jobs, and has had no copy since. */
+  isCleared = false;
+  /** The order of arrival of the next job. */
+  arrivals = 0;
+  readonly #producers = new Map<string, ProducerJobs>();
+  /** Producers without stored jobs, least recently active first. */
+  readonly #idle = new Set<ProducerJobs>();
+  #ranges = 0;
+  #jobBytes = 0;
+  #turns = 0;
+
+  /** What counts toward `maxBytes`. */
+  get bytes(): number {
+    return this.#jobBytes + this.entries.bytes;
+  }
+
+  /** The jobs that must not be lost. Completed ones are kept only while that costs nothing else. */
+  get uncompleted(): number {
+    return this.size - this.index.completed.size;
+  }
+
+  /** Whether it is no copy of a queue with a past: it was emptied, or knows of no job, not even a completed one. */
+  get isBlank(): boolean {
+    return this.isCleared || this.#producers.size === 0;
+  }
+
+  /** Roughly the encoded size of a snapshot, and never less than half of it. */
+  get snapshotBytes(): number {
+    return (
+      this.bytes +
+      this.entries.tombstoneBytes +
+      recordOverheadBytes * (this.size + this.#producers.size / 2) +
+      rangeBytes * this.#ranges
+    );
+  }
+
+  get({ producer, seq }: JobKey): StoredJob | undefined {
+    return this.#producers.get(producer)?.jobs.get(seq);
+  }
+
+  /** The job that has this key, or else this ID. */
+  find(name: string): StoredJob | undefined {
+    return this.index.byKey.first(name) ?? this.get(keyOf(name));
+  }
+
+  /** Whether this entry, or the job of this record, is still stored. */
+  holds(record: QueueRecord): boolean {
+    return record.type === "entry" ? this.entries.holds(record) : "seq" in record && this.get(record) !== undefined;
+  }
+
+  /** Whether the job is stored or done. */
+  knows({ producer, seq }: JobKey): boolean {
+    const known = this.#producers.get(producer);
+    return known !== undefined && (known.jobs.has(seq) || known.done.has(seq));
+  }
+
+  /** The jobs that are stored now. */
+  jobs(): StoredJob[] {
+    const all: StoredJob[] = [];
+    for (const { jobs } of this.#producers.values()) for (const job of jobs.values()) all.push(job);
+    return all;
+  }
+
+  /** @returns false if the record is outdated */
+  apply(record: QueueRecord): boolean {
+    if (record.type === "event") return this.events.apply(record);
+    this.isExtended ||= isExtended(record);
+    switch (record.type) {
+      case "attribute":
+        return this.#annotate(record);
+      case "entry":
+        return this.entries.apply(record);
+      case "job":
+        return this.#add(record);
+      case "state":
+        return this.#update(record);
+      case "done":
+        return this.#finish(record);
+      case "forget":
+        return this.#forget(record.producer);
+      case "pause":
+        if ((record.version - this.pause.version || Number(record.isPaused) - Number(this.pause.isPaused)) <= 0)
+          return false;
+        this.pause = record;
+        return true;
+      case "horizon":
+        // It ends every snapshot.
+        if (record.at <= this.horizon && !this.isCleared) return false;
+        this.horizon = Math.max(this.horizon, record.at);
+        this.isCleared = false;
+        return true;
+      case "clear":
+        this.#clear();
+        return true;
+      default:
+        return false;
+    }
+  }
+
+  /** Jobs may be missing, so an unknown job is no longer a sign of a forgotten one. */
+  markIncomplete(): void {
+    this.horizon = neverForgotten;
+  }
+
+  /**
+   * If the completion records of an emptied replica expired before the others have returned, the horizon would make
+   * their jobs doubtful. So the age of those records counts from when a leader gets them.
+   */
+  renewIfCleared(now: number): void {
+    if (this.isCleared) for (const producer of this.#idle) producer.doneAt = Math.max(producer.doneAt, now);
+  }
+
+  /**
+   * The whole state, read lazily. Records that are applied after this call must follow it.
+   *
+   * @param withEvents - whether it is for a replica that knows events. Files have none
+   */
+  snapshot(describe: (job: StoredJob) => QueueRecord[] = recordsOf, withEvents = false): Iterable<QueueRecord> {
+    const { pause, horizon } = this;
+    const entries = this.entries.records();
+    const events = withEvents ? [...this.events.after(0)] : [];
+    const jobs = this.jobs();
+    const producers = new Set([...this.#idle, ...this.#producers.values()]);
+    function* records(): Iterable<QueueRecord> {
+      yield pause;
+      for (const { name, done, doneAt } of producers) {
+        const { bounds } = done;
+        for (let i = 0; i < bounds.length; i += 2)
+          yield { type: "done", producer: name, seq: bounds[i]!, last: bounds[i + 1]!, at: doneAt };
+      }
+      yield* entries;
+      yield* events;
+      for (const job of jobs) if (job.list !== undefined) yield* describe(job);
+      // Last, because it is true only for a replica that has all jobs.
+      yield { type: "horizon", at: horizon };
+    }
+    return records();
+  }
+
+  /** The records that drop expired completion records. Apply each before reading the next. */
+  *expirations(now: number): Iterable<QueueRecord> {
+    for (const { name, doneAt } of this.#idle) {
+      if (this.#idle.size <= idleProducersMax && now - doneAt < completionsMaxAgeMs) return;
+      yield { type: "horizon", at: doneAt };
+      yield { type: "forget", producer: name };
+    }
+  }
+
+  #add(record: JobRecord): boolean {
+    if (this.knows(record)) return false;
+    this.isCleared = false;
+    const producer = this.#producerOf(record.producer);
+    const job: StoredJob = {
+      record,
+      state: undefined,
+      attributes: undefined,
+      order: this.arrivals++,
+      turn: ++this.#turns,
+      list: undefined,
+    };
+    if (producer.jobs.size === 0) this.#idle.delete(producer);
+    producer.jobs.set(record.seq, job);
+    this.#enter(job);
+    return true;
+  }
+
+  /** An equal version is applied, so that the leader's state wins a tie at its followers. */
+  #update(state: StateRecord): boolean {
+    const job = this.get(state);
+    if (job === undefined || state.version < (job.state?.version ?? 0)) return false;
+    this.#withdraw(job);
+    const placement = state.extension?.placement ?? "kept";
+    if (placement !== "kept" && state.version !== job.state?.version)
+      job.turn = ++this.#turns * (placement === "first" ? -1 : 1);
+    job.state = state;
+    this.#enter(job);
+    return true;
+  }
+
+  #annotate(attribute: AttributeRecord): boolean {
+    const job = this.get(attribute);
+    if (job === undefined) return false;
+    job.attributes ??= new Attributes();
+    const before = job.attributes.bytes;
+    const isNew = job.attributes.apply(attribute);
+    this.#count(job, job.attributes.bytes - before);
+    return isNew;
+  }
+
+  #finish({ producer: name, seq: first, last, at }: DoneRecord): boolean {
+    const producer = this.#producerOf(name);
+    const { jobs, done } = producer;
+    if (done.has(first, last)) return false;
+    this.#ranges += done.add(first, last);
+    producer.doneAt = Math.max(producer.doneAt, at);
+    if (last - first < jobs.size) for (let seq = first; seq <= last; seq++) this.#delete(producer, seq);
+    else for (const seq of jobs.keys()) if (first <= seq && seq <= last) this.#delete(producer, seq);
+    if (jobs.size === 0) this.#idle.add(producer);
+    return true;
+  }
+
+  #delete({ jobs }: ProducerJobs, seq: number): void {
+    const job = jobs.get(seq);
+    if (jobs.delete(seq)) this.#withdraw(job!);
+  }
+
+  #forget(name: string): boolean {
+    const producer = this.#producers.get(name);
+    if (producer === undefined || !this.#idle.delete(producer)) return false;
+    this.#ranges -= producer.done.size;
+    return this.#producers.delete(name);
+  }
+
+  /** An outdated file may return together with this one, so the completion records stay. */
+  #clear(): void {
+    for (const producer of this.#producers.values()) {
+      producer.jobs.clear();
+      if (producer.done.size > 0) this.#idle.add(producer);
+      else this.#producers.delete(producer.name);
+    }
+    this.isCleared = true;
+    this.index = new JobIndex();
+    this.size = this.#jobBytes = this.completedBytes = 0;
+    this.entries.clearSchedules();
+    this.events.trim(0);
+    this.markIncomplete();
+  }
+
+  #enter(job: StoredJob): void {
+    this.size++;
+    this.#count(job, bytesOf(job));
+    this.index.add(job);
+  }
+
+  #withdraw(job: StoredJob): void {
+    this.size--;
+    this.#count(job, -bytesOf(job));
+    this.index.remove(job);
+  }
+
+  #count({ state }: StoredJob, bytes: number): void {
+    this.#jobBytes += bytes;
+    if (state?.phase === "completed") this.completedBytes += bytes;
+  }
+
+  #producerOf(name: string): ProducerJobs {
+    if (!this.#producers.has(name))
+      this.#producers.set(name, { name, jobs: new Map(), done: new RangeSet(), doneAt: 0 });
+    return this.#producers.get(name)!;
+  }
+}

@@ -1,0 +1,240 @@
+/** The records with which a leader moves a job through the transitions of `life-cycle.ts`. */
+import { retryDelayMs } from "../../api/options/retry-backoff.js";
+import type { Random } from "../../core/random.js";
+import { dueAtOf, type StoredJob } from "./job-index.js";
+import { detachedSuffix, stateAfter, stateOf, type Transition } from "./job-life-cycle.js";
+import {
+  type DoneRecord,
+  defaultAttempts,
+  defaultBackoff,
+  defaultMaxCrashes,
+  doubtfulError,
+  durationMaxMs,
+  isDoubtful,
+  type JobKey,
+  type JobRecord,
+  type StateExtension,
+  type StateRecord,
+  settingsOf,
+} from "./records.js";
+
+/** A manual retry outranks the attempts that the other side of a partition makes meanwhile. */
+const retryVersions = 2 ** 24;
+
+/** So does a completion, or the job would run again. But a retry outranks that. */
+export const completionVersions: number = 2 ** 20;
+
+/** A job's extension, or the one that says what its other records imply. */
+export function extensionOf({ record, state }: Pick<StoredJob, "record" | "state">): StateExtension {
+  return (
+    state?.extension ?? {
+      priority: record.priority,
+      placement: "kept",
+      dedupeRole: "holder",
+      delayMs: record.dueAt - record.addedAt,
+      claims: 0,
+      claimedAt: -1,
+      finishedAt: -1,
+      token: "",
+      claimer: "",
+      leaseMs: 0,
+      endedVersion: 0,
+      isStalled: false,
+    }
+  );
+}
+
+/** The state after a transition. It has an extension only if the job had one, or is given one here. */
+export function next(
+  job: StoredJob,
+  transition: Transition,
+  change: Partial<StateRecord>,
+  extended?: Partial<StateExtension>,
+): StateRecord {
+  const { record, state } = job;
+  const to = stateAfter(job, transition);
+  const plain: StateRecord = {
+    type: "state",
+    producer: record.producer,
+    seq: record.seq,
+    version: change.version ?? versionOf(job) + 1,
+    phase: to === "detached" ? "running" : to === "doubtful" ? "failed" : to === "parked" ? "waiting" : to,
+    attempts: change.attempts ?? state?.attempts ?? 0,
+    crashes: change.crashes ?? state?.crashes ?? 0,
+    at: change.at ?? dueAtOf(job),
+    detail: change.detail ?? "",
+  };
+  if (extended === undefined && state?.extension === undefined) return plain;
+  const before = extensionOf(job);
+  const dedupeRole = to === "parked" ? "parked" : before.dedupeRole === "parked" ? "holder" : before.dedupeRole;
+  const extension: StateExtension = { ...before, placement: "kept", dedupeRole, ...extended };
+  return Object.assign(plain, { extension });
+}
+
+/** The job stays in its state, with another extension. */
+export function amended(job: StoredJob, extended: Partial<StateExtension>): StateRecord {
+  if (job.state === undefined) return next(job, "requeue", {}, extended);
+  const placement = job.turn < 0 ? "first" : "kept";
+  return { ...job.state, version: versionOf(job) + 1, extension: { ...extensionOf(job), placement, ...extended } };
+}
+
+/** A job that has not started is due after this delay, and then behind the others, unless `extended` says otherwise. */
+export function requeued(
+  job: StoredJob,
+  now: number,
+  delayMs: number,
+  extended?: Partial<StateExtension>,
+): StateRecord {
+  return next(job, "requeue", { at: now + delayMs }, { placement: "last", delayMs, ...extended });
+}
+
+/** The job is retained as completed. */
+export function completed(job: StoredJob, now: number, extended?: Partial<StateExtension>): StateRecord {
+  return next(job, "complete", { version: versionOf(job) + completionVersions, at: now }, extended);
+}
+
+/** The handler has asked to run later. That uses no attempt. */
+export function postponed(job: StoredJob, dueAt: number): StateRecord {
+  return next(job, "handBack", { attempts: job.state!.attempts - 1, at: dueAt });
+}
+
+/** Whether the job's last attempt was claimed by its worker, instead of being assigned. */
+export function isClaimed({ state }: StoredJob): boolean {
+  return (state?.extension?.leaseMs ?? 0) > 0;
+}
+
+/** A claim is lost. Its worker decides about retries, so that counts as a crash, but not as an attempt. */
+export function stalled(job: StoredJob, now: number, extended?: Partial<StateExtension>): StateRecord {
+  const { attempts, crashes } = job.state!;
+  const change = { attempts: attempts - 1, crashes: crashes + 1, at: now };
+  return next(job, "handBack", change, { placement: "first", token: "", isStalled: true, ...extended });
+}
+
+/** 0 before the first attempt. */
+export function versionOf({ state }: StoredJob): number {
+  return state?.version ?? 0;
+}
+
+/** The name of the worker that runs the job, if it is running. */
+export function workerOf(job: StoredJob): string | undefined {
+  if (job.state?.phase !== "running") return undefined;
+  return stateOf(job) === "detached" ? job.state.detail.slice(0, -detachedSuffix.length) : job.state.detail;
+}
+
+/** An attempt counts from its start, so that a job which crashes every process still runs out of attempts. */
+export function started(job: StoredJob, worker: string, claim?: Partial<StateExtension>): StateRecord {
+  const extended = claim ?? (isClaimed(job) ? { leaseMs: 0 } : undefined);
+  return next(job, "start", { attempts: (job.state?.attempts ?? 0) + 1, detail: worker }, extended);
+}
+
+/** A worker has reported an attempt that this leader did not know of, or had given up. */
+export function adopted(
+  job: StoredJob,
+  worker: string,
+  attempt: Pick<StateRecord, "version" | "attempts">,
+): StateRecord {
+  const version = Math.max(versionOf(job) + 1, attempt.version);
+  const attempts = Math.max(job.state?.attempts ?? 0, attempt.attempts);
+  // The stored token may be that of another worker's claim.
+  return next(job, "adopt", { version, attempts, detail: worker }, isClaimed(job) ? { token: "" } : undefined);
+}
+
+/** A later leader that finds the worker gone must not take that for a crash. */
+export function detached(job: StoredJob): StateRecord {
+  return next(job, "detach", { detail: job.state!.detail + detachedSuffix });
+}
+
+/** The attempt has never reached a handler, or a graceful stop has interrupted it. The job keeps its place in the queue. */
+export function returned(job: StoredJob): StateRecord {
+  const unclaimed = isClaimed(job) ? { token: "", claims: Math.max(0, extensionOf(job).claims - 1) } : undefined;
+  return next(job, "handBack", { attempts: job.state!.attempts - 1 }, unclaimed);
+}
+
+/**
+ * The error with which a worker reports the attempts that `peer.close()` has aborted without a drain. A leader counts
+ * them as crashes. They have no outcome of their own, because a leader of release 0.5 would not know it.
+ */
+export const closedWorkerError = "its worker crashed or was closed without a drain";
+
+/** How an attempt has failed. */
+export interface Failure {
+  readonly kind: "error" | "fatal" | "crash";
+  readonly error: string;
+}
+
+/** Whether the job is listed as failed if the attempt that began with this state fails in this way. */
+export function isLastAttempt(
+  record: JobRecord,
+  { attempts: made, crashes }: StateRecord,
+  kind: Failure["kind"],
+): boolean {
+  const { attempts = defaultAttempts, maxCrashes = defaultMaxCrashes } = settingsOf(record);
+  return kind === "fatal" || made >= attempts || (kind === "crash" && crashes + 1 >= maxCrashes);
+}
+
+/** The running attempt has failed. */
+export function attemptFailed(job: StoredJob, { kind, error }: Failure, now: number, random: Random): StateRecord {
+  const { backoff = defaultBackoff } = settingsOf(job.record);
+  const made = job.state!.attempts;
+  const crashes = job.state!.crashes + Number(kind === "crash");
+  if (isLastAttempt(job.record, job.state!, kind)) return next(job, "fail", { at: now, crashes, detail: error });
+  const pauseMs = Math.min(retryDelayMs(backoff, made, random), durationMaxMs);
+  return next(job, "backOff", { at: now + pauseMs, crashes });
+}
+
+/** The job is listed as failed. */
+export function failed(job: StoredJob, error: string, now: number): StateRecord {
+  return next(job, "fail", { at: now, detail: error });
+}
+
+/**
+ * Outdated files may return with any earlier state of a doubtful job, so its version follows the clock: it outranks one
+ * manual retry for each minute that has passed.
+ */
+export function doubtVersionAt(now: number): number {
+  return Math.floor(now / 60_000) * retryVersions;
+}
+
+/** Whether a state from before a doubt would outrank it. Release 0.5 gives a doubtful job only the next version. */
+export function wouldRevive(state: StateRecord | undefined, doubt: StateRecord | undefined): boolean {
+  if (state === undefined || doubt === undefined || isDoubtful(state) || !isDoubtful(doubt)) return false;
+  const isRetry = state.version >= doubt.version + retryVersions && state.at >= doubt.at;
+  return doubt.version < doubtVersionAt(doubt.at) && state.version >= doubt.version && !isRetry;
+}
+
+/** The job may have finished long ago. */
+export function doubted(job: StoredJob, now: number): StateRecord {
+  const version = Math.max(versionOf(job) + retryVersions, doubtVersionAt(now));
+  return next(job, "doubt", { version, at: now, detail: doubtfulError });
+}
+
+/** A finished job runs again, by default with all its attempts. */
+export function retried(
+  job: StoredJob,
+  now: number,
+  counts: Partial<StateRecord> = { attempts: 0, crashes: 0 },
+  extended?: Partial<StateExtension>,
+): StateRecord {
+  const reset = (extended ?? job.state?.extension) && {
+    placement: "last" as const,
+    claimedAt: -1,
+    finishedAt: -1,
+    ...extended,
+  };
+  return next(job, "retry", { version: versionOf(job) + retryVersions, at: now, ...counts }, reset);
+}
+
+/** Whether the job has been retried since its state had this version. */
+export function isRetriedSince(job: StoredJob, version: number): boolean {
+  return versionOf(job) >= version + retryVersions;
+}
+
+/** The job is completed or removed. */
+export function done({ producer, seq }: JobKey, now: number): DoneRecord {
+  return { type: "done", producer, seq, last: seq, at: now };
+}
+
+/** What becomes of a job whose completion record may have expired. A completed one has no work left that could be lost. */
+export function quarantined(job: StoredJob, now: number): StateRecord | DoneRecord {
+  return stateOf(job) === "completed" ? done(job.record, now) : doubted(job, now);
+}

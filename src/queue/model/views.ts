@@ -1,0 +1,67 @@
+/** The records of a job as workers and readers get them: with its current payload, and without its log. */
+
+import type { AttributeName } from "./attributes.js";
+import type { StoredJob } from "./job-index.js";
+import { type AttributeRecord, contentBytes, type JobRecord, type QueueRecord, type StateRecord } from "./records.js";
+
+/** A job as a reader has received it. */
+export interface JobView {
+  readonly record: JobRecord;
+  state: StateRecord | undefined;
+  readonly attributes: { [Name in AttributeName]?: string };
+}
+
+/** The job's record, with the payload that an update has given it. */
+export function currentRecordOf({ record, attributes }: StoredJob): JobRecord {
+  const payload = attributes?.get("payload")?.value;
+  return payload === undefined ? record : { ...record, payload };
+}
+
+/** A job that has a state, for a process that may run release 0.5. */
+export function format1RecordsOf(job: StoredJob): [JobRecord, StateRecord] {
+  const current = currentRecordOf(job);
+  if (current.key === undefined && job.state!.extension === undefined) return [current, job.state!];
+  const { key: _key, ...record } = current;
+  const { extension: _extension, ...state } = job.state!;
+  return [record, state];
+}
+
+/** @param maxBytes - a merge can give a job more attributes than a message holds. Those that don't fit are left out */
+export function viewRecordsOf(job: StoredJob, maxBytes: number): QueueRecord[] {
+  const record = currentRecordOf(job);
+  const records: QueueRecord[] = job.state === undefined ? [record] : [record, job.state];
+  if (job.attributes === undefined) return records;
+  let bytes = contentBytes(record);
+  for (const attribute of job.attributes.named) {
+    if (attribute.name === "payload" || attribute.value === "") continue;
+    bytes += contentBytes(attribute);
+    if (bytes <= maxBytes) records.push(attribute);
+  }
+  return records;
+}
+
+/** For people: why a job's view would not fit into a message with these attributes. Undefined if it would. */
+export function whyViewTooLarge(
+  { record, attributes }: StoredJob,
+  changes: readonly AttributeRecord[],
+  maxBytes: number,
+): string | undefined {
+  const kept = attributes?.named.filter(({ name }) => !changes.some((change) => change.name === name)) ?? [];
+  let bytes = contentBytes(record);
+  for (const attribute of [...kept, ...changes])
+    bytes += contentBytes(attribute) - (attribute.name === "payload" ? record.payload.length : 0);
+  return bytes <= maxBytes
+    ? undefined
+    : `the job would have ${bytes} bytes with its progress and result, and the limit is ${maxBytes}`;
+}
+
+/** The reverse of {@link viewRecordsOf}, for any number of jobs. */
+export function viewsOf(records: readonly QueueRecord[] = []): JobView[] {
+  const views: JobView[] = [];
+  for (const record of records) {
+    if (record.type === "job") views.push({ record, state: undefined, attributes: {} });
+    else if (record.type === "state") views.at(-1)!.state = record;
+    else if (record.type === "attribute") views.at(-1)!.attributes[record.name as AttributeName] = record.value;
+  }
+  return views;
+}

@@ -1,0 +1,39 @@
+/** A message has one head and one page. So in a batch, each command or result says how many of the records are its own. */
+import { type QueueRecord, recordBytes } from "../model/records.js";
+
+interface HasRecords {
+  readonly records?: readonly QueueRecord[] | undefined;
+}
+
+/** A command or result in the head of a message. */
+export type Packed<Item> = Omit<Item, "records"> & { readonly records?: number | undefined };
+
+/** Upper bound for the JSON of a command or result, apart from its arguments or value. */
+const envelopeBytes = 96;
+
+/** Upper bound for the size of a command or result. @param content - its arguments, value or reason */
+export function itemBytes(content: unknown, records: readonly QueueRecord[] = []): number {
+  let bytes = envelopeBytes + (content === undefined ? 0 : Buffer.byteLength(JSON.stringify(content)));
+  for (const record of records) bytes += recordBytes(record);
+  return bytes;
+}
+
+/** Separates items into heads and one page. */
+export function pack<Item extends HasRecords>(items: readonly Item[]): [Packed<Item>[], QueueRecord[]] {
+  const page: QueueRecord[] = [];
+  for (const { records = [] } of items) for (const record of records) page.push(record);
+  return [items.map((item) => ({ ...item, records: item.records?.length })), page];
+}
+
+/** The reverse of {@link pack}. */
+export function unpack<Item extends HasRecords>(
+  heads: readonly Packed<Item>[],
+  page: readonly QueueRecord[] = [],
+): Item[] {
+  let end = 0;
+  return heads.map((head) => {
+    const start = end;
+    end += head.records ?? 0;
+    return { ...head, records: page.slice(start, end) } as unknown as Item;
+  });
+}

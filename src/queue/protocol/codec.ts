@@ -1,0 +1,273 @@
+/** Encodes pages of records. Files contain these bytes, so the codes and fields must never change. */
+import { ByteReader } from "../../wire/native/byte-reader.js";
+import { putVarint } from "../../wire/native/byte-writer.js";
+import {
+  dedupeRoles,
+  encodingOf,
+  type JobRecord,
+  outcomes,
+  phases,
+  placements,
+  type QueueRecord,
+  recordBytes,
+  type StateExtension,
+  type StateRecord,
+} from "../model/records.js";
+
+/** `producer` names the producer of the records that follow it in the page. */
+const codes = {
+  producer: 0,
+  job: 1,
+  state: 2,
+  done: 3,
+  pause: 4,
+  forget: 5,
+  horizon: 6,
+  clock: 7,
+  clear: 8,
+  key: 9,
+  cancel: 10,
+  settled: 11,
+  result: 12,
+  extendedJob: 13,
+  extendedState: 14,
+  attribute: 15,
+  entry: 16,
+  event: 17,
+} as const;
+
+class PageWriter {
+  readonly bytes: Buffer;
+  at: number;
+
+  constructor(capacity: number, start: number) {
+    this.bytes = Buffer.allocUnsafe(capacity);
+    this.at = start;
+  }
+
+  uint(value: number): this {
+    this.at = putVarint(this.bytes, this.at, value);
+    return this;
+  }
+
+  int(value: number): this {
+    return this.uint(value < 0 ? -2 * value - 1 : 2 * value);
+  }
+
+  string(value: string, encoding: "utf8" | "latin1" = "utf8"): this {
+    if (value === "") return this.uint(0);
+    const length = Buffer.byteLength(value, encoding);
+    this.uint(length);
+    this.at += this.bytes.write(value, this.at, length, encoding);
+    return this;
+  }
+}
+
+class PageReader extends ByteReader {
+  readonly #page: Buffer;
+
+  constructor(page: Buffer) {
+    super(page.length);
+    this.#page = page;
+    this.begin(page, 0, page.length);
+  }
+
+  int(): number {
+    const value = this.varint();
+    return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
+  }
+
+  string(encoding: "utf8" | "latin1" = "utf8"): string {
+    const length = this.varint();
+    return length === 0 ? "" : this.#page.toString(encoding, this.skip(length), this.at);
+  }
+
+  oneOf<Value>(values: readonly Value[]): Value {
+    return values[this.varint(values.length - 1)]!;
+  }
+}
+
+/** The same memory as a `Buffer`. */
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+}
+
+/** Encodes records behind `headBytes` bytes, all of which the caller must fill. */
+export function encodePage(records: readonly QueueRecord[], headBytes: number): Buffer {
+  const to = new PageWriter(
+    records.reduce((sum, record) => sum + recordBytes(record), headBytes),
+    headBytes,
+  );
+  let producer = "";
+  for (const record of records) {
+    if ("producer" in record && record.producer !== producer) {
+      producer = record.producer;
+      to.uint(codes.producer).string(producer);
+    }
+    if (record.type === "job" && record.key !== undefined)
+      writeFields(to.uint(codes.extendedJob), record).string(record.key);
+    else if (record.type === "state" && record.extension !== undefined)
+      writeExtension(writeFields(to.uint(codes.extendedState), record), record.extension);
+    else writeFields(to.uint(codes[record.type]), record);
+  }
+  return to.bytes.subarray(0, to.at);
+}
+
+function writeFields(to: PageWriter, record: QueueRecord): PageWriter {
+  switch (record.type) {
+    case "job":
+      to.uint(record.seq)
+        .int(record.addedAt)
+        .uint(record.dueAt - record.addedAt)
+        .int(record.priority);
+      return to.string(record.dedupeKey).string(record.settings).string(record.payload, "latin1");
+    case "state":
+      to.uint(record.seq).uint(record.version).uint(phases.indexOf(record.phase));
+      return to.uint(record.attempts).uint(record.crashes).int(record.at).string(record.detail);
+    case "done":
+      return to.uint(record.seq).uint(record.last).int(record.at);
+    case "pause":
+      return to.uint(record.version).uint(Number(record.isPaused));
+    case "horizon":
+      return to.int(record.at);
+    case "clock":
+      return to.int(record.skewMs);
+    case "key":
+    case "cancel":
+      return to.uint(record.seq);
+    case "settled":
+      return to.uint(record.seq).uint(record.version);
+    case "result":
+      to.uint(record.seq).uint(record.version).uint(record.attempts);
+      return to.uint(outcomes.indexOf(record.outcome)).string(record.error);
+    case "attribute":
+      return to.uint(record.seq).string(record.name).uint(record.version).string(record.value, encodingOf(record.name));
+    case "entry":
+      return to.string(record.name).int(record.at).uint(record.step).int(record.expiresAt).string(record.value);
+    case "event":
+      return to.uint(record.id).uint(record.previousId).string(record.head).string(record.data);
+    case "forget":
+    case "clear":
+      return to;
+  }
+}
+
+function writeExtension(to: PageWriter, extension: StateExtension): void {
+  to.int(extension.priority).uint(placements.indexOf(extension.placement));
+  to.uint(dedupeRoles.indexOf(extension.dedupeRole)).uint(extension.delayMs);
+  to.uint(extension.claims).int(extension.claimedAt).int(extension.finishedAt);
+  to.string(extension.token).string(extension.claimer).uint(extension.leaseMs);
+  to.uint(extension.endedVersion).uint(Number(extension.isStalled));
+}
+
+function readExtension(from: PageReader): StateExtension {
+  return {
+    priority: from.int(),
+    placement: from.oneOf(placements),
+    dedupeRole: from.oneOf(dedupeRoles),
+    delayMs: from.varint(),
+    claims: from.varint(),
+    claimedAt: from.int(),
+    finishedAt: from.int(),
+    token: from.string(),
+    claimer: from.string(),
+    leaseMs: from.varint(),
+    endedVersion: from.varint(),
+    isStalled: from.varint(1) === 1,
+  };
+}
+
+/** The records share no memory with the page. @throws Error if it is malformed */
+export function decodePage(page: Buffer): QueueRecord[] {
+  const from = new PageReader(page);
+  const records: QueueRecord[] = [];
+  let producer = "";
+  while (from.left > 0) {
+    const code = from.u8();
+    // `text` shares one string among the jobs of a producer. Names are short, so their length is one byte.
+    if (code === codes.producer) producer = from.text();
+    else records.push(readFields(from, code, producer));
+  }
+  return records;
+}
+
+function readFields(from: PageReader, code: number, producer: string): QueueRecord {
+  switch (code) {
+    case codes.job: {
+      const seq = from.varint();
+      const addedAt = from.int();
+      return {
+        type: "job",
+        producer,
+        seq,
+        addedAt,
+        dueAt: addedAt + from.varint(),
+        priority: from.int(),
+        dedupeKey: from.string(),
+        settings: from.string(),
+        payload: from.string("latin1"),
+      };
+    }
+    case codes.state:
+      return {
+        type: "state",
+        producer,
+        seq: from.varint(),
+        version: from.varint(),
+        phase: from.oneOf(phases),
+        attempts: from.varint(),
+        crashes: from.varint(),
+        at: from.int(),
+        detail: from.string(),
+      };
+    case codes.done:
+      return { type: "done", producer, seq: from.varint(), last: from.varint(), at: from.int() };
+    case codes.pause:
+      return { type: "pause", version: from.varint(), isPaused: from.varint(1) === 1 };
+    case codes.forget:
+      return { type: "forget", producer };
+    case codes.horizon:
+      return { type: "horizon", at: from.int() };
+    case codes.clock:
+      return { type: "clock", skewMs: from.int() };
+    case codes.clear:
+      return { type: "clear" };
+    case codes.key:
+      return { type: "key", producer, seq: from.varint() };
+    case codes.cancel:
+      return { type: "cancel", producer, seq: from.varint() };
+    case codes.settled:
+      return { type: "settled", producer, seq: from.varint(), version: from.varint() };
+    case codes.result:
+      return {
+        type: "result",
+        producer,
+        seq: from.varint(),
+        version: from.varint(),
+        attempts: from.varint(),
+        outcome: from.oneOf(outcomes),
+        error: from.string(),
+      };
+    case codes.extendedJob:
+      return Object.assign(readFields(from, codes.job, producer) as JobRecord, { key: from.string() });
+    case codes.extendedState:
+      return Object.assign(readFields(from, codes.state, producer) as StateRecord, { extension: readExtension(from) });
+    case codes.attribute: {
+      const [seq, name] = [from.varint(), from.string()];
+      return { type: "attribute", producer, seq, name, version: from.varint(), value: from.string(encodingOf(name)) };
+    }
+    case codes.entry:
+      return {
+        type: "entry",
+        name: from.string(),
+        at: from.int(),
+        step: from.varint(),
+        expiresAt: from.int(),
+        value: from.string(),
+      };
+    case codes.event:
+      return { type: "event", id: from.varint(), previousId: from.varint(), head: from.string(), data: from.string() };
+    default:
+      throw new RangeError(`unknown record type ${code}`);
+  }
+}

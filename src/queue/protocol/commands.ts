@@ -1,0 +1,272 @@
+/**
+ * The commands that a process can send to a leader of format 2. Many travel in one request. `job` is a job's key or ID.
+ * Strings that can be large travel as records, because JSON could multiply their size.
+ */
+import type { QueueRecord } from "../model/records.js";
+import type { Timing } from "../model/timing.js";
+import type { JobListState, QueueSettings, RateLimit, Retention } from "../types.js";
+
+/** Some of the jobs in one state. */
+export interface Selection {
+  readonly state: JobListState;
+  /** Of waiting jobs: the lowest and the highest priority. */
+  readonly priorities?: readonly [number, number];
+  /** Of delayed jobs: only those that are due sooner than this. */
+  readonly dueWithinMs?: number;
+}
+
+/** Where a listing continues. */
+export interface Cursor {
+  readonly position: readonly (number | string)[];
+  /** The position of the last job when the listing began, so that a loop which retries or adds jobs ends. */
+  readonly until: readonly (number | string)[];
+  /** The member that made it. Each replica breaks ties with its own numbers. */
+  readonly leader: string;
+}
+
+/** The items from `start` to `end`, inclusive. A negative index counts from the end. */
+export interface Range {
+  readonly start: number;
+  readonly end: number;
+  readonly isReversed: boolean;
+}
+
+/** One page of a {@link Range}. */
+export interface RangePage {
+  readonly total: number;
+  readonly rest: Range | undefined;
+}
+
+/** A worker's request for a job. */
+export interface ClaimTerms {
+  /** Whoever finishes the job must name it. */
+  readonly token: string;
+  /** Whether it is sent together with a `finish` that has the same token. */
+  readonly followsFinish?: boolean;
+  readonly claimer: string;
+  /** After this time without a renewal, `reclaim` takes the job away. */
+  readonly leaseMs: number;
+  /** By the worker's clock. */
+  readonly at: number;
+  /** Applies if the queue has none. */
+  readonly rateLimit?: RateLimit | undefined;
+  /** A job that has just exceeded this number of lost claims is granted only so that the worker fails it. */
+  readonly maxCrashes: number;
+}
+
+/** Where a worker sends a job that it has claimed. */
+export type Destination =
+  | { readonly to: "waiting"; readonly delayMs: number; readonly isFirst: boolean; readonly usesAttempt: boolean }
+  | {
+      readonly to: "completed" | "failed";
+      /** By the worker's clock. */
+      readonly at: number;
+      /** Is applied once, to all jobs in that state. `expiredMax` limits those that go because of their age. */
+      readonly keep: Retention & { readonly expiredMax?: number | undefined };
+      /** The job's limit, for the event. */
+      readonly attempts?: number | undefined;
+      /** Counts the job in a history of this length. */
+      readonly historyMinutes?: number | undefined;
+    };
+
+/** The number of jobs that have finished in one state. */
+export interface History {
+  readonly total: number;
+  /** When the first job of the current minute finished, and the total before it. */
+  readonly minuteAt: number;
+  readonly minuteTotal: number;
+}
+
+type OfJob = { readonly job: string };
+type Named = { readonly name: string };
+
+/** The arguments and the value of each command. */
+interface Signatures {
+  /** Replies with the job's view, unless `isBrief`. */
+  get: [OfJob & { isBrief?: boolean }, { state: JobListState; priority: number; skewMs: number }];
+  /** Replies with a page of views. */
+  list: [{ state: JobListState; cursor: Cursor | undefined }, { cursor: Cursor | undefined; skewMs: number }];
+  names: [{ selection: Selection; range: Range }, RangePage & { names: string[] }];
+  count: [{ selections: readonly Selection[] }, number[]];
+  /** Replies with the lines as attributes. */
+  logs: [OfJob & { range: Range }, RangePage];
+  settings: [
+    object,
+    {
+      settings: QueueSettings;
+      labels: Record<string, string>;
+      isPaused: boolean;
+      isSaturated: boolean;
+      window: { starts: number; leftMs: number } | undefined;
+    },
+  ];
+  /** Both reply with entries. */
+  schedule: [Named, { isPending: boolean; runKey: string | undefined }];
+  schedules: [{ after: string | undefined }, { hasMore: boolean; skewMs: number }];
+  dedupeHolder: [{ dedupeKey: string }, string];
+  /** `minutes` begins with the latest full one. */
+  history: [{ state: "completed" | "failed" }, History & { minutes: number[] }];
+  /** The value is the ID of the last event. */
+  subscribe: [object, number];
+
+  /** May carry a `payload` attribute. With `place`, a waiting job moves to that end of its priority. */
+  update: [
+    OfJob & {
+      from?: JobListState;
+      delayMs?: number | undefined;
+      priority?: number | undefined;
+      place?: "first" | "last";
+    },
+    never,
+  ];
+  rerun: [
+    OfJob & { from: "completed" | "failed"; isFirst: boolean; resetsAttempts: boolean; resetsClaims: boolean },
+    never,
+  ];
+  /** Unlike the request `remove`, it refuses a job with a valid claim, and the next run of a schedule. */
+  removeIdle: [OfJob, never];
+  /** Acts on a page of jobs. `before`: only those whose last activity was up to this time since 1970. */
+  sweep: [
+    {
+      selection: Selection;
+      action: "remove" | "removeIdle" | "rerun" | "promote";
+      before?: number | undefined;
+      limit?: number | undefined;
+      cursor?: Cursor | undefined;
+    },
+    { names: string[]; cursor: Cursor | undefined },
+  ];
+  /** Null deletes a value. */
+  configure: [{ settings?: Record<string, unknown>; labels?: Record<string, string | null> }, { existed: string[] }];
+  /** Deletes a page of everything in a paused queue, and resumes it after the last. The value: whether more is left. */
+  erase: [{ evenRunning: boolean }, boolean];
+  /** Both carry a job as the template. `ifRun`, `ifPending`: what the caller has read of the next run. */
+  setSchedule: [Named & { timing: Timing }, never];
+  planRun: [
+    Named & { ifRun: string | undefined; ifPending: boolean; nextAt: number; adapter: unknown; isAdvance: boolean },
+    "planned" | "changed" | "taken",
+  ];
+  removeSchedule: [Named, boolean];
+  releaseDedupeKey: [{ dedupeKey: string; holder?: string }, boolean];
+
+  /** Replies with a view. Without one, the worker is woken when a job can start, unless it must wait for `limitedMs`. */
+  claim: [{ session: string; terms: ClaimTerms }, { limitedMs?: number; isOverCrashLimit?: boolean }];
+  /** May carry attributes. `claim`: how the attempt began, if the sender has claimed it. Without a token, any claim ends. */
+  finish: [
+    OfJob & {
+      token: string | undefined;
+      claim?: { version: number; attempts: number } | undefined;
+      destination: Destination;
+    },
+    never,
+  ];
+  renew: [OfJob & { token: string; leaseMs: number }, never];
+  /** Ends expired claims. The value names them, and the claims that crashes have ended since the last call. */
+  reclaim: [object, string[]];
+  /** Carries attributes. */
+  annotate: [OfJob, never];
+  /** May carry a line as an attribute, and then drops all but `keep` lines. The value is their number. */
+  log: [OfJob & { keep?: number | undefined }, number];
+  throttle: [{ forMs: number }, boolean];
+  /** Carries an event. The value is its ID. */
+  emit: [object, number];
+  trimEvents: [{ keep: number }, number];
+}
+
+/** The name of a command. */
+export type CommandName = keyof Signatures;
+
+/** The arguments of a command. */
+export type ArgsOf<Name extends CommandName> = Readonly<Signatures[Name][0]>;
+
+/** Refusals that become a `HearsayError` with this code. */
+export const errorRefusals = ["busy", "too-large", "bad-option", "failed"] as const;
+
+/** Why a command has had no effect. `unattached`: the leader has no session with this worker yet. */
+export type Refusal =
+  | (typeof errorRefusals)[number]
+  | "missing"
+  | "wrong-state"
+  | "unclaimed"
+  | "claimed"
+  | "scheduled"
+  | "unattached";
+
+/** The result of any command. */
+export interface CommandResult<Value = unknown> {
+  readonly value?: Value | undefined;
+  readonly refusal?: Refusal;
+  /** For people. */
+  readonly reason?: string;
+  readonly records?: readonly QueueRecord[] | undefined;
+}
+
+/** The result of one command. */
+export type ResultOf<Name extends CommandName> = CommandResult<Signatures[Name][1]>;
+
+/** A command on its way. */
+export interface Command {
+  readonly name: CommandName;
+  /** Unique for its sender and lane. */
+  readonly number: number;
+  readonly args: object;
+  readonly records?: readonly QueueRecord[] | undefined;
+  /** Whether a leader may have run it before. */
+  readonly isResent?: boolean;
+}
+
+/** What the leader knows of a command besides its arguments. */
+export interface CommandContext {
+  readonly member: string;
+  readonly number: number;
+  readonly records: readonly QueueRecord[];
+  readonly isResent: boolean;
+}
+
+/** The functions that run some of the commands. */
+export type Handlers<Names extends CommandName> = {
+  readonly [Name in Names]: (args: ArgsOf<Name>, context: CommandContext) => ResultOf<Name>;
+};
+
+/**
+ * Commands of one lane run in order. Each lane waits for something else, and must not hold up the others:
+ *
+ * - `read` needs only the leader.
+ * - `change` waits until `copies` replicas have the change, like `add`.
+ * - `work` is what running jobs need. It goes on with a full disk or missing copies, because finishing jobs helps then.
+ */
+export type LaneName = "read" | "change" | "work";
+
+/** The usual lane of each command. */
+export const lanes: Readonly<Record<CommandName, LaneName>> = {
+  get: "read",
+  list: "read",
+  names: "read",
+  count: "read",
+  logs: "read",
+  settings: "read",
+  schedule: "read",
+  schedules: "read",
+  dedupeHolder: "read",
+  history: "read",
+  subscribe: "read",
+  update: "change",
+  rerun: "change",
+  removeIdle: "change",
+  sweep: "change",
+  configure: "change",
+  erase: "change",
+  setSchedule: "change",
+  planRun: "change",
+  removeSchedule: "change",
+  releaseDedupeKey: "change",
+  claim: "work",
+  finish: "work",
+  renew: "work",
+  reclaim: "work",
+  annotate: "work",
+  log: "work",
+  throttle: "work",
+  emit: "work",
+  trimEvents: "work",
+};

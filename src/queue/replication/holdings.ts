@@ -1,0 +1,82 @@
+/** Which of a replica's jobs other replicas are known to have. An unfinished handover loses only the rest. */
+
+import type { ReplicaMember } from "../group/members.js";
+import type { StoredJob } from "../model/job-index.js";
+import type { Store } from "../model/store.js";
+
+/** What one other replica has. */
+export class Holding {
+  member: ReplicaMember;
+  /** Whether it has confirmed that its file has these jobs. */
+  isOnDisk = false;
+  /** It has all jobs whose order of arrival is below this. Read-only outside. */
+  below = 0;
+  /** It also has these, during a merge or a snapshot. */
+  readonly some = new Set<StoredJob>();
+
+  constructor(member: ReplicaMember) {
+    this.member = member;
+  }
+
+  has(job: StoredJob): boolean {
+    return job.order < this.below || this.some.has(job);
+  }
+
+  /** It has exactly the jobs that arrived before this one. */
+  setBelow(order: number): void {
+    this.below = order;
+    if (this.some.size > 0) this.some.clear();
+  }
+}
+
+/** The knowledge of one replica, which outlives its terms and sessions. */
+export class Custody {
+  readonly #store: Store;
+  /** By member name. */
+  readonly #holdings = new Map<string, Holding>();
+  /** Replicas that have drained have left the jobs below this order of arrival in their files. */
+  #filedBelow = 0;
+
+  constructor(store: Store) {
+    this.#store = store;
+  }
+
+  /** Whether all jobs are in the file of a replica that has drained. */
+  get isFiled(): boolean {
+    return this.#filedBelow > 0 && this.#filedBelow >= this.#store.arrivals;
+  }
+
+  of(member: ReplicaMember): Holding {
+    if (!this.#holdings.has(member.name)) this.#holdings.set(member.name, new Holding(member));
+    return this.#holdings.get(member.name)!;
+  }
+
+  membersChanged(replicas: readonly ReplicaMember[]): void {
+    for (const [name, holding] of this.#holdings) {
+      const member = replicas.find((one) => one.name === name);
+      if (member !== undefined) holding.member = member;
+      else {
+        this.#holdings.delete(name);
+        // The file of a replica that has crashed may be gone with its machine.
+        if (holding.isOnDisk && holding.member.replica.isDraining)
+          this.#filedBelow = Math.max(this.#filedBelow, holding.below);
+      }
+    }
+  }
+
+  /**
+   * The jobs that end with this replica. If draining replicas relied on each other, none would report a loss, so the
+   * memory of one that drains counts only if it leads.
+   */
+  unsaved(leader: ReplicaMember | undefined): StoredJob[] {
+    const keepers = [...this.#holdings.values()].filter(
+      ({ member, isOnDisk }) => isOnDisk || !member.replica.isDraining || member.name === leader?.name,
+    );
+    return this.#store
+      .jobs()
+      .filter(
+        (job) =>
+          job.state?.phase !== "completed" && job.order >= this.#filedBelow && !keepers.some((one) => one.has(job)),
+      );
+  }
+}

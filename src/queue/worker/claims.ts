@@ -1,0 +1,268 @@
+/**
+ * The worker's side of claims. A *claimer* is any object that asks for jobs, and a process may have several.
+ *
+ * The leader learns this process's claims from two sources: the commands that it runs, and the list with which a session
+ * begins. Whenever the two may disagree, because a reply was lost or has crossed that list, the session is restarted.
+ */
+
+import { type Client, errorOf, queueClosedError } from "../client/client.js";
+import { Condition, repeatDelayMs } from "../group/condition.js";
+import type { Group } from "../group/group.js";
+import { type AttributeValues, attributeRecords } from "../model/attributes.js";
+import { idOf, nameOf, type ResultRecord, resultOf, type StateRecord } from "../model/records.js";
+import { closedWorkerError } from "../model/transitions.js";
+import { type JobView, viewsOf } from "../model/views.js";
+import type { ClaimTerms, CommandResult, Destination, Refusal, ResultOf } from "../protocol/commands.js";
+
+/** What claims need of their worker. */
+export interface ClaimHost {
+  /** The name of its session with the leader. */
+  session(): string | undefined;
+  restartSession(): void;
+  /** {@link Claims.isActive} has changed. */
+  announce(): void;
+  /** Reports how an attempt has ended, like that of an assigned job. */
+  record(result: ResultRecord): void;
+}
+
+/** The answer to a claim. */
+export interface Grant {
+  readonly job?: JobView;
+  readonly isOverCrashLimit?: boolean | undefined;
+  readonly limitedMs?: number | undefined;
+  /** Set if no job was there: ask again when {@link Claims.wakeUps} has another value. */
+  readonly emptyAt?: number;
+}
+
+interface Claim {
+  readonly id: string;
+  /** Its token and its job's name. */
+  readonly handle: string;
+  readonly state: StateRecord;
+  readonly claimer: object;
+  isFinishing: boolean;
+}
+
+const handleOf = (token: string | undefined, name: string): string => `${token} ${name}`;
+
+/** The claims of one process on one queue. */
+export class Claims {
+  /** Notified with each wake-up. */
+  readonly changes: Condition;
+  readonly #group: Group;
+  readonly #client: Client;
+  readonly #host: ClaimHost;
+  readonly #claimers = new Set<object>();
+  /** Claimers that have closed, and may never finish their jobs. */
+  readonly #closed = new WeakSet<object>();
+  readonly #byId = new Map<string, Claim>();
+  readonly #byHandle = new Map<string, Claim>();
+  #wakeUps = 0;
+  #isStopped = false;
+
+  constructor(group: Group, client: Client, host: ClaimHost) {
+    this.#group = group;
+    this.#client = client;
+    this.#host = host;
+    this.changes = new Condition(group.schedule);
+  }
+
+  get isActive(): boolean {
+    return this.#claimers.size > 0;
+  }
+
+  get size(): number {
+    return this.#byId.size;
+  }
+
+  /** How often the leader has said that a job may be there. */
+  get wakeUps(): number {
+    return this.#wakeUps;
+  }
+
+  /** The states with which the open claims began. */
+  get states(): StateRecord[] {
+    return Array.from(this.#byId.values(), ({ state }) => state);
+  }
+
+  /** The jobs whose end no leader has confirmed. */
+  get unsavedIds(): string[] {
+    return [...this.#byId.values()].filter(({ isFinishing }) => isFinishing).map(({ id }) => id);
+  }
+
+  /**
+   * Asks for the next job, and waits for a leader as long as the claimer wants one.
+   *
+   * @throws HearsayError as a rejection: `failed` if a replica is outdated
+   */
+  async claim(claimer: object, terms: ClaimTerms, isWanted: () => boolean): Promise<Grant> {
+    const isOver = (): boolean => this.#isStopped || this.#closed.has(claimer) || !isWanted();
+    for (let failures = 0; !isOver(); failures++) {
+      if (!this.#claimers.has(claimer) && this.#claimers.add(claimer).size === 1) this.#host.announce();
+      const session = this.#host.session();
+      const grant = session === undefined ? undefined : await this.#ask(claimer, session, terms);
+      if (grant !== undefined) return grant;
+      const hasNewSession = (): boolean => (this.#host.session() ?? session) !== session;
+      await this.changes.until(
+        () => hasNewSession() || isOver(),
+        session === undefined ? undefined : repeatDelayMs(failures),
+      );
+    }
+    this.rest(claimer);
+    return {};
+  }
+
+  /** The claimer pauses until its next claim. The leader must know, or it may reserve the only replica that works. */
+  rest(claimer: object): void {
+    if (this.#claimers.delete(claimer) && !this.isActive) this.#host.announce();
+  }
+
+  /**
+   * Ends a claim, which another process may hold. A result must not be dropped, so this has no timeout.
+   *
+   * @returns why the job has not moved, if it has not
+   * @throws HearsayError as a rejection: `too-large`, and then the claim stays open; `closed`
+   */
+  finish(
+    name: string,
+    token: string | undefined,
+    destination: Destination,
+    attributes: AttributeValues,
+  ): Promise<Refusal | undefined> {
+    const claim = this.#byHandle.get(handleOf(token, name));
+    const session = this.#host.session();
+    const begun = claim && { version: claim.state.version, attempts: claim.state.attempts };
+    if (claim !== undefined) claim.isFinishing = true;
+    return new Promise((resolve, reject) => {
+      const onResult = (result: CommandResult): void => {
+        const error = errorOf(this.#group.queue, result);
+        if (error === undefined) resolve(result.refusal);
+        else reject(error);
+        if (claim === undefined) return;
+        claim.isFinishing = false;
+        if (error !== undefined) return;
+        this.#forget(claim);
+        if ((this.#host.session() ?? session) !== session) this.#host.restartSession();
+      };
+      const onEnd = (): void => reject(queueClosedError(this.#group.queue));
+      this.#client.lanes.work.push(
+        "finish",
+        { job: claim?.id ?? name, token, claim: begun, destination },
+        attributeRecords(attributes),
+        { onResult, onEnd },
+      );
+    });
+  }
+
+  /** The claimer asks for no more jobs. Its claims stay open, since whoever has their tokens may still finish them. */
+  close(claimer: object): void {
+    this.#closed.add(claimer);
+    this.rest(claimer);
+    this.#handBackAbandoned();
+    this.changes.notify();
+  }
+
+  /** The process shuts down, so nothing is claimed from now on. */
+  stop(): void {
+    const wasActive = this.isActive;
+    this.#isStopped = true;
+    this.#claimers.clear();
+    if (wasActive) this.#host.announce();
+    this.#handBackAbandoned();
+    this.changes.notify();
+  }
+
+  /** Gives up all claims. See `Worker.abort`. */
+  abort({ isGraceful }: { isGraceful: boolean }): void {
+    for (const claim of [...this.#byId.values()]) this.#giveUp(claim, isGraceful);
+  }
+
+  wake(): void {
+    this.#wakeUps++;
+    this.changes.notify();
+  }
+
+  /** Gives up one claim, whose job is gone or will not be started. */
+  handBack(id: string): void {
+    const claim = this.#byId.get(id);
+    if (claim !== undefined) this.#giveUp(claim, true);
+  }
+
+  /** The leader has ended the claim that began with this version. */
+  revoke(id: string, version: number): void {
+    const claim = this.#byId.get(id);
+    if (claim?.state.version === version) this.#forget(claim);
+  }
+
+  /** @returns undefined if it must ask again */
+  #ask(claimer: object, session: string, terms: ClaimTerms): Promise<Grant | undefined> {
+    // A wake-up can overtake the reply.
+    const emptyAt = this.#wakeUps;
+    return new Promise((resolve, reject) => {
+      const onResult = (result: ResultOf<"claim">): void => {
+        const error = errorOf(this.#group.queue, result);
+        if (error !== undefined) reject(error);
+        // A later session has not listed this job, so the leader takes it back.
+        else if (result.refusal !== undefined || this.#host.session() !== session) resolve(undefined);
+        else if (result.value === undefined && !result.records?.length) resolve({ emptyAt });
+        else resolve(this.#accept(claimer, terms.token, result));
+      };
+      const onFailure = (isInDoubt: boolean): void => {
+        if (isInDoubt && this.#host.session() === session) this.#host.restartSession();
+        resolve(undefined);
+      };
+      this.#client.lanes.work.push("claim", { session, terms }, undefined, {
+        onResult,
+        onFailure,
+        onEnd: () => resolve({}),
+      });
+    });
+  }
+
+  #accept(claimer: object, token: string, { value, records }: ResultOf<"claim">): Grant {
+    const [job] = viewsOf(records);
+    if (job === undefined) return { limitedMs: value?.limitedMs };
+    const claim = {
+      id: idOf(job.record),
+      handle: handleOf(token, nameOf(job.record)),
+      state: job.state!,
+      claimer,
+      isFinishing: false,
+    };
+    this.#remember(claim);
+    if (!this.#closed.has(claimer)) return { job, isOverCrashLimit: value?.isOverCrashLimit };
+    this.#giveUp(claim, true);
+    return {};
+  }
+
+  /** A drain must not wait for jobs on which nobody works. */
+  #handBackAbandoned(): void {
+    if (!this.#isStopped || !this.#group.hooks.hasDrainBegun) return;
+    for (const claim of [...this.#byId.values()]) if (this.#closed.has(claim.claimer)) this.#giveUp(claim, true);
+  }
+
+  #giveUp(claim: Claim, isGraceful: boolean): void {
+    if (claim.isFinishing) return;
+    this.#host.record(
+      isGraceful ? resultOf(claim.state, "returned") : resultOf(claim.state, "error", closedWorkerError),
+    );
+    this.#forget(claim);
+  }
+
+  #remember(claim: Claim): void {
+    const earlier = this.#byId.get(claim.id);
+    if (earlier !== undefined) this.#byHandle.delete(earlier.handle);
+    this.#byId.set(claim.id, claim);
+    this.#byHandle.set(claim.handle, claim);
+  }
+
+  #forget(claim: Claim): void {
+    if (this.#byId.get(claim.id) !== claim) return;
+    this.#byId.delete(claim.id);
+    this.#byHandle.delete(claim.handle);
+    if (this.isActive || this.size > 0) return;
+    // The leader's `dismiss` may have come while this claim was still open.
+    void this.#group.greet();
+    this.#group.changes.notify();
+  }
+}

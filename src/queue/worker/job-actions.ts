@@ -1,0 +1,59 @@
+/** What a handler can do with its job besides finishing it. */
+import { HearsayError } from "../../api/errors.js";
+import { readJson } from "../../api/messages/payload.js";
+import { type Client, errorOf } from "../client/client.js";
+import type { Group } from "../group/group.js";
+import { isOutdated, whyOutdated } from "../group/members.js";
+import { attributeRecords } from "../model/attributes.js";
+import { badOption, delayOf } from "../options.js";
+import type { JobActions } from "./jobs.js";
+
+/** A value as JSON. Responders return `json(value)`, so that means the same here. @throws HearsayError */
+export function jsonOf(what: "result" | "progress", value: unknown, maxBytes: number): string {
+  let text: string | undefined;
+  let cause: unknown;
+  try {
+    text = JSON.stringify(value instanceof Uint8Array ? readJson(value) : value);
+  } catch (error) {
+    cause = error;
+  }
+  if (text === undefined) throw new HearsayError("bad-payload", `the ${what} can't be written as JSON`, { cause });
+  const bytes = Buffer.byteLength(what + text);
+  if (bytes > maxBytes)
+    throw new HearsayError("too-large", `the ${what} has ${bytes} bytes, and the limit is ${maxBytes}`);
+  return text;
+}
+
+/** Handlers seldom await progress or a log line, and an unhandled rejection would end their process. */
+function optional(call: () => Promise<unknown>): Promise<void> {
+  const promise = (async () => void (await call()))();
+  void Promise.allSettled([promise]);
+  return promise;
+}
+
+/** The actions of one worker. */
+export function jobActions(group: Group, client: Client, postpone: JobActions["postpone"]): JobActions {
+  return {
+    progress: (job, value) =>
+      optional(() =>
+        client.command(
+          job,
+          "annotate",
+          { job: job.id },
+          { records: attributeRecords({ progress: jsonOf("progress", value, group.jobMaxBytes) }) },
+        ),
+      ),
+    log: (job, line) =>
+      optional(() => {
+        if (typeof line !== "string") throw badOption("a line of the log", "a string", line);
+        return client.command(job, "log", { job: job.id }, { records: attributeRecords({ line }) });
+      }),
+    postpone(job, delayMs) {
+      const { leader, queue } = group;
+      // It would ignore the delay, and start the job again at once.
+      if (leader !== undefined && isOutdated(leader))
+        throw errorOf(queue, { refusal: "failed", reason: whyOutdated(leader) });
+      postpone(job, delayOf({ delayMs }));
+    },
+  };
+}

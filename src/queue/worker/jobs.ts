@@ -1,0 +1,126 @@
+/** Jobs as applications see them. */
+import { type MessageHeaders, noHeaders } from "../../api/messages/message-note.js";
+import { type Bytes, WithPayload } from "../../api/messages/payload.js";
+import { ReceivedMessage } from "../../api/messages/received-message.js";
+import type { BatchHead } from "../../core/model/batch.js";
+import { idOf, type JobRecord, type StateRecord, settingsOf } from "../model/records.js";
+import type { JobView } from "../model/views.js";
+import type { FailedJob, Job, JobInfo, JobListState } from "../types.js";
+
+/** What a running job can ask of its worker. */
+export interface JobActions {
+  progress(job: RunningJob, value: unknown): Promise<void>;
+  log(job: RunningJob, line: string): Promise<void>;
+  postpone(job: RunningJob, delayMs: number): void;
+}
+
+/** One attempt at a job. */
+export class RunningJob extends ReceivedMessage implements Job {
+  readonly attempt: number;
+  readonly key: string | undefined;
+  readonly #id: string;
+  readonly #actions: JobActions;
+  #controller: AbortController | undefined;
+
+  constructor(
+    head: BatchHead,
+    queue: string,
+    record: JobRecord,
+    attempt: number,
+    headers: MessageHeaders | undefined,
+    actions: JobActions,
+  ) {
+    super(head, record.seq, queue, Buffer.from(record.payload, "latin1"), false, { headers });
+    this.attempt = attempt;
+    this.key = record.key || undefined;
+    this.#id = idOf(record);
+    this.#actions = actions;
+  }
+
+  override get id(): string {
+    return this.#id;
+  }
+
+  /** Made on demand: that takes longer than the rest of a small job. */
+  get signal(): AbortSignal {
+    this.#controller ??= new AbortController();
+    return this.#controller.signal;
+  }
+
+  progress(value: unknown): Promise<void> {
+    return this.#actions.progress(this, value);
+  }
+
+  log(line: string): Promise<void> {
+    return this.#actions.log(this, line);
+  }
+
+  postpone(delayMs: number): void {
+    this.#actions.postpone(this, delayMs);
+  }
+
+  abort(reason: Error): void {
+    this.#controller ??= new AbortController();
+    this.#controller.abort(reason);
+  }
+}
+
+/** An entry of the dead-letter list. */
+export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<Value> {
+  readonly id: string;
+  readonly payload: Bytes;
+  readonly headers: MessageHeaders;
+  readonly attempts: number;
+  readonly error: string;
+  readonly addedAt: number;
+  readonly failedAt: number;
+
+  /** @param skewMs - how far the queue's clock is ahead of this machine's */
+  constructor(record: JobRecord, state: StateRecord, skewMs: number) {
+    super();
+    this.id = idOf(record);
+    this.payload = Buffer.from(record.payload, "latin1");
+    this.headers = settingsOf(record).headers ?? noHeaders;
+    this.attempts = state.attempts;
+    this.error = state.detail;
+    this.addedAt = record.addedAt - skewMs;
+    this.failedAt = state.at - skewMs;
+  }
+}
+
+/** A stored job, at the time when it was read. */
+export class JobSnapshot<Value> extends WithPayload<Value> implements JobInfo<Value> {
+  readonly id: string;
+  readonly key: string | undefined;
+  readonly state: JobListState;
+  readonly payload: Bytes;
+  readonly headers: MessageHeaders;
+  readonly priority: number;
+  readonly attempts: number;
+  readonly addedAt: number;
+  readonly dueAt: number | undefined;
+  readonly finishedAt: number | undefined;
+  readonly error: string | undefined;
+  readonly progress: unknown;
+  readonly result: unknown;
+
+  /** @param skewMs - how far the queue's clock is ahead of the leader's machine's */
+  constructor({ record, state, attributes }: JobView, listState: JobListState, skewMs: number) {
+    super();
+    const at = (state?.at ?? record.dueAt) - skewMs;
+    const isFinished = state?.phase === "failed" || state?.phase === "completed";
+    this.id = idOf(record);
+    this.key = record.key || undefined;
+    this.state = listState;
+    this.payload = Buffer.from(record.payload, "latin1");
+    this.headers = settingsOf(record).headers ?? noHeaders;
+    this.priority = (state?.extension ?? record).priority;
+    this.attempts = state?.attempts ?? 0;
+    this.addedAt = record.addedAt - skewMs;
+    this.dueAt = isFinished ? undefined : at;
+    this.finishedAt = isFinished ? at : undefined;
+    this.error = state?.phase === "failed" ? state.detail : undefined;
+    this.progress = attributes.progress && JSON.parse(attributes.progress);
+    this.result = attributes.result && JSON.parse(attributes.result);
+  }
+}

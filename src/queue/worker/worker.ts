@@ -1,0 +1,397 @@
+/** Runs a queue's jobs. Attempts and results outlive a leader, and are reported to the next one. */
+import { closedError, detailOf, HearsayError } from "../../api/errors.js";
+import { redactPayload } from "../../api/messages/redaction.js";
+import { Queue } from "../../core/collections/queue.js";
+import type { Address } from "../../core/model/address.js";
+import type { PeerId } from "../../core/model/identity.js";
+import type { Client } from "../client/client.js";
+import type { Group } from "../group/group.js";
+import { failureEventOf } from "../model/failure-event.js";
+import { takePage } from "../model/pages.js";
+import {
+  contentBytes,
+  errorCharactersMax,
+  idOf,
+  type JobRecord,
+  processOf,
+  type QueueRecord,
+  type ResultRecord,
+  resultOf,
+  type StateRecord,
+  settingsOf,
+} from "../model/records.js";
+import { closedWorkerError, isLastAttempt } from "../model/transitions.js";
+import { type Reply, refusal, type WithRecords, type WorkerRequest } from "../protocol/messages.js";
+import type { JobHandler } from "../types.js";
+import { Claims } from "./claims.js";
+import { jobActions, jsonOf } from "./job-actions.js";
+import type { JobStarter } from "./job-starter.js";
+import { type JobActions, RunningJob } from "./jobs.js";
+
+/** How long a draining worker with unreported results waits for a replica, if there is none. */
+const leaderlessMs = 5_000;
+/** How long a worker that closes waits for the leader to take its last results. */
+const lastReportMs = 1_000;
+/** A message names this many jobs. */
+const namedJobsMax = 5;
+
+interface Attempt {
+  readonly job: RunningJob;
+  readonly record: JobRecord;
+  readonly state: StateRecord;
+  cancelTimeout: (() => void) | undefined;
+  /** Set if the handler has asked to run again after this delay. */
+  postponeMs: number | undefined;
+}
+
+interface Session {
+  readonly name: string;
+  readonly unsent: Queue<ResultRecord>;
+  /** Whether the leader is still reading what was there at the session's start. */
+  isAttaching: boolean;
+  /** Whether a reply is about to take the results along. */
+  isReplying: boolean;
+  isReporting: boolean;
+}
+
+function messageOf(error: unknown): string {
+  try {
+    const { message, errors } = Object(error) as Partial<AggregateError>;
+    // A refused connection to a host with several addresses is an AggregateError without a message.
+    const text = String(message || (errors?.[0] instanceof Error ? errors.join("; ") : error));
+    return (text === "[object Object]" ? JSON.stringify(error) : text).slice(0, errorCharactersMax);
+  } catch {
+    return "the handler threw a value that can't be converted to a string";
+  }
+}
+
+/** The worker of one queue in one process. */
+export class Worker {
+  readonly claims: Claims;
+  readonly #actions: JobActions;
+  readonly #group: Group;
+  readonly #starter: JobStarter;
+  readonly #attempts = new Map<string, Attempt>();
+  /** Results that the leader has not confirmed as replicated, by job id. */
+  readonly #results = new Map<string, ResultRecord>();
+  /** Those of them that have reached no leader yet. */
+  readonly #unreported = new Set<ResultRecord>();
+  #active: { readonly handler: JobHandler; readonly slots: number } | undefined;
+  #session: Session | undefined;
+  /** Whether a leader knows that this worker has stopped, and has all its results. */
+  #isDismissed = true;
+  #keepsResults = false;
+  /** The last producer whose address was looked up. */
+  #source: { name: string; origin: PeerId; epoch: number; address: Address } | undefined;
+
+  constructor(group: Group, client: Client, starter: JobStarter) {
+    this.#starter = starter;
+    this.#group = group;
+    this.#actions = jobActions(group, client, (job, delayMs) => {
+      const attempt = this.#attempts.get(job.id);
+      if (attempt?.job === job) attempt.postponeMs = delayMs;
+    });
+    this.claims = new Claims(group, client, {
+      session: () => this.#session?.name,
+      restartSession: () => {
+        this.#session = undefined;
+        void group.greet();
+      },
+      announce: () => this.#announce(),
+      record: (result) => this.#record(idOf(result), result),
+    });
+  }
+
+  get isActive(): boolean {
+    return this.#active !== undefined || this.claims.isActive;
+  }
+
+  get running(): number {
+    return this.#attempts.size + this.claims.size;
+  }
+
+  /** @returns a function that stops it */
+  start(handler: JobHandler, slots: number): () => void {
+    if (this.#active !== undefined) {
+      throw new HearsayError(
+        "bad-option",
+        `this peer already works on the queue ${JSON.stringify(this.#group.queue)}: stop that worker first`,
+      );
+    }
+    const active = { handler, slots };
+    this.#active = active;
+    this.#announce();
+    return () => {
+      if (this.#active === active) this.stop();
+    };
+  }
+
+  stop(): void {
+    if (this.#active === undefined) return;
+    this.#active = undefined;
+    this.#announce();
+  }
+
+  /** After {@link stop}: resolves when the jobs have ended and their results are safe, or the worker starts again. */
+  async finished(): Promise<void> {
+    const group = this.#group;
+    const isOver = (): boolean => this.#isDismissed || this.isActive;
+    do await group.changes.until(() => isOver() || (this.running === 0 && group.leader === undefined));
+    while (
+      !isOver() &&
+      this.#unreported.size > 0 &&
+      (await group.changes.until(() => group.leader !== undefined, leaderlessMs))
+    );
+  }
+
+  leaderChanged(): void {
+    this.#session = undefined;
+  }
+
+  /**
+   * Aborts the running jobs. A handler may return early when its signal fires, so what it does from now on is ignored.
+   * Only a graceful stop hands them back. Programs close their peer after a fatal error, and a job that causes one
+   * each time would otherwise never fail.
+   */
+  abort({ isGraceful } = { isGraceful: true }): void {
+    const error = closedError();
+    this.claims.abort({ isGraceful });
+    for (const attempt of [...this.#attempts.values()]) {
+      if (isGraceful) this.#finish(attempt, "returned");
+      else this.#finish(attempt, "error", closedWorkerError);
+      attempt.job.abort(error);
+    }
+  }
+
+  /** Whether it has jobs or results of which the leader must be told before it goes. */
+  get hasOpenWork(): boolean {
+    return this.running > 0 || this.#unreported.size > 0;
+  }
+
+  /** Stops, aborts the running jobs, and waits briefly until the leader has all results. */
+  async leave({ isGraceful } = { isGraceful: true }): Promise<void> {
+    const group = this.#group;
+    this.stop();
+    this.abort({ isGraceful });
+    const session = this.#session;
+    // The loop of reports needs time to pass, which a test network may not allow during a close.
+    if (session !== undefined && group.leader?.name === group.self)
+      while (session.unsent.size > 0 && (await this.#reportPage(session)));
+    const isOver = (): boolean => !this.hasOpenWork || group.leader === undefined || group.changes.isEnded;
+    await group.schedule.runner.settle(isOver, lastReportMs);
+  }
+
+  /** At the end of the queue. @throws HearsayError `storage` if finished attempts have reached no leader */
+  reportUnsaved(): void {
+    const { queue, hooks, schedule } = this.#group;
+    const jobIds = [...this.#unreported]
+      .filter(({ outcome, error }) => outcome !== "returned" && error !== closedWorkerError)
+      .map(idOf)
+      .concat(this.claims.unsavedIds);
+    if (jobIds.length === 0 || schedule.isEnded) return;
+    const names = jobIds.slice(0, namedJobsMax).join(", ") + (jobIds.length > namedJobsMax ? " and others" : "");
+    const what = jobIds.length === 1 ? "the result of 1 job" : `the results of ${jobIds.length} jobs`;
+    const message = `${what} of the queue ${JSON.stringify(queue)} could not be saved, because no replica answered, so ${names} may run again. Stop workers before the last replica`;
+    hooks.emit({ type: "storage", path: "", message, unsaved: { queue, jobIds } });
+    throw new HearsayError("storage", message);
+  }
+
+  /** Answers the leader. */
+  async respond({
+    op,
+    session: name,
+    now,
+    keepsResults = false,
+    hasJobs,
+    records = [],
+  }: WorkerRequest & WithRecords): Promise<Reply> {
+    const { schedule, changes } = this.#group;
+    if (op === "attach") this.#attach(name);
+    const session = this.#session;
+    if (session?.name !== name) return refusal;
+    if (op === "attach" || hasJobs) this.claims.wake();
+    if (op === "run") this.#keepsResults = keepsResults;
+    if (op === "dismiss" && !this.isActive && this.running === 0) {
+      this.#isDismissed = true;
+      changes.notify();
+    }
+    if (records.length > 0) {
+      session.isReplying = true;
+      this.#take(records, now - schedule.clockMs());
+      // Quick jobs need no message of their own for their results.
+      await this.#starter.started();
+      if (this.running > 0) await schedule.runner.nextTurn();
+      session.isReplying = false;
+    }
+    const page = takePage(session.unsent, this.#group.pageBytes);
+    if (session === this.#session) for (const result of page) this.#unreported.delete(result);
+    session.isAttaching &&= session.unsent.size > 0;
+    void this.#report(session);
+    return {
+      ok: true,
+      records: page,
+      slots: this.#active?.slots ?? 0,
+      claims: this.claims.isActive || undefined,
+      hasMore: session.isAttaching,
+    };
+  }
+
+  #announce(): void {
+    this.#isDismissed = false;
+    this.#group.announce({ worker: this.isActive ? "active" : "stopped" });
+    void this.#group.greet();
+  }
+
+  #attach(name: string): void {
+    const unsent = new Queue<ResultRecord>();
+    for (const result of this.#results.values()) unsent.push(result);
+    for (const { state } of this.#attempts.values()) unsent.push(resultOf(state, "running"));
+    for (const claim of this.claims.states) unsent.push(resultOf(claim, "running"));
+    this.#session = { name, unsent, isAttaching: true, isReplying: false, isReporting: false };
+  }
+
+  #take(records: readonly QueueRecord[], skewMs: number): void {
+    records.forEach((record, index) => {
+      if (record.type === "job") this.#accept(record, records[index + 1] as StateRecord, skewMs);
+      else if (record.type === "cancel") {
+        this.claims.handBack(idOf(record));
+        this.#attempts
+          .get(idOf(record))
+          ?.job.abort(new HearsayError("aborted", "the job was removed, or has been completed elsewhere"));
+      } else if (record.type === "settled") {
+        const id = idOf(record);
+        this.claims.revoke(id, record.version);
+        if (this.#results.get(id)?.version === record.version) this.#forgetResult(id);
+      }
+    });
+  }
+
+  #accept(record: JobRecord, state: StateRecord, skewMs: number): void {
+    const { queue } = this.#group;
+    const active = this.#active;
+    if (active === undefined || this.#attempts.size >= active.slots) {
+      this.#record(idOf(record), resultOf(state, "returned"));
+      return;
+    }
+    const { headers, timeoutMs } = settingsOf(record);
+    const { origin, epoch, address } = this.#sourceOf(record.producer);
+    const head = { origin, epoch, address, seq: record.seq, publishedAt: record.addedAt - skewMs };
+    const attempt: Attempt = {
+      job: new RunningJob(head, queue, record, state.attempts, headers, this.#actions),
+      record,
+      state,
+      cancelTimeout: undefined,
+      postponeMs: undefined,
+    };
+    this.#forgetResult(attempt.job.id);
+    this.#attempts.set(attempt.job.id, attempt);
+    this.#starter.push(() => void this.#run(attempt, active.handler, timeoutMs));
+  }
+
+  #sourceOf(name: string): { origin: PeerId; epoch: number; address: Address } {
+    if (this.#source?.name !== name) {
+      const { id: origin, epoch } = processOf(name);
+      const address = this.#group.hooks.peer(origin)?.address ?? ("" as Address);
+      this.#source = { name, origin, epoch, address };
+    }
+    return this.#source;
+  }
+
+  async #run(attempt: Attempt, handler: JobHandler, timeoutMs: number | undefined): Promise<void> {
+    const { schedule, hooks } = this.#group;
+    const { job } = attempt;
+    if (this.#attempts.get(job.id) !== attempt) return;
+    if (timeoutMs !== undefined) {
+      attempt.cancelTimeout = schedule.after(timeoutMs, () => {
+        const error = new HearsayError("timeout", `the attempt timed out after ${timeoutMs} ms`);
+        this.#fail(attempt, error);
+        job.abort(error);
+      });
+    }
+    try {
+      const value = await hooks.interceptors.handling("work", job, handler);
+      if (attempt.postponeMs !== undefined) this.#finish(attempt, "returned", String(attempt.postponeMs));
+      else this.#finish(attempt, "completed", this.#keepsResults ? this.#resultOf(attempt, value) : "");
+    } catch (error) {
+      this.#fail(attempt, error);
+    }
+  }
+
+  /** The work is done, so a result that can't be stored must not make the job run again. */
+  #resultOf({ job, record }: Attempt, value: unknown): string {
+    const { hooks, jobMaxBytes } = this.#group;
+    try {
+      return value === undefined ? "" : jsonOf("result", value, jobMaxBytes - contentBytes(record));
+    } catch (error) {
+      const message = `the job ${job.id} of the queue ${JSON.stringify(job.topic)} is completed without its result: ${messageOf(error)}`;
+      hooks.emit({ type: "handler-error", kind: "work", topic: job.topic, origin: job.origin, error, message });
+      return "";
+    }
+  }
+
+  #fail(attempt: Attempt, error: unknown): void {
+    const { job, record } = attempt;
+    const { origin, topic, payload, signal } = job;
+    const { hooks } = this.#group;
+    const kind = detailOf(error) === undefined ? "error" : "fatal";
+    const text = messageOf(error);
+    this.#finish(attempt, kind, text);
+    // The attempt has timed out or been handed back before, or its job is gone.
+    if (signal.aborted) return;
+    const reason = redactPayload(text, payload);
+    const isLast = isLastAttempt(record, attempt.state, kind);
+    hooks.emit(failureEventOf({ queue: topic, jobId: job.id, attempt: job.attempt, isLast, error }, reason));
+    if (kind === "fatal") return;
+    const message = `the worker for the queue ${JSON.stringify(topic)} has failed: ${reason}`;
+    hooks.emit({ type: "handler-error", kind: "work", topic, origin, error, message });
+  }
+
+  #finish(attempt: Attempt, outcome: ResultRecord["outcome"], error?: string): void {
+    const { id } = attempt.job;
+    if (this.#attempts.get(id) !== attempt) return;
+    attempt.cancelTimeout?.();
+    this.#attempts.delete(id);
+    this.#record(id, resultOf(attempt.state, outcome, error));
+    if (this.#active === undefined) this.#group.changes.notify();
+  }
+
+  #record(id: string, result: ResultRecord): void {
+    this.#forgetResult(id);
+    this.#results.set(id, result);
+    this.#unreported.add(result);
+    if (this.#session === undefined) return;
+    this.#session.unsent.push(result);
+    if (!this.#session.isReplying) void this.#report(this.#session);
+  }
+
+  #forgetResult(id: string): void {
+    const result = this.#results.get(id);
+    if (result === undefined) return;
+    this.#results.delete(id);
+    this.#unreported.delete(result);
+  }
+
+  async #report(session: Session): Promise<void> {
+    if (session.isReporting || session.isAttaching || session.unsent.size === 0) return;
+    const group = this.#group;
+    session.isReporting = true;
+    await group.schedule.runner.nextTurn();
+    for (let failures = 0; session === this.#session && session.unsent.size > 0 && !group.changes.isEnded; ) {
+      const { leader } = group;
+      if (!(await this.#reportPage(session))) await group.backOff(leader, failures++);
+    }
+    session.isReporting = false;
+  }
+
+  /** @returns whether the leader has taken the page */
+  async #reportPage(session: Session): Promise<boolean> {
+    const group = this.#group;
+    const records = takePage(session.unsent, group.pageBytes);
+    const reply = await group.call(group.leader, { op: "report", member: group.self, session: session.name, records });
+    for (const result of records) {
+      if (reply?.ok) this.#unreported.delete(result);
+      else session.unsent.push(result);
+    }
+    return reply?.ok === true;
+  }
+}
