@@ -51,9 +51,10 @@ export class CallOrder {
 
   /** Without a leader, the timeouts of all runs would add up. */
   async #await(start: Promise<void>): Promise<void> {
-    const calledAt = performance.now();
+    const { clock } = this.#connection;
+    const calledAt = clock.monotonicMs();
     await start;
-    if (performance.now() - calledAt >= waitMsOf({}))
+    if (clock.monotonicMs() - calledAt >= waitMsOf({}))
       throw new HearsayError(
         "timeout",
         `a call on the queue ${JSON.stringify(this.#connection.name)} timed out behind earlier ones`,

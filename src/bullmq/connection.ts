@@ -1,20 +1,24 @@
 /** What one object of BullMQ has instead of a connection to Redis: an open queue, and its calls in progress. */
 import { json } from "../api/messages/payload.js";
+import type { Peer } from "../api/peer.js";
 import type { CommandOptions } from "../queue/client/client.js";
 import type { Send } from "../queue/client/paging.js";
 import { queuePrefix } from "../queue/group/members.js";
+import type { Clock } from "./clock.js";
 import { connectionClosedError } from "./errors.js";
 import type { OpenQueue, Queues } from "./queues.js";
 
 const presencePrefix = "client/";
 const forever = Number.POSITIVE_INFINITY;
-let connections = 0;
+/** Counted per peer, so that a simulated run does not depend on the runs before it. */
+const connectionCounts = new WeakMap<Peer, number>();
 
 /** It is open until {@link close} begins, and ends when its calls have settled. */
 export class Connection {
   /** BullMQ's prefix, a colon, and its name for the queue. */
   readonly name: string;
   readonly queues: Queues;
+  readonly clock: Clock;
   /** For calls of the application, with the usual timeout. */
   readonly send: Send = this.#sender({});
   /** For calls of a running job. A timeout would fail the job, or end its schedule. */
@@ -26,7 +30,7 @@ export class Connection {
     );
   readonly #background = new AbortController();
   readonly #cleanUps: (() => void)[] = [];
-  readonly #presenceKey = presencePrefix + ++connections;
+  readonly #presenceKey: string;
   #opening: Promise<OpenQueue> | undefined;
   #open: OpenQueue | undefined;
   #calls = 0;
@@ -37,6 +41,10 @@ export class Connection {
   constructor(queues: Queues, name: string) {
     this.queues = queues;
     this.name = name;
+    this.clock = queues.clock;
+    const number = (connectionCounts.get(queues.peer) ?? 0) + 1;
+    connectionCounts.set(queues.peer, number);
+    this.#presenceKey = presencePrefix + number;
   }
 
   get closing(): Promise<void> | undefined {

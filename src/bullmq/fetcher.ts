@@ -25,8 +25,6 @@ const tokenMaxBytes = 512;
 const errorPauseMs = 1_000;
 const interruptedPauseMs = 10;
 
-const sleep = (forMs: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, forMs));
-
 /** A grant as BullMQ reads it. */
 export function nextJobOf({ job: view, isOverCrashLimit, limitedMs = 0 }: Grant): NextJob {
   if (view === undefined) return [null, undefined, limitedMs, 0];
@@ -58,7 +56,7 @@ export class Fetcher {
       const { endpoint } = await this.#connection.ready();
       return nextJobOf(await this.claim(endpoint.worker.claims, token));
     } catch (error) {
-      await sleep(errorPauseMs);
+      await this.#connection.clock.sleep(errorPauseMs);
       throw error;
     }
   }
@@ -75,7 +73,7 @@ export class Fetcher {
     const claims = this.#claims;
     if (claims !== undefined && this.#wantsJobs())
       return claims.changes.until(() => claims.wakeUps !== emptyAt || !this.#wantsJobs(), timeoutMs);
-    await sleep(this.#isInterrupted ? interruptedPauseMs : errorPauseMs);
+    await this.#connection.clock.sleep(this.#isInterrupted ? interruptedPauseMs : errorPauseMs);
     return false;
   }
 
@@ -106,7 +104,7 @@ export class Fetcher {
       claimer: name ? checkedKey("the name of a worker", name, tokenMaxBytes) : "",
       leaseMs: token === anyToken ? 1 : durationOf("lockDuration", lockDuration, 1),
       followsFinish,
-      at: Date.now(),
+      at: this.#connection.clock.now(),
       rateLimit: limiter
         ? {
             max: integerOf("limiter.max", limiter.max),

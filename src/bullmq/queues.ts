@@ -9,6 +9,7 @@ import { DiskFile } from "../queue/file/disk-file.js";
 import { openQueue, type Queue, type QueueOptions } from "../queue/index.js";
 import { registryOf } from "../queue/local-queues.js";
 import { badOption, replicaSettingsOf } from "../queue/options.js";
+import { Clock } from "./clock.js";
 import type { BackendOptions } from "./options.js";
 
 /** A handle, and the engine behind it. */
@@ -26,6 +27,7 @@ function fileNameOf(queue: string): string {
 export class Queues {
   readonly peer: Peer;
   readonly hooks: ExtensionHooks;
+  readonly clock: Clock;
   readonly #options: BackendOptions;
   readonly #stores: boolean;
   /** Closing a `Queue` of BullMQ must not drop its jobs, so these stay open until the peer closes. */
@@ -37,6 +39,7 @@ export class Queues {
     this.hooks = Reflect.get(Object(peer), extensionKey);
     if (this.hooks === undefined)
       throw new HearsayError("bad-option", "createBackendFactory needs a peer from `await createPeer()`");
+    this.clock = new Clock(this.hooks.schedule);
     checkNames(options, { store: true, copies: true, dataDir: true, maxJobs: true, maxBytes: true, adoptFrom: true });
     const { dataDir } = options;
     if (dataDir !== undefined && (typeof dataDir !== "string" || dataDir === ""))

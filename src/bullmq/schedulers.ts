@@ -2,7 +2,6 @@
  * BullMQ's job schedulers, as schedules of the queue. BullMQ lets applications replace the rule for due times, so the
  * worker that starts a run names the time of the next one, and the leader only stores it.
  */
-import { setTimeout as sleep } from "node:timers/promises";
 import type { IQueueBackend, JobsOptions, RepeatableOptions } from "bullmq";
 import { readSchedules, type Send } from "../queue/client/paging.js";
 import { type EntryRecord, idOf, runKeyOf } from "../queue/model/records.js";
@@ -85,12 +84,13 @@ function patternDueAt(
   byPattern: number,
   old: StoredScheduler | undefined,
   calledAt: number,
+  now: number,
 ): number {
   if (!old?.isPending || old.fields.pattern !== pattern || old.fields.tz !== tz) return byPattern;
   const isOverdue = old.nextAt <= calledAt && startDate <= old.nextAt;
   const { previousAt = 0 } = old;
   // A promoted run starts before it is due, and says nothing about the times before it.
-  const hasRun = previousAt <= Date.now() ? byPattern <= previousAt : byPattern === previousAt;
+  const hasRun = previousAt <= now ? byPattern <= previousAt : byPattern === previousAt;
   return isOverdue || hasRun ? old.nextAt : byPattern;
 }
 
@@ -107,12 +107,16 @@ function intervalDueAt(
 }
 
 /** If a run has started during the upsert, only its worker can name the next time, and is about to do so. */
-async function readAdvanced(send: Send, name: string, begunAt: number): Promise<StoredScheduler | undefined> {
+async function readAdvanced(
+  { send, clock }: Connection,
+  name: string,
+  begunAt: number,
+): Promise<StoredScheduler | undefined> {
   for (let polls = 0; ; polls++) {
     const old = await read(send, name);
-    const hasJustStarted = old?.isPending === false && begunAt <= old.nextAt && old.nextAt <= Date.now();
+    const hasJustStarted = old?.isPending === false && begunAt <= old.nextAt && old.nextAt <= clock.now();
     if (!hasJustStarted || polls === advancePollsMax) return old;
-    await sleep(advancePollMs);
+    await clock.sleep(advancePollMs);
   }
 }
 
@@ -130,7 +134,7 @@ function withoutNulls<Value>(value: Value): Value {
 
 /** Those methods for one connection. */
 export function schedulers(connection: Connection): Pick<IQueueBackend, Methods> {
-  const { send, sendForJob } = connection;
+  const { send, sendForJob, clock } = connection;
 
   /** Stores a scheduler with its next run, unless it has changed since `old` was read. */
   async function plan(
@@ -153,6 +157,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
       { name: fields.name, data, opts, timestamp: now, repeatJobKey: name },
       undefined,
       endpoint.group,
+      clock.now(),
     );
     return (
       await (isAdvance ? sendForJob : send)(
@@ -180,15 +185,15 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
         ...(given.every && { every: durationOf("every", given.every, 1) }),
       };
       const { every = 0 } = repeat;
-      const { timestamp: calledAt = Date.now() } = runOptions;
+      const { timestamp: calledAt = clock.now() } = runOptions;
       // BullMQ takes its timestamp after it has computed `byPattern`, which may have passed by then.
       const begunAt = every ? calledAt : Math.min(calledAt, byPattern);
-      let old = await readAdvanced(send, name, begunAt);
+      let old = await readAdvanced(connection, name, begunAt);
       for (let takenSlots = 0; ; ) {
-        const now = Date.now();
+        const now = clock.now();
         const dueAt = every
           ? intervalDueAt(repeat, old, now)
-          : patternDueAt(repeat, integerOf("the next time", byPattern), old, calledAt);
+          : patternDueAt(repeat, integerOf("the next time", byPattern), old, calledAt, now);
         // A run of an earlier pattern may have this ID. Redis would overwrite that job, so here a millisecond is added.
         const nextAt = dueAt + takenSlots * (every || 1);
         const offset = repeat.offset || (old?.isPending ? (old.fields.offset ?? 0) : every && nextAt % every);
@@ -199,12 +204,12 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
         if (outcome === "taken" && !every && !old?.isPending)
           throw codedError(-10, "Cannot create job scheduler iteration - job ID already exists. addJobScheduler");
         takenSlots = outcome === "taken" ? takenSlots + 1 : 0;
-        if (outcome === "changed") old = await readAdvanced(send, name, begunAt);
+        if (outcome === "changed") old = await readAdvanced(connection, name, begunAt);
       }
     },
 
     async updateJobSchedulerNextMillis(name, byPattern, _data, runOptions, startedId) {
-      const now = Date.now();
+      const now = clock.now();
       const old = await read(sendForJob, name);
       // A retry or a stalled run starts again, and has advanced the scheduler before.
       if (old === undefined || (old.runKey !== startedId && runKeyOf(name, old.nextAt) !== startedId)) return null;

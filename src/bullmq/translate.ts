@@ -67,17 +67,23 @@ function dedupeModeOf({
 /** What BullMQ says of a new job. */
 export type NewJob = Pick<JobJson, "name" | "data" | "opts" | "timestamp" | "parentKey" | "repeatJobKey">;
 
-/** @throws HearsayError `bad-option`, `too-large` */
+/**
+ * A new job as the queue stores it.
+ *
+ * @param now - in milliseconds since 1970
+ * @throws HearsayError `bad-option`, `too-large`
+ */
 export function recordOf(
   job: NewJob,
   jobId: string | undefined,
   { self, jobMaxBytes }: { self: string; jobMaxBytes: number },
+  now: number,
 ): JobRecord {
   const { name, data, opts, timestamp, parentKey, repeatJobKey } = job;
   if (parentKey) throw flowError();
   const { delay = 0, priority, lifo, deduplication } = opts;
   // A delay counts from the timestamp, which the application may have set.
-  const delayMs = delay > 0 ? durationOf("delay", Number(delay) + (opts.timestamp ? timestamp - Date.now() : 0)) : 0;
+  const delayMs = delay > 0 ? durationOf("delay", Number(delay) + (opts.timestamp ? timestamp - now : 0)) : 0;
   const options = {
     delayMs,
     priority: priority || 0,
@@ -89,7 +95,7 @@ export function recordOf(
     createdAt: timestamp,
     dueAt:
       delayMs > 0 && opts.timestamp && !repeatJobKey
-        ? integerOf("timestamp", Number(timestamp) + Number(delay), 0, Date.now() + durationMaxMs)
+        ? integerOf("timestamp", Number(timestamp) + Number(delay), 0, now + durationMaxMs)
         : undefined,
     schedule: repeatJobKey,
     isFirst: (lifo && !priority) || undefined,

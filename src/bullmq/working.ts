@@ -103,7 +103,7 @@ export function working(
     const minutes = options.metrics?.maxDataPoints;
     return {
       to,
-      at: Date.now(),
+      at: connection.clock.now(),
       keep: keepOf(removal),
       attempts,
       historyMinutes: minutes ? integerOf("maxDataPoints", minutes) : undefined,

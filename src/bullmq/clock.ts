@@ -1,0 +1,38 @@
+/** The adapter's time and timers. They are the peer's, so the adapter also runs in virtual time. */
+import type { Schedule } from "../api/scheduling/schedule.js";
+
+/** The clocks of one peer. */
+export class Clock {
+  readonly #schedule: Schedule;
+
+  constructor(schedule: Schedule) {
+    this.#schedule = schedule;
+  }
+
+  /** Milliseconds since 1970. BullMQ passes times from `Date.now()`, and on a real peer this is the same clock. */
+  now(): number {
+    return this.#schedule.clockMs();
+  }
+
+  /** For durations. The core's own time would also count a forward step of the machine's clock. */
+  monotonicMs(): number {
+    return this.#schedule.runner.monotonicMs?.() ?? this.#schedule.now;
+  }
+
+  /**
+   * A worker of BullMQ may outlive its peer, whose timers end with it. A pause that never ended would hang that worker's
+   * close, and pauses that took no time would starve the event loop. So the end of the peer cuts the current pause short,
+   * and later ones use a timer of the process.
+   */
+  sleep(forMs: number): Promise<void> {
+    const schedule = this.#schedule;
+    if (schedule.isEnded) return new Promise((resolve) => setTimeout(resolve, forMs));
+    return new Promise((resolve) => {
+      const stopWatching = schedule.whenEnded(resolve);
+      schedule.after(forMs, () => {
+        stopWatching();
+        resolve();
+      });
+    });
+  }
+}
