@@ -2,6 +2,7 @@
 import { HearsayError } from "../api/errors.js";
 import { checkNames } from "../api/options/option-names.js";
 import { durationMaxMs } from "./model/records.js";
+import { offsetMsAt } from "./model/time-zone.js";
 import { nextDueAt, type Timing } from "./model/timing.js";
 import { badOption, checkedKey, integer } from "./options.js";
 import type { QueueSettings, QueueSettingsChanges, RateLimit, Retention, ScheduleOptions } from "./types.js";
@@ -78,7 +79,7 @@ export function timingOf({ everyMs, cron, timeZone }: ScheduleOptions, now: numb
 function checkedTimeZone(timeZone: string): string {
   checkedKey("timeZone", timeZone);
   try {
-    new Intl.DateTimeFormat("en", { timeZone });
+    offsetMsAt(timeZone, 0);
     return timeZone;
   } catch {
     throw new HearsayError(

@@ -4,9 +4,14 @@
  *
  * Advancing a schedule raises only the `step` of its entry. So a new definition or a removal on one side of a partition
  * outranks any number of runs on the other, and otherwise the side with more runs wins.
+ *
+ * A job is due by the queue's clock, but a cron expression names times on the machine's. So whenever the two clocks
+ * have moved apart, the leader moves the pending runs of cron schedules.
  */
 
-import type { StoredJob } from "../model/job-index.js";
+import type { Group } from "../group/group.js";
+import { type Plan, planAfterRun, planForClock, planForNewRun } from "../model/cron-plan.js";
+import { dueAtOf, type StoredJob } from "../model/job-index.js";
 import { stateOf } from "../model/job-life-cycle.js";
 import {
   contentBytes,
@@ -18,23 +23,37 @@ import {
   scheduleOf,
   settingsOf,
 } from "../model/records.js";
-import { type ScheduleEntry, templateOf } from "../model/schedule-entry.js";
+import { type CronSchedule, isCronSchedule, type ScheduleEntry, templateOf } from "../model/schedule-entry.js";
+import { isAsPlanned, isMissedRun, isRetimedAhead, isUnused, retimed } from "../model/schedule-runs.js";
 import { nextDueAt, type Timing } from "../model/timing.js";
 import { versionOf } from "../model/transitions.js";
 import type { ArgsOf, ResultOf } from "../protocol/commands.js";
+import { ClockWatch } from "./clock-watch.js";
 import type { JobWriter } from "./job-writer.js";
 import type { Retainer } from "./retention.js";
 
+/** The clocks of two leaders always differ a little. A run that is off by less is moved only if it would be early. */
+const driftMaxMs = 500;
+
+/** By name, the timings that a process has warned of. They outlive its terms. */
+const warnings = new WeakMap<Group, Map<string, Timing | undefined>>();
+
 const isSame = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
+
+function whyNotComputable(timing: Timing | undefined, error: unknown): string {
+  return `the leader cannot compute the times of ${JSON.stringify(timing)}: ${(error as Error).message}. Run the same versions of the runtime and of Hearsay on all replicas, or use another time zone or expression`;
+}
 
 /** The schedules of one term. */
 export class Schedules {
   readonly #writer: JobWriter;
   readonly #retainer: Retainer;
+  readonly #watch: ClockWatch;
 
   constructor(writer: JobWriter, retainer: Retainer) {
     this.#writer = writer;
     this.#retainer = retainer;
+    this.#watch = new ClockWatch(writer);
   }
 
   get(name: string): ScheduleEntry | undefined {
@@ -65,16 +84,32 @@ export class Schedules {
 
   /** Every process sets its schedules when it starts. That must neither drop an overdue run nor restart an interval. */
   set(name: string, timing: Timing, job: JobRecord): ResultOf<"setSchedule"> {
-    const old = this.get(name);
-    const template = templateOf(job);
-    const keepsTime = old !== undefined && this.pendingRunOf(old) !== undefined && isSame(old.timing, timing);
-    if (keepsTime && isSame(old.template, template)) return {};
     const now = this.#nowOf(timing);
-    const nextAt = keepsTime ? old.nextAt : nextDueAt(timing, now, now);
+    let firstAt: number | undefined;
+    try {
+      firstAt = nextDueAt(timing, now, now);
+    } catch (error) {
+      return { refusal: "bad-option", reason: whyNotComputable(timing, error) };
+    }
+    const template = templateOf(job);
+    const old = this.#keptBy(name, timing, now);
+    if (old !== undefined && this.pendingRunOf(old) !== undefined && isSame(old.template, template)) return {};
+    const kept: Plan | undefined =
+      old && isCronSchedule(old) ? planForNewRun(old, now, this.#writer.term.copy.now) : old;
+    const nextAt = kept?.nextAt ?? firstAt;
     if (nextAt === undefined) return { refusal: "bad-option", reason: "the cron expression matches no future time" };
-    // The machine's clock may have been set since the run was made, so a kept time is read from the queue's clock.
-    const delayMs = keepsTime ? old.run.dueAt - this.#writer.term.copy.now : nextAt - now;
-    return this.#define(name, { timing, template, nextAt, run: this.#runOf(this.#firstRun(), delayMs) });
+    const run = this.#runOf(this.#firstRun(), nextAt - now);
+    return this.#define(name, { timing, template, nextAt, history: kept?.history, run });
+  }
+
+  /** The stored schedule, if a definition with this timing keeps the time of its next run. */
+  #keptBy(name: string, timing: Timing, now: number): ScheduleEntry | undefined {
+    const old = this.get(name);
+    if (old === undefined || !isSame(old.timing, timing)) return undefined;
+    if (this.#lacksRun(old)) this.#addRun(name, old);
+    const job = this.#writer.term.copy.store.get(old.run);
+    const state = job && stateOf(job);
+    return state === "waiting" || (state === "doubtful" && old.nextAt > now) ? old : undefined;
   }
 
   /** Sets or advances a schedule whose caller computes the times, unless it has changed since the caller read it. */
@@ -101,6 +136,7 @@ export class Schedules {
     const pending = this.pendingRunOf(old);
     this.#writer.deleteEntry("schedule", name);
     if (pending?.list === this.#writer.term.copy.store.index.delayed) this.#writer.remove(pending);
+    warnings.get(this.#writer.term.group)?.delete(name);
     return true;
   }
 
@@ -115,20 +151,79 @@ export class Schedules {
     for (const job of [...store.index.pendingRuns]) if (this.#isSurplus(job)) this.#writer.remove(job);
     for (const [name, schedule] of store.entries.values<ScheduleEntry>("schedule")) {
       const job = store.get(schedule.run);
-      // An unknown run from before the horizon may have been completed and forgotten.
-      if (!store.knows(schedule.run) && schedule.run.addedAt > store.horizon) this.#addRun(name, schedule);
+      if (this.#lacksRun(schedule)) this.#addRun(name, schedule);
       else if (job === undefined || (stateOf(job) !== "waiting" && stateOf(job) !== "doubtful")) this.#advance(name);
     }
+    this.#alignAll();
+  }
+
+  /** Moves the runs of cron schedules if the machine's clock has been set. Otherwise it costs next to nothing. */
+  followClock(): void {
+    if (this.#watch.hasMoved) this.#alignAll();
+  }
+
+  /** Delays a due job if it is a cron run whose time has not come on the machine's clock. @returns whether it has */
+  holdsBack(job: StoredJob): boolean {
+    if (!this.isNextRun(job.record)) return false;
+    const name = scheduleOf(job.record)!;
+    const schedule = this.get(name)!;
+    const now = this.#machineNow;
+    if (!isCronSchedule(schedule) || schedule.nextAt <= now || !isAsPlanned(job)) return false;
+    this.#retime(name, schedule, job, now);
+    return true;
+  }
+
+  /** An unknown run from before the horizon may have been completed and forgotten. */
+  #lacksRun({ run }: ScheduleEntry): boolean {
+    const { store } = this.#writer.term.copy;
+    return !store.knows(run) && run.addedAt > store.horizon;
   }
 
   #isSurplus(job: StoredJob): boolean {
     const { entries, index } = this.#writer.term.copy.store;
     const name = scheduleOf(job.record);
-    // A run that has started before, or that somebody has promoted, must be finished.
-    const isUntouched = versionOf(job) <= 1 && job.state?.extension?.placement !== "last";
-    if (name === undefined || !isUntouched || entries.record("schedule", name) === undefined) return false;
+    const entry = name === undefined ? undefined : entries.record("schedule", name);
+    if (name === undefined || entry === undefined) return false;
     const schedule = this.get(name);
-    return schedule === undefined ? job.list === index.delayed : schedule.run.producer !== job.record.producer;
+    const now = this.#machineNow;
+    if (schedule?.run.producer === job.record.producer || !isUnused(job, schedule, now)) return false;
+    if (schedule === undefined) return job.list === index.delayed;
+    const queue = { now: this.#writer.term.copy.now, definedAt: entry.at };
+    // A leader that can't tell leaves the run alone.
+    return this.#compute(name, schedule, () => isMissedRun(job, schedule, now, queue)) === false;
+  }
+
+  #alignAll(): void {
+    const all = this.#writer.term.copy.store.entries.values<ScheduleEntry>("schedule");
+    const crons = all.filter((one): one is [string, CronSchedule] => isCronSchedule(one[1]));
+    if (crons.length === 0) this.#watch.stop();
+    else this.#watch.start();
+    for (const [name, schedule] of crons) this.#align(name, schedule);
+  }
+
+  /** Makes the pending run of a cron schedule agree with the machine's clock, unless an application has moved it. */
+  #align(name: string, schedule: CronSchedule): void {
+    const job = this.pendingRunOf(schedule);
+    if (job === undefined || !isAsPlanned(job)) return;
+    const [now, queueNow] = [this.#machineNow, this.#writer.term.copy.now];
+    const plan = this.#compute(name, schedule, () => planForClock(schedule, now, queueNow));
+    const delayMs = Math.max(0, dueAtOf(job) - queueNow);
+    if (plan !== undefined) this.#replace(name, { ...schedule, ...plan }, job, now);
+    else if (Math.abs(delayMs - Math.max(0, schedule.nextAt - now)) > driftMaxMs)
+      this.#retime(name, schedule, job, now);
+  }
+
+  /** The run keeps its ID, so that a removal still finds it, and an attempt under an earlier leader still counts. */
+  #retime(name: string, schedule: ScheduleEntry, job: StoredJob, now: number): void {
+    const { addedAt: queueNow, dueAt } = this.#runOf(job.record, schedule.nextAt - now);
+    // A merge can set the queue's clock back, and no job can be delayed to a time before it was added.
+    if (dueAt > queueNow && dueAt <= job.record.addedAt) this.#replace(name, schedule, job, now);
+    else this.#writer.requeue(job, retimed(job, dueAt), queueNow);
+  }
+
+  #replace(name: string, schedule: ScheduleEntry, job: StoredJob, now: number): void {
+    this.#writer.discard(job);
+    this.#step(name, { ...schedule, run: this.#runOf(this.#runAfter(schedule.run), schedule.nextAt - now) });
   }
 
   #define(name: string, schedule: ScheduleEntry): ResultOf<"setSchedule"> {
@@ -149,26 +244,52 @@ export class Schedules {
     term.write(entry);
     if (pending !== undefined) this.#writer.purge(pending);
     this.#addRun(name, schedule);
+    if (isCronSchedule(schedule)) this.#watch.ensure();
     return {};
   }
 
+  /** If this process can't compute the next time, the entry stays as it is, and a later leader's `repair` advances it. */
   #advance(name: string): void {
     const old = this.get(name)!;
-    if (old.timing === undefined) return;
-    const now = this.#nowOf(old.timing);
-    const nextAt = nextDueAt(old.timing, old.nextAt, now);
-    if (nextAt === undefined) {
-      this.#writer.deleteEntry("schedule", name);
-      return;
+    const { timing } = old;
+    if (timing === undefined) return;
+    const now = this.#nowOf(timing);
+    const plan = this.#compute(name, old, (): Plan | "ended" => {
+      if (isCronSchedule(old)) return planAfterRun(old, now) ?? "ended";
+      return { nextAt: nextDueAt(timing, old.nextAt, now)! };
+    });
+    if (plan === "ended") this.#writer.deleteEntry("schedule", name);
+    else if (plan !== undefined)
+      this.#step(name, { ...old, ...plan, run: this.#runOf(this.#runAfter(old.run), plan.nextAt - now) });
+  }
+
+  /**
+   * Another replica may have accepted a time zone or an expression that this one does not know. That must stop only
+   * the one schedule.
+   *
+   * @returns undefined, after a warning, if the computation throws
+   */
+  #compute<Value>(name: string, { timing }: ScheduleEntry, compute: () => Value): Value | undefined {
+    try {
+      return compute();
+    } catch (error) {
+      const { group } = this.#writer.term;
+      const warned = warnings.get(group) ?? new Map<string, Timing | undefined>();
+      if (isSame(warned.get(name), timing)) return undefined;
+      warnings.set(group, warned.set(name, timing));
+      const message = `the schedule ${JSON.stringify(name)} of the queue ${JSON.stringify(group.queue)} gets no further runs while this replica leads, because ${whyNotComputable(timing, error)}`;
+      group.schedule.soon(() => group.hooks.emit({ type: "storage", path: "", message }));
+      return undefined;
     }
-    this.#step(name, { ...old, nextAt, run: this.#runOf(this.#runAfter(old.run), nextAt - now) });
   }
 
   /** A damaged file can lose the latest entry and keep the runs that followed it, so those that have started are skipped. */
   #runAfter({ producer, seq }: JobKey): JobKey {
     const key = { producer, seq: seq + 1 };
     const { store } = this.#writer.term.copy;
-    while (store.knows(key) && (store.get(key) === undefined || versionOf(store.get(key)!) > 0)) key.seq++;
+    const isUsed = (job: StoredJob | undefined): boolean =>
+      job === undefined || (versionOf(job) > 0 && !isRetimedAhead(job, this.#machineNow));
+    while (store.knows(key) && isUsed(store.get(key))) key.seq++;
     return key;
   }
 
@@ -209,7 +330,10 @@ export class Schedules {
   }
 
   #nowOf(timing: Timing): number {
-    const { copy, group } = this.#writer.term;
-    return "everyMs" in timing ? copy.now : Math.floor(group.schedule.clockMs());
+    return "everyMs" in timing ? this.#writer.term.copy.now : this.#machineNow;
+  }
+
+  get #machineNow(): number {
+    return Math.floor(this.#writer.term.group.schedule.clockMs());
   }
 }

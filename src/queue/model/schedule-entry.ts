@@ -1,12 +1,25 @@
 /** A schedule as it is stored. It describes its next run completely, so any leader creates the same job from it. */
 import type { JobKey, JobRecord } from "./records.js";
-import type { Timing } from "./timing.js";
+import type { CronTiming, Timing } from "./timing.js";
 
 /** The parts of a job that a schedule repeats. */
 export interface JobTemplate {
   readonly priority: number;
   readonly settings: string;
   readonly base64: string;
+}
+
+/** The times from `first` to `last`, inclusive, in milliseconds since 1970. */
+export type Span = readonly [first: number, last: number];
+
+/** What a cron schedule remembers in case the machine's clock is set. */
+export interface CronHistory {
+  /** The `nextAt` that it belongs to. Release 0.6 advances an entry without updating its history. */
+  readonly nextAt: number;
+  /** The times whose runs have started or were removed, in ascending order. */
+  readonly taken: readonly Span[];
+  /** The time of the run that was next before the clock was set back, until the schedule reaches it again. */
+  readonly displacedAt?: number | undefined;
 }
 
 /** The value of a `schedule` entry. */
@@ -18,8 +31,18 @@ export interface ScheduleEntry {
   readonly run: JobKey & Pick<JobRecord, "addedAt" | "dueAt">;
   /** When that run is due by the clock of the timing, which is part of its key. */
   readonly nextAt: number;
+  /** Only for cron. Release 0.6 writes none, and an export has none. */
+  readonly history?: CronHistory | undefined;
   /** Whatever else an adapter must remember. */
   readonly adapter?: unknown;
+}
+
+/** A schedule with a cron expression. */
+export type CronSchedule = ScheduleEntry & { readonly timing: CronTiming };
+
+/** Whether a schedule follows the machine's clock. */
+export function isCronSchedule(schedule: ScheduleEntry): schedule is CronSchedule {
+  return schedule.timing !== undefined && "cron" in schedule.timing;
 }
 
 /** The template for jobs like this one. */

@@ -39,7 +39,15 @@ const checks: Readonly<Record<EntryKind, (name: string, value: unknown) => void>
 /** The line of one entry. */
 export function entryLine(entry: EntryRecord): string {
   const [kind, name] = splitName(entry);
-  return lineOf({ entry: kind, name, expiresAt: entry.expiresAt || undefined, value: JSON.parse(entry.value) });
+  const value = portable(kind, JSON.parse(entry.value));
+  return lineOf({ entry: kind, name, expiresAt: entry.expiresAt || undefined, value });
+}
+
+/** Release 0.6 refuses to import a schedule's history, but exports it from a newer leader. A schedule works without it. */
+function portable(kind: EntryKind, value: unknown): unknown {
+  if (kind !== "schedule" || !isObject(value)) return value;
+  const { history: _history, ...schedule } = value;
+  return schedule;
 }
 
 /** Reads an entry. @param maxBytes - the limit for its size */
@@ -50,14 +58,15 @@ export function entryOf(fields: Fields, maxBytes: number): EntryRecord {
   const name = stringOf(fields, "name", nameMaxBytes);
   const expiresAt = expires ? integerOf(fields, "expiresAt", timeMax, 1) : 0;
   if (fields.value === undefined || fields.value === null) throw new Error("an entry must have a value");
-  checks[kind](name, fields.value);
+  const value = portable(kind, fields.value);
+  checks[kind](name, value);
   const entry: EntryRecord = {
     type: "entry",
     name: `${kind}:${name}`,
     at: 0,
     step: 0,
     expiresAt,
-    value: JSON.stringify(fields.value),
+    value: JSON.stringify(value),
   };
   // A schedule grows a little as it advances, and must still fit into a message then.
   const limit = kind === "schedule" ? Math.floor(0.75 * maxBytes) : maxBytes;

@@ -1,0 +1,55 @@
+/**
+ * Notices when the machine's clock moves against the queue's. Nothing announces that a clock was set back, and an idle
+ * leader would sleep through the times that the new clock brings. So it compares the two clocks while it has cron
+ * schedules, which sends no message.
+ */
+import type { JobWriter } from "./job-writer.js";
+
+/** The resolution of a cron expression. */
+const checkIntervalMs = 1_000;
+
+/** The watch of one term. */
+export class ClockWatch {
+  readonly #writer: JobWriter;
+  /** The skew that the runs are planned for. Undefined while there is nothing to watch. */
+  #skewMs: number | undefined;
+  #hasTimer = false;
+
+  constructor(writer: JobWriter) {
+    this.#writer = writer;
+  }
+
+  /** Whether the clocks have moved apart since {@link start}. */
+  get hasMoved(): boolean {
+    return this.#skewMs !== undefined && this.#skewMs !== this.#writer.skewMs;
+  }
+
+  /** Takes the present skew as the one that all runs are planned for. */
+  start(): void {
+    this.#skewMs = this.#writer.skewMs;
+    this.#setTimer();
+  }
+
+  /** Like {@link start}, unless it is watching already. */
+  ensure(): void {
+    if (this.#skewMs === undefined) this.start();
+  }
+
+  stop(): void {
+    this.#skewMs = undefined;
+  }
+
+  #setTimer(): void {
+    const { term } = this.#writer;
+    const { schedule } = term.group;
+    // A test network has a single clock, and must be able to skip months at once.
+    if (this.#hasTimer || schedule.runner.monotonicMs === undefined) return;
+    this.#hasTimer = true;
+    schedule.after(checkIntervalMs, () => {
+      this.#hasTimer = false;
+      if (term.changes.isEnded || this.#skewMs === undefined) return;
+      if (this.hasMoved) term.changed();
+      this.#setTimer();
+    });
+  }
+}

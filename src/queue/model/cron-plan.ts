@@ -1,0 +1,109 @@
+/**
+ * Chooses the next time of a cron schedule on a clock that may have been set. All times are on the machine's clock.
+ *
+ * A next run that is far away has two possible causes. The runs before it were removed or promoted, and must not come
+ * back. Or the clock was ahead when the run was planned, and the schedule must not wait for it. The time of planning
+ * tells them apart: the times from then up to the run are taken, and earlier ones are free unless the history has them.
+ */
+import type { CronSchedule, ScheduleEntry, Span } from "./schedule-entry.js";
+import { type CronTimes, cronTimesOf } from "./timing.js";
+
+/** The fields of an entry that say which run is next. */
+export type Plan = Pick<ScheduleEntry, "nextAt" | "history">;
+
+/**
+ * A clock that is set back passes times that have had their runs. Skipping more than this much of them would silence the
+ * schedule, so the system's cron takes such a change for a new clock, and so does a queue.
+ */
+const correctionMaxMs = 3 * 3_600_000;
+/** Each outage that misses a time, and each correction of the clock, begins a span. */
+const spansMax = 6;
+
+/** The plan once the pending run has started or was removed. Undefined if the expression has no further time. */
+export function planAfterRun(schedule: CronSchedule, now: number): Plan | undefined {
+  const times = cronTimesOf(schedule.timing);
+  const taken = takenUpTo(schedule, schedule.nextAt, times, now);
+  const nextAt = firstFreeTime(times, taken, now);
+  return Number.isFinite(nextAt) ? planOf(nextAt, taken, historyOf(schedule).displacedAt) : undefined;
+}
+
+/**
+ * The plan that takes the place of the pending run after the clock was set. Undefined if that run is still the right one.
+ *
+ * @param queueNow - the same instant as `now`, on the queue's clock
+ */
+export function planForClock(schedule: CronSchedule, now: number, queueNow: number): Plan | undefined {
+  const { nextAt, run } = schedule;
+  const { taken: past, displacedAt } = historyOf(schedule);
+  if (now < plannedAtOf(schedule)) {
+    const times = cronTimesOf(schedule.timing);
+    const taken = takenUpTo(schedule, nextAt - 1, times, now);
+    const soonerAt = firstFreeTime(times, taken, now);
+    return soonerAt < nextAt ? planOf(soonerAt, taken, displacedAt ?? nextAt) : undefined;
+  }
+  // A machine may start in 1970 and learn the time a moment later. The run that was planned meanwhile is not overdue.
+  const leapMs = now - nextAt - (queueNow - run.dueAt);
+  if (displacedAt === undefined || now < nextAt || leapMs <= correctionMaxMs) return undefined;
+  return planOf(Math.min(displacedAt, firstFreeTime(cronTimesOf(schedule.timing), past, now)), past, displacedAt);
+}
+
+/** The plan for a run that takes the place of the pending one, for example with another payload. */
+export function planForNewRun(schedule: CronSchedule, now: number, queueNow: number): Plan {
+  const { nextAt } = schedule;
+  const taken = takenUpTo(schedule, nextAt - 1, cronTimesOf(schedule.timing), now);
+  return planForClock(schedule, now, queueNow) ?? planOf(nextAt, taken, historyOf(schedule).displacedAt);
+}
+
+/** Whether a time is known to have got its run from this definition. */
+export function hasRunFor(schedule: CronSchedule, at: number): boolean {
+  const { nextAt, history } = schedule;
+  return [...(history?.taken ?? []), [plannedAtOf(schedule) + 1, nextAt] as const].some((span) => isIn(span, at));
+}
+
+/** Whether a time may have got its run from this definition. */
+export function mayHaveRunFor(schedule: CronSchedule, at: number): boolean {
+  return at >= schedule.nextAt || hasRunFor(schedule, at) || historyOf(schedule).taken.some((span) => isIn(span, at));
+}
+
+/** A run's delay is the distance to its time, so the entries of every release tell when they were planned. */
+function plannedAtOf({ nextAt, run }: ScheduleEntry): number {
+  return nextAt - Math.max(1, run.dueAt - run.addedAt);
+}
+
+/** If the history is lost, any earlier time may have had its run, unless the definition has had none at all. */
+function historyOf(schedule: CronSchedule): { taken: readonly Span[]; displacedAt?: number | undefined } {
+  if (schedule.history?.nextAt === schedule.nextAt) return schedule.history;
+  return { taken: schedule.run.seq === 1 ? [] : [[0, plannedAtOf(schedule)]] };
+}
+
+function planOf(nextAt: number, taken: readonly Span[], displacedAt: number | undefined): Plan {
+  const isAhead = displacedAt !== undefined && displacedAt > nextAt;
+  return { nextAt, history: { nextAt, taken, displacedAt: isAhead ? displacedAt : undefined } };
+}
+
+function isIn([first, last]: Span, at: number): boolean {
+  return first <= at && at <= last;
+}
+
+function firstFreeTime(times: CronTimes, taken: readonly Span[], now: number): number {
+  return taken.reduce((at, span) => (isIn(span, at) ? times(span[1]) : at), times(now));
+}
+
+/** The times that get no further run, if those from the planning of the pending run up to `lastAt` are among them. */
+function takenUpTo(schedule: CronSchedule, lastAt: number, times: CronTimes, now: number): Span[] {
+  const plannedAt = plannedAtOf(schedule);
+  const isTooLong = ([first, last]: Span): boolean =>
+    now < plannedAt && Math.min(last, plannedAt) - times(Math.max(first - 1, now)) > correctionMaxMs;
+  const spans = historyOf(schedule).taken.filter((span) => !isTooLong(span));
+  if (plannedAt < lastAt) spans.push([plannedAt + 1, lastAt]);
+  const joined: Span[] = [];
+  for (const span of spans.sort(([one], [other]) => one - other)) {
+    const before = joined.at(-1);
+    if (before === undefined || times(before[1]) < span[0]) joined.push(span);
+    else joined[joined.length - 1] = [before[0], Math.max(before[1], span[1])];
+  }
+  if (joined.length <= spansMax) return joined;
+  // Joining two spans takes the times between them, which does no harm only if they are over.
+  const [oldest, second, ...rest] = joined as [Span, Span, ...Span[]];
+  return second[0] <= now ? [[oldest[0], second[1]], ...rest] : joined.slice(0, spansMax);
+}

@@ -1,0 +1,74 @@
+/** What the job of a schedule's run tells about its past. `now` is on the machine's clock. */
+import { hasRunFor, mayHaveRunFor } from "./cron-plan.js";
+import { dueAtOf, type StoredJob } from "./job-index.js";
+import type { StateRecord } from "./records.js";
+import { isCronSchedule, type ScheduleEntry, templateOf } from "./schedule-entry.js";
+import { cronTimesOf } from "./timing.js";
+import { next, versionOf } from "./transitions.js";
+
+/** The time in a run's key. */
+function timeOf({ record: { key = "" } }: StoredJob): number {
+  return Number(key.slice(key.lastIndexOf(":") + 1));
+}
+
+function isUntouched(job: StoredJob): boolean {
+  return versionOf(job) <= 1 && job.state?.extension?.placement !== "last";
+}
+
+/** A run is due at another time on the queue's clock. Unlike a job that an application moves, it keeps its `delayMs`. */
+export function retimed(job: StoredJob, dueAt: number): StateRecord {
+  return next(job, "requeue", { at: dueAt }, {});
+}
+
+function keepsDelay({ record, state }: StoredJob): boolean {
+  if (state?.phase !== "waiting" || state.extension === undefined) return false;
+  const { placement, delayMs, claims } = state.extension;
+  return state.attempts + claims === 0 && placement !== "last" && delayMs === record.dueAt - record.addedAt;
+}
+
+/** Whether only its schedule has decided when a run is due. */
+export function isAsPlanned(job: StoredJob): boolean {
+  return isUntouched(job) || keepsDelay(job);
+}
+
+/** Whether a run has a state, but can't have started. One that a worker has handed back differs only in its time. */
+export function isRetimedAhead(job: StoredJob, now: number): boolean {
+  return keepsDelay(job) && timeOf(job) > now;
+}
+
+/**
+ * Whether the run of a definition that has lost may be removed. One that has started before, or that an application has
+ * promoted, must be finished.
+ *
+ * @param winner - undefined if the schedule was removed
+ */
+export function isUnused(job: StoredJob, winner: ScheduleEntry | undefined, now: number): boolean {
+  if (isUntouched(job)) return true;
+  if (winner === undefined) return isRetimedAhead(job, now);
+  return isCronSchedule(winner) && keepsDelay(job) && (timeOf(job) > now || hasRunFor(winner, timeOf(job)));
+}
+
+/**
+ * New replicas may define a schedule again before those with its files have returned. The same arguments must change
+ * nothing, so the overdue run of the earlier definition still happens, unless the new one has a run for that time. The
+ * earlier entry is gone by then, so the run itself must show that the arguments were the same.
+ *
+ * @param queue - the time on the queue's clock, and when the winner was defined by it
+ * @throws Error if this process can't compute the winner's times
+ */
+export function isMissedRun(
+  job: StoredJob,
+  winner: ScheduleEntry,
+  now: number,
+  queue: { now: number; definedAt: number },
+): boolean {
+  const { timing, template } = winner;
+  const { priority, settings, base64 } = templateOf(job.record);
+  if (priority !== template.priority || settings !== template.settings || base64 !== template.base64) return false;
+  // The new interval has other times. Its first run stands for one that is nearer to it than to the definition.
+  if (timing !== undefined && "everyMs" in timing)
+    return dueAtOf(job) <= Math.min(queue.now, queue.definedAt + timing.everyMs / 2);
+  if (!isCronSchedule(winner)) return false;
+  const at = timeOf(job);
+  return at <= now && !mayHaveRunFor(winner, at) && cronTimesOf(winner.timing)(at - 1) === at;
+}
