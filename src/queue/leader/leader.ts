@@ -75,6 +75,8 @@ export class Leader implements Term {
       limits,
       replication: this.#replication,
       isWindingDown: () => this.handover.isLast && this.handover.isSaved,
+      followClock: () => schedules.followClock(),
+      holdsBack: (job) => schedules.holdsBack(job),
       repair() {
         schedules.repair();
         resolveKeyConflicts(writer);

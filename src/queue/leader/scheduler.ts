@@ -43,6 +43,10 @@ export interface SchedulerParts {
   isWindingDown(): boolean;
   /** Restores the rules that a merge may have broken, before any further job starts. */
   repair(): void;
+  /** Moves the runs of cron schedules if the machine's clock has been set. */
+  followClock(): void;
+  /** Whether a due job is a cron run whose time has not come on the machine's clock. It then no longer waits. */
+  holdsBack(job: StoredJob): boolean;
 }
 
 /** The workers of a leader. */
@@ -132,6 +136,7 @@ export class Scheduler implements Work {
     // A leader that is cut off must not use up the attempts of jobs that run on the other side.
     const { isReplicated } = this.#replication;
     if (isReplicated && this.#auditAt <= now) this.#audit(now);
+    if (isReplicated) this.#parts.followClock();
     const { writer, retainer, limits, isWindingDown } = this.#parts;
     writer.promote(now);
     // A job that started now could finish when no replica is left to take its result.
@@ -212,12 +217,12 @@ export class Scheduler implements Work {
       if (link.awaitsJob && hasMore() && !this.#needsOtherWorker(index.next(true)!, link)) link.wake();
   }
 
-  /** Whether a due job can start at a worker. `settled`: it runs already or never can, and no longer waits. */
+  /** Whether a due job can start at a worker. `settled`: it runs already or can't now, and no longer waits. */
   #screen(job: StoredJob, id: string, link: WorkerLink): "start" | "settled" | "other-worker" {
     const record = currentRecordOf(job);
     const isTooLarge = !fits(record, link.member);
     if (isTooLarge && this.#needsOtherWorker(job, link)) return "other-worker";
-    if (this.#adopt(job, id)) return "settled";
+    if (this.#adopt(job, id) || this.#parts.holdsBack(job)) return "settled";
     if (!isTooLarge) return "start";
     // It would block all the jobs behind it.
     this.outcomes.reject(job, whyTooLarge(record, link.member));
