@@ -1,6 +1,6 @@
 /** Bundles the sources for the checker. That takes a second, and allows changes that must not be in the product. */
 import { relative } from "node:path";
-import { fileURLToPath } from "node:url";
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "rolldown";
 import { applyEdits, type Edit } from "./edits.js";
 
@@ -22,6 +22,8 @@ export async function bundle(entry: string, file: string, edits: readonly Edit[]
     const path = relative(root, id).replaceAll("\\", "/");
     const code = applyEdits(path, source, edits);
     unpatched.delete(path);
+    // The bundle is in a temporary folder, from which no package can be found.
+    if (path.startsWith("tools/")) return code.replaceAll("import.meta.url", JSON.stringify(pathToFileURL(id)));
     const count = path.startsWith("src/core/") ? (code.match(/new (?:TokenBucket|Throttle)\(/g)?.length ?? 0) : 0;
     if (count === 0) return code;
     if (code.match(rateLimit)?.length !== count) throw new Error(`a rate limit in ${path} is not assigned to a name`);

@@ -28,6 +28,7 @@ export async function runChecks(
   const limits = new Map(limitNames.map((name) => [name, 0]));
   const total = { runs: 0, failed: 0, calls: 0, excusedCalls: 0 };
   let isFound = false;
+  let hasExcuses = false;
   let allJobs: Outcome["jobs"];
   function* untilFound(): Iterable<Plan> {
     for (const plan of plansOf(options)) {
@@ -37,10 +38,11 @@ export async function runChecks(
   }
   await pool.forEach(untilFound(), async (plan) => {
     if (++total.runs % 100 === 0) console.error(`run ${total.runs} of ${options.runs}`);
-    const { violations, calls, excusedCalls = 0, exhausted, jobs } = await pool.run(plan, options.trace);
+    const { violations, calls, excusedCalls, exhausted, jobs } = await pool.run(plan, options.trace);
     allJobs = sumOfJobs(allJobs, jobs);
     total.calls += calls;
-    total.excusedCalls += excusedCalls;
+    total.excusedCalls += excusedCalls ?? 0;
+    hasExcuses ||= excusedCalls !== undefined;
     for (const name of exhausted) limits.set(name, limits.get(name)! + 1);
     isFound ||= violations.some(({ promise }) => promise === sought);
     if (violations.length === 0) return;
@@ -54,7 +56,7 @@ export async function runChecks(
     );
   } else {
     if (allJobs !== undefined) printJobs(allJobs);
-    else {
+    else if (hasExcuses) {
       if (total.runs > 1) printUnexhausted(limits);
       printExcused(total);
     }

@@ -5,8 +5,9 @@ import { Command, Option } from "commander";
 import { exitFine, exitUsage } from "../../src/cli/exit-codes.js";
 import { countValue } from "../../src/cli/options/values.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
+import { isBullPlan } from "./bullmq/plan.js";
 import { plantedBugs } from "./planted-bugs.js";
-import { type Workload, workloadOption, workloads } from "./workloads.js";
+import { simulatedWorkloadOption, type Workload, workloads } from "./workloads.js";
 
 /** The flags, by their names. */
 export interface Options {
@@ -28,7 +29,7 @@ export function parseOptions(): Options {
   const command = new Command("npm run checker --")
     .description("Runs random workloads and faults in the simulator, and checks each history against the guarantees.")
     .option("--runs <count>", "number of runs", countValue(1, 10_000_000), 100)
-    .addOption(workloadOption)
+    .addOption(simulatedWorkloadOption)
     .option(
       "--random-seed <number>",
       "random seed of the first run (default: 1, or the plan's)",
@@ -59,12 +60,13 @@ export function refuse(message: string): never {
 }
 
 /** One plan for each run, except those that can't show the planted bug. A saved plan gets another seed in each run. */
-export function* plansOf({ plan: file, plant, workload, runs, randomSeed }: Options): Iterable<Plan> {
+export function* plansOf({ plan: file, plant, workload, runs, randomSeed, compare }: Options): Iterable<Plan> {
   const bug = plantedBugs[plant ?? ""];
   const saved = file === undefined ? undefined : readPlan(file);
   const firstSeed = randomSeed ?? saved?.randomSeed ?? 1;
   for (let seed = firstSeed; seed < firstSeed + runs; seed++) {
     const plan = saved ? { ...saved, randomSeed: seed } : workloads[bug?.workload ?? workload](seed);
+    if (compare !== undefined && isBullPlan(plan)) refuse("--compare does not support the workload bullmq");
     if (saved !== undefined || bug?.needs?.(plan) !== false) yield plan;
   }
 }

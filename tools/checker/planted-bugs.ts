@@ -1,6 +1,7 @@
 /** Bugs that the checker must find from random seeds. Each one reverts a fix, or drops a rule of durable queues. */
 import type { Guarantee } from "../../src/sim/checker/checks/violation.js";
 import type { Call, Plan } from "../../src/sim/checker/plan.js";
+import { bullmqBugs } from "./bullmq-bugs.js";
 import type { Edit } from "./edits.js";
 import type { Workload } from "./workloads.js";
 
@@ -30,6 +31,7 @@ function hasSchedule(plan: Plan): boolean {
 
 /** The bugs, by their names for `--plant`. */
 export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
+  ...bullmqBugs,
   freeze: {
     violates: "host keeps running",
     foundBy: 57,

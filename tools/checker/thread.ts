@@ -3,6 +3,8 @@ import { parentPort, workerData } from "node:worker_threads";
 import { harmOf } from "../../src/sim/checker/harm.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
 import { simulate } from "../../src/sim/checker/virtual-cluster.js";
+import { isBullPlan } from "./bullmq/plan.js";
+import { simulateBullmq } from "./bullmq/simulate.js";
 import { exhausted } from "./rate-limits.js";
 import { type Outcome, writeHistory } from "./report.js";
 import type { OtherLibrary } from "./simulator.js";
@@ -19,13 +21,15 @@ setInterval(() => Atomics.add(heartbeats, 0, 1), 100);
 parentPort!.on("message", async ({ plan, trace, library }: Task) => {
   exhausted.clear();
   const other = library && { ...(await import(library.url)), release: library.release };
-  const { violations, history, jobs, excusedCalls } = await simulate(plan, other);
+  const { violations, history, jobs, excusedCalls } = await (isBullPlan(plan)
+    ? simulateBullmq(plan)
+    : simulate(plan, other));
   if (trace !== undefined) writeHistory(trace, history);
   parentPort!.postMessage({
     violations,
     jobs,
     excusedCalls,
-    harm: harmOf(history),
+    harm: isBullPlan(plan) ? undefined : harmOf(history),
     calls: history.calls.size,
     exhausted: [...exhausted],
   } satisfies Outcome);

@@ -3,17 +3,27 @@ import { Option } from "commander";
 import { drawPlan } from "../../src/sim/checker/draw-plan.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
 import { drawQueuePlan } from "../../src/sim/checker/queues/draw-plan.js";
+import { drawBullPlan } from "./bullmq/draw-plan.js";
 
 /** A value of `--workload`. */
-export type Workload = "peers" | "queues";
+export type Workload = "peers" | "queues" | "bullmq";
 
 /** The generator of each workload's plans. */
 export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
   peers: drawPlan,
   queues: drawQueuePlan,
+  bullmq: drawBullPlan,
 };
 
-/** `--workload`. */
+/** `--workload` of the soak, which lacks `bullmq`. */
 export const workloadOption: Option = new Option("--workload <name>", "the methods of a peer, or a durable queue")
+  .choices(["peers", "queues"] satisfies Workload[])
+  .default("peers");
+
+/** `--workload` in the simulator. */
+export const simulatedWorkloadOption: Option = new Option(
+  "--workload <name>",
+  "the methods of a peer, a durable queue, or BullMQ on such a queue",
+)
   .choices(Object.keys(workloads))
   .default("peers");

@@ -12,7 +12,7 @@ import type { AnyMessage } from "../virtual-peer.js";
 import { App } from "./app.js";
 import type { Cluster } from "./cluster.js";
 import { History } from "./history.js";
-import type { Command } from "./host.js";
+import type { Application, Command } from "./host.js";
 import { type Library, ownLibrary } from "./library.js";
 import type { Entry } from "./lines.js";
 import { keepsAddress, type Outage, type Plan, type Slot, tuningOf } from "./plan.js";
@@ -48,8 +48,13 @@ export function simulatePeers(plan: Plan, library: Library = ownLibrary): Promis
   return runCluster(new VirtualCluster(plan, library, (peer, own, slot) => new App(peer, own, slot)), peerChecks);
 }
 
-/** Starts the application of one process. */
-type StartApp = (peer: Peer, host: VirtualHost, slot: Slot, disk: VirtualDisk) => App | QueueApp<unknown>;
+/** Runs a plan with another application, such as one that needs a package. */
+export function simulateApp(plan: Plan, checks: WorkloadChecks, startApp: StartApp): Promise<SimulatedReport> {
+  return runCluster(new VirtualCluster(plan, ownLibrary, startApp), checks);
+}
+
+/** Starts the application of one process. `nowMs` counts from the start of the history. */
+type StartApp = (peer: Peer, host: VirtualHost, slot: Slot, disk: VirtualDisk, nowMs: number) => Application;
 
 async function runCluster(cluster: VirtualCluster, checks: WorkloadChecks): Promise<SimulatedReport> {
   const report = await runPlan(cluster, checks);
@@ -128,7 +133,7 @@ class VirtualCluster implements Cluster {
       clockAheadMs,
       startApp: (peer, own) => {
         if (plan.queue !== undefined) this.#isActive = true;
-        return this.#startApp(peer, own, plan.slots[slot]!, this.diskOf(volume));
+        return this.#startApp(peer, own, plan.slots[slot]!, this.diskOf(volume), this.now);
       },
       self: {
         contact,

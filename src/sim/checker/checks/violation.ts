@@ -35,6 +35,8 @@ export const guarantees = [
   "no run skipped",
   "no run doubled",
   "limits hold",
+  "leases hold",
+  "one token finishes",
   "queue finishes",
   "calls settle",
   "maps converge",

@@ -1,0 +1,24 @@
+/** The real BullMQ on `hearsay/bullmq`, under faults in virtual time. */
+import { expect, test } from "vitest";
+import { drawBullPlan } from "../../../tools/checker/bullmq/draw-plan.js";
+import { operationsOf } from "../../../tools/checker/bullmq/operations.js";
+import { simulateBullmq } from "../../../tools/checker/bullmq/simulate.js";
+
+test("random plans keep all guarantees, and reach leases, fenced tokens and schedulers", async () => {
+  const reached = new Set<string>();
+  for (const randomSeed of [1, 3, 4, 6]) {
+    const { violations, history } = await simulateBullmq(drawBullPlan(randomSeed));
+    expect(violations, `random seed ${randomSeed}`).toEqual([]);
+    for (const { kind, answer } of operationsOf(history))
+      if (answer !== undefined) reached.add(answer.isRefused ? `refused ${kind}` : kind);
+  }
+  expect([...reached]).toEqual(
+    expect.arrayContaining(["renew", "refused finish", "changeDelay", "promote", "retry", "advance", "unschedule"]),
+  );
+}, 120_000);
+
+test("a plan runs alike each time", async () => {
+  const [first, second] = [await simulateBullmq(drawBullPlan(3)), await simulateBullmq(drawBullPlan(3))];
+  expect(second.hash).toBe(first.hash);
+  expect(second.history.lines).toEqual(first.history.lines);
+}, 120_000);

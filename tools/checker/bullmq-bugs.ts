@@ -1,0 +1,30 @@
+/** The planted bugs of the workload `bullmq`: in the leader's claims, and in BullMQ's job schedulers. */
+import type { Guarantee } from "../../src/sim/checker/checks/violation.js";
+import type { Edit } from "./edits.js";
+
+const claims = "src/queue/leader/commands/leader-claims.ts";
+const schedulers = "src/bullmq/schedulers.ts";
+
+function bullBug(violates: Guarantee, foundBy: number, edit: Edit) {
+  return { violates, foundBy, workload: "bullmq", edits: [edit] } as const;
+}
+
+/** By their names for `--plant`. `planted-bugs.ts` explains the fields. */
+export const bullmqBugs = {
+  "ignored-renewal": bullBug("leases hold", 1, {
+    file: claims,
+    from: "?.renew(idOf(job.record), now + leaseMs);",
+    to: ";",
+  }),
+  "unfenced-token": bullBug("one token finishes", 10, { file: claims, from: "stored === token", to: "true" }),
+  "upsert-restarts-interval": bullBug("no run doubled", 4, {
+    file: schedulers,
+    from: "old.isPending ? old.nextAt :",
+    to: "old.isPending ? now :",
+  }),
+  "upsert-drops-overdue-run": bullBug("no run skipped", 40, {
+    file: schedulers,
+    from: "isOverdue || hasRun",
+    to: "hasRun",
+  }),
+};

@@ -1,0 +1,72 @@
+/** Checks of BullMQ's jobs. */
+import { hadEnding, hadOutage } from "../../../src/sim/checker/checks/conditions.js";
+import { type Guarantee, type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
+import { type History, isBefore } from "../../../src/sim/checker/history.js";
+import { isSingleServer } from "./conditions.js";
+import { JobModel, type Rule } from "./job-model.js";
+import { firstUnexplained } from "./linearize.js";
+import { byKey, isConfirmed, type Operation, operationsOf } from "./operations.js";
+import { wasRemovedBefore } from "./scheduler-checks.js";
+
+const guaranteeOfRule: readonly (readonly [Rule, Guarantee])[] = [
+  ["delays", "no early start"],
+  ["leases", "leases hold"],
+  ["tokens", "one token finishes"],
+];
+
+/** The calls on each job ID. A read or a renewal without a result says nothing, and allows nothing. */
+function callsByJob(history: History): [string, Operation[]][] {
+  const kinds = ["add", "get", "changeDelay", "promote", "retry", "remove", "claim", "renew", "finish"] as const;
+  return Array.from(byKey(history, ...kinds), ([id, calls]) => [
+    id,
+    calls.filter((call) => isConfirmed(call) || (call.kind !== "get" && call.kind !== "renew")),
+  ]);
+}
+
+/** All calls on one job ID, by the application and by workers, have the results that a single server could give. */
+export function* jobsFollowTheModel(history: History): Iterable<Violation> {
+  if (!isSingleServer(history)) return;
+  for (const [id, calls] of callsByJob(history)) {
+    const run = calls[0]?.answer?.run;
+    const search = (dropped?: Rule) => firstUnexplained(new JobModel(history, run, dropped), calls);
+    const stuck = search();
+    // A scheduler that is removed and set again may use the same time once more.
+    if (stuck === undefined || (run && wasRemovedBefore(history, run.scheduler, stuck.settled))) continue;
+    const broken = guaranteeOfRule.find(([rule]) => isBefore(stuck.settled, search(rule)?.settled))?.[1];
+    const previous = calls.findLast(({ settled }) => isBefore(settled, stuck.settled)) ?? stuck;
+    yield violation(
+      broken ?? (run && stuck.kind === "claim" ? "no run doubled" : "commands take effect"),
+      `no order of the calls on ${id} explains the result of ${stuck.name}`,
+      previous.called,
+      stuck.settled,
+    );
+  }
+}
+
+/** In the end, an accepted job has finished, unless it was removed. This also holds if both sides of an outage go on. */
+export function* noJobLost(history: History): Iterable<Violation> {
+  for (const [id, calls] of callsByJob(history)) {
+    const added = calls.find((call) => call.kind === "add" && isConfirmed(call));
+    const audit = calls.findLast(({ kind, called }) => kind === "get" && isBefore(history.phases.probe, called));
+    if (added === undefined || audit === undefined || audit.answer!.view?.finished) continue;
+    const mayBeRemoved = calls.some(
+      ({ kind, destination, answer }) => (kind === "remove" || destination === "removed") && !answer?.isRefused,
+    );
+    if (!mayBeRemoved)
+      yield violation("no job lost", `the accepted ${id} has not finished`, added.called, audit.settled!);
+  }
+}
+
+/** A call times out only next to a fault, and otherwise fails only because its own process shuts down. */
+export function* errorsHaveCauses(history: History): Iterable<Violation> {
+  for (const { name, caller, called, settled, answer } of operationsOf(history)) {
+    if (settled === undefined || answer !== undefined) continue;
+    const { code, text, at } = settled;
+    const hasCause =
+      code === "timeout"
+        ? hadOutage(history, called.at, at) || hadEnding(history, called.at, at)
+        : code === "closed" && isBefore(caller.ending, settled);
+    if (!hasCause)
+      yield violation("result or stated error", `${name} has failed with ${code}: ${text}`, called, settled);
+  }
+}

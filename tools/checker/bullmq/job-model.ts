@@ -1,0 +1,145 @@
+/**
+ * What a single server does with one job ID. A history does not show when a job became due or stalled, so those steps may
+ * happen before any call, once their time can have come.
+ */
+import { hadOutage } from "../../../src/sim/checker/checks/conditions.js";
+import type { History } from "../../../src/sim/checker/history.js";
+import type { Model } from "./linearize.js";
+import type { JobView, Operation, Run } from "./operations.js";
+import type { BullPlan } from "./plan.js";
+
+/** The replicas' clocks count whole milliseconds. */
+const roundingMs = 2;
+
+/** A rule that the model can drop. If that explains a history, it is the rule that was broken. */
+export type Rule = "delays" | "leases" | "tokens";
+
+interface Lease {
+  readonly token: string;
+  /** The number of the worker's process. */
+  readonly worker: number;
+  readonly claimedAtMs: number;
+  /** The earliest time at which it can expire. */
+  readonly endAtMs: number;
+}
+
+interface Job {
+  readonly label: string;
+  readonly attemptsMade: number;
+  /** A `waiting` job may also be locked by a claim whose reply was lost, which no history shows. */
+  readonly state: "delayed" | "waiting" | "active" | "completed" | "failed";
+  /** While it is delayed: the earliest time at which it can be due. */
+  readonly dueAtMs?: number;
+  /** While it is active. */
+  readonly lease?: Lease;
+  /** The leases of workers that were taken for dead. Each is valid again if its worker returns while the job waits. */
+  readonly suspended?: readonly Lease[];
+  readonly result?: string | undefined;
+}
+
+/** Null if no job has the ID. */
+type State = Job | null;
+
+/** The model of one job ID. */
+export class JobModel implements Model<State> {
+  readonly initial: State;
+  readonly #history: History;
+  readonly #leaseMs: number;
+  readonly #dropped: Rule | undefined;
+
+  /** @param run - set if the ID is that of a scheduler's run, which no `add` creates */
+  constructor(history: History, run: Run | undefined, dropped?: Rule) {
+    this.initial = run ? { label: run.scheduler, attemptsMade: 0, state: "delayed", dueAtMs: run.dueAtMs } : null;
+    this.#history = history;
+    this.#leaseMs = (history.plan as BullPlan).bullmq.worker.lockDuration;
+    this.#dropped = dropped;
+  }
+
+  next(state: State, operation: Operation, latestMs: number): State[] {
+    if (state === null) return this.#withoutJob(operation);
+    return this.#byItself(state, latestMs).flatMap((job) => this.#withJob(job, operation));
+  }
+
+  /** All that can have become of a job by this time, without a recorded call. */
+  #byItself(job: Job, latestMs: number): Job[] {
+    const { label, attemptsMade, state, dueAtMs, lease, suspended = [] } = job;
+    const plain = { label, attemptsMade };
+    if (state === "delayed" && (latestMs + roundingMs >= dueAtMs! || this.#dropped === "delays"))
+      return [job, { ...plain, state: "waiting" }];
+    const isLost = state === "active" && this.#mayBeTakenForDead(lease!, latestMs);
+    const isExpired = state === "active" && (latestMs + roundingMs >= lease!.endAtMs || this.#dropped === "leases");
+    if (state !== "waiting" && !isLost && !isExpired) return [job];
+    const leases = isLost ? [...suspended, lease!] : suspended;
+    const resumed = leases.map(
+      (one): Job => ({ ...plain, state: "active", lease: one, suspended: leases.filter((other) => other !== one) }),
+    );
+    return [...(state === "active" ? [job] : []), { ...plain, state: "waiting", suspended: leases }, ...resumed];
+  }
+
+  #mayBeTakenForDead({ worker, claimedAtMs }: Lease, latestMs: number): boolean {
+    const { ending } = this.#history.processes[worker - 1]!;
+    return (ending !== undefined && ending.at <= latestMs) || hadOutage(this.#history, claimedAtMs, latestMs);
+  }
+
+  #withoutJob({ kind, label, delayMs, called, answer }: Operation): State[] {
+    if (kind === "add") {
+      const job = { label: label!, attemptsMade: 0 };
+      return [delayMs ? { ...job, state: "delayed", dueAtMs: called.at + delayMs } : { ...job, state: "waiting" }];
+    }
+    if (kind === "get" || kind === "claim") return answer?.view ? [] : [null];
+    // BullMQ reports the removal of a missing job as a success.
+    if (kind === "remove") return answer?.isRefused ? [] : [null];
+    if (kind === "changeDelay" || kind === "retry") return answer?.isMissing ? [null] : [];
+    return answer?.isRefused ? [null] : [];
+  }
+
+  #withJob(job: Job, operation: Operation): State[] {
+    const { kind, token, delayMs, called, caller, answer } = operation;
+    const { label, attemptsMade, state, lease, suspended = [] } = job;
+    const plain = { label, attemptsMade };
+    /** The call succeeds if, and only if, the condition holds. */
+    const changeIf = (isAllowed: boolean, changed: State): State[] => {
+      if (answer?.isRefused) return isAllowed ? [] : [job];
+      return isAllowed ? [changed] : [];
+    };
+    const hasLock = lease?.token === token || (this.#dropped === "tokens" && !answer?.isRefused);
+    const endAtMs = called.at + this.#leaseMs;
+    switch (kind) {
+      case "add":
+        return [job];
+      case "get":
+        return isShown(job, answer!.view) ? [job] : [];
+      case "claim": {
+        const granted = { token: token!, worker: caller.number, claimedAtMs: called.at, endAtMs };
+        const isDue = state === "waiting" && isShown(job, answer!.view);
+        return changeIf(isDue, { ...plain, state: "active", lease: granted, suspended });
+      }
+      case "renew":
+        return changeIf(hasLock, lease ? { ...job, lease: { ...lease, endAtMs } } : job);
+      case "finish":
+        return changeIf(hasLock, finished(job, operation));
+      case "remove":
+        return state === "waiting" && answer?.isRefused ? [job] : changeIf(state !== "active", null);
+      case "promote":
+        return changeIf(state === "delayed", { ...plain, state: "waiting" });
+      case "changeDelay":
+        if (answer?.isMissing) return [];
+        return changeIf(state === "delayed", { ...plain, state: "delayed", dueAtMs: called.at + delayMs! });
+      default:
+        return answer?.isMissing ? [] : changeIf(state === "failed", { ...plain, state: "waiting" });
+    }
+  }
+}
+
+function isShown({ label, attemptsMade, state, result }: Job, view: JobView | undefined): boolean {
+  const finished = state === "completed" || state === "failed" ? state : undefined;
+  return (
+    view?.label === label && view.attemptsMade === attemptsMade && view.finished === finished && view.result === result
+  );
+}
+
+function finished({ label, attemptsMade }: Job, { destination, delayMs, result, called }: Operation): State {
+  if (destination === "removed") return null;
+  const job = { label, attemptsMade: attemptsMade + 1, state: destination!, result };
+  return destination === "delayed" ? { ...job, dueAtMs: called.at + delayMs! } : job;
+}

@@ -1,0 +1,93 @@
+/** What the checker does with BullMQ's queue after the last fault. */
+import { callsSettle } from "../../../src/sim/checker/checks/calls.js";
+import {
+  type Check,
+  type Eventually,
+  type Phase,
+  type Violation,
+  violation,
+} from "../../../src/sim/checker/checks/violation.js";
+import type { Cluster } from "../../../src/sim/checker/cluster.js";
+import type { History } from "../../../src/sim/checker/history.js";
+import type { WorkloadChecks } from "../../../src/sim/checker/run.js";
+import { errorsHaveCauses, jobsFollowTheModel, noJobLost } from "./job-checks.js";
+import { byKey, workerKinds } from "./operations.js";
+import { type BullCall, inTurn } from "./plan.js";
+import {
+  removedSchedulersStop,
+  runsKeepTheirInterval,
+  schedulersFollowTheModel,
+  schedulersGoOn,
+} from "./scheduler-checks.js";
+
+/** A worker is never without a call for long, so only those of this age must have settled. */
+const workerCallMs = 2_000;
+
+function* olderCallsSettle(history: History): Iterable<Violation> {
+  for (const found of callsSettle(history)) {
+    const [line] = found.lines;
+    const isOfWorker = line.event === "called" && (workerKinds as readonly string[]).includes(line.plan.kind);
+    if (!isOfWorker || line.at + workerCallMs < history.last.at) yield found;
+  }
+}
+
+/** All processes follow one leader, and that has no job in these states. */
+function hasNoJobs(...states: readonly ("waiting" | "running" | "delayed")[]): Check {
+  return function* ({ survivors, last }) {
+    const status = survivors.find(({ state }) => state?.queue?.status)?.state!.queue!.status;
+    for (const { number, spawned, state = last } of survivors) {
+      if (status === undefined || state.event !== "state" || state.queue?.leader !== status.leader)
+        yield violation("queue finishes", `peer ${number} does not know the leader`, spawned, state);
+      else if (states.some((one) => status.counts[one] > 0))
+        yield violation("queue finishes", `jobs remain: ${JSON.stringify(status.counts)}`, spawned, state);
+    }
+  };
+}
+
+/** Sees the schedulers run, removes them, lets all jobs finish, and reads each job before and after that. */
+function recovery(cluster: Cluster, eventually: Eventually): Phase[] {
+  const { history } = cluster;
+  const settle = (...checks: Check[]): Promise<Violation[]> => eventually([olderCallsSettle, hasNoJobs(), ...checks]);
+  /** Makes one call for each key that calls of the other kind have used. */
+  const callForEach = (used: BullCall["kind"], ...kinds: BullCall["kind"][]): void => {
+    for (const key of byKey(history, used).keys()) {
+      const stages = inTurn(kinds.map((kind) => ({ kind, key })));
+      cluster.sendCommand(history.survivors[0]!.number, { do: "calls", stages });
+    }
+  };
+  return [
+    () => settle(),
+    () => {
+      callForEach("schedule", "scheduler");
+      return settle(schedulersGoOn);
+    },
+    () => {
+      callForEach("schedule", "unschedule");
+      return settle(hasNoJobs("waiting", "running"));
+    },
+    () => {
+      // Some jobs are postponed by a day.
+      callForEach("add", "get", "promote");
+      return settle(hasNoJobs("waiting", "running", "delayed"));
+    },
+    () => {
+      cluster.record(0, { event: "phase", phase: "probe" });
+      callForEach("add", "get");
+      return settle();
+    },
+  ];
+}
+
+/** The checks of the workload `bullmq`. */
+export const bullChecks: WorkloadChecks = {
+  safety: [
+    noJobLost,
+    jobsFollowTheModel,
+    schedulersFollowTheModel,
+    runsKeepTheirInterval,
+    removedSchedulersStop,
+    errorsHaveCauses,
+  ],
+  recovery,
+  tally: () => ({}),
+};
