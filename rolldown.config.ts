@@ -9,6 +9,7 @@ import { declarations } from "./tools/build/declarations.js";
 import { embedDashboard } from "./tools/build/embed-dashboard.js";
 import { minifyPackages } from "./tools/build/minify-packages.js";
 import { isPackage, isRequireShim, licenses, packageNameOf, withoutUnusedParts } from "./tools/build/packages.js";
+import { shortenInternals } from "./tools/build/shorten-internals.js";
 
 /** All that one module needs at run time, itself included: what its imports lead to, but for those of types. */
 function reach(entry: string, reached = new Set<string>()): ReadonlySet<string> {
@@ -121,7 +122,14 @@ export default [
   {
     ...common,
     input: entries,
-    plugins: [embedDashboard(), withoutUnusedParts(), minifyPackages(), asciiOnly(library), declarations("dist")],
+    plugins: [
+      embedDashboard(),
+      withoutUnusedParts(),
+      shortenInternals(),
+      minifyPackages(),
+      asciiOnly(library),
+      declarations("dist"),
+    ],
     output: {
       ...commonJs,
       // Without a group, the bundler's helpers land in the chunk of the admin endpoint, and every entry loads it.

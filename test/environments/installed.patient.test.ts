@@ -114,13 +114,16 @@ describe("npm install hearsay", () => {
   });
 
   test.each([".js", ".cjs"])(
-    "brings readable %s files, with the names and doc comments of the sources",
+    "brings readable %s files, with the names of the sources and the doc comments of the API",
     async (type) => {
       const chunks = join(folder, "node_modules/hearsay/lib");
       const names = (await readdir(chunks, { recursive: true })).filter((name) => name.endsWith(type));
       const code = (await Promise.all(names.map((name) => readFile(join(chunks, name), "utf8")))).join("");
       const parts = ["// src/runtime/create-peer.ts", "* Starts a peer, and", "function createPeer(options = {}) {\n"];
       expect(parts.filter((part) => !code.includes(part))).toEqual([]);
+      expect(code).toContain("function lruSet(map, key, value, sizeMax) {\n");
+      // Only the ES modules have those of the internals too.
+      expect(code.includes("/** Sets an entry as the newest of a map.")).toBe(type === ".js");
     },
   );
 
