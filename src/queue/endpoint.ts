@@ -65,7 +65,7 @@ export class Endpoint implements GroupListener {
     this.#peer = peer;
     this.#isObserver = isObserver === true;
     this.group = new Group(peer, hooks, { queue, self }, this);
-    this.client = new Client(this.group, (at) => this.#replica?.reaches(at) ?? false);
+    this.client = new Client(this.group, (at) => this.#replica?.follower.reaches(at) ?? false);
     this.listeners = new Listeners(this.group);
     this.worker = new Worker(this.group, this.client, Endpoint.#starterOf(peer, hooks));
     this.#troubles = new TroubleWatch(peer, this.group, () => this.#replica?.leader?.status());
@@ -136,6 +136,7 @@ export class Endpoint implements GroupListener {
   respond(request: Request, from: string): Reply | Promise<Reply> {
     const isFromLeader = from === this.group.leader?.id;
     switch (request.op) {
+      case "vote":
       case "open":
       case "list":
       case "fetch":

@@ -4,12 +4,13 @@ import { HearsayError } from "../api/errors.js";
 import { limit } from "../api/options/call-options.js";
 import { checkNames, choice } from "../api/options/option-names.js";
 import type { PayloadOf } from "../api/topics/topic-types.js";
-import { errorOf, queueClosedError } from "./client/client.js";
+import { DeclaredSchedules } from "./client/declared-schedules.js";
+import { queueClosedError } from "./client/errors.js";
 import { readLog, readSchedules, type Send, sweep } from "./client/paging.js";
 import { deliverTo } from "./client/queue-events.js";
 import type { Endpoint } from "./endpoint.js";
 import { attributeRecords } from "./model/attributes.js";
-import { durationMaxMs, isDoubtful, type JobRecord, keyOf, type StateRecord } from "./model/records.js";
+import { durationMaxMs, type JobRecord, type StateRecord } from "./model/records.js";
 import { viewsOf } from "./model/views.js";
 import {
   badOption,
@@ -22,8 +23,7 @@ import {
   waitMsOf,
   withDefaults,
 } from "./options.js";
-import type { Cursor } from "./protocol/commands.js";
-import type { FailedCursor, LeaderRequest, Reply } from "./protocol/messages.js";
+import type { Cursor, FailedCursor, OfJob } from "./protocol/commands.js";
 import type { Replica } from "./replica.js";
 import { checkedScheduleName, checkedSettings, timingOf } from "./stored-options.js";
 import type {
@@ -35,6 +35,7 @@ import type {
   JobHandler,
   JobInfo,
   JobListState,
+  JobName,
   PurgeOptions,
   Queue,
   QueueCallOptions,
@@ -51,9 +52,14 @@ import { DeadLetter, JobSnapshot } from "./worker/jobs.js";
 /** A very long name would not fit into a request. Cut to this length, it still matches no key or ID. */
 const jobNameMax = 1_025;
 
-function checkedJob(job: string): string {
-  if (typeof job === "string") return job.slice(0, jobNameMax);
-  throw new HearsayError("bad-option", `the id of a job must be a string, not ${typeof job}`);
+function checkedJob(job: JobName): OfJob {
+  if (typeof job === "string") return { job: job.slice(0, jobNameMax) };
+  const [by, name] = Object.entries(Object(job)).length === 1 ? Object.entries(job)[0]! : [];
+  if ((by === "id" || by === "key") && typeof name === "string") return { job: name.slice(0, jobNameMax), by };
+  throw new HearsayError(
+    "bad-option",
+    `the id of a job must be a string, not ${typeof job}. Or pass { id } or { key }`,
+  );
 }
 
 /** See {@link Queue}. */
@@ -63,6 +69,7 @@ export class QueueHandle<Value> implements Queue<Value> {
   readonly #replica: Replica | undefined;
   readonly #defaults: JobDefaults | undefined;
   readonly #stopListeners = new Set<() => void>();
+  readonly #declared: DeclaredSchedules;
   #stopWorker: (() => void) | undefined;
   #closing: Promise<void> | undefined;
   #isClosed = false;
@@ -72,6 +79,7 @@ export class QueueHandle<Value> implements Queue<Value> {
     this.name = endpoint.group.queue;
     this.#endpoint = endpoint;
     this.#replica = replica;
+    this.#declared = new DeclaredSchedules(endpoint.group, endpoint.client.lanes.change);
   }
 
   add(payload: PayloadOf<Value>, options: AddOptions = {}): Promise<string> {
@@ -103,36 +111,33 @@ export class QueueHandle<Value> implements Queue<Value> {
     checkNames(failedOptions, { ...optionsOf.call, doubtful: true });
     const { doubtful = false, ...options } = failedOptions;
     choice("doubtful", doubtful, [true, false]);
-    for (let cursor: FailedCursor | undefined; ; ) {
-      const { records = [], hasMore, now, until } = await this.#call({ op: "failed", cursor, doubtful }, options);
-      const skewMs = now! - this.#endpoint.group.schedule.clockMs();
-      // A leader of release 0.5 lists both kinds together.
+    let cursor: FailedCursor | undefined;
+    do {
+      const { value, records = [] } = await this.#sender(options)("failed", { cursor, doubtful });
+      const skewMs = value!.now - this.#endpoint.group.schedule.clockMs();
       for (let i = 0; i < records.length; i += 2)
-        if (isDoubtful(records[i + 1] as StateRecord) === doubtful)
-          yield new DeadLetter<Value>(records[i] as JobRecord, records[i + 1] as StateRecord, skewMs);
-      if (!hasMore) return;
-      const { producer, seq, at } = records.at(-1) as StateRecord;
-      cursor = { producer, seq, at, until: until! };
-    }
+        yield new DeadLetter<Value>(records[i] as JobRecord, records[i + 1] as StateRecord, skewMs);
+      cursor = value!.cursor;
+    } while (cursor !== undefined);
   }
 
-  async get(job: string, options: QueueCallOptions = {}): Promise<JobInfo<Value> | undefined> {
-    const { value, records } = await this.#sender(options)("get", { job: checkedJob(job) });
+  async get(job: JobName, options: QueueCallOptions = {}): Promise<JobInfo<Value> | undefined> {
+    const { value, records } = await this.#sender(options)("get", checkedJob(job));
     return value && new JobSnapshot<Value>(viewsOf(records)[0]!, value.state, value.skewMs);
   }
 
-  async update(job: string, changes: JobChanges<Value>, options: QueueCallOptions = {}): Promise<boolean> {
+  async update(job: JobName, changes: JobChanges<Value>, options: QueueCallOptions = {}): Promise<boolean> {
     checkNames(changes, { payload: true, delayMs: true, priority: true });
     const payload =
       changes.payload === undefined
         ? undefined
         : jobOf("", changes.payload, {}, this.#endpoint.group.jobMaxBytes).payload;
     const delayMs = changes.delayMs === undefined ? undefined : delayOf(changes);
-    const args = { job: checkedJob(job), delayMs, priority: checkedPriority(changes.priority) };
+    const args = { ...checkedJob(job), delayMs, priority: checkedPriority(changes.priority) };
     return (await this.#sender(options)("update", args, attributeRecords({ payload }))).refusal === undefined;
   }
 
-  async logs(job: string, options: QueueCallOptions = {}): Promise<string[]> {
+  async logs(job: JobName, options: QueueCallOptions = {}): Promise<string[]> {
     return (await readLog(this.#sender(options), checkedJob(job), { start: 0, end: -1, isReversed: false })).lines;
   }
 
@@ -184,13 +189,14 @@ export class QueueHandle<Value> implements Queue<Value> {
     const job = jobOf("", payload, withDefaults(options, this.#defaults), jobMaxBytes, {
       schedule: checkedScheduleName(name),
     });
-    await this.#sender({ waitMs, signal })("setSchedule", { name, timing: timingOf(options, schedule.clockMs()) }, [
-      job,
-    ]);
+    const timing = timingOf(options, schedule.clockMs());
+    await this.#declared.declare(this.#sender({ waitMs, signal }), { name, timing }, job);
   }
 
   async unschedule(name: string, options: QueueCallOptions = {}): Promise<boolean> {
-    return (await this.#sender(options)("removeSchedule", { name: checkedScheduleName(name) })).value!;
+    const send = this.#sender(options);
+    this.#declared.cancel(checkedScheduleName(name));
+    return (await send("removeSchedule", { name })).value!;
   }
 
   async schedules(options: QueueCallOptions = {}): Promise<ScheduleInfo[]> {
@@ -217,28 +223,28 @@ export class QueueHandle<Value> implements Queue<Value> {
     };
   }
 
-  retry(id: string, options: QueueCallOptions = {}): Promise<boolean> {
-    return this.#changeJob("retry", id, options);
+  async retry(job: JobName, options: QueueCallOptions = {}): Promise<boolean> {
+    return (await this.#sender(options)("retry", checkedJob(job))).value!;
   }
 
-  remove(id: string, options: QueueCallOptions = {}): Promise<boolean> {
-    return this.#changeJob("remove", id, options);
+  async remove(job: JobName, options: QueueCallOptions = {}): Promise<boolean> {
+    return (await this.#sender(options)("remove", checkedJob(job))).value!;
   }
 
   async pause(options: QueueCallOptions = {}): Promise<void> {
-    await this.#call({ op: "pause" }, options);
+    await this.#sender(options)("pause", {});
   }
 
   async resume(options: QueueCallOptions = {}): Promise<void> {
-    await this.#call({ op: "resume" }, options);
+    await this.#sender(options)("resume", {});
   }
 
   async counts(options: QueueCallOptions = {}): Promise<QueueCounts> {
-    return (await this.status(options)).counts;
+    return (await this.#sender(options, "read")("status", {})).value!.status.counts;
   }
 
   async status(options: QueueCallOptions = {}): Promise<QueueStatus> {
-    return (await this.#call({ op: "status" }, options)).status!;
+    return (await this.#sender(options)("status", {})).value!.status;
   }
 
   async close(options: Pick<QueueCallOptions, "waitMs"> = {}): Promise<void> {
@@ -262,6 +268,7 @@ export class QueueHandle<Value> implements Queue<Value> {
     });
     const isLate = !(await changes.until(() => isFinished, waitMs)) && !changes.isEnded;
     this.#isClosed = true;
+    this.#declared.end();
     this.#stopWorker?.();
     for (const stop of this.#stopListeners) stop();
     this.#stopListeners.clear();
@@ -280,24 +287,12 @@ export class QueueHandle<Value> implements Queue<Value> {
       );
   }
 
-  async #changeJob(op: "retry" | "remove", id: string, options: QueueCallOptions): Promise<boolean> {
-    const { isApplied, reason } = await this.#call({ op, name: checkedJob(id), key: keyOf(id) }, options);
-    if (reason !== undefined) throw errorOf(this.name, { refusal: "failed", reason });
-    return isApplied === true;
-  }
-
-  #sender(options: QueueCallOptions): Send {
+  #sender(options: QueueCallOptions, lane?: "read"): Send {
     checkNames(options, optionsOf.call);
     return (name, args, records) => {
       this.#mustBeOpen();
-      return this.#endpoint.track(this.#endpoint.client.command(this, name, args, { ...options, records }));
+      return this.#endpoint.track(this.#endpoint.client.command(this, name, args, { ...options, records, lane }));
     };
-  }
-
-  #call(request: LeaderRequest, options: QueueCallOptions): Promise<Reply> {
-    checkNames(options, optionsOf.call);
-    this.#mustBeOpen();
-    return this.#endpoint.track(this.#endpoint.client.call(this, request, options));
   }
 
   #mustBeOpen(): void {

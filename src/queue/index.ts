@@ -18,6 +18,7 @@ export type {
   JobHandler,
   JobInfo,
   JobListState,
+  JobName,
   LocalQueue,
   PurgeOptions,
   Queue,

@@ -1,61 +1,36 @@
 /** A process that stores a queue. It follows the leader or leads, and hands its jobs over before it leaves. */
 import { HearsayError } from "../api/errors.js";
+import type { Writable } from "../core/writable.js";
 import type { Group } from "./group/group.js";
-import { fits, isOutdated, whyOutdated, whyTooLarge } from "./group/members.js";
 import { Leader } from "./leader/leader.js";
 import type { StoredJob } from "./model/job-index.js";
-import { type RecordSource, sourceOf, takeBulkPage } from "./model/pages.js";
-import { idOf, type JobKey, type QueueRecord } from "./model/records.js";
-import { recordsOf } from "./model/store.js";
+import { idOf } from "./model/records.js";
+import { termAfter } from "./model/versions.js";
 import type { ReplicaSettings } from "./options.js";
-import {
-  type ReplicaRequest,
-  type Reply,
-  refusal,
-  type StreamPosition,
-  type WithRecords,
-} from "./protocol/messages.js";
+import { type ReplicaOp, type Reply, type Request, refusal, type Vote } from "./protocol/messages.js";
+import { Absences } from "./replication/absences.js";
+import { Follower } from "./replication/follower.js";
 import { LocalCopy } from "./replication/local-copy.js";
 import { isMember, type ReplicaState, transition } from "./replication/replica-life-cycle.js";
 import type { OwnReplica, Totals } from "./replication/term.js";
 import type { ReplicaRole } from "./types.js";
 
-/** After this wait for its own replica, a producer resends its jobs, so that any follower can confirm them. */
-const ownCopyTimeoutMs = 250;
-
-interface Session {
-  readonly name: string;
-  /** What is left of the reply to `open` or `fetch`. */
-  listing: RecordSource;
-  /** The jobs that `open` has listed, and how many of the first of them the leader is known to have. */
-  listed: readonly StoredJob[];
-  merged: number;
-  isFollowing: boolean;
-  /** The leader's position up to which this replica counts as a copy. */
-  position: number;
-}
-
-function summaryOf({ record: { producer, seq }, state, attributes }: StoredJob): QueueRecord[] {
-  const summary: QueueRecord[] = [state ?? { type: "key", producer, seq }];
-  return attributes === undefined ? summary : summary.concat(attributes.records());
-}
-
 /** The replica of one queue in one process. */
 export class Replica implements OwnReplica {
-  /** Read-only outside. */
-  state: ReplicaState = "opening";
+  readonly #writable: Writable<Replica> = this;
+  readonly state: ReplicaState = "opening";
   readonly copy: LocalCopy;
-  /** Set while this replica leads. Read-only outside. */
-  leader: Leader | undefined;
+  readonly follower: Follower;
+  readonly absences: Absences;
+  /** Set while this replica leads. */
+  readonly leader: Leader | undefined;
   readonly #group: Group;
   readonly #settings: ReplicaSettings;
   readonly #totals: Totals;
   #rank = 0;
-  #session: Session | undefined;
   #opening: Promise<void> | undefined;
-  /** The last leader that was reported as unable to take over. */
-  #reportedLeader: string | undefined;
-  #terms = 0;
+  /** The highest term that it has proposed, or has been refused for. It rises with each candidacy. */
+  #lastTerm = 0;
   #wasOnDisk = true;
   /** Set once it is asked to leave: when half of its timeout is over. */
   #halfTimeAt: number | undefined;
@@ -73,81 +48,50 @@ export class Replica implements OwnReplica {
       () => this.#fileProgressed(),
       () => this.leader?.clockStepped(),
     );
+    this.follower = new Follower(group, this.copy);
+    this.absences = new Absences(group, this.copy);
   }
 
   get role(): ReplicaRole {
     if (this.leader !== undefined) return "leader";
-    return this.#session?.isFollowing || this.copy.store.size > 0 ? "follower" : "standby";
+    return this.follower.isFollowing || this.copy.store.size > 0 ? "follower" : "standby";
   }
 
-  get patienceMs(): number {
+  get waitLeftMs(): number {
     return Math.max(0, Math.ceil((this.#halfTimeAt ?? Number.POSITIVE_INFINITY) - this.#group.schedule.now));
+  }
+
+  get grantedLease(): Vote["lease"] {
+    return this.follower.lease;
   }
 
   /** Reads the file, and joins as soon as the other members are known. @throws HearsayError `storage` */
   async open(): Promise<void> {
     this.#opening = this.copy.open();
     await this.#opening;
+    this.follower.opened();
     if (this.state === "opening") void this.#join();
   }
 
   membersChanged(hasNewLeader: boolean): void {
     const group = this.#group;
     this.copy.clock.setAlone(group.replicas.every(({ name }) => name === group.self));
-    this.copy.custody.membersChanged(group.replicas);
-    if (hasNewLeader) this.#session = undefined;
+    this.copy.holdings.membersChanged(group.replicas);
+    if (isMember(this.state)) this.absences.membersChanged();
+    if (hasNewLeader) this.follower.endSession();
     if (group.leader?.name !== group.self || !isMember(this.state)) this.#resign();
-    else {
-      if (this.leader === undefined) this.#terms++;
-      this.leader ??= new Leader(group, this.copy, this.#settings, this.#totals, this);
-      this.leader.membersChanged();
-    }
+    else (this.leader ?? this.#stand()).membersChanged();
+  }
+
+  outranked(votedTerm: number): void {
+    this.#lastTerm = Math.max(this.#lastTerm, votedTerm);
+    this.#resign();
+    this.#stand().membersChanged();
   }
 
   /** Answers the leader. */
-  respond({
-    op,
-    session: name,
-    now,
-    position = -1,
-    lacksFrom,
-    records = [],
-  }: ReplicaRequest & WithRecords): Reply | Promise<Reply> {
-    const { store } = this.copy;
-    if (!isMember(this.state)) return refusal;
-    const leader = this.#group.leader!;
-    if (store.isExtended && isOutdated(leader)) return this.#refuseLeader(whyOutdated(leader));
-    if (op === "open") {
-      store.renewIfCleared(this.copy.now);
-      const listing = sourceOf(store.snapshot(summaryOf, !isOutdated(leader)));
-      this.#session = { name, listing, listed: store.jobs(), merged: 0, isFollowing: false, position: -1 };
-    }
-    const session = this.#session;
-    if (session?.name !== name) return refusal;
-    if (op === "append") return this.#append(session, records, now, position);
-    if (lacksFrom !== undefined) this.#noteMerged(session, lacksFrom);
-    if (op === "fetch") {
-      const jobs = records.flatMap((key) => (key.type === "key" && store.get(key)) || []);
-      session.listing = sourceOf(jobs.flatMap(recordsOf));
-    }
-    const page = takeBulkPage(session.listing, this.#group.pageBytes).filter(
-      (record) => record.type !== "event" || fits(record, leader),
-    );
-    const oversized = page.find((record) => !fits(record, leader));
-    if (oversized !== undefined) return this.#refuseLeader(whyTooLarge(oversized, leader));
-    return {
-      ok: true,
-      records: page,
-      hasMore: session.listing.first !== undefined,
-      now: store.isBlank ? undefined : this.copy.now,
-      claimedNow: this.copy.clock.claimed,
-    };
-  }
-
-  /** Waits until this replica has the leader's changes up to a position, on disk if it has a file. */
-  reaches({ session, position }: StreamPosition): Promise<boolean> {
-    const isReached = (): boolean => this.#session?.name === session && this.#session.position >= position;
-    return this.#group.changes.until(isReached, ownCopyTimeoutMs);
+  respond(request: Request<ReplicaOp>): Reply | Promise<Reply> {
+    return isMember(this.state) ? this.follower.respond(request) : refusal;
   }
 
   /**
@@ -184,10 +128,11 @@ export class Replica implements OwnReplica {
 
   #enter(state: ReplicaState): void {
     const before = this.state;
-    this.state = transition(before, state);
+    this.#writable.state = transition(before, state);
     if (!isMember(state)) this.#resign();
     if (state === "displaced") {
-      this.#session = this.#release = undefined;
+      this.follower.endSession();
+      this.#release = undefined;
       this.#group.announce({ replica: undefined });
     } else if (state === "serving" || (state === "draining" && before !== "released")) {
       const { copies, storage } = this.#settings;
@@ -222,15 +167,15 @@ export class Replica implements OwnReplica {
     for (let failures = 0; isMember(this.state); failures++) {
       const { leader } = group;
       const { added } = this.#totals;
-      const terms = this.#terms;
+      const lastTerm = this.#lastTerm;
       // It leads only because the replicas that have its jobs in their files have left first.
       if (this.leader !== undefined && this.copy.journal === undefined && this.#release?.added === added) return;
       const reply = await group.call(leader, { op: "release", member: group.self });
-      if (reply?.isHopeless) return;
+      if (reply?.ok === false && reply.isHopeless) return;
       // A long job elsewhere must not make this drain time out.
-      const lingerMs = reply?.isAtRisk ? this.patienceMs : 0;
+      const lingerMs = reply?.ok && reply.isAtRisk ? this.waitLeftMs : 0;
       // If it has led meanwhile, it may have released the very replica that releases it now.
-      if (reply?.ok && lingerMs === 0 && terms === this.#terms) {
+      if (reply?.ok && lingerMs === 0 && lastTerm === this.#lastTerm) {
         const isOnDisk = group.replicas.some(({ name, replica }) => replica.hasFile && name !== group.self);
         this.#release = { added, isOnDisk };
         if (this.state === "draining") this.#enter("released");
@@ -246,51 +191,22 @@ export class Replica implements OwnReplica {
     const hasOthers = replicas.some(({ name }) => name !== self);
     const release = this.#release?.added === this.#totals.added ? this.#release : undefined;
     const isHandedOver = release !== undefined && (hasOthers || release.isOnDisk);
-    return isHandedOver || (hasOthers && this.#halfTimeAt === undefined) ? [] : this.copy.custody.unsaved(leader);
+    return isHandedOver || (hasOthers && this.#halfTimeAt === undefined) ? [] : this.copy.holdings.unsaved(leader);
   }
 
-  /** The leader fetches jobs in the order of the listing, so it has all before the first that it lacks. */
-  #noteMerged(session: Session, lacksFrom: JobKey): void {
-    const { store, custody } = this.copy;
-    const { some } = custody.of(this.#group.leader!);
-    const end = session.listed.indexOf(store.get(lacksFrom)!, session.merged);
-    for (; session.merged < end; session.merged++) some.add(session.listed[session.merged]!);
-  }
-
-  #append(session: Session, records: readonly QueueRecord[], now: number, position: number): Reply | Promise<Reply> {
+  /** Begins a term, for which the new leader has yet to be elected. */
+  #stand(): Leader {
     const { copy } = this;
-    // A request is never early, so the highest reading is the most accurate one. But until the first job, the
-    // leader may still set its clock back to that of a replica with jobs.
-    if (!session.isFollowing || copy.store.isBlank || now > copy.now) copy.setClock(now);
-    session.isFollowing = records[0]?.type !== "clear";
-    for (const record of records) copy.apply(record);
-    // The leader sends records only after it has merged all of this replica's.
-    copy.custody.of(this.#group.leader!).setBelow(copy.store.arrivals);
-    session.listed = [];
-    const { changes } = this.#group;
-    const confirm = (ok: boolean): Reply => {
-      const reason = copy.journal?.error?.message;
-      session.position = ok && reason === undefined ? position : -1;
-      changes.notify();
-      return { ok, reason, claimedNow: copy.clock.claimed };
-    };
-    return copy.journal === undefined ? confirm(true) : changes.until(copy.flush()).then(confirm);
-  }
-
-  /** The leader can't receive what this replica has. That is reported once for each leader. */
-  #refuseLeader(reason: string): Reply {
-    const { queue, hooks, leader } = this.#group;
-    if (this.#reportedLeader !== leader!.name) {
-      this.#reportedLeader = leader!.name;
-      const message = `the leader of the queue ${JSON.stringify(queue)} cannot take over, because ${reason}`;
-      hooks.emit({ type: "storage", path: "", message });
-    }
-    return refusal;
+    const known = Math.max(this.#lastTerm, copy.store.vote.term, copy.store.term);
+    this.#lastTerm = termAfter(known, this.#group.schedule.clockMs());
+    const parts = { group: this.#group, copy, settings: this.#settings, totals: this.#totals, replica: this };
+    this.#writable.leader = new Leader(parts, this.#lastTerm);
+    return this.leader!;
   }
 
   #resign(): void {
     this.leader?.end();
-    this.leader = undefined;
+    this.#writable.leader = undefined;
   }
 
   #fileProgressed(): void {

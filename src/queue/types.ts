@@ -125,6 +125,9 @@ export interface JobInfo<Value = unknown> extends WithPayload<Value> {
   readonly result: unknown;
 }
 
+/** Names a job. A string means the job with that id, or else the one with that key. */
+export type JobName = string | { readonly id: string } | { readonly key: string };
+
 /** What {@link Queue.update} can change. */
 export interface JobChanges<Value = unknown> {
   /** For the attempts that start from now on. */
@@ -244,6 +247,8 @@ export interface QueueStatus {
   readonly name: string;
   /** Id of the leader's peer. */
   readonly leader: string;
+  /** The format that all its replicas know: 3, or 2 while one runs release 0.6. */
+  readonly format?: number | undefined;
   readonly isPaused: boolean;
   readonly counts: QueueCounts;
   /** Jobs from an outdated file that may already have run. `counts` omits them. Undefined if the leader runs 0.5. */
@@ -292,14 +297,14 @@ export interface LocalQueue {
   readonly status: QueueStatus | undefined;
 }
 
-/** These calls reject with `failed` if a replica that they need runs release 0.5. `job` is a job's key or id. */
+/** These calls reject with `failed` if the leader runs release 0.5. */
 type QueueAdditions<Value> = Added<{
   /** Resolves with undefined if there is no such job. */
-  get?(job: string, options?: QueueCallOptions): Promise<JobInfo<Value> | undefined>;
+  get?(job: JobName, options?: QueueCallOptions): Promise<JobInfo<Value> | undefined>;
   /** @returns false if there is no such job, or if it has started and `delayMs` is given */
-  update?(job: string, changes: JobChanges<Value>, options?: QueueCallOptions): Promise<boolean>;
+  update?(job: JobName, changes: JobChanges<Value>, options?: QueueCallOptions): Promise<boolean>;
   /** The lines of {@link Job.log}, oldest first. */
-  logs?(job: string, options?: QueueCallOptions): Promise<string[]>;
+  logs?(job: JobName, options?: QueueCallOptions): Promise<string[]>;
   /** The jobs in a state, in the order in which they start or have finished. They are fetched in pages as you iterate. */
   list?(state: JobListState, options?: QueueCallOptions): AsyncGenerator<JobInfo<Value>, void, void>;
   count?(state: JobListState, options?: QueueCallOptions): Promise<number>;
@@ -308,7 +313,7 @@ type QueueAdditions<Value> = Added<{
   /** Changes the limits and the retention, for all processes and across restarts. */
   configure?(changes: QueueSettingsChanges, options?: QueueCallOptions): Promise<void>;
   settings?(options?: QueueCallOptions): Promise<QueueSettings>;
-  /** Creates or changes a schedule. With the same arguments it does nothing, so each process can call it at its start. */
+  /** Creates or changes a schedule. With the same arguments it does nothing, so each process can call it at its start. After a `timeout` it keeps trying, until the handle closes. */
   schedule?(name: string, payload: PayloadOf<Value>, options: ScheduleOptions): Promise<void>;
   /** Deletes a schedule, and its next run unless that is due. @returns false if there is no such schedule */
   unschedule?(name: string, options?: QueueCallOptions): Promise<boolean>;
@@ -342,14 +347,14 @@ export interface Queue<Value = unknown> extends AsyncDisposable, QueueAdditions<
   /** The failed jobs, oldest failure first. They are fetched in pages as you iterate. */
   failed(options?: FailedOptions): AsyncGenerator<FailedJob<Value>, void, void>;
   /** Gives a failed or doubtful job, named by its id or key, all its attempts again. @returns false if there is no such failed job */
-  retry(id: string, options?: QueueCallOptions): Promise<boolean>;
+  retry(id: JobName, options?: QueueCallOptions): Promise<boolean>;
   /** Deletes a job in any state, by its id or key. If it is running, its signal fires. @returns false if there is no such job */
-  remove(id: string, options?: QueueCallOptions): Promise<boolean>;
+  remove(id: JobName, options?: QueueCallOptions): Promise<boolean>;
   /** Stops giving jobs to workers in all processes. `add` still works. */
   pause(options?: QueueCallOptions): Promise<void>;
   resume(options?: QueueCallOptions): Promise<void>;
   counts(options?: QueueCallOptions): Promise<QueueCounts>;
-  /** Like `counts` and `failed`, it also works while copies are missing. */
+  /** Any leader answers it at once. While copies are missing, another leader may know of later changes. */
   status(options?: QueueCallOptions): Promise<QueueStatus>;
   /**
    * Finishes this handle's calls and jobs, and hands its replica over, as `peer.drain()` does. The peer stays open.

@@ -4,7 +4,6 @@ import { expect, test } from "vitest";
 import { itemLines } from "../../src/cli/commands/queue/export-format.js";
 import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
 import { isJob } from "../../src/queue/model/export-items.js";
-import { doubtfulError } from "../../src/queue/model/records.js";
 
 const stored = readFileSync("test/cli/queue-export-1.jsonl", "utf8");
 const jobLines = stored.split(/(?<=\n)/).slice(1, -1);
@@ -27,7 +26,7 @@ test("an export of version 1 is read with all that its jobs had", async () => {
     { state: { phase: "waiting", attempts: 4, crashes: 1, at: 1_700_000_060_000 } },
     { state: { phase: "failed", attempts: 20, detail: "ECONNREFUSED smtp.example.org" } },
     { state: { phase: "running", attempts: 2 } },
-    { record: { settings: '{"maxCrashes":2}' }, state: { phase: "failed", detail: doubtfulError } },
+    { record: { settings: '{"maxCrashes":2}' }, state: { phase: "doubtful", detail: "" } },
   ]);
   expect(jobs.map(itemLines)).toEqual(jobLines);
 });

@@ -1,8 +1,7 @@
 /** Exports and imports of keys, attributes, completed jobs, settings and schedules. */
 import { readFileSync } from "node:fs";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { ExportReader } from "../../src/cli/commands/queue/export-reader.js";
-import { Leader } from "../../src/queue/leader/leader.js";
 import { type Item, isJob, withProducers } from "../../src/queue/model/export-items.js";
 import { transferWorld } from "./transfer-world.js";
 import { empty, numbers } from "./world.js";
@@ -119,15 +118,4 @@ test("completed jobs make way for others, and never stop an import", async () =>
     added: 1,
     dropped: 1,
   });
-});
-
-test("records that an old replica can't store are refused with the reason", async () => {
-  const { imported, exported } = await transferWorld();
-  const old = vi.spyOn(Leader.prototype, "whyOutdated", "get").mockReturnValue("upgrade all replicas first");
-  onTestFinished(() => old.mockRestore());
-  await expect(imported(await storedItems())).rejects.toMatchObject({
-    code: "failed",
-    message: expect.stringContaining("upgrade all"),
-  });
-  expect(await exported()).toEqual([]);
 });

@@ -1,9 +1,8 @@
 /** Exports and imports of queues that keep running. */
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { AnswerError } from "../../src/index.js";
-import { Leader } from "../../src/queue/leader/leader.js";
 import { isJob, type WholeJob } from "../../src/queue/model/export-items.js";
-import { doubtfulError, idOf } from "../../src/queue/model/records.js";
+import { idOf } from "../../src/queue/model/records.js";
 import { transferWorld } from "./transfer-world.js";
 import { empty, numbers, TestDisk } from "./world.js";
 
@@ -78,16 +77,6 @@ test("an import continues after a crash of the leader, and adds no job twice", a
   expect(await counts()).toEqual({ ...empty, waiting: 40 });
 });
 
-test("a leader of release 0.5 is named as the cause, without a timeout", async () => {
-  const { leader, client, network, exported } = await transferWorld();
-  const status = await network.until(client.status());
-  const old = vi.spyOn(Leader.prototype, "respond");
-  old.mockImplementation(({ op }) => (op === "status" ? { ok: true, status } : { ok: false }));
-  onTestFinished(() => old.mockRestore());
-  expect(status.leader).toBe(leader.peer.id);
-  await expect(exported()).rejects.toThrow("runs release 0.5");
-});
-
 test("an outdated file does not revive a job that was imported as doubtful", async () => {
   const source = await transferWorld();
   const file = new TestDisk();
@@ -100,7 +89,7 @@ test("an outdated file does not revive a job that was imported as doubtful", asy
   await source.network.until(source.client.retry(id!));
   await source.network.advance(500);
   const { network, imported, replica, start, runs, doubtful } = await transferWorld();
-  await imported([{ record, state: { ...state!, phase: "failed", detail: doubtfulError } }]);
+  await imported([{ record, state: { ...state!, phase: "doubtful", detail: "" } }]);
   await replica({ file });
   (await start()).work();
   await network.advance(5_000);

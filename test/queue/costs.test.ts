@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { sample, seededRandom } from "../../src/core/random.js";
 import { heapBudget } from "../../src/queue/client/heap-budget.js";
 import { openQueue } from "../../src/queue/index.js";
-import { Operations } from "../../src/queue/leader/operations.js";
+import { jobReads } from "../../src/queue/leader/commands/job-reads.js";
 import { RangeSet } from "../../src/queue/model/range-set.js";
 import type { StateRecord } from "../../src/queue/model/records.js";
 import { blockMax, SortedList } from "../../src/queue/model/sorted-list.js";
@@ -58,12 +58,12 @@ test("a page of failed jobs reads hardly more jobs than it returns", () => {
       },
     });
   }
-  const operations = new Operations({ term: { copy: { store, now: 0 }, group: { pageBytes: 25_600 } } } as never);
+  const commands = jobReads({ term: { copy: { store, now: 0 }, group: { pageBytes: 25_600 } } } as never);
   reads = 0;
-  const { records = [], hasMore } = operations.failedPage({ producer: "p", seq: 10_001, at: -10_001, until: 0 });
+  const { records = [], value } = commands.failed({ cursor: { producer: "p", seq: 10_001, at: -10_001, until: 0 } });
   expect(reads).toBeLessThan(200);
   const seqs = (records as StateRecord[]).filter(({ type }) => type === "state").map(({ seq }) => seq);
-  expect([seqs, hasMore]).toEqual([Array.from({ length: 100 }, (_, index) => 10_000 - index), true]);
+  expect([seqs, value.cursor !== undefined]).toEqual([Array.from({ length: 100 }, (_, index) => 10_000 - index), true]);
 });
 
 test("the oldest waiting job is found without reading all of them, whatever its priority", () => {

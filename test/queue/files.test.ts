@@ -240,10 +240,10 @@ test("a file of format 1 opens whole", async () => {
 test("the file of another queue or of a later release is refused, and stays as it is", async () => {
   const { network } = await queueWorld();
   const later = version1();
-  later.set([3, 0xfc], 8);
+  later.set([4, 0xfb], 8);
   for (const [name, content, why] of [
     ["other", version1(), 'holds the queue "mail"'],
-    ["mail", later, "format 3"],
+    ["mail", later, "format 4"],
   ] as const) {
     const file = diskWith(content);
     await expect(openQueue(network.peers[0]!, name, { file })).rejects.toThrow(why);
@@ -306,7 +306,7 @@ test.each([
       { type: "job", ...key, addedAt, dueAt: addedAt, priority: 0, dedupeKey: "", settings: "", payload: "old" },
       { type: "state", ...key, attempts: 1, crashes: 0, ...state },
     ] as const;
-    return diskWith(Buffer.concat([headOf("mail", marker), blockOf(records, marker), blockOf([], marker)]));
+    return diskWith(Buffer.concat([headOf("mail", marker, 1), blockOf(records, marker), blockOf([], marker)]));
   }
   const pair = [
     fileWith({ version, phase: "waiting", at: doubtedAt + afterMs, detail: "" }),

@@ -1,4 +1,6 @@
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { networkOf } from "../../src/queue/file/format.js";
 import { listed, numbers, queueWorld, TestDisk } from "./world.js";
 
 test("a key names one job, which can be read, changed, replaced and removed", async () => {
@@ -95,17 +97,12 @@ test("defaults apply to each job that does not override them", async () => {
   await expect(replica({ defaults: { attempts: 0 } })).rejects.toMatchObject({ code: "bad-option" });
 });
 
-test("a file keeps format 1 until the queue stores something that release 0.5 lacks", async () => {
-  const { network, client, replica, add } = await queueWorld();
+test("a file of an earlier format is rewritten in the latest one, which `status` shows", async () => {
+  const { network, client, replica } = await queueWorld();
   const file = new TestDisk();
-  await replica({ copies: 1, file });
-  await network.until(client.listen(() => {}));
-  await add(["plain"]);
-  await network.until(listed(client, "waiting"));
-  expect(file.content[8]).toBe(1);
-  await add(["keyed"], { key: "k" });
-  await network.advance(100);
-  expect(file.content[8]).toBe(2);
+  file.content = readFileSync(new URL("format-2.queue", import.meta.url));
+  await replica({ copies: 1, file, adoptFrom: networkOf(file.content) });
+  expect([file.content[8], (await network.until(client.status())).format]).toEqual([3, 3]);
 });
 
 test.each([

@@ -39,7 +39,7 @@ class Volume {
 
 function contentOf(records: readonly QueueRecord[]): Buffer<ArrayBuffer> {
   const marker = newMarker();
-  return Buffer.concat([headOf("mail", marker), blockOf(records, marker), blockOf([], marker)]);
+  return Buffer.concat([headOf("mail", marker, 1), blockOf(records, marker), blockOf([], marker)]);
 }
 
 function fileOf(network: string) {
@@ -135,6 +135,8 @@ test.each([
   const all = [];
   for (const file of files) all.push(await replica({ copies: 1, file }));
   await add(["a"]);
+  // No call waits for the standby's mark.
+  await network.advance(100);
   for (const { peer } of all) network.crash(peer);
   await network.advance(10_000);
   for (const slot of slots) await replica({ copies: 1, file: files[slot] });

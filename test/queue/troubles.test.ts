@@ -127,7 +127,11 @@ test("jobs from dispatch that wait next to a queue name that slip", async () => 
   follower.peer.on("no-worker", ({ message }) => messages.push(message));
   for (const topic of ["mail", "other"]) follower.peer.dispatch(topic, "job").catch(() => {});
   await network.advance(15_000);
-  expect(messages.map((message) => message.includes("queue.add()"))).toEqual([true, false]);
+  const hints = messages.map((message) => [/"(mail|other)"/.exec(message)![1], message.includes("queue.add()")]);
+  expect(hints.sort()).toEqual([
+    ["mail", true],
+    ["other", false],
+  ]);
 });
 
 test("enqueue on the name of a queue warns once, unless the topic has a subscriber", async () => {

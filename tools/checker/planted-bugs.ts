@@ -192,9 +192,9 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "ack-before-replication": queueBug(
     "no job lost",
     52,
-    "replication/replication",
-    "await this.commit()",
-    "this.commit()",
+    "leader/commands/command-requests",
+    "await replication.commit()",
+    "replication.commit()",
   ),
   "ack-before-sync": queueBug(
     "no job lost",
@@ -213,9 +213,9 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "leader-overwrites": queueBug(
     "no job lost",
     2,
-    "replication/replica-link",
-    "merge.wanted.push(record);",
-    'this.term.write({ ...record, type: "done", last: record.seq, at: 0 });',
+    "replication/merge",
+    "this.wanted.push(this.#open);",
+    'this.#term.write({ ...this.#open, type: "done", last: this.#open.seq, at: 0 });',
   ),
   "impatient-last-replica": queueBug("drain reports losses", 43, "replication/handover", "!group.mayBeJoined", "true"),
   "forgetful-survivor": queueBug(
@@ -234,8 +234,8 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
       "attempts count",
       84,
       "worker/worker",
-      'this.#finish(attempt, "returned");',
-      'this.#finish(attempt, "error", "its worker was closed");',
+      '{ outcome: isGraceful ? "returned" : "crashed" }',
+      'isGraceful ? { outcome: "error", error: "its worker was closed" } : { outcome: "crashed" }',
     ),
     needs: ({ slots }) => slots.some(({ drainMs }) => drainMs !== undefined),
   },
@@ -247,11 +247,17 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     edits: [
       { file: "src/queue/replication/handover.ts", from: "link.isStaying && !link.isSynced", to: "false" },
       { file: "src/queue/replication/replication.ts", from: "link.isStaying && link.isNewcomer", to: "false" },
-      { file: "src/queue/replication/replication.ts", from: "this.linkTo(name)?.isAwaited", to: "false" },
+      { file: "src/queue/replication/replication.ts", from: "other.isAwaited", to: "false" },
     ],
   },
   "doubt-as-failure": {
-    ...queueBug("no job repeated", 354, "model/transitions", "detail: doubtfulError", 'detail: "outdated"'),
+    ...queueBug(
+      "no job repeated",
+      354,
+      "model/transitions",
+      'phase: to === "parked" ? "waiting" : to,',
+      'phase: to === "parked" ? "waiting" : to === "doubtful" ? "failed" : to,',
+    ),
     needs: ({ steps }) => steps.some((step) => step.do === "skip"),
   },
   "foreign-file": queueBug("a file has one owner", 28, "file/journal", "networkBlockOf(network, this.#marker),", ""),
@@ -267,13 +273,19 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     "no job repeated",
     1,
     "worker/worker",
-    'unsent.push(resultOf(state, "running"));',
+    'unsent.push(resultOf(state, { outcome: "running" }));',
     ";",
   ),
   "silent-drain": queueBug("drain reports losses", 1, "replica", "unsaved.length === 0 ||", "true ||"),
   "short-delay": queueBug("no early start", 1, "leader/admission", "now + record.dueAt", "now + (record.dueAt >> 1)"),
   "extra-attempt": queueBug("attempts count", 2, "model/transitions", "made >= attempts", "made > attempts"),
-  "forgotten-pause": queueBug("commands take effect", 39, "model/store", "yield pause;", ""),
+  "forgotten-pause": queueBug(
+    "commands take effect",
+    39,
+    "model/store",
+    "[this.pause, ...this.entries",
+    "[...this.entries",
+  ),
   "skipped-run": {
     ...queueBug(
       "no run skipped",
@@ -309,13 +321,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     ],
   },
   "ignored-key": {
-    ...queueBug(
-      "a key names one job",
-      4,
-      "leader/admission",
-      "record.key ? store.find(record.key) : undefined",
-      "undefined",
-    ),
+    ...queueBug("a key names one job", 4, "leader/admission", "record.key ? store.find(", "false ? store.find("),
     needs: (plan) => callsOf(plan).some(({ kind }) => kind === "get"),
   },
   "excess-retention": {

@@ -1,19 +1,28 @@
-/** Sends commands to the leader in order, one batch at a time, and repeats each until a leader answers it. */
-
+/** The only way to the leader's commands: in order, one batch at a time, and repeated until a leader answers. */
 import type { Group } from "../group/group.js";
-import { isOutdated, whyOutdated } from "../group/members.js";
 import type { QueueRecord } from "../model/records.js";
 import { itemBytes, pack, unpack } from "../protocol/batch.js";
 import type { Command, CommandName, CommandResult, LaneName } from "../protocol/commands.js";
-import type { Reply } from "../protocol/messages.js";
+import type { Answer, Reply, StreamPosition } from "../protocol/messages.js";
 
 /** Who waits for a command. */
 export interface Caller {
-  onResult(result: CommandResult): void;
+  /** @param isResent - whether an earlier leader may have run it too */
+  onResult(result: CommandResult, isResent: boolean): void;
   /** If it has this, the command is given up after a failed request. `isInDoubt`: a leader may have run it. */
   onFailure?(isInDoubt: boolean): void;
   /** The queue has been closed. */
   onEnd?(): void;
+  /** Is asked before each resend for the records that are still wanted. With none, the command is given up. */
+  recordsToResend?(isInDoubt: boolean): readonly QueueRecord[];
+}
+
+/** What a lane needs of its client. */
+export interface LaneOwner {
+  /** The leader has refused a request for this reason, or has answered it. */
+  onReason(reason: string | undefined): void;
+  /** If the lane has this, its process may be the second copy of a change. See `Follower.reaches`. */
+  reaches?(at: StreamPosition): Promise<boolean> | false;
 }
 
 interface Pending {
@@ -22,30 +31,36 @@ interface Pending {
   readonly caller: Caller;
 }
 
+/** Their senders have fitted the jobs to the limit, which leaves space for the rest of a message. */
+const carriesPages = (name: CommandName): boolean => name === "add" || name === "import";
+
 /** One lane of one process. */
 export class Lane {
   readonly #group: Group;
   readonly #name: LaneName;
-  readonly #onReply: (reply: Reply | undefined) => void;
+  readonly #owner: LaneOwner;
   readonly #pending = new Set<Pending>();
   #lastNumber = 0;
   #isSending = false;
 
-  constructor(group: Group, name: LaneName, onReply: (reply: Reply | undefined) => void) {
+  constructor(group: Group, name: LaneName, owner: LaneOwner) {
     this.#group = group;
     this.#name = name;
-    this.#onReply = onReply;
+    this.#owner = owner;
   }
 
   /** @returns a function that gives the command up */
   push(name: CommandName, args: object, records: readonly QueueRecord[] | undefined, caller: Caller): () => void {
-    const bytes = itemBytes(args, records);
+    const { jobMaxBytes, pageBytes, changes } = this.#group;
+    const bytes = carriesPages(name) ? pageBytes : itemBytes(args, records);
     const pending = { command: { name, number: ++this.#lastNumber, args, records }, bytes, caller };
-    const { jobMaxBytes } = this.#group;
-    if (this.#group.changes.isEnded) caller.onEnd?.();
-    else if (bytes > jobMaxBytes)
-      caller.onResult({ refusal: "too-large", reason: `the call has ${bytes} bytes, and the limit is ${jobMaxBytes}` });
-    else this.#pending.add(pending);
+    if (changes.isEnded) caller.onEnd?.();
+    else if (bytes <= jobMaxBytes) this.#pending.add(pending);
+    else
+      caller.onResult(
+        { refusal: "too-large", reason: `the call has ${bytes} bytes, and the limit is ${jobMaxBytes}` },
+        false,
+      );
     if (!this.#isSending) void this.#sendAll();
     return () => this.#pending.delete(pending);
   }
@@ -63,20 +78,21 @@ export class Lane {
     await undefined;
     for (let failures = 0; this.#pending.size > 0; ) {
       const { leader } = group;
-      const batch = this.#nextBatch();
-      if (leader !== undefined && isOutdated(leader)) {
-        for (const pending of batch) this.#settle(pending, { refusal: "failed", reason: whyOutdated(leader) });
-        continue;
-      }
+      const batch = this.#nextBatch(failures > 0);
+      if (batch.length === 0) break;
       const [commands, records] = pack(batch.map(({ command }) => command));
-      const reply = await group.call(leader, {
+      // After a failure, any follower may confirm the change.
+      const mayConfirm = (failures === 0 && this.#owner.reaches !== undefined) || undefined;
+      let reply: Reply<"commands"> | undefined = await group.call(leader, {
         op: "commands",
         lane: this.#name,
         member: group.self,
         commands,
         records,
+        mayConfirm,
       });
-      this.#onReply(reply);
+      if (reply?.ok && reply.awaits !== undefined && !(await this.#owner.reaches!(reply.awaits))) reply = undefined;
+      this.#owner.onReason(reply?.ok ? undefined : reply?.reason);
       if (reply?.ok) this.#take(batch, reply);
       else this.#fail(batch, reply === undefined || reply.isApplied === true);
       if (reply?.ok) failures = 0;
@@ -86,10 +102,13 @@ export class Lane {
     this.#isSending = false;
   }
 
-  #nextBatch(): Pending[] {
+  #nextBatch(isResend: boolean): Pending[] {
     const batch: Pending[] = [];
     let bytes = 0;
     for (const pending of this.#pending) {
+      const records = isResend ? pending.caller.recordsToResend?.(pending.command.isResent === true) : undefined;
+      if (records !== undefined) pending.command = { ...pending.command, records };
+      if (records?.length === 0 && this.#pending.delete(pending)) continue;
       bytes += pending.bytes;
       if (bytes > this.#group.pageBytes && batch.length > 0) break;
       batch.push(pending);
@@ -97,12 +116,11 @@ export class Lane {
     return batch;
   }
 
-  #take(batch: readonly Pending[], { results = [], records }: Reply): void {
-    for (const [index, result] of unpack<CommandResult>(results, records).entries())
-      this.#settle(batch[index]!, result);
-    // The leader has run this one too, but its result did not fit into the reply.
-    const cut = batch[results.length];
-    if (cut !== undefined) cut.command = { ...cut.command, isResent: true };
+  #take(batch: readonly Pending[], { results, records }: Answer<"commands">): void {
+    for (const [index, result] of unpack<CommandResult>(results, records).entries()) {
+      const pending = batch[index]!;
+      if (this.#pending.delete(pending)) pending.caller.onResult(result, pending.command.isResent === true);
+    }
   }
 
   #fail(batch: readonly Pending[], isInDoubt: boolean): void {
@@ -112,9 +130,5 @@ export class Lane {
       this.#pending.delete(pending);
       pending.caller.onFailure(pending.command.isResent === true);
     }
-  }
-
-  #settle(pending: Pending, result: CommandResult): void {
-    if (this.#pending.delete(pending)) pending.caller.onResult(result);
   }
 }

@@ -2,7 +2,7 @@
 
 import type { Group } from "../group/group.js";
 import type { EventRecord } from "../model/records.js";
-import type { ListenerRequest, Reply, WithRecords } from "../protocol/messages.js";
+import type { Reply, Request } from "../protocol/messages.js";
 
 /**
  * Takes the next events, and never rejects. The stream waits for it, so a slow listener needs no buffer.
@@ -38,7 +38,7 @@ export class Listeners {
   }
 
   /** Takes a page from the leader, and says where the next one must begin. */
-  async respond({ after = 0, records = [] }: ListenerRequest & WithRecords): Promise<Reply> {
+  async respond({ after = 0, records = [] }: Request<"events">): Promise<Reply<"events">> {
     for (const listener of this.#all) {
       // It was added while this page was on its way, and needs earlier events first.
       if (listener.after < after) continue;

@@ -1,7 +1,7 @@
 /** The caller's side of the commands that take several pages. */
 import type { AttributeRecord, EntryRecord, QueueRecord } from "../model/records.js";
 import type { ScheduleEntry } from "../model/schedule-entry.js";
-import type { ArgsOf, CommandName, Range, ResultOf, Selection } from "../protocol/commands.js";
+import type { ArgsOf, CommandName, OfJob, Range, ResultOf, Selection } from "../protocol/commands.js";
 
 /** Sends one command to the leader. */
 export type Send = <Name extends CommandName>(
@@ -11,10 +11,14 @@ export type Send = <Name extends CommandName>(
 ) => Promise<ResultOf<Name>>;
 
 /** Some lines of a job's log, and the number of all. */
-export async function readLog(send: Send, job: string, wanted: Range): Promise<{ lines: string[]; total: number }> {
+export async function readLog(
+  send: Send,
+  job: string | OfJob,
+  wanted: Range,
+): Promise<{ lines: string[]; total: number }> {
   const lines: string[] = [];
   for (let range = wanted; ; ) {
-    const { value, records = [] } = await send("logs", { job, range });
+    const { value, records = [] } = await send("logs", { ...(typeof job === "string" ? { job } : job), range });
     for (const line of records as AttributeRecord[]) lines.push(line.value);
     if (value!.rest === undefined) return { lines, total: value!.total };
     range = value!.rest;

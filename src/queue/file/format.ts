@@ -6,6 +6,7 @@
 
 import { latestFormat, type QueueRecord } from "../model/records.js";
 import { decodePage, encodePage } from "../protocol/codec.js";
+import { fromOlder } from "../protocol/older-records.js";
 
 const magic = "hearsayq";
 /** The version is followed by its complement, so that damage is not taken for a later release. */
@@ -39,14 +40,13 @@ function sealed(block: Buffer, marker: Uint8Array): Buffer {
 }
 
 /** The preamble and the first block. */
-export function headOf(name: string, marker: Uint8Array, format = 1): Buffer {
+export function headOf(name: string, marker: Uint8Array, format: number = latestFormat): Buffer {
   const block = sealed(Buffer.concat([Buffer.alloc(at.body), Buffer.from(name)]), marker);
   return Buffer.concat([Buffer.from(magic), Buffer.of(format, 0xff - format), block]);
 }
 
 /**
- * The second block. Its body is a page that names a producer and has no records. Release 0.5 skips that, so it can
- * still open the file after a rollback.
+ * The second block. Its body is a page that names a producer and has no records. Files of release 0.5 lack it.
  */
 export function networkBlockOf(network: string, marker: Uint8Array): Buffer {
   const name = Buffer.from(network);
@@ -82,6 +82,14 @@ function versionOf(file: Buffer): number | undefined {
     : undefined;
 }
 
+/**
+ * Whether an earlier release has written a file. If its preamble is damaged, it counts as such: the older meanings
+ * rarely apply to today's records, whereas a doubtful job that is read as failed could be retried.
+ */
+function isOlderFile(file: Buffer): boolean {
+  return versionOf(file) !== latestFormat;
+}
+
 /** Why this queue must leave an intact file alone. Undefined if it may use the file. */
 export function whyForeign(file: Buffer, name: string): string | undefined {
   const version = versionOf(file) ?? latestFormat;
@@ -93,6 +101,7 @@ export function whyForeign(file: Buffer, name: string): string | undefined {
 /** Yields the records of each intact block. `torn`: only the last write is incomplete. */
 export function* readBlocks(file: Buffer): Generator<QueueRecord[], "intact" | "torn" | "damaged"> {
   if (file.length === 0) return "intact";
+  const isOlder = isOlderFile(file);
   let isDamaged = !versionOf(file);
   let hasSnapshot = false;
   let markerAt = preambleBytes;
@@ -108,7 +117,7 @@ export function* readBlocks(file: Buffer): Generator<QueueRecord[], "intact" | "
       continue;
     }
     hasSnapshot ||= body.length === 0;
-    if (start > preambleBytes) yield decodePage(body);
+    if (start > preambleBytes) yield isOlder ? decodePage(body).map(fromOlder) : decodePage(body);
     markerAt = start;
     start += at.body + body.length;
   }

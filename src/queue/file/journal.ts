@@ -1,10 +1,10 @@
 /** Keeps a replica's state in an append-only log, with group commit and compaction. */
 import { HearsayError } from "../../api/errors.js";
-import { Queue } from "../../core/collections/queue.js";
 import { backoffMs } from "../../core/timing/backoff.js";
+import type { Writable } from "../../core/writable.js";
 import { fileTrouble } from "../../storage/file-trouble.js";
+import { Backlog, type Change } from "../model/backlog.js";
 import { pageMaxBytes, sourceOf, takePage } from "../model/pages.js";
-import { latestFormat, type QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
 import { asBuffer } from "../protocol/codec.js";
 import type { QueueStorage } from "../types.js";
@@ -32,26 +32,26 @@ export interface JournalOwner extends FileOwner {
   absorb(state: Store): void;
 }
 
-/** The log of one replica. Its fields are read-only outside. */
+/** The log of one replica. */
 export class Journal {
+  readonly #writable: Writable<Journal> = this;
   /** Number of appended records that are on disk, or that {@link error} has kept from it. */
-  position = 0;
-  appended = 0;
+  readonly position: number = 0;
+  readonly appended: number = 0;
   /** Set from a failed write until the whole state is on disk again. */
-  error: HearsayError | undefined;
+  readonly error: HearsayError | undefined;
   /** `lost`: the lock is not this process's. `taken`: the last try to regain it has found another owner. */
-  lock: "held" | "lost" | "taken" = "held";
+  readonly lock: "held" | "lost" | "taken" = "held";
   /** The last `clock` record. */
-  skewMs = 0;
+  readonly skewMs: number = 0;
   readonly #storage: QueueStorage;
   readonly #locked: LockedStorage | undefined;
   #lockCheckedAt = Number.NEGATIVE_INFINITY;
   readonly #watchdog: Watchdog;
   readonly #owner: JournalOwner;
   readonly #marker = newMarker();
-  readonly #pending = new Queue<QueueRecord>();
+  #pending = new Backlog();
   #fileBytes = 0;
-  #fileFormat = 1;
   /** `stale`: the file must be rewritten. `waiting`: the same, but only after a backoff. */
   #state: "current" | "stale" | "waiting" | "closed" = "stale";
   #writing: Promise<void> | undefined;
@@ -87,12 +87,12 @@ export class Journal {
     return this.#writing !== undefined;
   }
 
-  /** Queues a record that the store has applied. */
-  append(record: QueueRecord): void {
-    this.appended++;
-    if (record.type === "clock") this.skewMs = record.skewMs;
-    if (this.#state !== "waiting") this.#pending.push(record);
-    if (this.error !== undefined) this.position = this.appended;
+  /** Queues a change that the store has applied. A group shares one block, whose checksum makes it atomic. */
+  append(change: Change): void {
+    this.#writable.appended += "type" in change ? 1 : change.length;
+    if ("type" in change && change.type === "clock") this.#writable.skewMs = change.skewMs;
+    if (this.#state !== "waiting") this.#pending.push(change);
+    if (this.error !== undefined) this.#writable.position = this.appended;
   }
 
   /** Starts to write the queued records. Those that come during a write share the next one. */
@@ -125,13 +125,8 @@ export class Journal {
     return this.#state === "stale" || (this.#state === "current" && (this.#pending.size > 0 || this.#needsRewrite));
   }
 
-  /** A file keeps format 1 for as long as it can, so that release 0.5 still opens it after a rollback. */
-  get #format(): number {
-    return this.#owner.store.isExtended ? latestFormat : 1;
-  }
-
   get #needsRewrite(): boolean {
-    return this.#fileFormat < this.#format || this.#fileBytes > 2 * this.#owner.store.snapshotBytes + slackBytes;
+    return this.#fileBytes > 2 * this.#owner.store.snapshotBytes + slackBytes;
   }
 
   /** Taking the lock stops the process that has it, so a file that this one would refuse is refused before. */
@@ -143,7 +138,7 @@ export class Journal {
 
   /** The other process may have added and finished jobs, so the file is read again before it is rewritten. */
   async #retake(): Promise<void> {
-    this.lock = this.#locked!.isFree() ? "lost" : "taken";
+    this.#writable.lock = this.#locked!.isFree() ? "lost" : "taken";
     if (this.lock === "taken") throw new Error(lockLostMessage);
     const content = await this.#take();
     const state = new Store();
@@ -164,7 +159,7 @@ export class Journal {
     let block = blocks.next();
     for (; !block.done; block = blocks.next()) {
       for (const record of block.value) {
-        if (record.type === "clock") this.skewMs = record.skewMs;
+        if (record.type === "clock") this.#writable.skewMs = record.skewMs;
         else store.apply(record);
       }
       await schedule.slices.turnIfOver();
@@ -201,12 +196,12 @@ export class Journal {
   async #commit(): Promise<Uint8Array> {
     const blocks: Uint8Array[] = [];
     while (this.#pending.size > 0 && blocks.length < writePagesMax)
-      blocks.push(blockOf(takePage(this.#pending, pageMaxBytes), this.#marker));
+      blocks.push(blockOf(this.#pending.take(pageMaxBytes), this.#marker));
     const bytes = blocks.length === 1 ? blocks[0]! : Buffer.concat(blocks);
     const position = this.appended - this.#pending.size;
     await this.#watchdog.append(bytes);
     this.#fileBytes += bytes.length;
-    this.position = position;
+    this.#writable.position = position;
     this.#owner.progressed();
     return bytes;
   }
@@ -221,34 +216,38 @@ export class Journal {
   /** Commits continue in the old file between two pages, so a large compaction does not hold up `add`. */
   async *#compacted(): AsyncIterable<Uint8Array> {
     const { name, network, store } = this.#owner;
-    const { isCleared } = store;
-    this.#fileFormat = this.#format;
+    const { isCleared, history, vote } = store;
     const snapshot = sourceOf(store.snapshot());
     const committed: Uint8Array[] = [];
     yield Buffer.concat([
-      headOf(name, this.#marker, this.#fileFormat),
+      headOf(name, this.#marker),
       networkBlockOf(network, this.#marker),
       blockOf([{ type: "clock", skewMs: this.skewMs }], this.#marker),
     ]);
     while (snapshot.first !== undefined) {
       yield blockOf(takePage(snapshot, pageMaxBytes), this.#marker);
-      if (this.#state === "current" && this.#pending.size > 0) committed.push(await this.#commit());
+      // A page may show part of a group, so the new file must not take the old one's place without the rest.
+      const { appended } = this;
+      while (this.#state === "current" && this.#pending.size > 0 && this.position < appended)
+        committed.push(await this.#commit());
     }
     if (isCleared) yield blockOf([{ type: "clear" }], this.#marker);
+    yield blockOf([vote, { type: "history", spans: history }], this.#marker);
     yield Buffer.concat([blockOf([], this.#marker), ...committed]);
   }
 
   /** After a failed sync, the file's tail is unknown. So nothing is appended to it again. */
   #fail(cause: Error): void {
-    this.error = this.#failure("write", cause);
+    const error = this.#failure("write", cause);
+    this.#writable.error = error;
     this.#state = "waiting";
-    this.#pending.takeAll();
-    this.position = this.appended;
+    this.#pending = new Backlog();
+    this.#writable.position = this.appended;
     const wasHeld = this.lock === "held";
-    if (this.#locked?.isHeld() !== false) this.lock = "held";
-    else if (wasHeld) this.lock = "lost";
+    if (this.#locked?.isHeld() !== false) this.#writable.lock = "held";
+    else if (wasHeld) this.#writable.lock = "lost";
     if (this.#owner.schedule.isEnded) return;
-    if (this.#failures++ === 0 || (wasHeld && this.lock !== "held")) this.#owner.report(this.error.message);
+    if (this.#failures++ === 0 || (wasHeld && this.lock !== "held")) this.#owner.report(error.message);
     const pauseMs = this.lock === "held" ? backoffMs(this.#failures - 1, retryFirstMs, retryMaxMs) : retryFirstMs;
     this.#cancelRetry?.();
     this.#cancelRetry = this.#owner.schedule.after(pauseMs, () => this.#retry());
@@ -262,10 +261,10 @@ export class Journal {
   }
 
   #recover(): void {
-    this.error = undefined;
-    this.lock = "held";
+    this.#writable.error = undefined;
+    this.#writable.lock = "held";
     this.#failures = 0;
-    this.position = this.appended - this.#pending.size;
+    this.#writable.position = this.appended - this.#pending.size;
     this.#owner.report(`${this.#storage.path} can be written again`);
     this.#owner.progressed();
   }

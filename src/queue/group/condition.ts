@@ -1,6 +1,8 @@
 /** A condition variable: loops sleep on it until something changes, so an idle queue needs no timer. */
+
 import type { Schedule } from "../../api/scheduling/schedule.js";
 import { backoffMs } from "../../core/timing/backoff.js";
+import type { Writable } from "../../core/writable.js";
 
 /** The pause before a call to another member is repeated, unless the membership changes first. */
 export function repeatDelayMs(earlierFailures: number): number {
@@ -9,8 +11,8 @@ export function repeatDelayMs(earlierFailures: number): number {
 
 /** Whoever changes what a predicate reads must call {@link notify}. */
 export class Condition {
-  /** Read-only outside. */
-  isEnded = false;
+  readonly #writable: Writable<Condition> = this;
+  readonly isEnded: boolean = false;
   readonly #schedule: Schedule;
   readonly #waits = new Set<{ isMet(): boolean; finish(isMet: boolean): void }>();
 
@@ -40,7 +42,7 @@ export class Condition {
   }
 
   end(): void {
-    this.isEnded = true;
+    this.#writable.isEnded = true;
     for (const wait of this.#waits) wait.finish(false);
   }
 }

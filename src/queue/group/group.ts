@@ -4,12 +4,24 @@ import type { Presence } from "../../api/maps/shared-maps.js";
 import { json } from "../../api/messages/payload.js";
 import type { Peer } from "../../api/peer.js";
 import type { Schedule } from "../../api/scheduling/schedule.js";
+import type { Writable } from "../../core/writable.js";
 import { pageMaxBytes } from "../model/pages.js";
 import { latestFormat, processOf } from "../model/records.js";
-import { decodeMessage, encodeMessage, type Reply, type Request, refusal } from "../protocol/messages.js";
+import {
+  decodeMessage,
+  encodeMessage,
+  isOlderMessage,
+  type Op,
+  type Reply,
+  type Request,
+  refusal,
+} from "../protocol/messages.js";
+import { askOlder } from "../protocol/older-receivers.js";
+import { answerOlder } from "../protocol/older-senders.js";
 import { Condition, repeatDelayMs } from "./condition.js";
 import {
   type Announcement,
+  formatOf,
   type Member,
   memberOf,
   queuePrefix,
@@ -22,6 +34,8 @@ import {
 const callTimeoutMs = 30_000;
 const presenceKey = "member";
 
+const encodeReply = (reply: Reply): Uint8Array => encodeMessage(reply, latestFormat);
+
 /** The roles of this process. */
 export interface GroupListener {
   respond(request: Request, from: string): Reply | Promise<Reply>;
@@ -29,8 +43,9 @@ export interface GroupListener {
   statusChanged(): void;
 }
 
-/** Its fields are read-only outside. */
+/** One queue, as one process sees it. */
 export class Group {
+  readonly #writable: Writable<Group> = this;
   readonly queue: string;
   /** The name of this process as a member and producer. */
   readonly self: string;
@@ -41,13 +56,13 @@ export class Group {
   /** The largest job that this peer can send. */
   readonly ownJobMaxBytes: number;
   /** The largest job that every member can receive. A larger one would block all that follow it. */
-  jobMaxBytes: number;
+  readonly jobMaxBytes: number;
   /** Whether the members from before this peer's start are known. */
-  isReady = false;
+  readonly isReady: boolean = false;
   /** When a member that listens for events was last declared dead, by `schedule.now`. */
-  listenerLostAt: number = Number.NEGATIVE_INFINITY;
-  members: readonly Member[] = [];
-  replicas: readonly ReplicaMember[] = [];
+  readonly listenerLostAt: number = Number.NEGATIVE_INFINITY;
+  readonly members: readonly Member[] = [];
+  readonly replicas: readonly ReplicaMember[] = [];
   readonly #peer: Peer;
   readonly #topic: string;
   readonly #presence: Presence;
@@ -70,9 +85,10 @@ export class Group {
     this.#peer = peer;
     this.#listener = listener;
     const stopAnswering = hooks.answer(this.#topic, ({ payload, origin }) => {
+      if (isOlderMessage(payload)) return answerOlder(payload, (request) => listener.respond(request, origin));
       const request = decodeMessage<Request>(payload);
       const reply = request === undefined ? refusal : listener.respond(request, origin);
-      return reply instanceof Promise ? reply.then(encodeMessage) : encodeMessage(reply);
+      return reply instanceof Promise ? reply.then(encodeReply) : encodeReply(reply);
     });
     const updates = this.#presence.changes();
     this.#stop = () => {
@@ -137,6 +153,13 @@ export class Group {
     return peer?.epoch !== epoch || peer.status === "dead";
   }
 
+  /** Whether a member's process has said that it has ended. */
+  hasLeft(member: string): boolean {
+    const { id, epoch } = processOf(member);
+    const peer = this.hooks.peer(id);
+    return peer?.epoch === epoch && peer.status === "left";
+  }
+
   /** Changes this process's presence entry. */
   announce(change: Omit<Announcement, "name">): void {
     if (this.changes.isEnded) return;
@@ -151,15 +174,21 @@ export class Group {
   }
 
   /** @returns undefined if there is no reply, so that the outcome is unknown */
-  async call(to: Member | undefined, request: Request): Promise<Reply | undefined> {
+  async call<Name extends Op>(
+    to: Member | undefined,
+    typed: Request<Name> & { readonly op: Name },
+  ): Promise<Reply<Name> | undefined> {
     if (to === undefined || this.changes.isEnded) return refusal;
+    const request = typed as unknown as Request;
     if (to.name === this.self) {
       // A loop of local calls must not starve the event loop.
       await this.schedule.slices.turnIfOver();
-      return this.changes.isEnded ? refusal : this.#listener.respond(request, to.id);
+      return this.changes.isEnded ? refusal : (this.#listener.respond(request, to.id) as Reply<Name>);
     }
-    const answer = await this.hooks.ask(to.id, this.#topic, encodeMessage(request), callTimeoutMs);
-    return answer === undefined ? undefined : decodeMessage<Reply>(answer);
+    const format = formatOf(to);
+    if (format >= latestFormat) return this.#ask(to, request);
+    const reply = await askOlder(request, { format, address: to.address, ask: (older) => this.#ask(to, older) });
+    return reply as Reply<Name> | undefined;
   }
 
   /** Waits before the next try after a call to this leader has failed, or until there is another leader. */
@@ -198,6 +227,11 @@ export class Group {
     if (this.#announcement !== undefined && !this.schedule.isEnded) this.#presence.untrack(presenceKey);
   }
 
+  async #ask<Message extends object>(to: Member, request: object): Promise<Message | undefined> {
+    const answer = await this.hooks.ask(to.id, this.#topic, encodeMessage(request, formatOf(to)), callTimeoutMs);
+    return answer === undefined ? undefined : decodeMessage<Message>(answer);
+  }
+
   /** Full shared maps refuse the entry, and most callers have nobody to throw that to. */
   #track(earlierFailures: number): void {
     const announcement = this.#announcement;
@@ -215,7 +249,7 @@ export class Group {
   }
 
   async #watch(updates: AsyncIterable<unknown>): Promise<void> {
-    this.isReady = true;
+    this.#writable.isReady = true;
     this.#refresh();
     for await (const _ of updates) this.#refresh();
   }
@@ -223,11 +257,12 @@ export class Group {
   #refresh(): void {
     if (!this.isReady || this.changes.isEnded) return;
     const before = this.leader?.name;
-    if (this.members.some(({ name, listens }) => listens && this.isDead(name))) this.listenerLostAt = this.schedule.now;
-    this.members = this.#presence.list().flatMap((entry) => memberOf(entry) ?? []);
-    this.replicas = replicasOf(this.members);
+    if (this.members.some(({ name, listens }) => listens && this.isDead(name)))
+      this.#writable.listenerLostAt = this.schedule.now;
+    this.#writable.members = this.#presence.list().flatMap((entry) => memberOf(entry) ?? []);
+    this.#writable.replicas = replicasOf(this.members);
     const limits = this.members.flatMap(({ maxPayloadBytes }) => maxPayloadBytes ?? []);
-    this.jobMaxBytes = Math.min(this.hooks.maxPayloadBytes, ...limits) - reservedBytes;
+    this.#writable.jobMaxBytes = Math.min(this.hooks.maxPayloadBytes, ...limits) - reservedBytes;
     const hasNewLeader = this.leader?.name !== before;
     // The loops that start here must not inherit the async context of whoever has called the queue.
     this.schedule.runner.isolated(() => this.#listener.membersChanged(hasNewLeader));

@@ -2,7 +2,7 @@
 
 import type { Present } from "../../api/maps/shared-maps.js";
 import { type Address, splitAddress } from "../../core/model/address.js";
-import { contentBytes, idOf, latestFormat, type QueueRecord } from "../model/records.js";
+import { contentBytes, idOf, type QueueRecord } from "../model/records.js";
 
 export { queuePrefix } from "../../api/outbound/queue-name-hints.js";
 
@@ -64,14 +64,15 @@ export function whyTooLarge(record: QueueRecord, { address }: Member): string {
   return `${what} is too large for the peer at ${address}: raise its maxPayloadBytes to ${contentBytes(record) + reservedBytes} or more`;
 }
 
-/** Whether a member can't read format 2. */
-export function isOutdated({ format = 1 }: Member): boolean {
-  return format < latestFormat;
+/** The newest format that a member knows. */
+export function formatOf({ format = 1 }: Member): number {
+  return format;
 }
 
-/** For people: what to do about a replica that can't read format 2. */
-export function whyOutdated({ address }: Member): string {
-  return `the replica at ${address} runs release 0.5, which has no keys, listings, retention, schedules, limits, progress or events: upgrade all replicas first`;
+/** For people: why a replica can't share the queue with this one. Undefined if it can. */
+export function whyOutdated(member: Member): string | undefined {
+  if (formatOf(member) > 1) return undefined;
+  return `the replica at ${member.address} runs release 0.5: upgrade all replicas to 0.6 first, and then to this release`;
 }
 
 /** The replicas in order of succession. The first one leads. */

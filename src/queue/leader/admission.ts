@@ -5,6 +5,7 @@ import {
   contentBytes,
   type DedupeMode,
   idOf,
+  isDoubtful,
   type JobRecord,
   type JobSettings,
   keyOf,
@@ -14,7 +15,7 @@ import {
 } from "../model/records.js";
 import { bytesOf } from "../model/store.js";
 import { requeued } from "../model/transitions.js";
-import type { Change } from "../protocol/messages.js";
+import type { AddVerdicts } from "../protocol/commands.js";
 import type { DedupeWindow, JobWriter } from "./job-writer.js";
 import type { Retainer } from "./retention.js";
 
@@ -41,37 +42,36 @@ export class Admission {
     this.#retainer = retainer;
   }
 
-  /** @param resent - the numbers of the jobs that an earlier leader may have stored */
-  add(records: readonly QueueRecord[], resent: ReadonlySet<number>): Change {
+  /**
+   * @param isResent - whether an earlier leader may have stored the jobs
+   * @returns undefined if all of them are stored
+   */
+  add(records: readonly QueueRecord[], isResent: boolean): AddVerdicts | undefined {
     const { term } = this.#writer;
     const { store, now } = term.copy;
-    const refused: Record<number, string> = {};
-    const duplicates: Record<number, string> = {};
-    let reason: string | undefined;
-    let outdated: string | undefined;
+    let verdicts: AddVerdicts | undefined;
     for (const record of records) {
-      if (record.type !== "job" || store.knows(record)) continue;
-      if (record.key !== undefined && term.whyOutdated !== undefined) {
-        refused[record.seq] = "";
-        outdated = term.whyOutdated;
+      // A merge sets a job aside if it comes from a superseded copy, and its key is taken. Its call decides about that.
+      if (record.type !== "job" || (store.knows(record) && !(isResent && isDoubtful(store.get(record)?.state))))
         continue;
-      }
       const settings = record.key === undefined ? noSettings : settingsOf(record);
       const dueAt =
         settings.dueAt === undefined ? now + record.dueAt : Math.max(now, settings.dueAt + this.#writer.skewMs);
-      const verdict = this.#admit({ ...record, addedAt: now, dueAt }, settings, resent.has(record.seq));
+      const verdict = this.#admit({ ...record, addedAt: now, dueAt }, settings, isResent);
+      if (verdict === "added") continue;
+      verdicts ??= { refused: {}, duplicates: {}, reasons: {} };
       if (verdict === "full") {
-        refused[record.seq] = "";
-        reason ??= this.#retainer.whyFull;
-      } else if (verdict !== "added") {
+        verdicts.refused[record.seq] = { error: "busy" };
+        verdicts.reasons.busy ??= this.#retainer.whyFull;
+      } else {
         const { id, name } = verdict.duplicateOf;
-        if (!verdict.isParked) refused[record.seq] = id;
-        if (record.key !== undefined && name !== record.key) duplicates[record.seq] = name;
+        if (!verdict.isParked) verdicts.refused[record.seq] = { id };
+        if (record.key !== undefined && name !== record.key) verdicts.duplicates[record.seq] = name;
       }
     }
     // Only new jobs make the completion records grow, so no timer is needed.
     for (const record of store.expirations(now)) term.write(record);
-    return { isApplied: true, refused, duplicates, reason, outdated };
+    return verdicts;
   }
 
   holderOf(dedupeKey: string): Holder | undefined {
@@ -101,7 +101,8 @@ export class Admission {
     const writer = this.#writer;
     const { store } = writer.term.copy;
     const { replace, isFirst, dedupe = plainMode } = settings;
-    let replaced = record.key ? store.find(record.key) : undefined;
+    // BullMQ has one name for each job, so there a custom ID can be the duplicate of a generated one.
+    let replaced = record.key ? store.find(record.key, settings.adapter === undefined ? "key" : undefined) : undefined;
     if (replaced !== undefined && !replace) {
       writer.events.emit({ type: "duplicated" }, replaced.record);
       return { duplicateOf: asHolder(replaced) };

@@ -18,7 +18,7 @@ class ListenerLink extends Link {
   protected async serve(): Promise<never> {
     const { copy, group } = this.term;
     const { events } = copy.store;
-    let { after } = await this.call("events");
+    let { after } = await this.call("events", {});
     this.markReconciled();
     for (;;) {
       await this.until(() => this.isGreeted || (after !== undefined && events.hasAfter(after)));

@@ -1,15 +1,17 @@
 /**
  * Applies a leader's decisions about jobs, together with what each entails: events, and the release of a `dedupeKey`.
  *
- * A crash can cut the log between any two records. So an event is written before its change, which may repeat the event
+ * Outside of a call, a crash can cut the log between any two records. So an event is written before its change, which may repeat the event
  * but never loses it.
  */
 
+import { logPrefix } from "../model/attributes.js";
 import type { EntryKind } from "../model/entries.js";
 import type { EventHead } from "../model/event-log.js";
 import { priorityOf, type StoredJob } from "../model/job-index.js";
 import { idOf, type JobRecord, type StateRecord, settingsOf } from "../model/records.js";
-import { amended, done, extensionOf, next, requeued } from "../model/transitions.js";
+import { amended, done, extensionOf, next, removal, requeued, versionOf } from "../model/transitions.js";
+import { versionAfter } from "../model/versions.js";
 import type { Term } from "../replication/term.js";
 import type { JobListState } from "../types.js";
 import type { EventSource } from "./event-source.js";
@@ -61,24 +63,39 @@ export class JobWriter {
     return this.#skewMs;
   }
 
-  /** Stores a job that the queue does not know. */
+  /**
+   * The version of a job's next state. Until the leader is elected, its copy still has an earlier term, so that what it
+   * decides alone never outranks an elected leader.
+   */
+  nextVersionOf(job: StoredJob): number {
+    return versionAfter(versionOf(job), this.term.copy.store.term);
+  }
+
+  /** Writes the state that a transition has made, in this leader's term. @returns false if the term has ended */
+  change(state: StateRecord): boolean {
+    const version = versionAfter(state.version - 1, this.term.copy.store.term);
+    return this.term.write(version === state.version ? state : { ...state, version });
+  }
+
+  /** Stores a job that the queue does not know, or has only set aside. */
   add(record: JobRecord, isFirst = false): void {
     if (this.events.isOn) {
       this.#emitAdded(record);
       this.events.emit(this.#headOfWait(record.dueAt, record.addedAt, undefined), record);
     }
-    this.term.write(record);
+    this.#store(record);
     this.term.totals.added++;
+    // That is part of adding the job, so it has the lowest version.
     if (isFirst && record.dueAt === record.addedAt)
-      this.amend(this.term.copy.store.get(record)!, { placement: "first" });
+      this.term.write(amended(this.term.copy.store.get(record)!, { placement: "first" }));
   }
 
   /** Stores a job that waits for the holder of its `dedupeKey`, in place of any that waited before. */
   park(record: JobRecord): void {
     const { store } = this.term.copy;
     const earlier = store.index.parkedByDedupeKey.all(record.dedupeKey);
-    this.term.write(record);
-    this.term.write(next(store.get(record)!, "park", {}, {}));
+    this.#store(record);
+    this.change(next(store.get(record)!, "park", {}, {}));
     this.term.totals.added++;
     for (const job of earlier) this.discard(job);
   }
@@ -97,7 +114,7 @@ export class JobWriter {
 
   start(job: StoredJob, state: StateRecord): void {
     if (this.events.isOn) this.events.emit({ type: "running", from: "waiting" }, job.record);
-    this.term.write(state);
+    this.change(state);
     if (job.record.key) this.#observer.onKeyedJobTaken(job.record);
   }
 
@@ -110,7 +127,7 @@ export class JobWriter {
 
   /** Like {@link requeue}, without an event. */
   reorder(job: StoredJob, state: StateRecord, now: number = this.term.copy.now): void {
-    this.term.write(state);
+    this.change(state);
     if (state.at <= now) this.term.copy.store.index.markDue(job);
   }
 
@@ -128,7 +145,8 @@ export class JobWriter {
     const { index } = term.copy.store;
     const { record } = job;
     if (events.isOn) events.emit({ type, from: index.listStateOf(job), attempts }, record, data);
-    term.write(state ?? done(record, now));
+    if (state === undefined) term.write(done(record, now));
+    else this.change(state);
     term.totals[type]++;
     if (record.dedupeKey !== "") this.unpark(record.dedupeKey);
     if (record.key) this.#observer.onKeyedJobTaken(record);
@@ -162,20 +180,22 @@ export class JobWriter {
 
   /** Deletes a job on which nothing depends. */
   discard(job: StoredJob): void {
-    this.term.write(done(job.record, this.term.copy.now));
+    this.term.write(removal(job.record, this.term.copy.now));
   }
 
-  /** The version follows the clock, so that the later write wins when a partition heals. */
+  /** The version of a log line is its place, so that one follows the clock. */
   annotate(job: StoredJob, name: string, value: string): void {
     const { producer, seq } = job.record;
-    const version = Math.max((job.attributes?.versionOf(name) ?? 0) + 1, this.term.copy.now);
+    const { store, now } = this.term.copy;
+    const previous = job.attributes?.versionOf(name) ?? 0;
+    const version = name.startsWith(logPrefix) ? Math.max(previous + 1, now) : versionAfter(previous, store.term);
     if (name === "progress") this.events.emit({ type: "progress" }, job.record, value);
     this.term.write({ type: "attribute", producer, seq, name, version, value });
   }
 
   setEntry(kind: EntryKind, name: string, value: unknown, expiresAt = 0): void {
     const { store, now } = this.term.copy;
-    this.term.write(store.entries.change(kind, name, value, now, expiresAt));
+    this.term.write(store.entries.change(kind, name, value, { now, term: store.term }, expiresAt));
   }
 
   /** The tombstone is needed only for as long as the value would have lasted. */
@@ -184,6 +204,10 @@ export class JobWriter {
   }
 
   readonly #emitDue = ({ record }: StoredJob): void => this.events.emit({ type: "waiting", from: "delayed" }, record);
+
+  #store(record: JobRecord): void {
+    if (!this.term.write(record)) this.term.write({ type: "reset", producer: record.producer, seq: record.seq });
+  }
 
   #emitAdded(record: JobRecord): void {
     this.events.emit({ type: "added", label: settingsOf(record).label }, record);

@@ -34,7 +34,7 @@ export function resolveKeyConflicts(writer: JobWriter): void {
       if (job === winner) continue;
       const state = stateOf(job);
       if (state === "completed") writer.discard(job);
-      else if (state === "waiting" && maySetAside(job) && term.write(doubted(job, now))) setAside++;
+      else if (state === "waiting" && maySetAside(job) && writer.change(doubted(job, now))) setAside++;
     }
   }
   for (const { record } of [...store.index.parked]) writer.unpark(record.dedupeKey);

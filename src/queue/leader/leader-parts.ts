@@ -5,7 +5,6 @@ import type { Admission } from "./admission.js";
 import type { LeaderClaims } from "./commands/leader-claims.js";
 import type { JobWriter } from "./job-writer.js";
 import type { Limits } from "./limits.js";
-import type { Operations } from "./operations.js";
 import type { Retainer } from "./retention.js";
 import type { Schedules } from "./schedules.js";
 
@@ -14,7 +13,6 @@ export interface LeaderParts {
   readonly term: Term;
   readonly writer: JobWriter;
   readonly admission: Admission;
-  readonly operations: Operations;
   readonly retainer: Retainer;
   readonly limits: Limits;
   readonly schedules: Schedules;

@@ -2,23 +2,17 @@
 
 import { Condition } from "../group/condition.js";
 import type { Group } from "../group/group.js";
-import { isOutdated, whyOutdated } from "../group/members.js";
-import { idOf, type QueueRecord } from "../model/records.js";
+import { formatOf } from "../group/members.js";
+import type { QueueRecord } from "../model/records.js";
 import type { ReplicaSettings } from "../options.js";
-import {
-  type Change,
-  type CommandsRequest,
-  type LeaderRequest,
-  type Reply,
-  refusal,
-  type WithRecords,
-} from "../protocol/messages.js";
+import { type LeaderOp, type Reply, type Request, refusal } from "../protocol/messages.js";
 import { Handover } from "../replication/handover.js";
 import type { LocalCopy } from "../replication/local-copy.js";
 import { Replication } from "../replication/replication.js";
-import { holdMs, type OwnReplica, type Term, type Totals } from "../replication/term.js";
+import type { OwnReplica, Term, Totals } from "../replication/term.js";
 import type { QueueStatus, ReplicaStatus } from "../types.js";
 import { Admission } from "./admission.js";
+import { CommandRequests } from "./commands/command-requests.js";
 import { Executor } from "./commands/executor.js";
 import { ExportPages } from "./commands/export-pages.js";
 import { Importer } from "./commands/importer.js";
@@ -30,7 +24,6 @@ import { EventSource } from "./event-source.js";
 import { JobWriter } from "./job-writer.js";
 import { resolveKeyConflicts } from "./key-conflicts.js";
 import { Limits } from "./limits.js";
-import { Operations } from "./operations.js";
 import { Retainer } from "./retention.js";
 import { Scheduler } from "./scheduler.js";
 import { Schedules } from "./schedules.js";
@@ -42,19 +35,21 @@ export class Leader implements Term {
   readonly settings: ReplicaSettings;
   readonly totals: Totals;
   readonly replica: OwnReplica;
+  readonly number: number;
   readonly handover: Handover;
   readonly changes: Condition;
   readonly changed: () => void;
   readonly #replication: Replication;
   readonly #scheduler: Scheduler;
-  readonly #operations: Operations;
-  readonly #admission: Admission;
-  readonly #executor: Executor;
-  readonly #importer: Importer;
+  readonly #commands: CommandRequests;
   readonly #events = new EventSource(this);
   readonly #exports = new ExportPages(this);
 
-  constructor(group: Group, copy: LocalCopy, settings: ReplicaSettings, totals: Totals, replica: OwnReplica) {
+  constructor(
+    { group, copy, settings, totals, replica }: Pick<Term, "group" | "copy" | "settings" | "totals" | "replica">,
+    number: number,
+  ) {
+    this.number = number;
     this.replica = replica;
     this.group = group;
     this.copy = copy;
@@ -74,7 +69,7 @@ export class Leader implements Term {
       retainer,
       limits,
       replication: this.#replication,
-      isWindingDown: () => this.handover.isLast && this.handover.isSaved,
+      isWindingDown: () => this.handover.state === "saving",
       followClock: () => schedules.followClock(),
       holdsBack: (job) => schedules.holdsBack(job),
       repair() {
@@ -82,32 +77,26 @@ export class Leader implements Term {
         resolveKeyConflicts(writer);
       },
     });
-    this.#operations = new Operations(writer, schedules);
-    this.#admission = new Admission(writer, retainer);
+    const admission = new Admission(writer, retainer);
     const claims = new LeaderClaims(writer, this.#scheduler, limits, retainer);
-    const parts = {
-      term: this,
-      writer,
-      retainer,
-      limits,
-      schedules,
-      claims,
-      admission: this.#admission,
-      operations: this.#operations,
-    };
-    this.#importer = new Importer(parts);
-    this.#executor = new Executor(this, {
+    const parts = { term: this, writer, retainer, limits, schedules, claims, admission };
+    const importer = new Importer(parts);
+    const executor = new Executor(this, this.#replication.log, {
       ...jobReads(parts),
       ...jobChanges(parts),
       ...queueCommands(parts),
       ...claims.handlers,
+      status: () => ({ value: { status: this.status(), now: copy.now } }),
+      export: ({ after }) => this.#exports.page(after),
+      import: (_args, { records }) => importer.page(records),
     });
     this.handover = new Handover(this, this.#replication, this.#scheduler);
+    this.#commands = new CommandRequests(this, executor, this.#replication, this.#scheduler, this.handover);
     this.changed = group.schedule.once(() => {
       // Losing the lock ends the term, before any further job is sent to a worker.
       if (!this.changes.isEnded) copy.journal?.checkLock();
       if (this.changes.isEnded) return;
-      this.#replication.assignDuties();
+      this.#replication.advance();
       this.#scheduler.run();
       this.changes.notify();
       group.statusChanged();
@@ -116,16 +105,15 @@ export class Leader implements Term {
   }
 
   get isStranded(): boolean {
-    return this.handover.isStranded;
-  }
-
-  get whyOutdated(): string | undefined {
-    const replica = this.copy.store.isExtended ? undefined : this.group.replicas.find(isOutdated);
-    return replica && whyOutdated(replica);
+    return this.handover.state === "stranded";
   }
 
   write(record: QueueRecord): boolean {
-    return this.#replication.write(record);
+    return this.#replication.log.write(record);
+  }
+
+  atomically<Value>(change: () => Value): Value {
+    return this.#replication.log.atomically(change);
   }
 
   isBusy(member: string): boolean {
@@ -160,36 +148,10 @@ export class Leader implements Term {
     this.changes.end();
   }
 
-  respond(request: LeaderRequest & WithRecords, from: string): Reply | Promise<Reply> {
+  respond(request: Request<LeaderOp>, from: string): Reply | Promise<Reply> {
     switch (request.op) {
-      case "add":
-      case "import":
-        // Another process can wait for the next replica. This one's handlers must finish, and its drain reports the loss.
-        if (this.handover.isLast && !this.handover.isOnDisk && from !== this.group.leader!.id)
-          return { ok: false, reason: "all its replicas are shutting down" };
-        if (request.op === "import") return this.#change(() => this.#importer.page(request.records ?? []));
-        return this.#change(
-          () => this.#admission.add(request.records ?? [], new Set(request.resent)),
-          request.isFirstTry ? from : undefined,
-        );
       case "commands":
-        return this.#runCommands(request);
-      case "retry":
-        return this.#change(() => this.#operations.retry(request.name ?? idOf(request.key), request.version));
-      case "remove":
-        return this.#change(() => this.#operations.remove(request.name ?? idOf(request.key)));
-      case "pause":
-      case "resume":
-        return this.#change(() => {
-          this.#events.emit({ type: request.op === "pause" ? "paused" : "resumed" });
-          return this.#operations.setPaused(request.op === "pause");
-        });
-      case "status":
-        return this.#read(() => ({ status: this.status(), now: this.copy.now, canTransfer: true }));
-      case "export":
-        return this.#read(() => this.#exports.page(request.after));
-      case "failed":
-        return this.#read(() => this.#operations.failedPage(request.cursor, request.doubtful === true));
+        return this.#commands.respond(request, from);
       case "release":
         return this.handover.release(request.member);
       case "hello":
@@ -222,6 +184,7 @@ export class Leader implements Term {
     return {
       name: this.group.queue,
       leader: replicas[0]!.id,
+      format: Math.min(...this.group.replicas.map(formatOf)),
       isPaused: store.pause.isPaused,
       counts: store.index.counts,
       doubtfulJobs: store.index.doubtful.size,
@@ -237,38 +200,5 @@ export class Leader implements Term {
       replicas,
       workers: this.#scheduler.workers.length,
     };
-  }
-
-  async #runCommands(request: CommandsRequest & WithRecords): Promise<Reply> {
-    const scheduler = this.#scheduler;
-    const replication = this.#replication;
-    const run = (): Change => {
-      // The timer for due jobs may be late, and commands must see the present.
-      scheduler.run();
-      this.changed();
-      return this.#executor.run(request);
-    };
-    if (request.lane === "read") return this.#read(run);
-    if (request.lane === "change") return this.#change(run);
-    // Followers that are still catching up will soon make the reply safer, and let a claim succeed.
-    const isReady = (): boolean =>
-      scheduler.isReconciled && (replication.isReplicated || this.group.replicas.length < this.settings.copies);
-    if (!isReady()) await this.changes.until(isReady, holdMs);
-    return scheduler.isReconciled && !this.changes.isEnded ? replication.record(run) : refusal;
-  }
-
-  async #read(read: () => Change): Promise<Reply> {
-    const isReady = await this.changes.until(() => this.#scheduler.isReconciled, holdMs);
-    return isReady && !this.changes.isEnded ? { ok: true, ...read() } : refusal;
-  }
-
-  #change(apply: () => Change, producer?: string): Promise<Reply> {
-    return this.#replication.change(() => {
-      const change = apply();
-      // So the start of a new job shares its write.
-      this.#scheduler.run();
-      this.group.statusChanged();
-      return change;
-    }, producer);
   }
 }

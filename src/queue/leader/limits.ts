@@ -5,6 +5,9 @@
 import type { RateLimit } from "../types.js";
 import type { JobWriter } from "./job-writer.js";
 
+/** The starts of a window that {@link Limits.throttle} has opened. */
+const exhausted = Number.MAX_SAFE_INTEGER;
+
 /** The current window of the rate limit. */
 export interface RateWindow {
   readonly starts: number;
@@ -46,11 +49,27 @@ export class Limits {
     this.#writer.setEntry("rate", "", starts + 1, now + leftMs);
   }
 
+  /**
+   * A new limit applies at once. The open window keeps its beginning and its starts, so that setting a limit again frees
+   * no job, and gets the new length.
+   */
+  rateLimitChanged(before: RateLimit | undefined): void {
+    const { now } = this.#writer.term.copy;
+    const window = this.window(now);
+    const perMs = this.#rateLimit?.perMs ?? 0;
+    if (window === undefined || window.starts === exhausted || perMs === before?.perMs) return;
+    // Without an earlier limit, the window is a worker's, and its length is unknown.
+    const leftMs =
+      before === undefined ? Math.min(window.leftMs, perMs || window.leftMs) : window.leftMs - before.perMs + perMs;
+    if (leftMs > 0) this.#writer.setEntry("rate", "", window.starts, now + leftMs);
+    else this.#writer.deleteEntry("rate", "");
+  }
+
   /** Exhausts the rate limit for this long, or ends its window if that is 0. @returns whether there was a window */
   throttle(forMs: number): boolean {
     const { now } = this.#writer.term.copy;
     const hadWindow = this.window(now) !== undefined;
-    if (forMs > 0) this.#writer.setEntry("rate", "", Number.MAX_SAFE_INTEGER, now + forMs);
+    if (forMs > 0) this.#writer.setEntry("rate", "", exhausted, now + forMs);
     else if (hadWindow) this.#writer.deleteEntry("rate", "");
     return hadWindow;
   }

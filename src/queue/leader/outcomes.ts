@@ -3,11 +3,17 @@ import { HearsayError } from "../../api/errors.js";
 import { type Random, seededRandom } from "../../core/random.js";
 import { failureEventOf } from "../model/failure-event.js";
 import type { StoredJob } from "../model/job-index.js";
-import { idOf, isDoubtful, nameOf, type ResultRecord, type StateExtension } from "../model/records.js";
+import {
+  closedWorkerError,
+  idOf,
+  isDoubtful,
+  nameOf,
+  type ResultRecord,
+  type StateExtension,
+} from "../model/records.js";
 import {
   adopted,
   attemptFailed,
-  closedWorkerError,
   completed,
   done,
   type Failure,
@@ -44,26 +50,26 @@ export class Outcomes {
   readonly apply = (result: ResultRecord, worker: string, isExpected: boolean): void => {
     const { term } = this.#writer;
     const job = term.copy.store.get(result);
-    const { outcome, error } = result;
-    if (job?.state?.phase === "completed") return;
-    if (outcome === "completed") {
+    const isOver = result.version <= (job?.state?.extension?.endedVersion ?? 0);
+    if (job?.state?.phase === "completed" || (isOver && workerOf(job!) !== worker)) return;
+    if (result.outcome === "completed") {
       if (job === undefined) term.write(done(result, term.copy.now));
-      else this.#complete(job, error);
+      else this.#complete(job, result.value);
       return;
     }
-    if (job === undefined || isDoubtful(job.state)) return;
-    if (result.version <= (job.state?.extension?.endedVersion ?? 0) && !isExpected) return;
+    if (job === undefined || isDoubtful(job.state) || (isOver && !isExpected)) return;
     // Adopting or detaching a job raises its version, although the attempt stays the same.
     const isSameAttempt =
       isExpected || (job.state?.attempts === result.attempts && !isRetriedSince(job, result.version));
     if (!isSameAttempt || workerOf(job) !== worker) {
       // Workers repeat results for each new leader, so this one may have been applied before.
-      if (versionOf(job) > result.version || !term.write(adopted(job, worker, result))) return;
+      if (versionOf(job) > result.version || !this.#writer.change(adopted(job, worker, result))) return;
     }
-    if (outcome === "error" || outcome === "fatal")
-      this.fail(job, { kind: error === closedWorkerError ? "crash" : outcome, error });
-    else if (error === "") this.handBack(job);
-    else this.#writer.requeue(job, postponed(job, term.copy.now + Number(error)));
+    if (result.outcome === "error" || result.outcome === "fatal")
+      this.fail(job, { kind: result.outcome, error: result.error });
+    else if (result.outcome === "crashed") this.fail(job, { kind: "crash", error: closedWorkerError });
+    else if (result.outcome === "postponed") this.#writer.requeue(job, postponed(job, term.copy.now + result.delayMs));
+    else this.handBack(job);
   };
 
   handBack(job: StoredJob): void {

@@ -4,7 +4,7 @@ import { fits, whyTooLarge } from "../group/members.js";
 import type { StoredJob } from "../model/job-index.js";
 import { stateOf } from "../model/job-life-cycle.js";
 import { idOf, isDoubtful, type JobKey } from "../model/records.js";
-import { adopted, detached, type Failure, started, workerOf } from "../model/transitions.js";
+import { adopted, detached, type Failure, isClaimed, requeued, started, workerOf } from "../model/transitions.js";
 import { currentRecordOf } from "../model/views.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term, Work } from "../replication/term.js";
@@ -18,6 +18,8 @@ import { WorkerLink } from "./worker-link.js";
 const unknownWorkerMs = 3_000;
 /** Jobs that start in one turn of the event loop. The workers' replies start the next ones. */
 const startsMax = 2_048;
+/** How long a job waits for a worker that still runs an attempt which no longer counts. */
+const endedAttemptMs = 1_000;
 const crash: Failure = { kind: "crash", error: "its worker crashed or became unreachable" };
 
 /** A worker that has jobs, but is not a member. */
@@ -28,7 +30,10 @@ interface Absence {
   readonly hasCrashed?: boolean;
 }
 
-/** A worker lists a claim until the reply to its `finish` has arrived, which may be after a leader has applied it. */
+/**
+ * A worker lists a claim until the reply to its `finish` has arrived, which may be after a leader has applied it. And a
+ * worker that was taken for dead may still run a job that a call has rescheduled since.
+ */
 function hasEnded({ state }: StoredJob, attempt: { readonly version: number }): boolean {
   return attempt.version <= (state?.extension?.endedVersion ?? 0);
 }
@@ -51,7 +56,7 @@ export interface SchedulerParts {
 
 /** The workers of a leader. */
 export class Scheduler implements Work {
-  /** By member name. Read-only outside. */
+  /** By member name. */
   readonly links = new Map<string, WorkerLink>();
   readonly outcomes: Outcomes;
   readonly #term: Term;
@@ -62,6 +67,8 @@ export class Scheduler implements Work {
   #hasTakenOver = false;
   #areJobsDetached = false;
   #auditAt = Number.NEGATIVE_INFINITY;
+  /** Set while a due audit waits until the leader knows that it still leads. No job starts before that audit. */
+  #leads: (() => boolean) | undefined;
   #timer: { readonly at: number; cancel(): void } | undefined;
   #turn = 0;
 
@@ -125,6 +132,7 @@ export class Scheduler implements Work {
   /** The running jobs and the clock may have changed. */
   merged(): void {
     this.#auditAt = Number.NEGATIVE_INFINITY;
+    this.#leads = undefined;
     this.#areJobsDetached = false;
     this.#wakeAt(Number.POSITIVE_INFINITY, 0);
   }
@@ -135,8 +143,12 @@ export class Scheduler implements Work {
     const { store, now } = this.#term.copy;
     // A leader that is cut off must not use up the attempts of jobs that run on the other side.
     const { isReplicated } = this.#replication;
-    if (isReplicated && this.#auditAt <= now) this.#audit(now);
-    if (isReplicated) this.#parts.followClock();
+    if (isReplicated && this.#auditAt <= now) {
+      this.#leads ??= this.#replication.mayStart();
+      if (this.#leads()) this.#audit(now);
+    }
+    const isAudited = isReplicated && this.#auditAt > now;
+    if (isAudited) this.#parts.followClock();
     const { writer, retainer, limits, isWindingDown } = this.#parts;
     writer.promote(now);
     // A job that started now could finish when no replica is left to take its result.
@@ -145,10 +157,10 @@ export class Scheduler implements Work {
     const limitedMs = store.index.waiting > 0 ? limits.waitMs(now) : 0;
     const workAt = Math.min(
       store.index.nextDueAt,
-      retainer.run(now),
+      isReplicated || this.#replication.isOnlySide ? retainer.run(now) : Number.POSITIVE_INFINITY,
       limitedMs > 0 ? now + limitedMs : Number.POSITIVE_INFINITY,
     );
-    this.#wakeAt(isReplicated ? Math.min(this.#auditAt, workAt) : workAt, now);
+    this.#wakeAt(isAudited ? Math.min(this.#auditAt, workAt) : workAt, now);
   }
 
   /** The job that a worker may claim now. */
@@ -178,7 +190,13 @@ export class Scheduler implements Work {
   /** While delayed jobs remain to be promoted, one of them may be more urgent than those that wait. */
   #mayStart(now: number): boolean {
     const { index, pause } = this.#term.copy.store;
-    return index.waiting > 0 && index.nextDueAt > now && !pause.isPaused && this.#replication.isReplicated;
+    return (
+      index.waiting > 0 &&
+      index.nextDueAt > now &&
+      !pause.isPaused &&
+      this.#replication.isReplicated &&
+      this.#auditAt > now
+    );
   }
 
   /** The handler of a removed job may still be running, so `concurrency` also counts the workers' attempts. */
@@ -223,6 +241,11 @@ export class Scheduler implements Work {
     const isTooLarge = !fits(record, link.member);
     if (isTooLarge && this.#needsOtherWorker(job, link)) return "other-worker";
     if (this.#adopt(job, id) || this.#parts.holdsBack(job)) return "settled";
+    if (link.attempts.has(id) && link.slots > 0) {
+      // A worker runs one attempt of a job at a time, and the jobs behind this one must not wait for the ended one.
+      this.#parts.writer.reorder(job, requeued(job, this.#term.copy.now, endedAttemptMs));
+      return "settled";
+    }
     if (!isTooLarge) return "start";
     // It would block all the jobs behind it.
     this.outcomes.reject(job, whyTooLarge(record, link.member));
@@ -256,7 +279,7 @@ export class Scheduler implements Work {
     for (const job of [...copy.store.index.running]) {
       const worker = workerOf(job)!;
       if (stateOf(job) === "running" && worker !== group.self && !this.#term.group.isDead(worker))
-        this.#term.write(detached(job));
+        this.#parts.writer.change(detached(job));
     }
   }
 
@@ -267,8 +290,9 @@ export class Scheduler implements Work {
       for (const [id, attempt] of link.attempts) {
         const job = store.get(attempt);
         const isFinished = job === undefined ? store.knows(attempt) : stateOf(job) === "completed";
-        if (job !== undefined && hasEnded(job, attempt)) link.revoke(attempt);
-        else if (isFinished) link.cancel(attempt);
+        const isOver = job !== undefined && hasEnded(job, attempt);
+        if (isOver && (isClaimed(job) || link.slots === 0)) link.revoke(attempt);
+        else if (isOver || isFinished) link.cancel(attempt);
         // Only an operator may make a doubtful job runnable again, which a failure of this attempt would do.
         if (job === undefined || isFinished || isDoubtful(job.state)) continue;
         if (!this.links.get(workerOf(job) ?? "")?.attempts.has(id)) this.#adopt(job, id);
@@ -288,6 +312,7 @@ export class Scheduler implements Work {
     }
     this.#parts.repair();
     this.#absent = absent;
+    this.#leads = undefined;
     this.#auditAt = Math.min(...Array.from(absent.values(), ({ until }) => until));
   }
 

@@ -230,7 +230,7 @@ export class Schedules {
     const { term } = this.#writer;
     const { store, now } = term.copy;
     const old = this.get(name);
-    const entry = store.entries.change("schedule", name, schedule, now);
+    const entry = store.entries.change("schedule", name, schedule, { now, term: store.term });
     const bytes = contentBytes(entry);
     if (bytes > term.group.pageBytes)
       return {

@@ -1,6 +1,8 @@
 /** Sends jobs to one worker, and takes its results. */
+
 import { Queue } from "../../core/collections/queue.js";
-import { isOutdated, type Member } from "../group/members.js";
+import type { Writable } from "../../core/writable.js";
+import type { Member } from "../group/members.js";
 import { isSuspect, type StoredJob } from "../model/job-index.js";
 import { takePage } from "../model/pages.js";
 import {
@@ -11,8 +13,8 @@ import {
   resultOf,
   type StateRecord,
 } from "../model/records.js";
-import { currentRecordOf, format1RecordsOf } from "../model/views.js";
-import type { Reply } from "../protocol/messages.js";
+import { currentRecordOf } from "../model/views.js";
+import type { Answer, WorkerOp } from "../protocol/messages.js";
 import { Link } from "../replication/link.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
@@ -23,11 +25,12 @@ const stallMs = 1_000;
 /** Applies a result. `isExpected`: it is about the attempt that has occupied a slot of the worker. */
 export type ResultListener = (result: ResultRecord, worker: string, isExpected: boolean) => void;
 
-/** Its fields are read-only outside. */
+/** One worker, as its leader sees it. */
 export class WorkerLink extends Link {
-  slots = 0;
+  readonly #writable: Writable<WorkerLink> = this;
+  readonly slots: number = 0;
   /** Whether it asks for jobs, apart from those that it is assigned. */
-  claims = false;
+  readonly claims: boolean = false;
   /** The attempts that occupy its slots, by job id. */
   readonly attempts = new Map<string, StateRecord | ResultRecord>();
   readonly #replication: Replication;
@@ -77,8 +80,8 @@ export class WorkerLink extends Link {
   assign(job: StoredJob, id: string): void {
     this.attempts.set(id, job.state!);
     if (isSuspect(job)) this.#suspect = id;
-    for (const record of isOutdated(this.member) ? format1RecordsOf(job) : [currentRecordOf(job), job.state!])
-      this.#outbox.push(record);
+    this.#outbox.push(currentRecordOf(job));
+    this.#outbox.push(job.state!);
   }
 
   /** Notes a job that the worker gets in the reply to its claim. */
@@ -180,9 +183,9 @@ export class WorkerLink extends Link {
     }
   }
 
-  readonly #take = ({ slots = 0, claims = false, records }: Reply): void => {
-    this.slots = slots;
-    this.claims = claims;
+  readonly #take = ({ slots, claims = false, records }: Answer<WorkerOp>): void => {
+    this.#writable.slots = slots;
+    this.#writable.claims = claims;
     this.#sent = undefined;
     this.#isStalled = false;
     this.takeResults(records);
@@ -195,13 +198,8 @@ export class WorkerLink extends Link {
         this.#outbox.push({ type: "settled", producer, seq, version });
     }
     const page = takePage(this.#outbox, this.term.group.pageBytes);
-    const { concurrency, rateLimit, keepCompleted } = this.term.copy.store.entries.settings;
-    if ((this.isLocal || (concurrency ?? rateLimit) !== undefined) && page.some(({ type }) => type === "job")) {
-      // If a job crashes this process, its attempt must still count. Limits must also hold under the next leader.
-      const isReplicated = this.#replication.barrier("recorded");
-      this.#replication.flush();
-      await this.until(() => isReplicated() || this.member.worker !== "active");
-    }
+    const { keepCompleted } = this.term.copy.store.entries.settings;
+    if (page.some(({ type }) => type === "job")) await this.#awaitLead();
     this.#sent = page;
     if (!this.#isWatching) this.#watch(page);
     const hasJobs = this.#wakeUp === "due" || undefined;
@@ -211,6 +209,21 @@ export class WorkerLink extends Link {
       { records: this.#withoutDeleted(page), hasJobs, keepsResults: keepCompleted && true },
       this.#take,
     );
+  }
+
+  /** A worker that has stopped gives the jobs back, so they need not wait for that. */
+  async #awaitLead(): Promise<void> {
+    const replication = this.#replication;
+    const { concurrency, rateLimit } = this.term.copy.store.entries.settings;
+    const until = (isMet: () => boolean): Promise<void> | undefined =>
+      isMet() ? undefined : this.until(() => isMet() || this.member.worker !== "active");
+    if (!this.isLocal && (concurrency ?? rateLimit) === undefined) return until(replication.mayStart());
+    // If a job crashes this process, its attempt must still count. Limits must also hold under the next leader.
+    const isRecorded = replication.barrier("recorded");
+    replication.flush();
+    await until(isRecorded);
+    // This process may have been frozen since. Another worker would refuse its request then, but its own can't know.
+    if (this.isLocal && !replication.lease.isHeld) await until(replication.mayStart());
   }
 
   /** A timer for each page would cost too much, so one timer checks whether the same page is still unconfirmed. */
@@ -229,7 +242,7 @@ export class WorkerLink extends Link {
     for (const record of this.#outbox.takeAll()) {
       if (record.type === "state") {
         this.attempts.delete(idOf(record));
-        this.#onResult(resultOf(record, "returned"), this.member.name, true);
+        this.#onResult(resultOf(record, { outcome: "returned" }), this.member.name, true);
       } else if (record.type !== "job") this.#outbox.push(record);
     }
     this.term.changed();

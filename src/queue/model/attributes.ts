@@ -1,6 +1,6 @@
 /**
  * The values of a job that change independently of its state. Each has its own version, so progress from one side of a
- * partition does not undo a new payload from the other. Log lines are attributes too, and a merge keeps all of them.
+ * partition does not undo a new payload from the other. Log lines are attributes too, whose version is their place.
  */
 import { type AttributeRecord, contentBytes } from "./records.js";
 import { firstReaching } from "./sorted-list.js";

@@ -4,11 +4,23 @@
  */
 
 import type { QueueSettings } from "../types.js";
-import { type EntryRecord, recordBytes } from "./records.js";
+import { type EntryRecord, type QueueRecord, recordBytes } from "./records.js";
 import { SortedList } from "./sorted-list.js";
 
 /** An entry's name is its kind, a colon, and a name within that kind. */
 export type EntryKind = "setting" | "label" | "schedule" | "dedupe" | "rate" | "history";
+
+/** When an entry is written. The term keeps the entries of one call together if two sides write in the same millisecond. */
+export interface Moment {
+  readonly now: number;
+  readonly term?: number;
+}
+
+/** Whether standbys have this record too. They may have to continue the queue, and must then obey it. */
+export function isForStandbys(record: QueueRecord): boolean {
+  if (record.type === "entry") return /^(?:setting|schedule|label):/.test(record.name);
+  return record.type === "pause" || record.type === "resetValues";
+}
 
 const tombstonesMax = 10_000;
 
@@ -16,7 +28,11 @@ const compareNames = (one: EntryRecord, other: EntryRecord): number =>
   one.name === other.name ? 0 : one.name < other.name ? -1 : 1;
 
 function isNewer(one: EntryRecord, other: EntryRecord): boolean {
-  const lead = one.at - other.at || one.step - other.step || one.expiresAt - other.expiresAt;
+  const lead =
+    one.at - other.at ||
+    one.step - other.step ||
+    (one.term ?? 0) - (other.term ?? 0) ||
+    one.expiresAt - other.expiresAt;
   return lead === 0 ? one.value > other.value : lead > 0;
 }
 
@@ -84,11 +100,11 @@ export class Entries {
   }
 
   /** The record that sets an entry, or deletes it if the value is undefined. */
-  change(kind: EntryKind, name: string, value: unknown, now: number, expiresAt = 0): EntryRecord {
+  change(kind: EntryKind, name: string, value: unknown, { now, term = 0 }: Moment, expiresAt = 0): EntryRecord {
     const old = this.record(kind, name);
     const at = Math.max(now, old?.at ?? now);
     const step = old?.at === at ? old.step + 1 : 0;
-    return { type: "entry", name: `${kind}:${name}`, at, step, expiresAt, value: JSON.stringify(value) ?? "" };
+    return { type: "entry", name: `${kind}:${name}`, at, step, term, expiresAt, value: JSON.stringify(value) ?? "" };
   }
 
   /** @returns false if the record is outdated */
@@ -110,9 +126,8 @@ export class Entries {
     while (this.#expiring.size > 0 && this.#expiring.first!.expiresAt < now) this.#delete(this.#expiring.first!);
   }
 
-  /** A standby's schedules would fall behind, and later repeat runs, so they go with its jobs. */
-  clearSchedules(): void {
-    for (const entry of [...this.ofKind("schedule")]) this.#delete(entry);
+  clear(): void {
+    for (const entry of this.records()) this.#delete(entry);
   }
 
   #delete(entry: EntryRecord): void {

@@ -4,7 +4,7 @@ import type { JobListState, QueueCounts } from "../types.js";
 import type { Attributes } from "./attributes.js";
 import { stateOf } from "./job-life-cycle.js";
 import { MultiMap } from "./multi-map.js";
-import { type JobKey, type JobRecord, runKeyPrefix, type StateRecord } from "./records.js";
+import { isFinished, type JobKey, type JobRecord, runKeyPrefix, type StateRecord } from "./records.js";
 import { SortedList } from "./sorted-list.js";
 
 /** A job at a replica. */
@@ -18,7 +18,9 @@ export interface StoredJob {
   readonly order: number;
   /** Breaks ties between jobs that are due at the same time. Negative if the job was put first. */
   turn: number;
-  /** The collection that has it. Undefined once it is deleted. */
+  /** Counts its changes at this replica. */
+  revision: number;
+  /** The collection that has it. Undefined once it is removed or deleted. */
   list: Set<StoredJob> | SortedList<StoredJob> | undefined;
 }
 
@@ -160,7 +162,7 @@ export class JobIndex {
 
   #dedupeMapOf({ state }: StoredJob): MultiMap<StoredJob> | undefined {
     const role = state?.extension?.dedupeRole ?? "holder";
-    if (role === "none" || state?.phase === "failed" || state?.phase === "completed") return undefined;
+    if (role === "none" || isFinished(state)) return undefined;
     return role === "parked" ? this.parkedByDedupeKey : this.byDedupeKey;
   }
 

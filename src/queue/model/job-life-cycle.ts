@@ -1,11 +1,11 @@
 /**
  * The states of a stored job, and the transitions between them. `transitions.ts` makes the record for each.
  *
- * Only a leader makes transitions. A merge is not one: it takes the state with the higher version, whatever that is.
+ * Only a leader makes transitions. A merge is not one: it takes one copy's state, whatever that is.
  * A job leaves any state when it is removed, or completed without retention, and is then no longer stored.
  */
 import { broken } from "../../core/invariant.js";
-import { idOf, isDoubtful, type JobRecord, type StateRecord } from "./records.js";
+import { idOf, type JobRecord, type StateRecord } from "./records.js";
 
 /** A job has no state record until its first attempt. */
 interface JobRecords {
@@ -24,9 +24,6 @@ interface JobRecords {
  *   listed apart, so that retrying all failed jobs does not repeat it.
  */
 export type JobState = "waiting" | "parked" | "running" | "detached" | "failed" | "completed" | "doubtful";
-
-/** Follows the worker's name in a detached job's record. Release 0.5 reads that as a job of an unknown worker. */
-export const detachedSuffix = " detached";
 
 const unfinished = ["waiting", "parked", "running", "detached"] as const;
 
@@ -61,9 +58,7 @@ export type Transition = keyof typeof transitions;
 /** The state that a job is in. */
 export function stateOf({ state }: JobRecords): JobState {
   if (state === undefined) return "waiting";
-  if (isDoubtful(state)) return "doubtful";
-  if (state.phase === "waiting") return state.extension?.dedupeRole === "parked" ? "parked" : "waiting";
-  return state.phase === "running" && state.detail.endsWith(detachedSuffix) ? "detached" : state.phase;
+  return state.phase === "waiting" && state.extension?.dedupeRole === "parked" ? "parked" : state.phase;
 }
 
 /** The state to which a transition leads. @throws Error if the job's state does not allow it, which is a bug */

@@ -21,7 +21,7 @@ export interface JobRecord extends JobKey {
   readonly settings: string;
   /** One character per byte. A typed array would take about 250 bytes more. */
   readonly payload: string;
-  /** The application's key. Only a job that needs format 2 has this field, which may be empty. */
+  /** The application's key. It is empty if the job has none, but has settings that follow `headers`. */
   readonly key?: string;
 }
 
@@ -39,7 +39,7 @@ export interface DedupeMode {
   readonly follows?: boolean | undefined;
 }
 
-/** The options of a job that no index needs. Those after `headers` occur only in format 2. */
+/** The options of a job that no index needs. */
 export interface JobSettings {
   readonly attempts?: number | undefined;
   readonly maxCrashes?: number | undefined;
@@ -75,18 +75,25 @@ export const durationMaxMs = 3_155_760_000_000;
 /** Limit for the error in a state. */
 export const errorCharactersMax = 1_000;
 
-/** The index of a phase is its code. */
-export const phases = ["waiting", "running", "failed", "completed"] as const;
+/** The index of a phase is its code. `job-life-cycle.ts` explains them. */
+export const phases = ["waiting", "running", "failed", "completed", "doubtful", "detached"] as const;
 
-/**
- * The error that marks a failed job as doubtful. Release 0.5 writes the same string, and knows no further phase, so it
- * must never change.
- */
+/** The error that applications see in a doubtful job. Formats 1 and 2 mark such a job by it, so it must never change. */
 export const doubtfulError = "restored from an outdated replica, and may already have run: retry or remove it";
 
 /** Whether this is the state of a doubtful job. */
 export function isDoubtful(state: StateRecord | undefined): boolean {
-  return state?.phase === "failed" && state.detail === doubtfulError;
+  return state?.phase === "doubtful";
+}
+
+/** Whether this is the state of a job that stays as it is until it is retried or removed. */
+export function isFinished(state: StateRecord | undefined): boolean {
+  return state?.phase === "completed" || state?.phase === "failed" || state?.phase === "doubtful";
+}
+
+/** Why a failed or doubtful job does not run. Undefined for any other job. */
+export function failureOf(state: StateRecord | undefined): string | undefined {
+  return state?.phase === "failed" ? state.detail : isDoubtful(state) ? doubtfulError : undefined;
 }
 
 /** Where a state puts its job among those of the same priority. The index of a placement is its code. */
@@ -95,7 +102,7 @@ export const placements = ["kept", "last", "first"] as const;
 /** How a job relates to its `dedupeKey`. A `parked` job waits for the holder. The index of a role is its code. */
 export const dedupeRoles = ["holder", "none", "parked"] as const;
 
-/** What format 2 adds to a state. Jobs that use none of it stay readable for release 0.5. */
+/** The parts of a state that plain jobs do without. */
 export interface StateExtension {
   readonly priority: number;
   readonly placement: (typeof placements)[number];
@@ -112,13 +119,13 @@ export interface StateExtension {
   readonly claimer: string;
   /** 0 unless its last attempt was claimed. */
   readonly leaseMs: number;
-  /** Claims that began up to this version are over, whatever a worker still reports. */
+  /** Attempts that began up to this version are over, whatever a worker still reports. */
   readonly endedVersion: number;
   /** Whether its last claim was lost, by a crash or an expired lease. */
   readonly isStalled: boolean;
 }
 
-/** The part of a job that changes. The highest version wins. */
+/** The part of a job that changes. `versions.ts` explains its version. */
 export interface StateRecord extends JobKey {
   readonly type: "state";
   readonly version: number;
@@ -130,6 +137,10 @@ export interface StateRecord extends JobKey {
   readonly at: number;
   /** The name of its worker, or its last error. */
   readonly detail: string;
+  /** The version at which it was last retried by a call. */
+  readonly retriedVersion?: number;
+  /** The version of the last payload that a call has changed together with the state. */
+  readonly payloadVersion?: number;
   readonly extension?: StateExtension;
 }
 
@@ -142,12 +153,14 @@ export interface AttributeRecord extends JobKey {
   readonly value: string;
 }
 
-/** A named value of the queue, such as a limit or a schedule. The highest `at` wins, then `step`, then the value. */
+/** A named value of the queue, such as a limit or a schedule. The highest `at` wins, then `step`, then `term`. */
 export interface EntryRecord {
   readonly type: "entry";
   readonly name: string;
   readonly at: number;
   readonly step: number;
+  /** The term in which a call has set it. */
+  readonly term?: number;
   /** 0 if it never expires. */
   readonly expiresAt: number;
   /** JSON, or empty if it was deleted. */
@@ -173,18 +186,65 @@ export interface DoneRecord extends JobKey {
   readonly at: number;
 }
 
-/** The index of an outcome is its code. `fatal`: no attempt may follow. `returned`: it does not count. */
-export const outcomes = ["running", "completed", "error", "fatal", "returned"] as const;
+/**
+ * The job is deleted, unless the change is discarded. A completion record could not be taken back, so it follows only
+ * once this one is confirmed.
+ */
+export interface RemovalRecord extends JobKey {
+  readonly type: "removal";
+  readonly at: number;
+}
+
+/** The latest commands of one lane of a process, which a resend must not run again. */
+export interface CallsRecord {
+  readonly type: "calls";
+  readonly sender: string;
+  /** All commands up to this number have run, or have been given up. */
+  readonly last: number;
+  /** JSON: the results of the last batch by number, apart from the empty ones. */
+  readonly results: string;
+}
+
+/** How much of one leader's log a copy contains. */
+export interface TermSpan {
+  readonly term: number;
+  /** Its name. The two sides of a partition may choose the same term. */
+  readonly leader: string;
+  readonly position: number;
+  /** The position up to which `copies` replicas are known to have had the log. */
+  readonly confirmed: number;
+}
+
+/** What a replica must remember of elections, even if it holds no copy. */
+export interface VoteRecord {
+  readonly type: "vote";
+  /** The highest term that it has voted for, and that term's leader. */
+  readonly term: number;
+  readonly leader: string;
+  /** The most replicas that it has seen at one time. */
+  readonly replicasMax: number;
+}
+
+/**
+ * The index of an outcome is its code. `fatal`: no attempt may follow. `returned`: it does not count. `postponed`: the
+ * same, and the job is delayed. `crashed`: its peer has been closed without a drain.
+ */
+export const outcomes = ["running", "completed", "error", "fatal", "returned", "postponed", "crashed"] as const;
+
+/** How an attempt has ended, or that it goes on. */
+export type Outcome =
+  | { readonly outcome: "running" | "returned" | "crashed" }
+  /** `value`: what the handler has returned, as JSON. Empty if the queue does not keep it. */
+  | { readonly outcome: "completed"; readonly value: string }
+  | { readonly outcome: "error" | "fatal"; readonly error: string }
+  | { readonly outcome: "postponed"; readonly delayMs: number };
 
 /** What a worker says about the attempt that began with this version of a job's state. */
-export interface ResultRecord extends JobKey {
-  readonly type: "result";
-  readonly version: number;
-  readonly attempts: number;
-  readonly outcome: (typeof outcomes)[number];
-  /** For `completed`, the result as JSON. For `returned`, the milliseconds by which the job is postponed. */
-  readonly error: string;
-}
+export type ResultRecord = JobKey &
+  Outcome & { readonly type: "result"; readonly version: number; readonly attempts: number };
+
+/** The error of a job whose last attempt has the outcome `crashed`. Formats 1 and 2 mark that outcome by it. */
+export const closedWorkerError = "its worker crashed or was closed without a drain";
 
 /** The highest version wins, and a pause wins a tie. */
 export interface PauseRecord {
@@ -198,6 +258,9 @@ export type QueueRecord =
   | JobRecord
   | StateRecord
   | DoneRecord
+  | RemovalRecord
+  | CallsRecord
+  | VoteRecord
   | PauseRecord
   | ResultRecord
   | AttributeRecord
@@ -211,6 +274,14 @@ export type QueueRecord =
   | { readonly type: "clock"; readonly skewMs: number }
   /** The replica has become a standby. */
   | { readonly type: "clear" }
+  /** Replaces the history of the copy. */
+  | { readonly type: "history"; readonly spans: readonly TermSpan[] }
+  /** Extends the last span of the history, if that has this term. */
+  | ({ readonly type: "mark" } & Omit<TermSpan, "leader">)
+  /** Drops the state, the attributes and the removal of a job. Those of another copy follow. */
+  | (JobKey & { readonly type: "reset" })
+  /** The same for the pause, the entries and the results of commands. */
+  | { readonly type: "resetValues" }
   /** `key`: a replica has or wants the job. `cancel`: its handler should stop. */
   | (JobKey & { readonly type: "key" | "cancel" })
   /** The worker may forget this result or claim. */
@@ -222,19 +293,15 @@ export const recordOverheadBytes = 128;
 /** Upper bound for the encoded numbers of a {@link StateExtension}. */
 const extensionBytes = 64;
 
-/** The newest format of records and files. Release 0.5 knows only format 1. */
-export const latestFormat = 2;
+/** Upper bound for the encoded numbers of a {@link TermSpan}. */
+const spanBytes = 32;
+
+/** The newest format of records and files. Release 0.5 has format 1, and 0.6 has format 2. */
+export const latestFormat = 3;
 
 /** The encoding of an attribute's value. A payload has one character per byte, as in its job. */
 export function encodingOf(attribute: string): "latin1" | "utf8" {
   return attribute === "payload" ? "latin1" : "utf8";
-}
-
-/** Whether a record needs format 2. */
-export function isExtended(record: QueueRecord): boolean {
-  if (record.type === "job") return record.key !== undefined;
-  if (record.type === "state") return record.extension !== undefined || record.phase === "completed";
-  return record.type === "attribute" || record.type === "entry" || record.type === "event";
 }
 
 /** The bytes of a record that {@link recordOverheadBytes} does not cover. */
@@ -250,7 +317,13 @@ export function contentBytes(record: QueueRecord): number {
       return utf8Bytes(detail) + extensionBytes + utf8Bytes(extension.token) + utf8Bytes(extension.claimer);
     }
     case "result":
-      return utf8Bytes(record.error);
+      return utf8Bytes(textOf(record));
+    case "calls":
+      return utf8Bytes(record.sender) + utf8Bytes(record.results);
+    case "vote":
+      return utf8Bytes(record.leader);
+    case "history":
+      return record.spans.reduce((sum, { leader }) => sum + spanBytes + utf8Bytes(leader), 0);
     case "attribute":
       return utf8Bytes(record.name) + Buffer.byteLength(record.value, encodingOf(record.name));
     case "entry":
@@ -271,13 +344,17 @@ function utf8Bytes(text: string): number {
   return text === "" ? 0 : Buffer.byteLength(text);
 }
 
+/** The value or the error of a result. Empty if it has neither. */
+export function textOf(result: Outcome): string {
+  return "value" in result ? result.value : "error" in result ? result.error : "";
+}
+
 /** The result of the attempt that began with this state. */
 export function resultOf(
-  { producer, seq, version, attempts }: StateRecord,
-  outcome: ResultRecord["outcome"],
-  error = "",
+  { producer, seq, version, attempts }: JobKey & Pick<StateRecord, "version" | "attempts">,
+  outcome: Outcome,
 ): ResultRecord {
-  return { type: "result", producer, seq, version, attempts, outcome, error };
+  return { type: "result", producer, seq, version, attempts, ...outcome };
 }
 
 /** Parses a job's settings. */

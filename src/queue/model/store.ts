@@ -1,15 +1,17 @@
-/** The replicated state of a queue. Records are its only way to change, and applying one twice does no harm. */
+/** The replicated state of a queue. Records are its only way to change, and applying a series again does no harm. */
 
+import type { Writable } from "../../core/writable.js";
 import { Attributes } from "./attributes.js";
+import { CallResults } from "./call-results.js";
 import { Entries } from "./entries.js";
 import { EventLog } from "./event-log.js";
+import type { History } from "./history.js";
 import { JobIndex, type StoredJob } from "./job-index.js";
 import { RangeSet } from "./range-set.js";
 import {
   type AttributeRecord,
   contentBytes,
   type DoneRecord,
-  isExtended,
   type JobKey,
   type JobRecord,
   keyOf,
@@ -17,7 +19,9 @@ import {
   type QueueRecord,
   recordOverheadBytes,
   type StateRecord,
+  type VoteRecord,
 } from "./records.js";
+import { removal } from "./transitions.js";
 
 /** The completion records of a producer without stored jobs are kept this long, and for this many producers. */
 const completionsMaxAgeMs = 86_400_000;
@@ -25,6 +29,7 @@ const idleProducersMax = 10_000;
 /** Upper bound for an encoded completion record. */
 const rangeBytes = 25;
 const neverForgotten = -1;
+const neverPaused: PauseRecord = { type: "pause", version: 0, isPaused: false };
 
 interface ProducerJobs {
   readonly name: string;
@@ -33,10 +38,17 @@ interface ProducerJobs {
   doneAt: number;
 }
 
+/** The records that say what has become of a job since it was added. */
+export function changesOf({ record, state, attributes, list }: StoredJob): QueueRecord[] {
+  const records: QueueRecord[] = state === undefined ? [] : [state];
+  const all = attributes === undefined ? records : records.concat(attributes.records());
+  if (list === undefined) all.push(removal(record, record.addedAt));
+  return all;
+}
+
 /** The records that restore a job. */
-export function recordsOf({ record, state, attributes }: StoredJob): QueueRecord[] {
-  const records: QueueRecord[] = state === undefined ? [record] : [record, state];
-  return attributes === undefined ? records : records.concat(attributes.records());
+export function recordsOf(job: StoredJob): QueueRecord[] {
+  return [job.record, ...changesOf(job)];
 }
 
 /** What a job counts toward `maxBytes`. */
@@ -46,23 +58,28 @@ export function bytesOf({ record, state, attributes }: StoredJob): number {
   return contentBytes(record) + (isCounted ? contentBytes(state) : 0) + (attributes?.bytes ?? 0);
 }
 
-/** The state of one replica. Its fields are read-only outside. */
+/** The state of one replica. */
 export class Store {
-  index = new JobIndex();
-  size = 0;
+  readonly #writable: Writable<Store> = this;
+  readonly index: JobIndex = new JobIndex();
+  /** The number of jobs, without the removed ones. */
+  readonly size: number = 0;
+  /** The jobs that have a removal record, but no completion record yet. Only replication knows of them. */
+  readonly removed = new Set<StoredJob>();
   readonly entries = new Entries();
   readonly events = new EventLog();
+  readonly calls: CallResults = new CallResults();
   /** The part of {@link bytes} that completed jobs take. */
-  completedBytes = 0;
-  /** Whether it has stored a record that needs format 2. */
-  isExtended = false;
-  pause: PauseRecord = { type: "pause", version: 0, isPaused: false };
+  readonly completedBytes: number = 0;
+  readonly pause: PauseRecord = neverPaused;
+  readonly history: History = [];
+  readonly vote: VoteRecord = { type: "vote", term: 0, leader: "", replicasMax: 0 };
   /** An unknown job that was added up to this time may have been completed and forgotten. */
-  horizon: number = neverForgotten;
+  readonly horizon: number = neverForgotten;
   /** Whether it was emptied because other replicas had the jobs, and has had no copy since. */
-  isCleared = false;
+  readonly isCleared: boolean = false;
   /** The order of arrival of the next job. */
-  arrivals = 0;
+  readonly arrivals: number = 0;
   readonly #producers = new Map<string, ProducerJobs>();
   /** Producers without stored jobs, least recently active first. */
   readonly #idle = new Set<ProducerJobs>();
@@ -90,23 +107,41 @@ export class Store {
     return (
       this.bytes +
       this.entries.tombstoneBytes +
+      this.calls.bytes +
       recordOverheadBytes * (this.size + this.#producers.size / 2) +
       rangeBytes * this.#ranges
     );
   }
 
-  get({ producer, seq }: JobKey): StoredJob | undefined {
+  /** The latest term whose log it contains. 0 if it has no history. */
+  get term(): number {
+    return this.history.at(-1)?.term ?? 0;
+  }
+
+  get(key: JobKey): StoredJob | undefined {
+    const job = this.getEvenRemoved(key);
+    return job?.list === undefined ? undefined : job;
+  }
+
+  getEvenRemoved({ producer, seq }: JobKey): StoredJob | undefined {
     return this.#producers.get(producer)?.jobs.get(seq);
   }
 
-  /** The job that has this key, or else this ID. */
-  find(name: string): StoredJob | undefined {
-    return this.index.byKey.first(name) ?? this.get(keyOf(name));
+  /**
+   * The job that has this ID, or else this key. A key can be any string, such as the ID of the job that has added it.
+   *
+   * @param by - says which of the two the name is
+   */
+  find(name: string, by?: "id" | "key"): StoredJob | undefined {
+    return (
+      (by === "key" ? undefined : this.get(keyOf(name))) ?? (by === "id" ? undefined : this.index.byKey.first(name))
+    );
   }
 
-  /** Whether this entry, or the job of this record, is still stored. */
+  /** Whether this entry, these results, or the job of this record, is still stored. */
   holds(record: QueueRecord): boolean {
-    return record.type === "entry" ? this.entries.holds(record) : "seq" in record && this.get(record) !== undefined;
+    if (record.type === "calls") return this.calls.get(record.sender) === record;
+    return record.type === "entry" ? this.entries.holds(record) : "seq" in record && !!this.getEvenRemoved(record);
   }
 
   /** Whether the job is stored or done. */
@@ -117,6 +152,11 @@ export class Store {
 
   /** The jobs that are stored now. */
   jobs(): StoredJob[] {
+    const all = this.jobsEvenRemoved();
+    return this.removed.size === 0 ? all : all.filter(({ list }) => list !== undefined);
+  }
+
+  jobsEvenRemoved(): StoredJob[] {
     const all: StoredJob[] = [];
     for (const { jobs } of this.#producers.values()) for (const job of jobs.values()) all.push(job);
     return all;
@@ -124,9 +164,29 @@ export class Store {
 
   /** @returns false if the record is outdated */
   apply(record: QueueRecord): boolean {
-    if (record.type === "event") return this.events.apply(record);
-    this.isExtended ||= isExtended(record);
     switch (record.type) {
+      case "event":
+        return this.events.apply(record);
+      case "calls":
+        return this.calls.apply(record);
+      case "removal":
+        return this.#remove(record);
+      case "reset":
+        return this.#reset(record);
+      case "resetValues":
+        this.#writable.pause = neverPaused;
+        this.#writable.calls = new CallResults();
+        this.entries.clear();
+        return true;
+      case "history":
+        if (record.spans.length + this.history.length === 0) return false;
+        this.#writable.history = record.spans;
+        return true;
+      case "mark":
+        return this.#mark(record);
+      case "vote":
+        this.#writable.vote = record;
+        return true;
       case "attribute":
         return this.#annotate(record);
       case "entry":
@@ -142,13 +202,13 @@ export class Store {
       case "pause":
         if ((record.version - this.pause.version || Number(record.isPaused) - Number(this.pause.isPaused)) <= 0)
           return false;
-        this.pause = record;
+        this.#writable.pause = record;
         return true;
       case "horizon":
         // It ends every snapshot.
         if (record.at <= this.horizon && !this.isCleared) return false;
-        this.horizon = Math.max(this.horizon, record.at);
-        this.isCleared = false;
+        this.#writable.horizon = Math.max(this.horizon, record.at);
+        this.#writable.isCleared = false;
         return true;
       case "clear":
         this.#clear();
@@ -158,9 +218,10 @@ export class Store {
     }
   }
 
-  /** Jobs may be missing, so an unknown job is no longer a sign of a forgotten one. */
+  /** Jobs may be missing. So an unknown job is no longer a sign of a forgotten one, and it supersedes no other copy. */
   markIncomplete(): void {
-    this.horizon = neverForgotten;
+    this.#writable.horizon = neverForgotten;
+    this.#writable.history = [];
   }
 
   /**
@@ -171,27 +232,37 @@ export class Store {
     if (this.isCleared) for (const producer of this.#idle) producer.doneAt = Math.max(producer.doneAt, now);
   }
 
-  /**
-   * The whole state, read lazily. Records that are applied after this call must follow it.
-   *
-   * @param withEvents - whether it is for a replica that knows events. Files have none
-   */
-  snapshot(describe: (job: StoredJob) => QueueRecord[] = recordsOf, withEvents = false): Iterable<QueueRecord> {
-    const { pause, horizon } = this;
-    const entries = this.entries.records();
-    const events = withEvents ? [...this.events.after(0)] : [];
-    const jobs = this.jobs();
+  /** The pause, the entries and the results of commands. */
+  values(): QueueRecord[] {
+    return [this.pause, ...this.entries.records(), ...this.calls.records()];
+  }
+
+  /** The completion records, read lazily. */
+  completions(): Iterable<QueueRecord> {
     const producers = new Set([...this.#idle, ...this.#producers.values()]);
     function* records(): Iterable<QueueRecord> {
-      yield pause;
       for (const { name, done, doneAt } of producers) {
         const { bounds } = done;
         for (let i = 0; i < bounds.length; i += 2)
           yield { type: "done", producer: name, seq: bounds[i]!, last: bounds[i + 1]!, at: doneAt };
       }
-      yield* entries;
-      yield* events;
-      for (const job of jobs) if (job.list !== undefined) yield* describe(job);
+    }
+    return records();
+  }
+
+  /**
+   * The jobs and values, read lazily. Records that are applied after this call must follow it.
+   *
+   * @param withEvents - whether it is for another replica. Files have no events
+   */
+  snapshot(describe: (job: StoredJob) => QueueRecord[] = recordsOf, withEvents = false): Iterable<QueueRecord> {
+    const parts = [this.completions(), this.values(), withEvents ? [...this.events.after(0)] : []];
+    const { horizon } = this;
+    const jobs = this.jobsEvenRemoved();
+    const isHeld = (job: StoredJob): boolean => job.list !== undefined || this.removed.has(job);
+    function* records(): Iterable<QueueRecord> {
+      for (const part of parts) yield* part;
+      for (const job of jobs) if (isHeld(job)) yield* describe(job);
       // Last, because it is true only for a replica that has all jobs.
       yield { type: "horizon", at: horizon };
     }
@@ -209,14 +280,15 @@ export class Store {
 
   #add(record: JobRecord): boolean {
     if (this.knows(record)) return false;
-    this.isCleared = false;
+    this.#writable.isCleared = false;
     const producer = this.#producerOf(record.producer);
     const job: StoredJob = {
       record,
       state: undefined,
       attributes: undefined,
-      order: this.arrivals++,
+      order: this.#writable.arrivals++,
       turn: ++this.#turns,
+      revision: 0,
       list: undefined,
     };
     if (producer.jobs.size === 0) this.#idle.delete(producer);
@@ -245,7 +317,34 @@ export class Store {
     const before = job.attributes.bytes;
     const isNew = job.attributes.apply(attribute);
     this.#count(job, job.attributes.bytes - before);
+    job.revision++;
     return isNew;
+  }
+
+  #remove(key: JobKey): boolean {
+    const job = this.get(key);
+    if (job === undefined) return false;
+    this.#withdraw(job);
+    this.removed.add(job);
+    return true;
+  }
+
+  #reset(key: JobKey): boolean {
+    const job = this.getEvenRemoved(key);
+    if (job === undefined) return false;
+    if (!this.removed.delete(job)) this.#withdraw(job);
+    job.state = job.attributes = undefined;
+    job.turn = Math.abs(job.turn);
+    this.#enter(job);
+    return true;
+  }
+
+  #mark({ term, position, confirmed }: Extract<QueueRecord, { type: "mark" }>): boolean {
+    const last = this.history.at(-1);
+    if (last?.term !== term || position < last.position || (position === last.position && confirmed <= last.confirmed))
+      return false;
+    this.#writable.history = this.history.with(-1, { term, leader: last.leader, position, confirmed });
+    return true;
   }
 
   #finish({ producer: name, seq: first, last, at }: DoneRecord): boolean {
@@ -262,7 +361,7 @@ export class Store {
 
   #delete({ jobs }: ProducerJobs, seq: number): void {
     const job = jobs.get(seq);
-    if (jobs.delete(seq)) this.#withdraw(job!);
+    if (jobs.delete(seq) && !this.removed.delete(job!)) this.#withdraw(job!);
   }
 
   #forget(name: string): boolean {
@@ -275,33 +374,36 @@ export class Store {
   /** An outdated file may return together with this one, so the completion records stay. */
   #clear(): void {
     for (const producer of this.#producers.values()) {
+      for (const job of producer.jobs.values()) job.list = undefined;
       producer.jobs.clear();
       if (producer.done.size > 0) this.#idle.add(producer);
       else this.#producers.delete(producer.name);
     }
-    this.isCleared = true;
-    this.index = new JobIndex();
-    this.size = this.#jobBytes = this.completedBytes = 0;
-    this.entries.clearSchedules();
+    this.#writable.isCleared = true;
+    this.#writable.index = new JobIndex();
+    this.#writable.size = this.#jobBytes = this.#writable.completedBytes = 0;
+    this.removed.clear();
     this.events.trim(0);
     this.markIncomplete();
   }
 
   #enter(job: StoredJob): void {
-    this.size++;
+    this.#writable.size++;
+    job.revision++;
     this.#count(job, bytesOf(job));
     this.index.add(job);
   }
 
   #withdraw(job: StoredJob): void {
-    this.size--;
+    this.#writable.size--;
+    job.revision++;
     this.#count(job, -bytesOf(job));
     this.index.remove(job);
   }
 
   #count({ state }: StoredJob, bytes: number): void {
     this.#jobBytes += bytes;
-    if (state?.phase === "completed") this.completedBytes += bytes;
+    if (state?.phase === "completed") this.#writable.completedBytes += bytes;
   }
 
   #producerOf(name: string): ProducerJobs {

@@ -1,28 +1,21 @@
-/** The records with which a leader moves a job through the transitions of `life-cycle.ts`. */
+/** The records with which a leader moves a job through the transitions of `job-life-cycle.ts`. The leader adds its term to their versions. */
 import { retryDelayMs } from "../../api/options/retry-backoff.js";
 import type { Random } from "../../core/random.js";
 import { dueAtOf, type StoredJob } from "./job-index.js";
-import { detachedSuffix, stateAfter, stateOf, type Transition } from "./job-life-cycle.js";
+import { stateAfter, stateOf, type Transition } from "./job-life-cycle.js";
 import {
   type DoneRecord,
   defaultAttempts,
   defaultBackoff,
   defaultMaxCrashes,
-  doubtfulError,
   durationMaxMs,
-  isDoubtful,
   type JobKey,
   type JobRecord,
+  type RemovalRecord,
   type StateExtension,
   type StateRecord,
   settingsOf,
 } from "./records.js";
-
-/** A manual retry outranks the attempts that the other side of a partition makes meanwhile. */
-const retryVersions = 2 ** 24;
-
-/** So does a completion, or the job would run again. But a retry outranks that. */
-export const completionVersions: number = 2 ** 20;
 
 /** A job's extension, or the one that says what its other records imply. */
 export function extensionOf({ record, state }: Pick<StoredJob, "record" | "state">): StateExtension {
@@ -58,11 +51,13 @@ export function next(
     producer: record.producer,
     seq: record.seq,
     version: change.version ?? versionOf(job) + 1,
-    phase: to === "detached" ? "running" : to === "doubtful" ? "failed" : to === "parked" ? "waiting" : to,
+    phase: to === "parked" ? "waiting" : to,
     attempts: change.attempts ?? state?.attempts ?? 0,
     crashes: change.crashes ?? state?.crashes ?? 0,
     at: change.at ?? dueAtOf(job),
     detail: change.detail ?? "",
+    retriedVersion: change.retriedVersion ?? state?.retriedVersion ?? 0,
+    payloadVersion: state?.payloadVersion ?? 0,
   };
   if (extended === undefined && state?.extension === undefined) return plain;
   const before = extensionOf(job);
@@ -90,7 +85,7 @@ export function requeued(
 
 /** The job is retained as completed. */
 export function completed(job: StoredJob, now: number, extended?: Partial<StateExtension>): StateRecord {
-  return next(job, "complete", { version: versionOf(job) + completionVersions, at: now }, extended);
+  return next(job, "complete", { at: now }, extended);
 }
 
 /** The handler has asked to run later. That uses no attempt. */
@@ -111,14 +106,13 @@ export function stalled(job: StoredJob, now: number, extended?: Partial<StateExt
 }
 
 /** 0 before the first attempt. */
-export function versionOf({ state }: StoredJob): number {
+export function versionOf({ state }: Pick<StoredJob, "state">): number {
   return state?.version ?? 0;
 }
 
 /** The name of the worker that runs the job, if it is running. */
-export function workerOf(job: StoredJob): string | undefined {
-  if (job.state?.phase !== "running") return undefined;
-  return stateOf(job) === "detached" ? job.state.detail.slice(0, -detachedSuffix.length) : job.state.detail;
+export function workerOf({ state }: Pick<StoredJob, "state">): string | undefined {
+  return state?.phase === "running" || state?.phase === "detached" ? state.detail : undefined;
 }
 
 /** An attempt counts from its start, so that a job which crashes every process still runs out of attempts. */
@@ -141,7 +135,7 @@ export function adopted(
 
 /** A later leader that finds the worker gone must not take that for a crash. */
 export function detached(job: StoredJob): StateRecord {
-  return next(job, "detach", { detail: job.state!.detail + detachedSuffix });
+  return next(job, "detach", { detail: job.state!.detail });
 }
 
 /** The attempt has never reached a handler, or a graceful stop has interrupted it. The job keeps its place in the queue. */
@@ -149,12 +143,6 @@ export function returned(job: StoredJob): StateRecord {
   const unclaimed = isClaimed(job) ? { token: "", claims: Math.max(0, extensionOf(job).claims - 1) } : undefined;
   return next(job, "handBack", { attempts: job.state!.attempts - 1 }, unclaimed);
 }
-
-/**
- * The error with which a worker reports the attempts that `peer.close()` has aborted without a drain. A leader counts
- * them as crashes. They have no outcome of their own, because a leader of release 0.5 would not know it.
- */
-export const closedWorkerError = "its worker crashed or was closed without a drain";
 
 /** How an attempt has failed. */
 export interface Failure {
@@ -187,25 +175,9 @@ export function failed(job: StoredJob, error: string, now: number): StateRecord 
   return next(job, "fail", { at: now, detail: error });
 }
 
-/**
- * Outdated files may return with any earlier state of a doubtful job, so its version follows the clock: it outranks one
- * manual retry for each minute that has passed.
- */
-export function doubtVersionAt(now: number): number {
-  return Math.floor(now / 60_000) * retryVersions;
-}
-
-/** Whether a state from before a doubt would outrank it. Release 0.5 gives a doubtful job only the next version. */
-export function wouldRevive(state: StateRecord | undefined, doubt: StateRecord | undefined): boolean {
-  if (state === undefined || doubt === undefined || isDoubtful(state) || !isDoubtful(doubt)) return false;
-  const isRetry = state.version >= doubt.version + retryVersions && state.at >= doubt.at;
-  return doubt.version < doubtVersionAt(doubt.at) && state.version >= doubt.version && !isRetry;
-}
-
 /** The job may have finished long ago. */
 export function doubted(job: StoredJob, now: number): StateRecord {
-  const version = Math.max(versionOf(job) + retryVersions, doubtVersionAt(now));
-  return next(job, "doubt", { version, at: now, detail: doubtfulError });
+  return next(job, "doubt", { at: now });
 }
 
 /** A finished job runs again, by default with all its attempts. */
@@ -221,17 +193,22 @@ export function retried(
     finishedAt: -1,
     ...extended,
   };
-  return next(job, "retry", { version: versionOf(job) + retryVersions, at: now, ...counts }, reset);
+  return next(job, "retry", { retriedVersion: versionOf(job) + 1, at: now, ...counts }, reset);
 }
 
 /** Whether the job has been retried since its state had this version. */
-export function isRetriedSince(job: StoredJob, version: number): boolean {
-  return versionOf(job) >= version + retryVersions;
+export function isRetriedSince({ state }: Pick<StoredJob, "state">, version: number): boolean {
+  return (state?.retriedVersion ?? 0) > version;
 }
 
 /** The job is completed or removed. */
 export function done({ producer, seq }: JobKey, now: number): DoneRecord {
   return { type: "done", producer, seq, last: seq, at: now };
+}
+
+/** A call or a limit deletes the job. */
+export function removal({ producer, seq }: JobKey, now: number): RemovalRecord {
+  return { type: "removal", producer, seq, at: now };
 }
 
 /** What becomes of a job whose completion record may have expired. A completed one has no work left that could be lost. */

@@ -17,15 +17,6 @@ export function currentRecordOf({ record, attributes }: StoredJob): JobRecord {
   return payload === undefined ? record : { ...record, payload };
 }
 
-/** A job that has a state, for a process that may run release 0.5. */
-export function format1RecordsOf(job: StoredJob): [JobRecord, StateRecord] {
-  const current = currentRecordOf(job);
-  if (current.key === undefined && job.state!.extension === undefined) return [current, job.state!];
-  const { key: _key, ...record } = current;
-  const { extension: _extension, ...state } = job.state!;
-  return [record, state];
-}
-
 /** @param maxBytes - a merge can give a job more attributes than a message holds. Those that don't fit are left out */
 export function viewRecordsOf(job: StoredJob, maxBytes: number): QueueRecord[] {
   const record = currentRecordOf(job);

@@ -1,17 +1,24 @@
-/** Encodes pages of records. Files contain these bytes, so the codes and fields must never change. */
+/**
+ * Encodes pages of records. Files contain these bytes, so the codes and fields must never change. A page of an older
+ * format uses some of the codes, with the meanings that `older-records.ts` translates.
+ */
 import { ByteReader } from "../../wire/native/byte-reader.js";
 import { putVarint } from "../../wire/native/byte-writer.js";
 import {
   dedupeRoles,
+  type EntryRecord,
   encodingOf,
   type JobRecord,
+  type Outcome,
   outcomes,
   phases,
   placements,
   type QueueRecord,
   recordBytes,
+  resultOf,
   type StateExtension,
   type StateRecord,
+  textOf,
 } from "../model/records.js";
 
 /** `producer` names the producer of the records that follow it in the page. */
@@ -34,6 +41,15 @@ const codes = {
   attribute: 15,
   entry: 16,
   event: 17,
+  removal: 18,
+  reset: 19,
+  resetValues: 20,
+  calls: 21,
+  history: 22,
+  mark: 23,
+  vote: 24,
+  calledState: 25,
+  termEntry: 26,
 } as const;
 
 class PageWriter {
@@ -104,6 +120,12 @@ export function encodePage(records: readonly QueueRecord[], headBytes: number): 
       producer = record.producer;
       to.uint(codes.producer).string(producer);
     }
+    // These two precede the code of the record that they extend.
+    if (record.type === "state" && (record.retriedVersion || record.payloadVersion))
+      to.uint(codes.calledState)
+        .uint(record.retriedVersion ?? 0)
+        .uint(record.payloadVersion ?? 0);
+    else if (record.type === "entry" && record.term) to.uint(codes.termEntry).uint(record.term);
     if (record.type === "job" && record.key !== undefined)
       writeFields(to.uint(codes.extendedJob), record).string(record.key);
     else if (record.type === "state" && record.extension !== undefined)
@@ -134,12 +156,26 @@ function writeFields(to: PageWriter, record: QueueRecord): PageWriter {
       return to.int(record.skewMs);
     case "key":
     case "cancel":
+    case "reset":
       return to.uint(record.seq);
+    case "removal":
+      return to.uint(record.seq).int(record.at);
+    case "calls":
+      return to.string(record.sender).uint(record.last).string(record.results);
+    case "history":
+      to.uint(record.spans.length);
+      for (const span of record.spans) to.uint(span.term).string(span.leader).uint(span.position).uint(span.confirmed);
+      return to;
+    case "mark":
+      return to.uint(record.term).uint(record.position).uint(record.confirmed);
+    case "vote":
+      return to.uint(record.term).string(record.leader).uint(record.replicasMax);
     case "settled":
       return to.uint(record.seq).uint(record.version);
     case "result":
       to.uint(record.seq).uint(record.version).uint(record.attempts);
-      return to.uint(outcomes.indexOf(record.outcome)).string(record.error);
+      to.uint(outcomes.indexOf(record.outcome));
+      return record.outcome === "postponed" ? to.uint(record.delayMs) : to.string(textOf(record));
     case "attribute":
       return to.uint(record.seq).string(record.name).uint(record.version).string(record.value, encodingOf(record.name));
     case "entry":
@@ -148,6 +184,7 @@ function writeFields(to: PageWriter, record: QueueRecord): PageWriter {
       return to.uint(record.id).uint(record.previousId).string(record.head).string(record.data);
     case "forget":
     case "clear":
+    case "resetValues":
       return to;
   }
 }
@@ -175,6 +212,16 @@ function readExtension(from: PageReader): StateExtension {
     endedVersion: from.varint(),
     isStalled: from.varint(1) === 1,
   };
+}
+
+function readOutcome(from: PageReader): Outcome {
+  const outcome = from.oneOf(outcomes);
+  if (outcome === "postponed") return { outcome, delayMs: from.varint() };
+  const text = from.string();
+  if (outcome === "completed") return { outcome, value: text };
+  if (outcome === "error" || outcome === "fatal") return { outcome, error: text };
+  // This is how format 2 encodes a postponement.
+  return outcome === "returned" && text !== "" ? { outcome: "postponed", delayMs: Number(text) } : { outcome };
 }
 
 /** The records share no memory with the page. @throws Error if it is malformed */
@@ -219,6 +266,8 @@ function readFields(from: PageReader, code: number, producer: string): QueueReco
         crashes: from.varint(),
         at: from.int(),
         detail: from.string(),
+        retriedVersion: 0,
+        payloadVersion: 0,
       };
     case codes.done:
       return { type: "done", producer, seq: from.varint(), last: from.varint(), at: from.int() };
@@ -239,15 +288,10 @@ function readFields(from: PageReader, code: number, producer: string): QueueReco
     case codes.settled:
       return { type: "settled", producer, seq: from.varint(), version: from.varint() };
     case codes.result:
-      return {
-        type: "result",
-        producer,
-        seq: from.varint(),
-        version: from.varint(),
-        attempts: from.varint(),
-        outcome: from.oneOf(outcomes),
-        error: from.string(),
-      };
+      return resultOf(
+        { producer, seq: from.varint(), version: from.varint(), attempts: from.varint() },
+        readOutcome(from),
+      );
     case codes.extendedJob:
       return Object.assign(readFields(from, codes.job, producer) as JobRecord, { key: from.string() });
     case codes.extendedState:
@@ -267,6 +311,35 @@ function readFields(from: PageReader, code: number, producer: string): QueueReco
       };
     case codes.event:
       return { type: "event", id: from.varint(), previousId: from.varint(), head: from.string(), data: from.string() };
+    case codes.removal:
+      return { type: "removal", producer, seq: from.varint(), at: from.int() };
+    case codes.reset:
+      return { type: "reset", producer, seq: from.varint() };
+    case codes.resetValues:
+      return { type: "resetValues" };
+    case codes.calls:
+      return { type: "calls", sender: from.string(), last: from.varint(), results: from.string() };
+    case codes.history: {
+      const spans = Array.from({ length: from.varint(from.left) }, () => ({
+        term: from.varint(),
+        leader: from.string(),
+        position: from.varint(),
+        confirmed: from.varint(),
+      }));
+      return { type: "history", spans };
+    }
+    case codes.mark:
+      return { type: "mark", term: from.varint(), position: from.varint(), confirmed: from.varint() };
+    case codes.vote:
+      return { type: "vote", term: from.varint(), leader: from.string(), replicasMax: from.varint() };
+    case codes.calledState: {
+      const versions = { retriedVersion: from.varint(), payloadVersion: from.varint() };
+      return Object.assign(readFields(from, from.u8(), producer) as StateRecord, versions);
+    }
+    case codes.termEntry: {
+      const term = from.varint();
+      return Object.assign(readFields(from, from.u8(), producer) as EntryRecord, { term });
+    }
     default:
       throw new RangeError(`unknown record type ${code}`);
   }

@@ -1,10 +1,10 @@
 /**
- * The commands that a process can send to a leader of format 2. Many travel in one request. `job` is a job's key or ID.
+ * The commands that a process can send to the leader. Many travel in one request. `job` is a job's key or ID.
  * Strings that can be large travel as records, because JSON could multiply their size.
  */
-import type { QueueRecord } from "../model/records.js";
+import type { JobKey, QueueRecord } from "../model/records.js";
 import type { Timing } from "../model/timing.js";
-import type { JobListState, QueueSettings, RateLimit, Retention } from "../types.js";
+import type { JobListState, QueueSettings, QueueStatus, RateLimit, Retention } from "../types.js";
 
 /** Some of the jobs in one state. */
 export interface Selection {
@@ -77,11 +77,68 @@ export interface History {
   readonly minuteTotal: number;
 }
 
-type OfJob = { readonly job: string };
+/** Where the list of failed jobs continues. */
+export interface FailedCursor extends JobKey {
+  readonly at: number;
+  /** The last failure when the listing began. Later ones are left out, so a loop that retries each job ends. */
+  readonly until: number;
+}
+
+/** The last thing in a page of an export. */
+export interface ExportCursor {
+  /** Undefined once all entries are listed. Until then, `job` is the run of this schedule. */
+  readonly entry?: string | undefined;
+  readonly job?: JobKey;
+  readonly attribute?: { readonly name: string; readonly version: number };
+}
+
+/** What an import has done with its jobs. */
+export interface ImportCounts {
+  added: number;
+  /** The queue had them already. */
+  present: number;
+  /** The queue remembers that they were completed or removed. */
+  finished: number;
+  /** Another job has their key, or is the next run of their schedule. */
+  duplicates: number;
+  /** Completed jobs for which the queue had no space. */
+  dropped: number;
+  /** Not jobs: the settings, schedules and other entries that were added. */
+  entries: number;
+}
+
+/** The counts at the start of an import. */
+export function emptyImportCounts(): ImportCounts {
+  return { added: 0, present: 0, finished: 0, duplicates: 0, dropped: 0, entries: 0 };
+}
+
+/** What has become of the jobs of an `add`, by their numbers. A job that is not mentioned has been added. */
+export interface AddVerdicts {
+  /** The ID of the job's duplicate, or the error with which it is refused. */
+  readonly refused: Record<number, { readonly id: string } | { readonly error: "busy" | "failed" }>;
+  /** The key or ID of a job's duplicate, unless they share their key. A parked job has one, and is not refused. */
+  readonly duplicates: Record<number, string>;
+  /** For people: the reason for each error. */
+  readonly reasons: { busy?: string | undefined; failed?: string | undefined };
+}
+
+/** Names a job. Without `by`, it is the job with that ID, or else with that key. */
+export type OfJob = { readonly job: string; readonly by?: "id" | "key" | undefined };
 type Named = { readonly name: string };
 
 /** The arguments and the value of each command. */
 interface Signatures {
+  /** Carries jobs. It has no value if all of them have been added. */
+  add: [object, AddVerdicts];
+  /** The sender has been told that these jobs of its own were not added. An earlier leader's copy may still have them. */
+  withdraw: [{ seqs: readonly number[] }, never];
+
+  /** `now`: the queue's clock. */
+  status: [object, { status: QueueStatus; now: number }];
+  /** Replies with a page of jobs and their states. */
+  failed: [{ cursor: FailedCursor | undefined; doubtful: boolean }, { cursor: FailedCursor | undefined; now: number }];
+  /** Replies with a page of entries and jobs. The cursor is undefined after the last one. */
+  export: [{ after: ExportCursor | undefined }, { cursor: ExportCursor | undefined }];
   /** Replies with the job's view, unless `isBrief`. */
   get: [OfJob & { isBrief?: boolean }, { state: JobListState; priority: number; skewMs: number }];
   /** Replies with a page of views. */
@@ -109,6 +166,13 @@ interface Signatures {
   /** The value is the ID of the last event. */
   subscribe: [object, number];
 
+  /** Carries a page of an export. With `whyFull`, the remaining jobs did not fit. */
+  import: [object, { imported: ImportCounts; whyFull: string | undefined }];
+  /** `unlessRetriedSince`: a version of the job, from a sender whose resends the leader can't recognize. */
+  retry: [OfJob & { unlessRetriedSince?: number }, boolean];
+  remove: [OfJob, boolean];
+  pause: [object, never];
+  resume: [object, never];
   /** May carry a `payload` attribute. With `place`, a waiting job moves to that end of its priority. */
   update: [
     OfJob & {
@@ -123,7 +187,7 @@ interface Signatures {
     OfJob & { from: "completed" | "failed"; isFirst: boolean; resetsAttempts: boolean; resetsClaims: boolean },
     never,
   ];
-  /** Unlike the request `remove`, it refuses a job with a valid claim, and the next run of a schedule. */
+  /** Unlike `remove`, it refuses a job with a valid claim, and the next run of a schedule. */
   removeIdle: [OfJob, never];
   /** Acts on a page of jobs. `before`: only those whose last activity was up to this time since 1970. */
   sweep: [
@@ -182,7 +246,10 @@ export type ArgsOf<Name extends CommandName> = Readonly<Signatures[Name][0]>;
 /** Refusals that become a `HearsayError` with this code. */
 export const errorRefusals = ["busy", "too-large", "bad-option", "failed"] as const;
 
-/** Why a command has had no effect. `unattached`: the leader has no session with this worker yet. */
+/**
+ * Why a command has had no effect. `unattached`: the leader has no session with this worker yet. `deferred`: its result
+ * would not fit into the reply, so it is left for the next request.
+ */
 export type Refusal =
   | (typeof errorRefusals)[number]
   | "missing"
@@ -190,7 +257,8 @@ export type Refusal =
   | "unclaimed"
   | "claimed"
   | "scheduled"
-  | "unattached";
+  | "unattached"
+  | "deferred";
 
 /** The result of any command. */
 export interface CommandResult<Value = unknown> {
@@ -207,7 +275,7 @@ export type ResultOf<Name extends CommandName> = CommandResult<Signatures[Name][
 /** A command on its way. */
 export interface Command {
   readonly name: CommandName;
-  /** Unique for its sender and lane. */
+  /** Rises with each command of its sender and lane. */
   readonly number: number;
   readonly args: object;
   readonly records?: readonly QueueRecord[] | undefined;
@@ -221,6 +289,8 @@ export interface CommandContext {
   readonly number: number;
   readonly records: readonly QueueRecord[];
   readonly isResent: boolean;
+  /** How large the records of its result may be. */
+  readonly freeBytes: number;
 }
 
 /** The functions that run some of the commands. */
@@ -231,14 +301,19 @@ export type Handlers<Names extends CommandName> = {
 /**
  * Commands of one lane run in order. Each lane waits for something else, and must not hold up the others:
  *
- * - `read` needs only the leader.
- * - `change` waits until `copies` replicas have the change, like `add`.
+ * - `status` needs only the leader, because an operator needs it most when the queue is unavailable.
+ * - `read` waits until the leader knows that it still leads, and that what it has read is confirmed.
+ * - `add` and `change` wait until `copies` replicas have the change.
  * - `work` is what running jobs need. It goes on with a full disk or missing copies, because finishing jobs helps then.
  */
-export type LaneName = "read" | "change" | "work";
+export type LaneName = "status" | "read" | "add" | "change" | "work";
 
 /** The usual lane of each command. */
 export const lanes: Readonly<Record<CommandName, LaneName>> = {
+  add: "add",
+  status: "status",
+  failed: "read",
+  export: "read",
   get: "read",
   list: "read",
   names: "read",
@@ -250,6 +325,12 @@ export const lanes: Readonly<Record<CommandName, LaneName>> = {
   dedupeHolder: "read",
   history: "read",
   subscribe: "read",
+  withdraw: "change",
+  import: "change",
+  retry: "change",
+  remove: "change",
+  pause: "change",
+  resume: "change",
   update: "change",
   rerun: "change",
   removeIdle: "change",

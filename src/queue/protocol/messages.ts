@@ -1,82 +1,19 @@
 /** The requests between the processes of a queue, and their replies. Each is a JSON head and a page of records. */
-
-import type { JobKey, QueueRecord } from "../model/records.js";
-import type { QueueStatus } from "../types.js";
+import type { History } from "../model/history.js";
+import { type JobKey, latestFormat, type QueueRecord } from "../model/records.js";
 import type { Packed } from "./batch.js";
 import { decodePage, encodePage } from "./codec.js";
 import type { Command, CommandResult, LaneName } from "./commands.js";
+import { fromOlder, toOlder } from "./older-records.js";
 
-const protocolVersion = 1;
+/** The first byte of a message. Formats 1 and 2 share theirs. */
+const versions = { older: 1, latest: 2 } as const;
 /** The version, and the length of the JSON. */
 const prefixBytes = 5;
 
-/** Where the list of failed jobs continues. */
-export interface FailedCursor extends JobKey {
-  readonly at: number;
-  /** The last failure when the listing began. Later ones are left out, so a loop that retries each job ends. */
-  readonly until: number;
-}
-
-/** The last thing in a page of an export. */
-export interface ExportCursor {
-  /** Undefined once all entries are listed. Until then, `job` is the run of this schedule. */
-  readonly entry?: string | undefined;
-  readonly job?: JobKey;
-  readonly attribute?: { readonly name: string; readonly version: number };
-}
-
-/** From any process to a leader of format 2. */
-export interface CommandsRequest {
-  readonly op: "commands";
-  readonly lane: LaneName;
-  readonly member: string;
-  readonly commands: readonly Packed<Command>[];
-}
-
-/** From any process to the leader. */
-export type LeaderRequest =
-  | CommandsRequest
-  /** `resent`: the numbers of the jobs that an earlier leader may have stored. Only a first try gets `awaits`. */
-  | { readonly op: "add"; readonly resent: readonly number[]; readonly isFirstTry: boolean }
-  /**
-   * `name`: the job's key or ID. Release 0.5 has only `key`, which is a parsed ID. `version`: the failed state that is
-   * to be retried. Without it, the leader only replies with that version.
-   */
-  | { readonly op: "retry" | "remove"; readonly key: JobKey; readonly name?: string; readonly version?: number }
-  | { readonly op: "pause" | "resume" | "status" }
-  | { readonly op: "failed"; readonly cursor: FailedCursor | undefined; readonly doubtful?: boolean }
-  | { readonly op: "export"; readonly after: ExportCursor | undefined }
-  | { readonly op: "import" }
-  | { readonly op: "hello" | "release"; readonly member: string }
-  | { readonly op: "report"; readonly member: string; readonly session: string };
-
-/** From the leader to a replica. `open` begins a session, and ends the one before. */
-export interface ReplicaRequest {
-  readonly op: "open" | "list" | "fetch" | "append";
-  /** Of `append`, after the snapshot: the leader's position at the end of these records. */
-  readonly position?: number | undefined;
-  /** During a merge: the first job in the replica's listing that the leader lacks. */
-  readonly lacksFrom?: JobKey | undefined;
-  readonly session: string;
-  readonly now: number;
-}
-
-/** From the leader to a worker. `attach` begins a session, and ends the one before. */
-export interface WorkerRequest {
-  readonly op: "attach" | "run" | "dismiss";
-  /** Of `run`: whether the queue retains what handlers return. */
-  readonly keepsResults?: boolean | undefined;
-  /** Of `run`: a claim that had found no job may find one now. */
-  readonly hasJobs?: boolean | undefined;
-  readonly session: string;
-  readonly now: number;
-}
-
-/** From the leader to a member that listens. Without records, it asks where to begin. */
-export interface ListenerRequest {
-  readonly op: "events";
-  /** The ID after which the leader has looked for these events. */
-  readonly after?: number | undefined;
+/** Any message may have records. */
+export interface WithRecords {
+  readonly records?: readonly QueueRecord[] | undefined;
 }
 
 /** A place in the stream of changes to one follower. */
@@ -85,100 +22,156 @@ export interface StreamPosition {
   readonly position: number;
 }
 
-/** Any message may have records. */
-export interface WithRecords {
-  readonly records?: readonly QueueRecord[] | undefined;
+/** What each request from the leader says. `now`: the queue's clock. */
+export interface InSession {
+  readonly session: string;
+  readonly now: number;
 }
 
-/** Any request. */
-export type Request = (LeaderRequest | ReplicaRequest | WorkerRequest | ListenerRequest) & WithRecords;
-
-/** What an import has done with its jobs. */
-export interface ImportCounts {
-  added: number;
-  /** The queue had them already. */
-  present: number;
-  /** The queue remembers that they were completed or removed. */
-  finished: number;
-  /** Another job has their key, or is the next run of their schedule. */
-  duplicates: number;
-  /** Completed jobs for which the queue had no space. */
-  dropped: number;
-  /** Not jobs: the settings, schedules and other entries that were added. */
-  entries: number;
-}
-
-/** Any reply. */
-export interface Reply extends WithRecords {
-  /** If false, the sender tries again, with a new session or another leader. */
-  readonly ok: boolean;
-  /** Whether the leader has changed its state. Without `ok`, that change has too few copies so far. */
-  readonly isApplied?: boolean;
-  /** For people: why the request or some of its jobs were refused, or why a replica's file can't be written. */
-  readonly reason?: string | undefined;
-  /** Of `add`: the jobs that were not added, by number, with the id of their duplicate, or empty if the queue is full. */
-  readonly refused?: Readonly<Record<number, string>>;
-  /** Of `add`: the key or ID of the duplicate of a job of format 2, unless they share their key. */
-  readonly duplicates?: Readonly<Record<number, string>>;
-  /** Of `add` and `import`: why the jobs of format 2 were refused. */
-  readonly outdated?: string | undefined;
-  /** Of `commands`: the results of the first ones, in order. */
-  readonly results?: readonly Packed<CommandResult>[];
-  /** Of `events`: the ID after which the next page must begin. Undefined if nobody listens. */
-  readonly after?: number | undefined;
-  /** Of a worker: whether it claims jobs. */
-  readonly claims?: boolean | undefined;
-  /** Of `add`: it has enough copies only once the producer's own replica has reached this position. */
-  readonly awaits?: StreamPosition;
-  /** Of `retry`: what the next request must name. */
-  readonly version?: number;
-  /** Of `release`: whether running jobs could crash all the replicas that stay, or find none to take their results. */
-  readonly isAtRisk?: boolean;
-  /** Of the leader's own `release`: no replica can come, and no job is left to run. */
-  readonly isHopeless?: boolean;
-  /** Whether another page follows. */
-  readonly hasMore?: boolean;
+/** A replica's clock. */
+export interface ClockReading {
   /** The queue's clock. A replica that knows of no job leaves it out. */
   readonly now?: number | undefined;
-  /** Of a replica whose machine's clock has jumped forward: the time if that jump was real. */
+  /** If its machine's clock has jumped forward: the time if that jump was real. */
   readonly claimedNow?: number | undefined;
-  /** Of `failed`: see {@link FailedCursor}. */
-  readonly until?: number | undefined;
-  /** Of a worker: its concurrency, or 0 if it has stopped. */
-  readonly slots?: number;
-  readonly status?: QueueStatus;
-  /** Of `status`: whether the leader knows `export` and `import`. One of release 0.5 refuses them without a reason. */
-  readonly canTransfer?: boolean;
-  /** Of `export`: where it continues. Undefined after the last page. */
-  readonly cursor?: ExportCursor;
-  /** Of `import`. With a `reason`, the remaining jobs did not fit. */
-  readonly imported?: Readonly<ImportCounts>;
 }
 
-/** What an operation contributes to its reply. */
-export type Change = Omit<Reply, "ok">;
+/** A replica's vote for a leader. */
+export interface Vote {
+  readonly history: History;
+  /** The lease that it has last granted. `holder` is empty if it was granted before a restart. */
+  readonly lease: { readonly holder: string; readonly leftMs: number };
+}
+
+/** During a merge: the first job in the replica's listing that the leader lacks. */
+type Lacking = InSession & { readonly lacksFrom?: JobKey | undefined };
+type Page = ClockReading & { readonly hasMore: boolean };
+
+interface WorkerState {
+  /** Its concurrency, or 0 if it has stopped. */
+  readonly slots: number;
+  /** Whether it claims jobs. */
+  readonly claims: boolean | undefined;
+  /** Whether it has more to tell of the time before this session. */
+  readonly hasMore: boolean;
+}
+
+type Nothing = Record<never, never>;
+
+/** From any process to the leader: each request, and its reply. */
+interface ToLeader {
+  /**
+   * The results are those of the first commands, in order. With `mayConfirm`, the sender can be the second copy. The
+   * reply then `awaits`: it holds only once the sender's replica has reached that position.
+   */
+  commands: [
+    { lane: LaneName; member: string; commands: readonly Packed<Command>[]; mayConfirm?: boolean | undefined },
+    { results: readonly Packed<CommandResult>[]; awaits?: StreamPosition | undefined },
+  ];
+  hello: [{ member: string }, Nothing];
+  report: [{ member: string; session: string }, Nothing];
+  /** `isAtRisk`: running jobs could crash all the replicas that stay, or find none to take their results. */
+  release: [{ member: string }, { isAtRisk: boolean }];
+}
+
+/** From the leader to a replica. `vote` begins a session, and ends the one before. */
+interface ToReplica {
+  vote: [InSession & { term: number }, Vote];
+  /** `skipsVote`: it begins the session itself, because its leader knows no elections. */
+  open: [Lacking & { skipsVote?: boolean }, Page];
+  list: [Lacking, Page];
+  fetch: [Lacking, Page];
+  /**
+   * `position`: the leader's at the end of these records, if the replica then counts as a copy. `isPartial`: they end
+   * within a group. The reply's `reason` says why the replica's file can't be written.
+   */
+  append: [
+    InSession & { position?: number | undefined; isPartial?: boolean | undefined; isStandby?: boolean | undefined },
+    ClockReading & { reason: string | undefined },
+  ];
+}
+
+/** From the leader to a worker. `attach` begins a session, and ends the one before. */
+interface ToWorker {
+  attach: [InSession, WorkerState];
+  /** `keepsResults`: the queue retains what handlers return. `hasJobs`: a claim may find a job now. */
+  run: [InSession & { keepsResults?: boolean | undefined; hasJobs?: boolean | undefined }, WorkerState];
+  dismiss: [InSession, WorkerState];
+}
+
+/** From the leader to a member that listens. */
+interface ToListener {
+  /**
+   * `after`: the ID after which the leader has looked for these events. The reply names the ID after which the next page
+   * must begin, if anybody listens.
+   */
+  events: [InSession & { after?: number | undefined }, { after: number | undefined }];
+}
+
+type Exchanges = ToLeader & ToReplica & ToWorker & ToListener;
+
+/** The name of a request. */
+export type Op = keyof Exchanges;
+/** The requests that the leader answers. */
+export type LeaderOp = keyof ToLeader;
+/** The requests that a replica answers. */
+export type ReplicaOp = keyof ToReplica;
+/** The requests that a worker answers. */
+export type WorkerOp = keyof ToWorker;
+
+/** What a request says besides its name. */
+export type Body<Name extends Op> = Readonly<Exchanges[Name][0]> & WithRecords;
+
+/** A request with one of these names. */
+export type Request<Names extends Op = Op> = { [Name in Names]: { readonly op: Name } & Body<Name> }[Names];
+
+/** The reply to a request that has succeeded. */
+export type Answer<Name extends Op> = { readonly ok: true } & Readonly<Exchanges[Name][1]> & WithRecords;
+
+/** The sender should try again, with a new session or another leader. */
+export interface Refusal {
+  readonly ok: false;
+  /** For people. */
+  readonly reason?: string | undefined;
+  /** Of `commands`: the leader has changed its state, but that change has too few copies so far. */
+  readonly isApplied?: boolean;
+  /** Of the leader's own `release`: no replica can come, and no job is left to run. */
+  readonly isHopeless?: boolean;
+  /** Of `vote`: the term for which the replica has voted instead. */
+  readonly votedTerm?: number;
+}
+
+/** The reply to a request with one of these names. */
+export type Reply<Name extends Op = Op> = Answer<Name> | Refusal;
 
 /** The reply to a request that has had no effect. */
-export const refusal: Reply = { ok: false };
+export const refusal: Refusal = { ok: false };
 
-/** The payload of a request or reply. */
-export function encodeMessage({ records = [], ...head }: Request | Reply): Uint8Array {
+/** The payload of a request or reply, for a process that knows this format. */
+export function encodeMessage({ records = [], ...head }: WithRecords & object, format: number): Uint8Array {
+  const isOlder = format < latestFormat;
   const json = JSON.stringify(head);
   const length = Buffer.byteLength(json);
-  const bytes = encodePage(records, prefixBytes + length);
-  bytes[0] = protocolVersion;
+  const bytes = encodePage(isOlder ? toOlder(records, format) : records, prefixBytes + length);
+  bytes[0] = isOlder ? versions.older : versions.latest;
   bytes.writeUInt32BE(length, 1);
   bytes.write(json, prefixBytes, length);
   return bytes;
 }
 
-/** @returns undefined if it is malformed, or of another protocol version */
-export function decodeMessage<Message extends Request | Reply>(bytes: Buffer): Message | undefined {
-  if (bytes[0] !== protocolVersion) return undefined;
+/** Whether a message is in the format of an older release. */
+export function isOlderMessage(bytes: Uint8Array): boolean {
+  return bytes[0] === versions.older;
+}
+
+/** @returns undefined if it is malformed, or of an unknown version */
+export function decodeMessage<Message extends object>(bytes: Buffer): Message | undefined {
+  if (bytes[0] !== versions.latest && !isOlderMessage(bytes)) return undefined;
   try {
     const end = prefixBytes + bytes.readUInt32BE(1);
     const message = JSON.parse(bytes.toString("utf8", prefixBytes, end));
-    message.records = decodePage(bytes.subarray(end));
+    const records = decodePage(bytes.subarray(end));
+    message.records = isOlderMessage(bytes) ? records.map(fromOlder) : records;
     return message;
   } catch {
     return undefined;

@@ -12,10 +12,10 @@ export interface Follower {
 export interface Followers {
   readonly links: readonly Follower[];
   /** Those whose confirmation counts for a commit. */
-  readonly voters: readonly Follower[];
-  readonly neededVoters: number;
+  readonly counted: readonly Follower[];
+  readonly neededHealthy: number;
   /** The one that no job can crash, if the leader needs one. */
-  readonly guard: Follower | undefined;
+  readonly safeFollower: Follower | undefined;
   /** How many of them must have the jobs in memory for jobs to run. */
   readonly neededHolders: number;
 }
@@ -29,7 +29,10 @@ const quorums = {
   /** For attempts and results. A full disk must not stop the workers, which free it, so a copy in memory counts. */
   recorded: ({ neededHolders, links }) => [[neededHolders, links]],
   /** For replies to `add` and to operators. */
-  committed: ({ neededVoters, voters, guard }) => [[neededVoters, voters], all(guard ? [guard] : [])],
+  committed: ({ neededHealthy, counted, safeFollower }) => [
+    [neededHealthy, counted],
+    all(safeFollower ? [safeFollower] : []),
+  ],
   /** For a replica that leaves. A supervisor may not replace it until it has exited, so it asks only for what exists. */
   handedOver({ neededHolders, links }) {
     const staying = links.filter(({ isStaying }) => isStaying);

@@ -19,6 +19,16 @@ const successorMs = 2_000;
 /** Replicas that are stopped together announce that within this time of each other. */
 const togetherMs = 250;
 
+/**
+ * Who keeps the jobs. It follows from the members and their files, so any state can follow any other.
+ *
+ * - `staying`: the leader does not drain. A draining replica leads only if all replicas drain, as in the other states.
+ * - `saving`: a file has the jobs. None starts, because it could finish when no replica is left to take its result.
+ * - `awaiting`: no file has them, and a successor may be about to announce itself.
+ * - `stranded`: none has. The jobs run without regard to `copies`, since that is their best chance.
+ */
+export type HandoverState = "staying" | "saving" | "awaiting" | "stranded";
+
 /** The handovers of one term. */
 export class Handover {
   readonly #term: Term;
@@ -33,9 +43,10 @@ export class Handover {
     this.#work = work;
   }
 
-  /** A draining replica leads only if all replicas drain. */
-  get isLast(): boolean {
-    return this.#term.group.leader?.replica.isDraining === true;
+  get state(): HandoverState {
+    if (this.#term.group.leader?.replica.isDraining !== true) return "staying";
+    if (this.#isSaved) return "saving";
+    return this.#isSuccessorOverdue ? "stranded" : "awaiting";
   }
 
   /** Whether a running replica has the jobs in its file. */
@@ -43,14 +54,9 @@ export class Handover {
     return this.#term.copy.isOnDisk || this.#replication.links.some((link) => link.isOnDisk);
   }
 
-  /** See {@link Term.isStranded}. */
-  get isStranded(): boolean {
-    return this.#isSuccessorOverdue && this.isLast && !this.isSaved;
-  }
-
   /** Whether the jobs are in a file, even if its replica has drained first. */
-  get isSaved(): boolean {
-    return this.isOnDisk || this.#term.copy.custody.isFiled;
+  get #isSaved(): boolean {
+    return this.isOnDisk || this.#term.copy.holdings.isFiled;
   }
 
   /** Whether a replica that stays has no copy, and might have to lead. */
@@ -62,57 +68,56 @@ export class Handover {
   async fillSuccessors(): Promise<void> {
     const { changes, group, replica } = this.#term;
     await changes.until(() => !this.hasEmptySuccessors, togetherMs);
-    // That includes the jobs that were added during its snapshot.
     const isFilled = (link: ReplicaLink): boolean =>
-      !link.isStaying || link.duty !== "hold" || link.position >= link.catchUpTo || link.unfitError !== undefined;
+      !link.isStaying || link.duty !== "hold" || link.isSynced || link.state === "unfit";
     const replication = this.#replication;
-    await changes.until(() => replication.links.every(isFilled), replica.patienceMs);
+    await changes.until(() => replication.links.every(isFilled), replica.waitLeftMs);
     // The next leader would get the rest no faster by fetching it, and all replicas would list their jobs first.
     await changes.until(() => replication.links.every((link) => link.member !== group.replicas[1] || isFilled(link)));
   }
 
   /** Confirms that a draining replica may leave. A refusal makes it ask again. */
-  release(member: string): Promise<Reply> {
+  release(member: string): Promise<Reply<"release">> {
     if (member === this.#term.group.self) return this.#releaseSelf();
-    return this.isLast ? this.#releaseToLastLeader(member) : this.#releaseToStaying(member);
+    return this.state === "staying" ? this.#releaseToStaying(member) : this.#releaseToLastLeader(member);
   }
 
   /** It waits for no worker, because those give their results to this leader. */
-  async #releaseToStaying(member: string): Promise<Reply> {
+  async #releaseToStaying(member: string): Promise<Reply<"release">> {
     const replication = this.#replication;
     const isEmptied = (): boolean => {
       const link = replication.linkTo(member);
       return link?.duty !== "drop" || !link.hasCopy;
     };
-    const ok = await this.#confirm("handedOver", () => !this.isLast && this.#isMerged(member), isEmptied);
+    const ok = await this.#confirm("handedOver", () => this.state === "staying" && this.#isMerged(member), isEmptied);
     // A worker that has not reported yet may run a job that crashes it.
     const mayAllBeBusy = !this.#work.isReconciled && replication.areAllWorkers;
-    return { ok, isAtRisk: !this.isOnDisk && (replication.isAtRisk || mayAllBeBusy) };
+    return ok ? { ok, isAtRisk: !this.isOnDisk && (replication.isAtRisk || mayAllBeBusy) } : refusal;
   }
 
   /** Only the leader waits for a new replica, which a supervisor may not start until an old one has exited. */
-  async #releaseToLastLeader(member: string): Promise<Reply> {
+  async #releaseToLastLeader(member: string): Promise<Reply<"release">> {
     const isKept = (): boolean => this.isOnDisk || this.#term.replica.state !== "released";
     const ok = await this.#confirm("everywhere", () => this.#isMerged(member) && this.#mayShutDown(isKept()));
-    return { ok, isAtRisk: this.isOnDisk ? this.#work.hasRunningJobs : this.#replication.isAtRisk };
+    return ok ? { ok, isAtRisk: this.isOnDisk ? this.#work.hasRunningJobs : this.#replication.isAtRisk } : refusal;
   }
 
-  async #releaseSelf(): Promise<Reply> {
+  async #releaseSelf(): Promise<Reply<"release">> {
     const { copy, group } = this.#term;
     if (copy.store.size > 0 || copy.store.pause.isPaused || Object.keys(copy.store.entries.settings).length > 0) {
       this.#successorWait ??= this.#awaitSuccessor();
       await this.#successorWait;
     }
-    if (await this.#confirm("everywhere", () => this.#mayShutDown(this.isSaved)))
+    if (await this.#confirm("everywhere", () => this.#mayShutDown(this.#isSaved)))
       return { ok: true, isAtRisk: this.isOnDisk && this.#work.hasRunningJobs };
-    const isHopeless = this.#work.isReconciled && !this.isSaved && !group.mayBeJoined && !this.#work.hasDueJobs;
+    const isHopeless = this.#work.isReconciled && !this.#isSaved && !group.mayBeJoined && !this.#work.hasDueJobs;
     return isHopeless && !this.#term.changes.isEnded ? { ok: false, isHopeless } : refusal;
   }
 
   /** A successor ends this term. Without the wait, the jobs would stay behind in this replica's file. */
   async #awaitSuccessor(): Promise<void> {
     const { group, changes, replica } = this.#term;
-    await changes.until(() => !group.mayGrow, Math.min(successorMs, replica.patienceMs));
+    await changes.until(() => !group.mayGrow, Math.min(successorMs, replica.waitLeftMs));
     this.#isSuccessorOverdue = true;
     this.#term.changed();
   }

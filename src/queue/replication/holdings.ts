@@ -1,5 +1,6 @@
 /** Which of a replica's jobs other replicas are known to have. An unfinished handover loses only the rest. */
 
+import type { Writable } from "../../core/writable.js";
 import type { ReplicaMember } from "../group/members.js";
 import type { StoredJob } from "../model/job-index.js";
 import type { Store } from "../model/store.js";
@@ -9,8 +10,9 @@ export class Holding {
   member: ReplicaMember;
   /** Whether it has confirmed that its file has these jobs. */
   isOnDisk = false;
-  /** It has all jobs whose order of arrival is below this. Read-only outside. */
-  below = 0;
+  /** It has all jobs whose order of arrival is below this. */
+  readonly below: number = 0;
+  readonly #writable: Writable<Holding> = this;
   /** It also has these, during a merge or a snapshot. */
   readonly some = new Set<StoredJob>();
 
@@ -24,13 +26,13 @@ export class Holding {
 
   /** It has exactly the jobs that arrived before this one. */
   setBelow(order: number): void {
-    this.below = order;
+    this.#writable.below = order;
     if (this.some.size > 0) this.some.clear();
   }
 }
 
 /** The knowledge of one replica, which outlives its terms and sessions. */
-export class Custody {
+export class Holdings {
   readonly #store: Store;
   /** By member name. */
   readonly #holdings = new Map<string, Holding>();

@@ -1,26 +1,37 @@
 /** The leader's calls to one member, one at a time. After any failure, a new session reconciles from the start. */
+
+import type { Writable } from "../../core/writable.js";
 import { repeatDelayMs } from "../group/condition.js";
 import type { Member } from "../group/members.js";
-import type { ListenerRequest, ReplicaRequest, Reply, WithRecords, WorkerRequest } from "../protocol/messages.js";
+import type { Answer, Body, InSession, LeaderOp, Op, Refusal, Request } from "../protocol/messages.js";
 import type { Term } from "./term.js";
 
 /** How long the queue waits for a member that is alive, but makes no progress in reconciling. */
 const reconcileTimeoutMs = 10_000;
 
 /** Unwinds a session. */
-export class SessionEnded extends Error {}
+export class SessionEnded extends Error {
+  /** Undefined unless the member has refused a request. */
+  readonly refusal: Refusal | undefined;
 
-/** Its fields are read-only outside, except for `member`. */
+  constructor(refusal?: Refusal) {
+    super();
+    this.refusal = refusal;
+  }
+}
+
+/** One member, as its leader sees it. */
 export abstract class Link<Remote extends Member = Member> {
+  readonly #writable: Writable<Link<Remote>> = this;
   member: Remote;
-  session = "";
+  readonly session: string = "";
   /** Whether the leader knows all that the member knows. */
-  isReconciled = false;
+  readonly isReconciled: boolean = false;
   /**
    * Whether the queue waits for that, because the member may know that a job has run. It waits only once: a later
    * session usually follows a timeout, and a member that computes must not stall the others.
    */
-  isAwaited = true;
+  readonly isAwaited: boolean = true;
   protected readonly term: Term;
   /** Whether the member has asked to be called. */
   protected isGreeted = false;
@@ -49,20 +60,19 @@ export abstract class Link<Remote extends Member = Member> {
   protected abstract reset(): void;
 
   /** Calls the member, and passes the reply on while the session is sure to be valid. @throws SessionEnded */
-  protected async call(
-    op: (ReplicaRequest | WorkerRequest | ListenerRequest)["op"],
-    body: WithRecords &
-      Pick<ReplicaRequest, "position" | "lacksFrom"> &
-      Pick<WorkerRequest, "keepsResults" | "hasJobs"> &
-      Pick<ListenerRequest, "after"> = {},
-    take?: (reply: Reply) => void,
-  ): Promise<Reply> {
+  protected async call<Name extends Exclude<Op, LeaderOp>>(
+    op: Name,
+    body: Omit<Body<Name>, keyof InSession>,
+    take?: (reply: Answer<Name>) => void,
+  ): Promise<Answer<Name>> {
     const { group, copy } = this.term;
     if (this.#isClosed) throw new SessionEnded();
     this.isGreeted = false;
-    if (this.isAwaited) this.#cancelTimeout ??= group.schedule.after(reconcileTimeoutMs, () => this.#stopAwaiting());
-    const reply = await group.call(this.member, { op, session: this.session, now: copy.now, ...body });
-    if (!reply?.ok || this.#isClosed) throw new SessionEnded();
+    if (this.isAwaited) this.#cancelTimeout ??= group.schedule.after(reconcileTimeoutMs, () => this.stopAwaiting());
+    const request = { op, session: this.session, now: copy.now, ...body } as unknown as Request<Name> & { op: Name };
+    const reply = await group.call<Name>(this.member, request);
+    if (this.#isClosed || reply === undefined) throw new SessionEnded();
+    if (!reply.ok) throw new SessionEnded(reply as Refusal);
     this.#cancelTimeout?.();
     this.#cancelTimeout = undefined;
     take?.(reply);
@@ -77,23 +87,24 @@ export abstract class Link<Remote extends Member = Member> {
   }
 
   protected markReconciled(): void {
-    this.isReconciled = true;
-    this.#stopAwaiting();
+    this.#writable.isReconciled = true;
+    this.stopAwaiting();
   }
 
-  #stopAwaiting(): void {
-    this.isAwaited = false;
+  protected stopAwaiting(): void {
+    if (this.#isClosed) return;
+    this.#writable.isAwaited = false;
     this.term.merged();
   }
 
   async #run(): Promise<void> {
     for (let failures = 0; !this.#isClosed; failures++) {
-      this.session = this.term.group.newSession();
+      this.#writable.session = this.term.group.newSession();
       await this.serve().catch((error) => {
         if (!(error instanceof SessionEnded)) throw error;
       });
       if (this.isReconciled) failures = 0;
-      this.isReconciled = false;
+      this.#writable.isReconciled = false;
       this.reset();
       this.term.changed();
       await this.term.changes.until(() => this.#isClosed || this.isGreeted, repeatDelayMs(failures));

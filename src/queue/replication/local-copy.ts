@@ -2,12 +2,13 @@
 
 import { Journal } from "../file/journal.js";
 import type { Group } from "../group/group.js";
+import { type Change, recordsIn } from "../model/backlog.js";
 import type { QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
 import { quarantined } from "../model/transitions.js";
 import type { ReplicaSettings } from "../options.js";
-import { Custody } from "./holdings.js";
-import { mergeState } from "./merge-state.js";
+import { Holdings } from "./holdings.js";
+import { mergedJob, recordsOfSummary, summaryOf } from "./merge-job.js";
 import { QueueClock } from "./queue-clock.js";
 
 /** A smaller lead of the clock over its record in the file is not worth a write. */
@@ -16,7 +17,7 @@ const skewStepMs = 100;
 /** The copy of one replica. */
 export class LocalCopy {
   readonly store = new Store();
-  readonly custody = new Custody(this.store);
+  readonly holdings = new Holdings(this.store);
   readonly clock: QueueClock;
   readonly journal: Journal | undefined;
   readonly #group: Group;
@@ -96,8 +97,21 @@ export class LocalCopy {
   /** @returns false if the record is outdated */
   apply(record: QueueRecord): boolean {
     if (!this.store.apply(record)) return false;
-    if (record.type !== "event") this.journal?.append(record);
+    this.persist(record);
     return true;
+  }
+
+  /** Applies a group of records, which its file then has whole or not at all. */
+  applyAll(records: readonly QueueRecord[]): void {
+    this.persist(records.filter((record) => this.store.apply(record)));
+  }
+
+  /** Queues a change for the file, which the store has applied. Files have no events. */
+  persist(change: Change): void {
+    if (this.journal === undefined) return;
+    const kept =
+      "type" in change && change.type !== "event" ? change : recordsIn(change).filter(({ type }) => type !== "event");
+    if ("type" in kept || kept.length > 0) this.journal.append(kept);
   }
 
   /** A predicate: whether the changes so far are written, or have failed. */
@@ -113,19 +127,29 @@ export class LocalCopy {
     return this.barrier();
   }
 
-  /** Merges by the same rules as a leader, because either side may be older than the other's completion records. */
+  /**
+   * Merges by versions, and leaves the rest to the next leader, to which an empty history says that this copy may have
+   * diverged. Either side may be older than the other's completion records.
+   */
   #absorb(other: Store): void {
     const { store } = this;
     const doubtful = [
       ...store.jobs().filter(({ record }) => record.addedAt <= other.horizon && !other.knows(record)),
       ...other.jobs().filter(({ record }) => record.addedAt <= store.horizon && !store.knows(record)),
     ];
-    for (const record of other.snapshot()) {
-      if (record.type !== "state") store.apply(record);
-      else if (store.get(record) !== undefined)
-        mergeState(store.get(record)!, record, this, (state) => store.apply(state));
+    for (const job of other.jobsEvenRemoved()) {
+      const own = store.getEvenRemoved(job.record);
+      const summary = own === undefined ? summaryOf(job) : mergedJob(summaryOf(own), summaryOf(job), "diverged");
+      store.apply(
+        own === undefined ? job.record : { type: "reset", producer: job.record.producer, seq: job.record.seq },
+      );
+      for (const record of recordsOfSummary(job.record, summary, this.now)) store.apply(record);
     }
-    for (const { record } of doubtful) store.apply(quarantined(store.get(record)!, this.now));
+    for (const record of other.snapshot(() => [])) store.apply(record);
+    for (const job of doubtful.flatMap(({ record }) => store.get(record) ?? []))
+      store.apply(quarantined(job, this.now));
+    if (other.vote.term > store.vote.term) store.apply(other.vote);
+    store.apply({ type: "history", spans: [] });
   }
 
   /** A skew in the file that is too high would start jobs early after a restart, so a lower one is always saved. */

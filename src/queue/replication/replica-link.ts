@@ -1,23 +1,19 @@
-/** Merges another replica's state into the leader's, sends it what it lacks, and then streams changes to it. */
-import { Queue } from "../../core/collections/queue.js";
-import { fits, isOutdated, type ReplicaMember, whyOutdated, whyTooLarge } from "../group/members.js";
-import type { StoredJob } from "../model/job-index.js";
-import { stateOf } from "../model/job-life-cycle.js";
+/** The leader's side of its sessions with another replica: it gets its vote, merges its copy, and then keeps it up to date. */
+import { broken } from "../../core/invariant.js";
+import type { Writable } from "../../core/writable.js";
+import { fits, type ReplicaMember, whyOutdated, whyTooLarge } from "../group/members.js";
+import { Backlog, type Change, recordsIn } from "../model/backlog.js";
+import { isForStandbys } from "../model/entries.js";
+import { compareHistories } from "../model/history.js";
 import { sourceOf, takeBulkPage, takePage } from "../model/pages.js";
-import {
-  type EventRecord,
-  type JobKey,
-  type JobRecord,
-  type QueueRecord,
-  recordBytes,
-  recordOverheadBytes,
-} from "../model/records.js";
-import { recordsOf } from "../model/store.js";
-import { quarantined } from "../model/transitions.js";
-import type { Reply } from "../protocol/messages.js";
+import { idOf, type JobKey, type JobRecord, type QueueRecord, recordOverheadBytes } from "../model/records.js";
+import type { Body, ClockReading, InSession, Vote } from "../protocol/messages.js";
+import { followerSnapshot } from "./follower-snapshot.js";
 import type { Holding } from "./holdings.js";
+import type { Grant, Lease } from "./lease.js";
 import { Link, SessionEnded } from "./link.js";
-import { equalRecordOf, mergeState } from "./merge-state.js";
+import type { Log } from "./log.js";
+import { type ListedJob, Merge } from "./merge.js";
 import type { Term } from "./term.js";
 
 /** A follower whose backlog exceeds the whole state by this much starts again from a snapshot. */
@@ -25,68 +21,78 @@ const backlogSlackBytes = 524_288 * recordOverheadBytes;
 /** How long a new replica may be waiting for the old ones to leave. */
 const newcomerMs = 600_000;
 /** If the next leader takes longer than this for a page, other replicas no longer wait for it. */
-const heirStallMs = 2_000;
+const successorStallMs = 2_000;
+
+/** The states of a session, and those that may follow each. Any state can end the session, or lead to `unfit`. */
+const successors = {
+  /** The leader asks for its vote. */
+  voting: ["merging"],
+  /** The leader reads its copy, and sends it nothing. */
+  merging: ["copying", "standby"],
+  /** It gets a snapshot, and the changes that were made meanwhile. It keeps its old history until it has both. */
+  copying: ["following", "standby"],
+  /** It has a complete copy. Only in this state does it count toward `copies`. */
+  following: ["standby"],
+  /** Enough others have the jobs. It gets the pause, the settings and the schedules, once they are confirmed. */
+  standby: ["copying"],
+  /** It can't store the queue, because a record is too large or its release too old. */
+  unfit: [],
+} as const;
+
+/** The name of such a state. */
+export type LinkState = keyof typeof successors;
 
 /** What a link needs of the leader's replication. */
-interface Log {
-  readonly position: number;
+export interface LinkOwner {
+  readonly log: Log;
+  readonly lease: Lease;
+  /** The number of merges that have changed the leader's history. */
+  readonly adoptions: number;
   linkTo(name: string): ReplicaLink | undefined;
   hasEarlierSource(link: ReplicaLink): boolean;
+  /** Writes the changes now, and sends them to the followers that a commit needs. */
+  flush(): void;
+  /** Finishes a merge. */
+  adopt(merge: Merge, hasCopy: boolean): void;
 }
-
-/** A job in a replica's listing. */
-type Summary = Extract<QueueRecord, JobKey>;
 
 const keyOf = ({ producer, seq }: JobKey): JobKey => ({ producer, seq });
 
-function* without(omitted: WeakSet<QueueRecord>, records: Iterable<QueueRecord>): Iterable<QueueRecord> {
-  for (const record of records) if (!omitted.has(record)) yield record;
-}
-
-/** What the leader learns while it merges. */
-interface Merge {
-  /** The jobs that the replica has. */
-  readonly held: Set<StoredJob>;
-  readonly wanted: Queue<Summary>;
-  horizon: number;
-  staleJobs: number;
-}
-
-/** Positions count the records that the leader has written in its term. */
+/** Positions are those of the leader's {@link Log}. */
 export class ReplicaLink extends Link<ReplicaMember> {
+  readonly #writable: Writable<ReplicaLink> = this;
   /** `hold`: it should have a copy. `keep`: only if it has one already. `drop`: enough others have one. */
   duty: "hold" | "keep" | "drop" = "keep";
-  /** The position that it has confirmed. -1 until it has the whole snapshot. Read-only outside. */
-  position = -1;
-  /** The leader's position when the snapshot had arrived. Until then, other followers stood in. Read-only outside. */
-  catchUpTo = 0;
-  /** Why it can't write its file. Read-only outside. */
-  fileError: string | undefined;
-  /** Set while it can't store the queue, because a record is too large or too new for it. Read-only outside. */
-  unfitError: string | undefined;
-  /** Whether its store is not blank, as far as the leader has seen. Read-only outside. */
-  hasCopy = false;
-  /** Whether that was so when it was merged. Read-only outside. */
-  broughtCopy = false;
-  /** The changes since its snapshot. Undefined for a standby. */
-  #backlog: Queue<QueueRecord> | undefined;
-  #backlogBytes = 0;
-  #flushTo = 0;
+  readonly state: LinkState = "voting";
+  /** Set from `merging` on. */
+  readonly vote: Vote | undefined;
+  /** The position that it has confirmed. -1 unless it is `following`. */
+  readonly position: number = -1;
+  readonly grant: Grant = { sentAt: Number.NEGATIVE_INFINITY, round: 0 };
+  /** Why it can't write its file. */
+  readonly fileError: string | undefined;
+  /** Set while it is `unfit`. */
+  readonly unfitError: string | undefined;
+  /** Whether its store is not blank, as far as the leader has seen. */
+  readonly hasCopy: boolean = false;
+  /** Whether that was so when it was merged. */
+  readonly broughtCopy: boolean = false;
+  /** What it has yet to be sent. Undefined until it is merged. */
+  #backlog: Backlog | undefined;
+  /** What the last {@link flush} has asked it to be told. */
+  #flushed = { position: 0, confirmed: 0 };
+  /** The position up to which a standby has what it needs. */
+  #standbyAt = -1;
   /** When a page of its snapshot was last sent. */
   #pageSentAt = Number.NEGATIVE_INFINITY;
   #hasJoinedBacklog: boolean | undefined;
-  /**
-   * The leader's records of format 2 that the replica has listed too. Retained jobs often fill a queue, and sending them
-   * back would double the pause of a failover.
-   */
-  #shared = new WeakSet<QueueRecord>();
-  readonly #log: Log;
+  readonly #owner: LinkOwner;
   readonly #holding: Holding;
 
-  constructor(term: Term, member: ReplicaMember, log: Log) {
+  constructor(term: Term, member: ReplicaMember, owner: LinkOwner) {
     super(term, member);
-    this.#log = log;
-    this.#holding = term.copy.custody.of(member);
+    this.#owner = owner;
+    this.#holding = term.copy.holdings.of(member);
   }
 
   get isStaying(): boolean {
@@ -99,7 +105,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
   }
 
   get isSynced(): boolean {
-    return this.position >= 0;
+    return this.state === "following";
   }
 
   /** Whether it counts as a copy for `add`. */
@@ -112,83 +118,81 @@ export class ReplicaLink extends Link<ReplicaMember> {
     return this.isHealthy && this.member.replica.hasFile;
   }
 
-  /** Queues a change until the next {@link flush}. */
-  push(record: QueueRecord): void {
-    if (this.#backlog === undefined) return;
-    this.#backlog.push(record);
-    this.#backlogBytes += recordBytes(record);
-    if (this.#backlogBytes > this.term.copy.store.snapshotBytes + backlogSlackBytes) this.reset();
+  /** Whether it is being kept up to date, and has yet to get what it needs of the log up to a position. */
+  lags(position: number): boolean {
+    return this.state === "standby" ? this.#standbyAt < position : this.isSynced && this.position < position;
   }
 
-  flush(): void {
-    this.#flushTo = this.#log.position;
+  /** Queues a change until the next {@link flush}. */
+  push(change: Change): void {
+    const backlog = this.#backlog;
+    if (backlog === undefined) return;
+    if (this.state !== "standby") backlog.push(change);
+    else for (const record of recordsIn(change)) if (isForStandbys(record)) backlog.push(record);
+    if (backlog.bytes > this.term.copy.store.snapshotBytes + backlogSlackBytes) this.reset();
+  }
+
+  /** @param withConfirmed - whether it must also learn what is confirmed, even if it has all records */
+  flush(withConfirmed = false): void {
+    const { position, confirmed } = this.#owner.log;
+    this.#flushed = { position, confirmed: withConfirmed ? confirmed : this.#flushed.confirmed };
   }
 
   protected reset(): void {
-    this.position = -1;
-    this.#backlog = undefined;
-    this.#backlogBytes = 0;
-    this.#shared = new WeakSet();
+    this.#writable.state = "voting";
+    this.#writable.position = -1;
+    this.#writable.vote = this.#backlog = undefined;
   }
 
   protected async serve(): Promise<never> {
-    const held = this.#holding.some;
-    held.clear();
-    await this.#pull(held);
-    // An empty file must say that it is a standby's, or it would pass for that of an empty queue.
-    let isMarked = false;
-    const needsMark = (): boolean => !isMarked && this.member.replica.hasFile && this.#isDropped() && this.#hasHadJobs;
-    for (;;) {
-      while (!this.hasCopy && this.duty !== "hold") {
-        await this.until(() => this.duty === "hold" || this.isGreeted || needsMark());
-        if (needsMark()) isMarked = await this.#clear();
-        else if (this.isGreeted) await this.call("list", {}, this.#compareClocks);
-      }
-      this.hasCopy = true;
-      await this.#stream(held);
-      this.reset();
-      this.#holding.setBelow(0);
-      isMarked = await this.#clear();
-      this.hasCopy = false;
-      this.term.changed();
+    const outdated = whyOutdated(this.member);
+    if (outdated !== undefined) {
+      this.stopAwaiting();
+      await this.#waitOut(outdated, () => false);
+    }
+    for (let merge: Merge | undefined = await this.#merge(await this.#askForVote()); ; merge = undefined) {
+      if (this.hasCopy || this.duty === "hold") await this.#stream(merge);
+      await this.#standBy();
     }
   }
 
-  get #hasHadJobs(): boolean {
-    const { isBlank, isCleared } = this.term.copy.store;
-    return !isBlank || isCleared;
+  #enter(state: LinkState): void {
+    const allowed: readonly LinkState[] = successors[this.state];
+    if (!allowed.includes(state)) broken(`a link that is ${this.state} can become ${state}`);
+    this.#writable.state = state;
+    this.term.changed();
   }
 
-  /**
-   * Makes the replica a standby. If it returns alone, the mark in its file makes it warn of jobs that it has left to
-   * others. That would be false before the queue's first job, so until then a horizon removes the mark.
-   *
-   * @returns whether the mark stays
-   */
-  async #clear(): Promise<boolean> {
-    const isMarked = this.#hasHadJobs;
-    await this.#append(isMarked ? [{ type: "clear" }] : [{ type: "clear" }, { type: "horizon", at: -1 }]);
-    return isMarked;
+  async #askForVote(): Promise<Vote> {
+    try {
+      const { history, lease } = await this.call("vote", { term: this.term.number });
+      this.#writable.vote = { history, lease };
+      this.#enter("merging");
+      return this.vote!;
+    } catch (error) {
+      const votedTerm = error instanceof SessionEnded ? error.refusal?.votedTerm : undefined;
+      if (votedTerm !== undefined) this.term.replica.outranked(votedTerm);
+      throw error;
+    }
   }
 
-  async #pull(held: Set<StoredJob>): Promise<void> {
-    const { copy, group } = this.term;
-    const merge: Merge = { held, wanted: new Queue(), horizon: -1, staleJobs: 0 };
-    this.hasCopy = await this.#read("open", [], (page) => {
-      for (const record of page) this.#compare(record, merge);
-    });
+  async #merge({ history }: Vote): Promise<Merge> {
+    const { store } = this.term.copy;
+    const owner = this.#owner;
+    const { adoptions } = owner;
+    this.#holding.some.clear();
+    const merge = new Merge(this.term, history, this.#holding.some);
+    this.#writable.hasCopy = await this.#read("open", [], (record) => merge.take(record));
     await this.#fetch(merge);
-    await this.until(() => true);
-    for (const job of copy.store.jobs())
-      if (job.record.addedAt <= merge.horizon && !held.has(job)) this.#quarantine(job, merge);
-    if (this.hasCopy || merge.horizon > copy.store.horizon) this.term.write({ type: "horizon", at: merge.horizon });
-    if (merge.staleJobs > 0) {
-      const message = `${merge.staleJobs} jobs of the queue ${JSON.stringify(group.queue)} came from an outdated replica and may already have run, so they are set aside as doubtful. List them with hearsay queue failed --doubtful, and retry or remove them`;
-      group.hooks.emit({ type: "storage", path: "", message });
-    }
-    this.broughtCopy ||= this.hasCopy;
-    this.#hasJoinedBacklog ??= copy.store.size > 0;
+    // The copy that is furthest on goes first, and the others then have nothing to add.
+    await this.until(() => compareHistories(history, store.history) <= 0 || !owner.hasEarlierSource(this));
+    // The jobs on which the copies agreed may have been replaced by those of a third one since.
+    if (merge.relation === "ahead" && owner.adoptions !== adoptions) throw new SessionEnded();
+    owner.adopt(merge, this.hasCopy);
+    this.#writable.broughtCopy ||= this.hasCopy;
+    this.#hasJoinedBacklog ??= store.size > 0;
     this.markReconciled();
+    return merge;
   }
 
   /**
@@ -197,134 +201,146 @@ export class ReplicaLink extends Link<ReplicaMember> {
    */
   async #fetch(merge: Merge): Promise<void> {
     const { copy, group } = this.term;
-    const { store } = copy;
     const { wanted } = merge;
-    for (let first = wanted.first; first !== undefined; first = wanted.first) {
-      const lacking = first;
-      if (store.knows(lacking)) this.#compare(wanted.shift()!, merge);
-      else if (this.#log.hasEarlierSource(this)) {
+    while (wanted.first !== undefined) {
+      const lacking = wanted.first;
+      if (merge.compare(lacking)) wanted.shift();
+      else if (this.#owner.hasEarlierSource(this)) {
         await this.call("fetch", { lacksFrom: keyOf(lacking) });
-        await this.until(() => store.knows(lacking) || !this.#log.hasEarlierSource(this));
+        await this.until(() => copy.store.knows(lacking) || !this.#owner.hasEarlierSource(this));
       } else {
-        const keys: Summary[] = [];
-        for (const summary of takePage(wanted, group.pageBytes)) {
-          if (store.knows(summary)) this.#compare(summary, merge);
-          else if (summary.type !== "attribute")
-            keys.push({ type: "key", producer: summary.producer, seq: summary.seq });
+        const byId = new Map<string, ListedJob>();
+        for (let count = group.pageBytes / recordOverheadBytes; count > 0 && wanted.size > 0; count--) {
+          const listed = wanted.shift()!;
+          if (!merge.compare(listed)) byId.set(idOf(listed), listed);
         }
-        await this.#read("fetch", keys, (page) => this.#restore(page, merge));
+        await this.#read("fetch", [...byId.values()], (record) => {
+          if (record.type === "job") merge.restore(record, byId.get(idOf(record))!);
+        });
       }
     }
   }
 
   /** Reads all pages of a reply. @returns whether the replica has a copy */
-  async #read(op: "open" | "fetch", keys: Summary[], take: (page: readonly QueueRecord[]) => void): Promise<boolean> {
+  async #read(op: "open" | "fetch", keys: readonly JobKey[], take: (record: QueueRecord) => void): Promise<boolean> {
     const { copy } = this.term;
     for (let isFirst = true; ; isFirst = false) {
       const lacking = keys.find((key) => !copy.store.knows(key));
+      const records = isFirst ? keys.map((key): QueueRecord => ({ type: "key", ...keyOf(key) })) : [];
       const reply = await this.call(
         isFirst ? op : "list",
-        { records: isFirst ? keys : [], lacksFrom: lacking && keyOf(lacking) },
-        (reply) => {
-          const { now, records = [] } = reply;
-          this.#compareClocks(reply);
-          if (now !== undefined && copy.store.isBlank) copy.setClock(now);
-          take(records);
+        { records, lacksFrom: lacking && keyOf(lacking) },
+        (page) => {
+          this.#compareClocks(page);
+          if (page.now !== undefined && copy.store.isBlank) copy.setClock(page.now);
+          for (const record of page.records ?? []) take(record);
         },
       );
       if (!reply.hasMore) return reply.now !== undefined;
     }
   }
 
-  #compare(record: QueueRecord, merge: Merge): void {
-    const { store } = this.term.copy;
-    if (record.type === "horizon") merge.horizon = record.at;
-    else if (record.type === "event") this.#mergeEvent(record);
-    else if (record.type !== "key" && record.type !== "state" && record.type !== "attribute") this.term.write(record);
-    else if (!store.knows(record)) merge.wanted.push(record);
-    else {
-      const job = store.get(record);
-      if (job === undefined) return;
-      merge.held.add(job);
-      if (record.type === "state") mergeState(job, record, this.term.copy, (state) => this.term.write(state));
-      else if (record.type === "attribute") this.term.write(record);
-      const own = equalRecordOf(job, record);
-      if (own !== undefined) this.#shared.add(own);
-    }
-  }
-
-  /** Listeners may have passed the ID of an event that another leader has logged meanwhile. So that one is repeated. */
-  #mergeEvent(event: EventRecord): void {
-    const { events } = this.term.copy.store;
-    const { lastId } = events;
-    if (this.term.write(event) && event.id < lastId) this.term.write({ ...event, id: lastId + 1, previousId: lastId });
-    this.#shared.add(events.get(event.id) ?? event);
-  }
-
-  #restore(page: readonly QueueRecord[], merge: Merge): void {
-    const { store } = this.term.copy;
-    const stale: StoredJob[] = [];
-    for (const record of page) {
-      if (record.type === "state" || record.type === "attribute") this.#compare(record, merge);
-      if (record.type !== "job") continue;
-      if (this.term.write(record) && record.addedAt <= store.horizon) stale.push(store.get(record)!);
-      const job = store.get(record);
-      if (job !== undefined) merge.held.add(job);
-    }
-    for (const job of stale) this.#quarantine(job, merge);
-  }
-
-  /** Its completion record may have expired. Running it and dropping it would both be guesses. */
-  #quarantine(job: StoredJob, merge: Merge): void {
-    if (stateOf(job) !== "doubtful" && stateOf(job) !== "completed") merge.staleJobs++;
-    this.term.write(quarantined(job, this.term.copy.now));
-  }
-
   /** Keeps the replica up to date until its copy is no longer needed. */
-  async #stream(held: Set<StoredJob>): Promise<void> {
+  async #stream(merge: Merge | undefined): Promise<void> {
     const { copy, group } = this.term;
-    const backlog = new Queue<QueueRecord>();
+    const { log, lease } = this.#owner;
+    const held = this.#holding.some;
+    const backlog = new Backlog();
+    this.#enter("copying");
     this.#backlog = backlog;
-    let { position } = this.#log;
-    const snapshot = sourceOf(this.#snapshot(held));
+    let { position } = log;
+    let history: QueueRecord = { type: "history", spans: copy.store.history };
+    const { additions, replacements } = followerSnapshot(copy.store, held, merge, this.hasCopy);
     const { arrivals } = copy.store;
-    while (snapshot.first !== undefined) {
-      await this.#yieldToHeir();
-      if (this.#isDropped()) return;
-      const page = takeBulkPage(snapshot, group.pageBytes);
+    this.#writable.hasCopy = true;
+    merge?.agreed.clear();
+    for (const source = sourceOf(additions); source.first !== undefined; ) {
+      await this.#yieldToSuccessor();
+      if (this.#isDropped(backlog)) return;
+      const page = takeBulkPage(source, group.pageBytes);
       this.#pageSentAt = group.schedule.now;
-      await this.#append(page);
+      await this.#append({ records: page });
       for (const record of page) {
         const job = record.type === "job" ? copy.store.get(record) : undefined;
         if (job !== undefined) held.add(job);
       }
     }
-    this.#holding.setBelow(arrivals);
-    this.catchUpTo = this.#log.position;
-    while (this.#backlog === backlog) {
-      this.position = position;
-      this.term.changed();
-      await this.until(() => this.#flushTo > position || this.isGreeted || this.#isDropped());
-      if (this.#isDropped()) return;
-      const page = takePage(backlog, group.pageBytes);
-      for (const record of page) this.#backlogBytes -= recordBytes(record);
-      position += page.length;
-      const sentBelow = backlog.size === 0 ? copy.store.arrivals : undefined;
-      await this.#append(page, position);
-      this.#holding.setBelow(sentBelow ?? this.#orderAfter(page));
+    // The pages may show changes up to here, without the rest of their groups.
+    const completeAt = log.position;
+    for (let records = replacements, sentBelow: number | undefined = arrivals; ; ) {
+      const isComplete = position >= completeAt;
+      const { confirmed } = log;
+      if (this.state === "copying") {
+        history = records.findLast(({ type }) => type === "history") ?? history;
+        records = records.filter(({ type }) => type !== "history");
+        if (isComplete) records.push(history);
+        this.#pageSentAt = group.schedule.now;
+      }
+      if (isComplete && log.begunAt !== undefined) records.push(log.markAt(position));
+      await this.#appendGroup(records, { position: isComplete ? position : undefined });
+      this.#holding.setBelow(sentBelow ?? this.#orderAfter(records));
+      if (this.#isDropped(backlog)) return;
+      if (isComplete) {
+        if (this.state === "copying") this.#enter("following");
+        this.#writable.position = position;
+        this.term.changed();
+        const toldConfirmed = Math.min(position, confirmed);
+        const hasNews = (): boolean => this.#flushed.position > position || this.#flushed.confirmed > toldConfirmed;
+        const isAsked = (): boolean => this.isGreeted || this.grant.round < lease.round;
+        await this.until(() => hasNews() || isAsked() || this.duty === "drop" || this.#backlog !== backlog);
+        if (this.#isDropped(backlog)) return;
+      }
+      records = backlog.take(group.pageBytes);
+      position += records.length;
+      sentBelow = backlog.size === 0 ? copy.store.arrivals : undefined;
     }
-    throw new SessionEnded();
+  }
+
+  /** @throws SessionEnded if the backlog has overflowed */
+  #isDropped(backlog: Backlog): boolean {
+    if (this.#backlog !== backlog) throw new SessionEnded();
+    return this.duty === "drop";
   }
 
   /**
-   * The follower of an emptied leader would pass for a copy, and silence the warning that jobs are missing. So it gets
-   * the mark instead of a horizon. The mark can't come first, because that means that the replica is a standby.
+   * Keeps the replica a standby until its copy is needed. A merge takes a standby's values by their versions, so it must
+   * never get one that may be discarded.
    */
-  #snapshot(held: ReadonlySet<StoredJob>): Iterable<QueueRecord> {
+  async #standBy(): Promise<void> {
     const { store } = this.term.copy;
-    const records = store.snapshot((job) => recordsOf(job).slice(held.has(job) ? 1 : 0), true);
-    if (!store.isCleared) return store.isExtended ? without(this.#shared, records) : records;
-    return [store.pause, { type: "clear" }, ...[...records].filter(({ type }) => type !== "horizon")];
+    const { log } = this.#owner;
+    const backlog = new Backlog();
+    this.#enter("standby");
+    this.#writable.position = -1;
+    this.#backlog = backlog;
+    backlog.push([{ type: "history", spans: [] }, { type: "resetValues" }, ...store.values().filter(isForStandbys)]);
+    // An empty file must say that it is a standby's, or its replica would not warn if it returned alone.
+    let isMarked = false;
+    const hasHadJobs = (): boolean => !store.isBlank || store.isCleared;
+    const needsMark = (): boolean => !isMarked && this.member.replica.hasFile && this.duty === "drop" && hasHadJobs();
+    const isNeeded = (): boolean =>
+      (this.hasCopy ? this.duty !== "drop" : this.duty === "hold") || this.#backlog !== backlog;
+    for (;;) {
+      await this.until(() => isNeeded() || backlog.size > 0 || this.isGreeted || needsMark());
+      const { position } = log;
+      const records = backlog.take(Number.POSITIVE_INFINITY);
+      if (records.length > 0 && position > log.confirmed) this.#owner.flush();
+      await this.until(() => isNeeded() || records.length === 0 || log.confirmed >= position);
+      // Its copy has missed changes meanwhile.
+      if (isNeeded() && (this.hasCopy || this.#backlog !== backlog)) throw new SessionEnded();
+      if (isNeeded()) return;
+      if (this.hasCopy || needsMark()) {
+        isMarked = hasHadJobs();
+        // That warning would be false before the queue's first job, so until then a horizon removes the mark.
+        if (!isMarked) records.unshift({ type: "horizon", at: -1 });
+        records.unshift({ type: "clear" });
+        this.#holding.setBelow(0);
+      }
+      await this.#appendGroup(records, { isStandby: true });
+      this.#writable.hasCopy = false;
+      this.#standbyAt = position;
+      this.term.changed();
+    }
   }
 
   /** The order of arrival that follows the jobs of a page of changes. */
@@ -335,48 +351,64 @@ export class ReplicaLink extends Link<ReplicaMember> {
   }
 
   /** A timeout spares one whole copy, but not two halves. So a leader that leaves fills the next leader first. */
-  async #yieldToHeir(): Promise<void> {
+  async #yieldToSuccessor(): Promise<void> {
     const { group, replica, changes } = this.term;
-    const heirOf = (): ReplicaLink | undefined =>
-      replica.state === "leaving" ? this.#log.linkTo(group.replicas[1]?.name ?? "") : undefined;
-    for (let heir = heirOf(); heir !== undefined && heir !== this && !heir.isSynced; heir = heirOf()) {
-      const [awaited, pageSentAt] = [heir, heir.#pageSentAt];
-      const leftMs = pageSentAt + heirStallMs - group.schedule.now;
+    const successorOf = (): ReplicaLink | undefined =>
+      replica.state === "leaving" ? this.#owner.linkTo(group.replicas[1]?.name ?? "") : undefined;
+    for (let next = successorOf(); next !== undefined && next !== this && !next.isSynced; next = successorOf()) {
+      const [awaited, pageSentAt] = [next, next.#pageSentAt];
+      const leftMs = pageSentAt + successorStallMs - group.schedule.now;
       if (leftMs <= 0) return;
       await changes.until(() => awaited.isSynced || awaited.#pageSentAt !== pageSentAt, leftMs);
     }
-  }
-
-  #isDropped(): boolean {
-    return this.duty === "drop";
   }
 
   /** Sending a record that the replica can't take would break the connection. So it is no copy until that one is gone. */
   async #waitOut(reason: string, isGone: () => boolean): Promise<never> {
     const { group } = this.term;
     this.reset();
-    this.unfitError = reason;
-    const message = `the queue ${JSON.stringify(group.queue)} cannot be replicated, because ${this.unfitError}`;
+    this.#writable.state = "unfit";
+    this.#writable.unfitError = reason;
+    const message = `the queue ${JSON.stringify(group.queue)} cannot be replicated, because ${reason}`;
     group.hooks.emit({ type: "storage", path: "", message });
     this.term.changed();
     await this.until(isGone);
-    this.unfitError = undefined;
+    this.#writable.unfitError = undefined;
     throw new SessionEnded();
   }
 
-  async #append(page: readonly QueueRecord[], position?: number): Promise<void> {
-    const { store } = this.term.copy;
-    const { member } = this;
-    if (store.isExtended && isOutdated(member)) await this.#waitOut(whyOutdated(member), () => false);
-    // A replica needs no events to be a copy.
-    const records = page.filter((record) => record.type !== "event" || (!isOutdated(member) && fits(record, member)));
-    for (const record of records)
-      if (!fits(record, member)) await this.#waitOut(whyTooLarge(record, member), () => !store.holds(record));
-    this.fileError = (await this.call("append", { records, position }, this.#compareClocks)).reason;
-    this.#holding.isOnDisk = this.member.replica.hasFile && this.fileError === undefined;
+  /** Sends records that the replica must apply together, in as many pages as they need. */
+  async #appendGroup(
+    records: readonly QueueRecord[],
+    { position, isStandby }: Pick<Body<"append">, "position" | "isStandby">,
+  ): Promise<void> {
+    // Half of a message is free beside a page, so a page of changes and its mark need no second one.
+    const maxBytes = 1.5 * this.term.group.pageBytes;
+    const source = sourceOf(records);
+    do {
+      const page = takePage(source, maxBytes);
+      const isPartial = source.first !== undefined || undefined;
+      await this.#append({ records: page, isPartial, isStandby, position: isPartial ? undefined : position });
+    } while (source.first !== undefined);
   }
 
-  readonly #compareClocks = ({ now, claimedNow = now }: Reply): void => {
+  async #append({ records: page = [], ...head }: Omit<Body<"append">, keyof InSession>): Promise<void> {
+    const { copy, group } = this.term;
+    const { member } = this;
+    // A replica needs no events to be a copy.
+    const records = page.filter((record) => record.type !== "event" || fits(record, member));
+    for (const record of records)
+      if (!fits(record, member)) await this.#waitOut(whyTooLarge(record, member), () => !copy.store.holds(record));
+    const grant = { sentAt: group.schedule.now, round: this.#owner.lease.round };
+    await this.call("append", { records, ...head }, (reply) => {
+      this.#compareClocks(reply);
+      this.#writable.grant = grant;
+      this.#writable.fileError = reply.reason;
+      this.#holding.isOnDisk = member.replica.hasFile && reply.reason === undefined;
+    });
+  }
+
+  #compareClocks({ now, claimedNow = now }: ClockReading): void {
     if (claimedNow !== undefined && this.term.copy.clock.confirm(claimedNow)) this.term.merged();
-  };
+  }
 }

@@ -1,23 +1,32 @@
 /** Decides which replicas hold copies, and when a change has enough of them. */
-
+import type { Writable } from "../../core/writable.js";
 import { byPreference } from "../group/members.js";
-import type { QueueRecord } from "../model/records.js";
-import type { Change, Reply, StreamPosition } from "../protocol/messages.js";
+import { compareHistories } from "../model/history.js";
+import type { StreamPosition } from "../protocol/messages.js";
 import { type Durability, type Followers, hasQuorum } from "./durability.js";
-import { ReplicaLink } from "./replica-link.js";
-import { holdMs, type Term } from "./term.js";
+import { Election } from "./election.js";
+import { Lease } from "./lease.js";
+import { Log } from "./log.js";
+import type { Merge } from "./merge.js";
+import { type LinkOwner, ReplicaLink } from "./replica-link.js";
+import type { Term } from "./term.js";
 
 /** What nobody waits for is batched for this long: completions, and everything for the spare copy. */
 const lazyFlushMs = 50;
 /** Replicas that start together have all joined after this time. */
 const holdersAwaitedMs = 10_000;
 
-/** The followers and standbys of a leader. Its fields are read-only outside. */
-export class Replication implements Followers {
-  /** Number of records written in this term. */
-  position = 0;
+/** The followers and standbys of a leader. */
+export class Replication implements Followers, LinkOwner {
+  readonly #writable: Writable<Replication> = this;
   /** In order of preference. */
-  links: readonly ReplicaLink[] = [];
+  readonly links: readonly ReplicaLink[] = [];
+  readonly log: Log;
+  readonly lease: Lease;
+  readonly adoptions: number = 0;
+  readonly #election: Election;
+  /** The position of the last call on which a start may depend. */
+  #calledAt = 0;
   readonly #term: Term;
   /** The position after the last merge. A copy may be dropped only when others have all that came from it. */
   #mergedAt = 0;
@@ -27,6 +36,18 @@ export class Replication implements Followers {
 
   constructor(term: Term) {
     this.#term = term;
+    this.log = new Log(
+      term,
+      () => this.links,
+      () => this.#flushSoon(),
+    );
+    this.lease = new Lease(term, () => this.links);
+    this.#election = new Election(term, () => {
+      this.log.begin();
+      // What it has merged may contain calls that no leader has confirmed.
+      this.noteCall();
+      this.flush(this.links);
+    });
     term.copy.store.renewIfCleared(term.copy.now);
     if (term.copy.store.isCleared) void this.#reportIfStillEmpty();
   }
@@ -36,23 +57,41 @@ export class Replication implements Followers {
     return !this.links.some((link) => link.isAwaited);
   }
 
-  /** The copies that `add` lacks. */
-  get missingCopies(): number {
-    return Math.max(0, this.neededVoters - this.#count((link) => link.isHealthy));
+  get isElected(): boolean {
+    return this.#election.state === "won";
   }
 
-  /** Whether enough replicas have the jobs in memory. A full disk must not stop the workers, which free it. */
+  /** Whether the replicas that could be copies are too few, so that waiting for them would not help. */
+  get lacksReplicas(): boolean {
+    return this.#count((link) => link.state !== "unfit") < this.neededHolders;
+  }
+
+  /** Whether too few replicas are out of its reach to continue the queue without it. See `absences.ts`. */
+  get isOnlySide(): boolean {
+    const { replica, settings } = this.#term;
+    return !replica.absences.mayHaveContinued(
+      this.#count((link) => link.isReconciled),
+      settings.copies,
+    );
+  }
+
+  /** The copies that `add` lacks. */
+  get missingCopies(): number {
+    return Math.max(0, this.neededHealthy - this.#count((link) => link.isHealthy));
+  }
+
+  /** Whether it is elected, and enough replicas have the jobs in memory. A full disk must not stop the workers, which free it. */
   get isReplicated(): boolean {
-    return this.#count((link) => link.isSynced) >= this.neededHolders;
+    return this.#term.isStranded || (this.isElected && this.#count((link) => link.isSynced) >= this.neededHolders);
   }
 
   /**
    * The follower that lets a leader without a file run jobs: no job can destroy its copy. Every commit includes it.
-   * A leader can have jobs from before its election or its guard's `work`, and then an idle worker serves too.
+   * A leader can have jobs from before its election or that follower's `work`, and then an idle worker serves too.
    */
-  get guard(): ReplicaLink | undefined {
+  get safeFollower(): ReplicaLink | undefined {
     const term = this.#term;
-    if (!this.#needsGuard) return undefined;
+    if (!this.#needsReserve) return undefined;
     const isLeaderBusy = term.isBusy(term.group.self);
     if (!isLeaderBusy && term.group.leader?.worker !== "active") return undefined;
     // A follower whose disk is full still has the jobs in memory, and the workers must go on to free that disk.
@@ -68,10 +107,10 @@ export class Replication implements Followers {
 
   /** The name of the replica that gets no jobs, so that those which crash their workers can't destroy every copy. */
   get reserved(): string | undefined {
-    if (!this.#needsGuard) return undefined;
-    const guard = this.guard;
-    if (guard === undefined) return this.#term.group.self;
-    return guard.isOnDisk ? undefined : guard.member.name;
+    if (!this.#needsReserve) return undefined;
+    const safeFollower = this.safeFollower;
+    if (safeFollower === undefined) return this.#term.group.self;
+    return safeFollower.isOnDisk ? undefined : safeFollower.member.name;
   }
 
   /** Whether the reserved replica still has jobs from before. */
@@ -83,7 +122,7 @@ export class Replication implements Followers {
   /** Whether jobs run in all the replicas that stay. */
   get areAllWorkers(): boolean {
     const { replicas } = this.#term.group;
-    return this.#needsGuard && replicas.every(({ replica, worker }) => replica.isDraining || worker !== undefined);
+    return this.#needsReserve && replicas.every(({ replica, worker }) => replica.isDraining || worker !== undefined);
   }
 
   get fileError(): string | undefined {
@@ -102,14 +141,33 @@ export class Replication implements Followers {
       return link;
     });
     for (const link of this.links) if (!links.includes(link)) link.close();
-    this.links = links;
+    this.#writable.links = links;
     this.assignDuties();
   }
 
   merged(): void {
-    this.#mergedAt = this.position;
+    this.#mergedAt = this.log.position;
     this.#hasMergedCopy ||= this.links.some((link) => link.broughtCopy);
     this.#isMergeWritten = this.#term.copy.flush();
+    this.assignDuties();
+  }
+
+  adopt(merge: Merge, hasCopy: boolean): void {
+    const { store } = this.#term.copy;
+    const { history } = store;
+    merge.finish(hasCopy);
+    if (store.history !== history) this.#writable.adoptions++;
+  }
+
+  /** Takes in the progress of the file and the other replicas. */
+  advance(): void {
+    if (this.#election.state === "voting" && this.isReconciled)
+      this.#election.count(
+        this.links.flatMap(({ isReconciled, vote, member }) =>
+          isReconciled && vote ? { ...vote, member: member.name } : [],
+        ),
+      );
+    this.log.advance();
     this.assignDuties();
   }
 
@@ -133,36 +191,47 @@ export class Replication implements Followers {
     }
   }
 
-  /** Whether an earlier replica in the order of succession may still supply the jobs that the leader lacks. */
+  /** Whether a replica that is further on, or else earlier in the order of succession, has yet to be merged. */
   hasEarlierSource(link: ReplicaLink): boolean {
     const { replicas } = this.#term.group;
-    return replicas.slice(1, replicas.indexOf(link.member)).some(({ name }) => this.linkTo(name)?.isAwaited);
-  }
-
-  /** See {@link Term.write}. */
-  write(record: QueueRecord): boolean {
-    const { copy, group, changes } = this.#term;
-    if (changes.isEnded || !copy.apply(record)) return false;
-    this.position++;
-    for (const link of this.links) link.push(record);
-    this.#cancelFlush ??= group.schedule.after(lazyFlushMs, () => {
-      this.#cancelFlush = undefined;
-      this.flush(this.links);
+    const rankOf = ({ member }: ReplicaLink): number => replicas.findIndex(({ name }) => name === member.name);
+    return this.links.some((other) => {
+      const lead = other.vote && link.vote ? compareHistories(other.vote.history, link.vote.history) : 0;
+      return other.isAwaited && (lead || rankOf(link) - rankOf(other)) > 0;
     });
-    return true;
   }
 
   /** A predicate: whether the changes so far are durable. Unless {@link flush} is called, that takes a while. */
   barrier(durability: Durability): () => boolean {
-    const { position } = this;
+    const { position } = this.log;
+    this.log.mark();
     const isWritten = this.#term.copy.barrier();
     return () => isWritten() && hasQuorum(durability, position, this);
   }
 
+  /** A call has changed something that may let a job start, or change how it runs. */
+  noteCall(): void {
+    this.#calledAt = this.log.position;
+  }
+
+  /** A predicate: whether what the leader has read just now is true. It may never be so while copies are missing. */
+  mayAnswer(): () => boolean {
+    return this.#confirmation(this.log.position);
+  }
+
+  /**
+   * The same for the jobs that it has just started. A start needs no copy, because workers tell the next leader of it.
+   * But a job must not run because of a call that may still be discarded.
+   */
+  mayStart(): () => boolean {
+    return this.#confirmation(this.#calledAt);
+  }
+
   /** Writes the changes now, and sends them to these followers. Default: to those that a commit needs. */
-  flush(links: readonly ReplicaLink[] = this.voters.slice(0, this.neededVoters)): void {
+  flush(links: readonly ReplicaLink[] = this.counted.slice(0, this.neededHealthy)): void {
+    this.log.mark();
     for (const link of links) link.flush();
-    this.guard?.flush();
+    this.safeFollower?.flush();
     this.#term.copy.flush();
     this.#term.changed();
   }
@@ -175,70 +244,62 @@ export class Replication implements Followers {
   }
 
   /** The link to this peer, if its copy and the leader's are enough to commit a change. */
-  soleVoter(id: string): ReplicaLink | undefined {
-    if (this.#term.settings.copies !== 2 || this.neededVoters !== 1) return undefined;
-    const voter = this.voters.find(({ member }) => member.id === id);
-    if ((this.guard ?? voter) !== voter) return undefined;
+  soleFollower(id: string): ReplicaLink | undefined {
+    if (this.#term.settings.copies !== 2 || this.neededHealthy !== 1) return undefined;
+    const follower = this.counted.find(({ member }) => member.id === id);
+    if ((this.safeFollower ?? follower) !== follower) return undefined;
     // One that has everything gets no further request, and a snapshot tells it no position.
-    return voter !== undefined && voter.position < this.position ? voter : undefined;
+    return follower !== undefined && follower.position < this.log.position ? follower : undefined;
   }
 
   /**
-   * Like {@link commit}, but leaves it to the {@link soleVoter} to wait for its own copy, which saves a round trip.
+   * Like {@link commit}, but leaves it to the {@link soleFollower} to wait for its own copy, which saves a round trip.
    *
-   * @returns what the voter must wait for, or undefined if the leader's copy has failed
+   * @returns what the follower must wait for, or undefined if the leader's copy has failed
    */
-  async commitWith(voter: ReplicaLink): Promise<StreamPosition | undefined> {
-    const awaits = { session: voter.session, position: this.position };
-    this.flush([voter]);
+  async commitWith(follower: ReplicaLink): Promise<StreamPosition | undefined> {
+    const awaits = { session: follower.session, position: this.log.position };
+    this.flush([follower]);
     const isWritten = await this.#term.changes.until(this.#term.copy.flush());
     return isWritten && this.#term.copy.journal?.error === undefined ? awaits : undefined;
   }
 
-  /**
-   * Applies a change once enough replicas can take it, and replies once they have it.
-   *
-   * @param producer - the peer that has asked, if it may confirm a copy of its own
-   */
-  async change(apply: () => Change, producer?: string): Promise<Reply> {
-    const isReady = (): boolean => this.isReconciled && this.missingCopies === 0;
-    // A shortage of replicas can last, and a held change would take effect after its caller has given up.
-    const isHopeless = (): boolean =>
-      this.#term.group.replicas.length < this.#term.settings.copies || this.fileError !== undefined;
-    if (!isReady()) await this.#term.changes.until(() => isReady() || isHopeless(), holdMs);
-    if (this.#term.changes.isEnded || !isReady()) return { ok: false, reason: this.#whyUnready };
-    const change = apply();
-    const voter = producer === undefined ? undefined : this.soleVoter(producer);
-    const awaits = voter && (await this.commitWith(voter));
-    if (awaits !== undefined) return { ok: true, ...change, awaits };
-    if (await this.commit()) return { ok: true, ...change };
-    return { ...change, ok: false, reason: this.#whyUnready };
-  }
-
-  /**
-   * Applies what a worker has done, and replies once that is `recorded`. While copies are missing, no job starts, and
-   * those that run must still be able to finish. So then the copies that exist are enough.
-   */
-  async record(apply: () => Change): Promise<Reply> {
-    const change = apply();
-    const isRecorded = this.barrier("recorded");
-    const isEverywhere = this.barrier("everywhere");
-    this.flush();
-    return { ...change, ok: await this.#term.changes.until(() => isRecorded() || isEverywhere()) };
-  }
-
-  get #whyUnready(): string {
+  /** For people: why a change can't be committed. */
+  get whyUnready(): string {
     const { fileError, links } = this;
     return fileError ?? links.find((link) => link.unfitError)?.unfitError ?? "its replicas are still synchronizing";
   }
 
   end(): void {
     this.#cancelFlush?.();
+    this.#election.end();
+    this.log.mark();
+    this.log.markConfirmed();
     this.#term.copy.flush();
     for (const link of this.links) link.close();
   }
 
-  get #needsGuard(): boolean {
+  #confirmation(position: number): () => boolean {
+    const leads = this.lease.check();
+    if (position > this.log.confirmed) this.flush();
+    return () => (leads() && this.log.confirmed >= position) || this.#term.isStranded;
+  }
+
+  /**
+   * The followers also learn what is confirmed, even if no record follows. If they later return to a queue that has
+   * continued without all of them, their last changes would otherwise be discarded.
+   */
+  #flushSoon(): void {
+    this.#cancelFlush ??= this.#term.group.schedule.after(lazyFlushMs, () => {
+      this.#cancelFlush = undefined;
+      this.log.mark();
+      this.log.markConfirmed();
+      for (const link of this.links) link.flush(this.#term.settings.copies > 1);
+      this.flush([]);
+    });
+  }
+
+  get #needsReserve(): boolean {
     return this.#term.settings.copies > 1 && this.#term.copy.journal === undefined && !this.#term.isStranded;
   }
 
@@ -246,13 +307,13 @@ export class Replication implements Followers {
     return this.#term.isStranded ? 0 : this.#term.settings.copies - 1;
   }
 
-  get neededVoters(): number {
+  get neededHealthy(): number {
     return this.#term.settings.copies - (this.#term.copy.journal?.error === undefined ? 1 : 0);
   }
 
   /** The followers whose confirmation counts. A draining one counts only where too few others can. */
-  get voters(): ReplicaLink[] {
-    const needed = this.neededVoters;
+  get counted(): ReplicaLink[] {
+    const needed = this.neededHealthy;
     return this.links
       .filter((link) => link.isHealthy)
       .filter((link, index) => index < needed || (link.isStaying && link.duty === "hold"));
@@ -268,7 +329,7 @@ export class Replication implements Followers {
   }
 
   #isComplete(link: ReplicaLink): boolean {
-    return link.isHealthy && link.position >= Math.max(this.#mergedAt, link.catchUpTo);
+    return link.isHealthy && link.position >= this.#mergedAt;
   }
 
   /**

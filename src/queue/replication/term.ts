@@ -1,9 +1,12 @@
-/** What the parts of a leader share, from its election until it resigns. */
+/** What the parts of a leader share, from its candidacy until it resigns. */
+
 import type { Condition } from "../group/condition.js";
 import type { Group } from "../group/group.js";
 import type { QueueRecord } from "../model/records.js";
 import type { ReplicaSettings } from "../options.js";
+import type { Vote } from "../protocol/messages.js";
 import type { QueueTotals } from "../types.js";
+import type { Absences } from "./absences.js";
 import type { LocalCopy } from "./local-copy.js";
 import type { ReplicaState } from "./replica-life-cycle.js";
 
@@ -29,7 +32,12 @@ export interface Work {
 export interface OwnReplica {
   readonly state: ReplicaState;
   /** How long it can still wait for something that only makes its handover better: until half of its timeout. */
-  readonly patienceMs: number;
+  readonly waitLeftMs: number;
+  /** The lease that it has last granted as a follower. */
+  readonly grantedLease: Vote["lease"];
+  readonly absences: Absences;
+  /** A replica has voted for a term that is at least as high. That ends this one, and begins a higher one. */
+  outranked(votedTerm: number): void;
 }
 
 /** One period of leadership. */
@@ -44,12 +52,14 @@ export interface Term {
    * `copies`, since that is their best chance.
    */
   readonly isStranded: boolean;
-  /** For people: why the queue must not begin to use format 2. Undefined if it may, or already does. */
-  readonly whyOutdated: string | undefined;
+  /** The term that it asks the other replicas to vote for. */
+  readonly number: number;
   /** It ends with the term. */
   readonly changes: Condition;
   /** Applies a record, and queues it for the file and the followers. @returns false if it is outdated */
   write(record: QueueRecord): boolean;
+  /** Makes the records that `change` writes one group, which reaches a file or a follower whole or not at all. */
+  atomically<Value>(change: () => Value): Value;
   /** Whether a member runs jobs, any of which may crash it. */
   isBusy(member: string): boolean;
   /** Soon starts the jobs that can start, and notifies {@link changes}. */

@@ -5,12 +5,12 @@
  * begins. Whenever the two may disagree, because a reply was lost or has crossed that list, the session is restarted.
  */
 
-import { type Client, errorOf, queueClosedError } from "../client/client.js";
+import type { Client } from "../client/client.js";
+import { errorOf, queueClosedError } from "../client/errors.js";
 import { Condition, repeatDelayMs } from "../group/condition.js";
 import type { Group } from "../group/group.js";
 import { type AttributeValues, attributeRecords } from "../model/attributes.js";
 import { idOf, nameOf, type ResultRecord, resultOf, type StateRecord } from "../model/records.js";
-import { closedWorkerError } from "../model/transitions.js";
 import { type JobView, viewsOf } from "../model/views.js";
 import type { ClaimTerms, CommandResult, Destination, Refusal, ResultOf } from "../protocol/commands.js";
 
@@ -243,9 +243,7 @@ export class Claims {
 
   #giveUp(claim: Claim, isGraceful: boolean): void {
     if (claim.isFinishing) return;
-    this.#host.record(
-      isGraceful ? resultOf(claim.state, "returned") : resultOf(claim.state, "error", closedWorkerError),
-    );
+    this.#host.record(resultOf(claim.state, { outcome: isGraceful ? "returned" : "crashed" }));
     this.#forget(claim);
   }
 

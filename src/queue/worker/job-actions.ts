@@ -1,11 +1,13 @@
 /** What a handler can do with its job besides finishing it. */
 import { HearsayError } from "../../api/errors.js";
 import { readJson } from "../../api/messages/payload.js";
-import { type Client, errorOf } from "../client/client.js";
+import type { Client } from "../client/client.js";
+import { errorOf } from "../client/errors.js";
 import type { Group } from "../group/group.js";
-import { isOutdated, whyOutdated } from "../group/members.js";
+import { formatOf } from "../group/members.js";
 import { attributeRecords } from "../model/attributes.js";
 import { badOption, delayOf } from "../options.js";
+import { whyTooOldForCall } from "../protocol/older-messages.js";
 import type { JobActions } from "./jobs.js";
 
 /** A value as JSON. Responders return `json(value)`, so that means the same here. @throws HearsayError */
@@ -39,20 +41,20 @@ export function jobActions(group: Group, client: Client, postpone: JobActions["p
         client.command(
           job,
           "annotate",
-          { job: job.id },
+          { job: job.id, by: "id" },
           { records: attributeRecords({ progress: jsonOf("progress", value, group.jobMaxBytes) }) },
         ),
       ),
     log: (job, line) =>
       optional(() => {
         if (typeof line !== "string") throw badOption("a line of the log", "a string", line);
-        return client.command(job, "log", { job: job.id }, { records: attributeRecords({ line }) });
+        return client.command(job, "log", { job: job.id, by: "id" }, { records: attributeRecords({ line }) });
       }),
     postpone(job, delayMs) {
       const { leader, queue } = group;
       // It would ignore the delay, and start the job again at once.
-      if (leader !== undefined && isOutdated(leader))
-        throw errorOf(queue, { refusal: "failed", reason: whyOutdated(leader) });
+      if (leader !== undefined && formatOf(leader) === 1)
+        throw errorOf(queue, { refusal: "failed", reason: whyTooOldForCall(leader.address) });
       postpone(job, delayOf({ delayMs }));
     },
   };

@@ -3,7 +3,7 @@ import { type MessageHeaders, noHeaders } from "../../api/messages/message-note.
 import { type Bytes, WithPayload } from "../../api/messages/payload.js";
 import { ReceivedMessage } from "../../api/messages/received-message.js";
 import type { BatchHead } from "../../core/model/batch.js";
-import { idOf, type JobRecord, type StateRecord, settingsOf } from "../model/records.js";
+import { failureOf, idOf, isFinished, type JobRecord, type StateRecord, settingsOf } from "../model/records.js";
 import type { JobView } from "../model/views.js";
 import type { FailedJob, Job, JobInfo, JobListState } from "../types.js";
 
@@ -82,7 +82,7 @@ export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<V
     this.payload = Buffer.from(record.payload, "latin1");
     this.headers = settingsOf(record).headers ?? noHeaders;
     this.attempts = state.attempts;
-    this.error = state.detail;
+    this.error = failureOf(state)!;
     this.addedAt = record.addedAt - skewMs;
     this.failedAt = state.at - skewMs;
   }
@@ -108,7 +108,6 @@ export class JobSnapshot<Value> extends WithPayload<Value> implements JobInfo<Va
   constructor({ record, state, attributes }: JobView, listState: JobListState, skewMs: number) {
     super();
     const at = (state?.at ?? record.dueAt) - skewMs;
-    const isFinished = state?.phase === "failed" || state?.phase === "completed";
     this.id = idOf(record);
     this.key = record.key || undefined;
     this.state = listState;
@@ -117,9 +116,9 @@ export class JobSnapshot<Value> extends WithPayload<Value> implements JobInfo<Va
     this.priority = (state?.extension ?? record).priority;
     this.attempts = state?.attempts ?? 0;
     this.addedAt = record.addedAt - skewMs;
-    this.dueAt = isFinished ? undefined : at;
-    this.finishedAt = isFinished ? at : undefined;
-    this.error = state?.phase === "failed" ? state.detail : undefined;
+    this.dueAt = isFinished(state) ? undefined : at;
+    this.finishedAt = isFinished(state) ? at : undefined;
+    this.error = failureOf(state);
     this.progress = attributes.progress && JSON.parse(attributes.progress);
     this.result = attributes.result && JSON.parse(attributes.result);
   }

@@ -13,6 +13,7 @@ import {
   errorCharactersMax,
   idOf,
   type JobRecord,
+  type Outcome,
   processOf,
   type QueueRecord,
   type ResultRecord,
@@ -20,8 +21,8 @@ import {
   type StateRecord,
   settingsOf,
 } from "../model/records.js";
-import { closedWorkerError, isLastAttempt } from "../model/transitions.js";
-import { type Reply, refusal, type WithRecords, type WorkerRequest } from "../protocol/messages.js";
+import { isLastAttempt } from "../model/transitions.js";
+import { type Reply, type Request, refusal, type WorkerOp } from "../protocol/messages.js";
 import type { JobHandler } from "../types.js";
 import { Claims } from "./claims.js";
 import { jobActions, jsonOf } from "./job-actions.js";
@@ -157,8 +158,7 @@ export class Worker {
     const error = closedError();
     this.claims.abort({ isGraceful });
     for (const attempt of [...this.#attempts.values()]) {
-      if (isGraceful) this.#finish(attempt, "returned");
-      else this.#finish(attempt, "error", closedWorkerError);
+      this.#finish(attempt, { outcome: isGraceful ? "returned" : "crashed" });
       attempt.job.abort(error);
     }
   }
@@ -185,7 +185,7 @@ export class Worker {
   reportUnsaved(): void {
     const { queue, hooks, schedule } = this.#group;
     const jobIds = [...this.#unreported]
-      .filter(({ outcome, error }) => outcome !== "returned" && error !== closedWorkerError)
+      .filter(({ outcome }) => outcome === "completed" || outcome === "error" || outcome === "fatal")
       .map(idOf)
       .concat(this.claims.unsavedIds);
     if (jobIds.length === 0 || schedule.isEnded) return;
@@ -197,20 +197,14 @@ export class Worker {
   }
 
   /** Answers the leader. */
-  async respond({
-    op,
-    session: name,
-    now,
-    keepsResults = false,
-    hasJobs,
-    records = [],
-  }: WorkerRequest & WithRecords): Promise<Reply> {
+  async respond(request: Request<WorkerOp>): Promise<Reply<WorkerOp>> {
+    const { op, session: name, now, records = [] } = request;
     const { schedule, changes } = this.#group;
     if (op === "attach") this.#attach(name);
     const session = this.#session;
     if (session?.name !== name) return refusal;
-    if (op === "attach" || hasJobs) this.claims.wake();
-    if (op === "run") this.#keepsResults = keepsResults;
+    if (op === "attach" || (op === "run" && request.hasJobs)) this.claims.wake();
+    if (op === "run") this.#keepsResults = request.keepsResults === true;
     if (op === "dismiss" && !this.isActive && this.running === 0) {
       this.#isDismissed = true;
       changes.notify();
@@ -245,8 +239,8 @@ export class Worker {
   #attach(name: string): void {
     const unsent = new Queue<ResultRecord>();
     for (const result of this.#results.values()) unsent.push(result);
-    for (const { state } of this.#attempts.values()) unsent.push(resultOf(state, "running"));
-    for (const claim of this.claims.states) unsent.push(resultOf(claim, "running"));
+    for (const { state } of this.#attempts.values()) unsent.push(resultOf(state, { outcome: "running" }));
+    for (const claim of this.claims.states) unsent.push(resultOf(claim, { outcome: "running" }));
     this.#session = { name, unsent, isAttaching: true, isReplying: false, isReporting: false };
   }
 
@@ -270,7 +264,7 @@ export class Worker {
     const { queue } = this.#group;
     const active = this.#active;
     if (active === undefined || this.#attempts.size >= active.slots) {
-      this.#record(idOf(record), resultOf(state, "returned"));
+      this.#record(idOf(record), resultOf(state, { outcome: "returned" }));
       return;
     }
     const { headers, timeoutMs } = settingsOf(record);
@@ -310,8 +304,13 @@ export class Worker {
     }
     try {
       const value = await hooks.interceptors.handling("work", job, handler);
-      if (attempt.postponeMs !== undefined) this.#finish(attempt, "returned", String(attempt.postponeMs));
-      else this.#finish(attempt, "completed", this.#keepsResults ? this.#resultOf(attempt, value) : "");
+      if (attempt.postponeMs !== undefined)
+        this.#finish(attempt, { outcome: "postponed", delayMs: attempt.postponeMs });
+      else
+        this.#finish(attempt, {
+          outcome: "completed",
+          value: this.#keepsResults ? this.#resultOf(attempt, value) : "",
+        });
     } catch (error) {
       this.#fail(attempt, error);
     }
@@ -335,7 +334,7 @@ export class Worker {
     const { hooks } = this.#group;
     const kind = detailOf(error) === undefined ? "error" : "fatal";
     const text = messageOf(error);
-    this.#finish(attempt, kind, text);
+    this.#finish(attempt, { outcome: kind, error: text });
     // The attempt has timed out or been handed back before, or its job is gone.
     if (signal.aborted) return;
     const reason = redactPayload(text, payload);
@@ -346,12 +345,12 @@ export class Worker {
     hooks.emit({ type: "handler-error", kind: "work", topic, origin, error, message });
   }
 
-  #finish(attempt: Attempt, outcome: ResultRecord["outcome"], error?: string): void {
+  #finish(attempt: Attempt, outcome: Outcome): void {
     const { id } = attempt.job;
     if (this.#attempts.get(id) !== attempt) return;
     attempt.cancelTimeout?.();
     this.#attempts.delete(id);
-    this.#record(id, resultOf(attempt.state, outcome, error));
+    this.#record(id, resultOf(attempt.state, outcome));
     if (this.#active === undefined) this.#group.changes.notify();
   }
 

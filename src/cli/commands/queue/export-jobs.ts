@@ -5,13 +5,10 @@ import type { WholeJob } from "../../../queue/model/export-items.js";
 import {
   type AttributeRecord,
   dedupeRoles,
-  doubtfulError,
   durationMaxMs,
   idOf,
-  isDoubtful,
   type JobRecord,
   type JobSettings,
-  phases,
   placements,
   type StateExtension,
   type StateRecord,
@@ -34,8 +31,14 @@ import {
   timeMax,
 } from "./export-fields.js";
 
-const states = [...phases, "doubtful"] as const;
-const timeFields = { waiting: "dueAt", running: "dueAt", failed: "failedAt", completed: "completedAt" } as const;
+const states = ["waiting", "running", "failed", "completed", "doubtful"] as const;
+const timeFields = {
+  waiting: "dueAt",
+  running: "dueAt",
+  failed: "failedAt",
+  doubtful: "failedAt",
+  completed: "completedAt",
+} as const;
 const jobFields =
   "id key state addedAt dueAt failedAt completedAt priority attempts crashes error dedupeKey options extension text base64".split(
     " ",
@@ -82,7 +85,7 @@ const attributeNameMaxBytes = 128;
 /** The lines of one job. A claim's token is left out, because an import ends the claim. */
 export function jobLines({ record, state, attributes = [] }: WholeJob): string {
   const id = idOf(record);
-  const phase = state?.phase ?? "waiting";
+  const phase = state?.phase === "detached" ? "running" : (state?.phase ?? "waiting");
   const extension = state?.extension;
   const payload = Buffer.from(record.payload, "latin1");
   // In `text`, U+FFFD is the sign of a file that was saved in a wrong encoding.
@@ -90,35 +93,36 @@ export function jobLines({ record, state, attributes = [] }: WholeJob): string {
   const line = lineOf({
     id,
     key: record.key || undefined,
-    state: isDoubtful(state) ? "doubtful" : phase,
+    state: phase,
     addedAt: record.addedAt,
     [timeFields[phase]]: state?.at ?? record.dueAt,
     priority: (extension ?? record).priority,
     attempts: state?.attempts ?? 0,
     crashes: state?.crashes ?? 0,
-    error: phase === "running" || isDoubtful(state) || !state?.detail ? undefined : state.detail,
+    error: phase === "running" || !state?.detail ? undefined : state.detail,
     dedupeKey: record.dedupeKey || undefined,
     options: record.settings === "" ? undefined : settingsOf(record),
     extension: extension && Object.fromEntries(extensionFields.map((name) => [name, extension[name]])),
     ...(isText ? { text: payload.toString() } : { base64: payload.toString("base64") }),
   });
-  return (
-    line + attributes.map(({ name, version, value }) => lineOf({ job: id, attribute: name, version, value })).join("")
+  // Only the versions of a log matter to an import, and those are times. The others have a term, and can be larger.
+  const lines = attributes.map(({ name, version, value }) =>
+    lineOf({ job: id, attribute: name, version: Math.min(version, timeMax), value }),
   );
+  return line + lines.join("");
 }
 
 /** Reads a job, without its attributes. @param maxBytes - the limit for its size */
 export function wholeJobOf(fields: Fields, maxBytes: number): WholeJob {
   checkedObject("a job", fields, jobFields);
   const key = jobKeyOf(fields, "id");
-  const listed = choiceOf(fields, "state", states);
-  const phase = listed === "doubtful" ? "failed" : listed;
+  const phase = choiceOf(fields, "state", states);
   const at = integerOf(fields, timeFields[phase], timeMax);
   const addedAt = Math.min(at, integerOf(fields, "addedAt", timeMax));
   const attempts = integerOf(fields, "attempts", countMax);
   const crashes = integerOf(fields, "crashes", countMax);
   const error = fields.error === undefined ? "" : stringOf(fields, "error", errorMaxBytes);
-  const detail = listed === "doubtful" ? doubtfulError : error;
+  const detail = phase === "doubtful" ? "" : error;
   const record = { ...contentOf(fields, maxBytes), ...key, addedAt, dueAt: at };
   const state: StateRecord = { type: "state", ...key, version: 1, phase, attempts, crashes, at, detail };
   if (fields.extension === undefined) {

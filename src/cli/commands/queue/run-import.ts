@@ -6,7 +6,7 @@ import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/format.js";
 import { Transfer } from "../../../queue/client/transfer.js";
 import { type Item, withProducers } from "../../../queue/model/export-items.js";
-import type { ImportCounts } from "../../../queue/protocol/messages.js";
+import type { ImportCounts } from "../../../queue/protocol/commands.js";
 import type { Queue } from "../../../queue/types.js";
 import { exitFine } from "../../exit-codes.js";
 import { type Failure, usageFailure } from "../../failure.js";

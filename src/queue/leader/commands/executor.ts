@@ -1,56 +1,92 @@
 /**
- * Runs batches of commands at the leader. It remembers the results of each sender's last batch, so a command that is
- * sent again runs only once in a term. Across terms, the handlers must recognize a resent command themselves.
+ * Runs batches of commands at the leader. A batch's changes and its results are one group of the log, so whichever
+ * leader has the changes also has the results, and a command that is sent again runs only once.
  */
-import { lruSet } from "../../../core/collections/lru.js";
+
 import { itemBytes, pack, unpack } from "../../protocol/batch.js";
-import type { Command, CommandName, CommandResult, Handlers } from "../../protocol/commands.js";
-import type { Change, CommandsRequest, WithRecords } from "../../protocol/messages.js";
+import { type Command, type CommandName, type CommandResult, type Handlers, lanes } from "../../protocol/commands.js";
+import type { Answer, Request } from "../../protocol/messages.js";
+import type { Log } from "../../replication/log.js";
 import type { Term } from "../../replication/term.js";
 
-/** Clients don't announce themselves, so nothing tells when one has gone. The least recent ones are forgotten. */
-const sendersMax = 256;
+/** The results of a batch's first commands. */
+export interface BatchResults extends Pick<Answer<"commands">, "results" | "records"> {
+  readonly hasStartedJob: boolean;
+}
+
+type StoredResults = Record<number, CommandResult>;
+
+/** Whether the result of a command is kept. Reads can run again, and a worker never resends a claim. */
+function isRemembered(name: CommandName): boolean {
+  return lanes[name] !== "read" && lanes[name] !== "status" && name !== "claim" && name !== "renew";
+}
 
 /** The executor of one term. */
 export class Executor {
   readonly #term: Term;
+  readonly #log: Log;
   readonly #handlers: Handlers<CommandName>;
-  /** By lane and member, and then by the command's number. */
-  readonly #lastResults = new Map<string, Map<number, CommandResult>>();
 
-  constructor(term: Term, handlers: Handlers<CommandName>) {
+  constructor(term: Term, log: Log, handlers: Handlers<CommandName>) {
     this.#term = term;
+    this.#log = log;
     this.#handlers = handlers;
   }
 
   /** Runs commands until their results fill a page. The sender repeats the rest. */
-  run({ lane, member, commands, records: page }: CommandsRequest & WithRecords): Change {
+  run(batch: Request<"commands">): BatchResults {
+    return this.#term.atomically(() => this.#run(batch));
+  }
+
+  #run({ lane, member, commands, records: page }: Request<"commands">): BatchResults {
+    const { copy, group } = this.#term;
     const sender = `${lane} ${member}`;
-    const known = this.#lastResults.get(sender);
-    const outdated = lane === "read" ? undefined : this.#term.whyOutdated;
-    const byNumber = new Map<number, CommandResult>();
+    const known = member === "" ? undefined : copy.store.calls.get(sender);
+    let earlier: StoredResults | undefined;
+    const kept: StoredResults = {};
     const answered: CommandResult[] = [];
+    const { position } = this.#log;
+    let last = 0;
     let bytes = 0;
+    let hasStartedJob = false;
     for (const command of unpack<Command>(commands, page)) {
-      const result = known?.get(command.number) ?? this.#runOne(command, member, outdated);
-      byNumber.set(command.number, result);
-      bytes += itemBytes(result.reason ?? result.value, result.records);
-      if (bytes > this.#term.group.pageBytes && answered.length > 0) break;
+      const { name, number } = command;
+      const remembers = isRemembered(name);
+      // The result of a change can take a page, and it can't be dropped once the command has run.
+      if (bytes > group.pageBytes / (remembers ? 2 : 1)) break;
+      let result: CommandResult | undefined;
+      if (remembers && known !== undefined && number <= known.last) {
+        earlier ??= JSON.parse(known.results) as StoredResults;
+        // The jobs of an `add` have IDs, by which it recognizes them itself.
+        result = earlier[number] ?? (name === "add" ? undefined : {});
+      }
+      const freeBytes = answered.length === 0 ? Number.POSITIVE_INFINITY : group.jobMaxBytes - bytes;
+      result ??= this.#runOne(command, member, freeBytes);
+      const resultBytes = itemBytes(result.reason ?? result.value, result.records);
+      if (result.refusal === "deferred" || (resultBytes > freeBytes && !remembers && name !== "claim")) break;
+      bytes += resultBytes;
       answered.push(result);
+      hasStartedJob ||= name === "claim" && result.records !== undefined;
+      const hasContent = result.value !== undefined || result.refusal !== undefined;
+      // An `add` needs its result only if a duplicate has had an effect, such as a new delay for the job that stays.
+      const isNeeded =
+        name !== "add" || (hasContent && this.#log.position > position && resultBytes <= group.pageBytes);
+      if (!remembers || !isNeeded) continue;
+      last = number;
+      if (hasContent) kept[number] = result;
     }
-    if (lane !== "read") lruSet(this.#lastResults, sender, byNumber, sendersMax);
+    if (last > 0 && member !== "") this.#term.write({ type: "calls", sender, last, results: JSON.stringify(kept) });
     const [results, records] = pack(answered);
-    return { isApplied: true, results, records };
+    return { results, records, hasStartedJob };
   }
 
   #runOne(
     { name, args, number, records = [], isResent = false }: Command,
     member: string,
-    outdated: string | undefined,
+    freeBytes: number,
   ): CommandResult {
-    if (outdated !== undefined) return { refusal: "failed", reason: outdated };
     if (!Object.hasOwn(this.#handlers, name))
       return { refusal: "failed", reason: `its leader does not know the command ${name}: upgrade all replicas` };
-    return this.#handlers[name](args as never, { member, number, records, isResent });
+    return this.#handlers[name](args as never, { member, number, records, isResent, freeBytes });
   }
 }

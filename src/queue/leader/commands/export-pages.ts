@@ -11,7 +11,7 @@ import type { StoredJob } from "../../model/job-index.js";
 import { contentBytes, type EntryRecord, type JobKey, type QueueRecord, recordBytes } from "../../model/records.js";
 import { firstReaching } from "../../model/sorted-list.js";
 import { currentRecordOf } from "../../model/views.js";
-import type { Change, ExportCursor } from "../../protocol/messages.js";
+import type { ExportCursor, ResultOf } from "../../protocol/commands.js";
 import type { Term } from "../../replication/term.js";
 
 /** The listing keeps finished jobs in memory, so it is dropped after this time without a request. */
@@ -47,7 +47,7 @@ export class ExportPages {
   }
 
   /** @param after - the cursor of the previous page. Undefined begins an export */
-  page(after: ExportCursor | undefined): Change {
+  page(after: ExportCursor | undefined): ResultOf<"export"> {
     const { group } = this.#term;
     const listing = (after && this.#listing) ?? this.#list();
     this.end();
@@ -59,12 +59,12 @@ export class ExportPages {
       if (bytes > group.pageBytes && cursor !== undefined) {
         this.#listing = listing;
         this.#cancelExpiry = group.schedule.after(unusedMs, () => this.end());
-        return { records, cursor };
+        return { records, value: { cursor } };
       }
       records.push(...step);
       cursor = position;
     }
-    return { records };
+    return { records, value: { cursor: undefined } };
   }
 
   /** Drops the listing. An export that continues gets a new one. */

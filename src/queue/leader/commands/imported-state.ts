@@ -1,25 +1,20 @@
 /** The state that a job gets when it is imported. Its versions begin again, and no worker of the new queue runs it. */
 
 import type { WholeJob } from "../../model/export-items.js";
-import { isDoubtful, type StateRecord } from "../../model/records.js";
-import { completionVersions, doubtVersionAt } from "../../model/transitions.js";
+import type { StateRecord } from "../../model/records.js";
+import { workerOf } from "../../model/transitions.js";
+import { termAfter, versionAfter } from "../../model/versions.js";
 
 /** Whether a job still waits for its first attempt. */
 export function isUnstarted(state: StateRecord | undefined): boolean {
   return state === undefined || (state.phase === "waiting" && state.attempts === 0 && !state.extension?.claims);
 }
 
-function versionOnImport(state: StateRecord, now: number): number {
-  if (isDoubtful(state)) return doubtVersionAt(now);
-  if (state.phase === "completed") return completionVersions;
-  // A schedule removes the runs of other definitions up to version 1.
-  return isUnstarted(state) ? 1 : 2;
-}
-
 /** @returns undefined if the job needs none */
 export function stateOnImport(
   { record: { producer, seq, dueAt }, state }: WholeJob,
   now: number,
+  term: number,
 ): StateRecord | undefined {
   if (state === undefined) {
     if (dueAt >= now) return undefined;
@@ -36,14 +31,19 @@ export function stateOnImport(
       detail: "",
     };
   }
-  const { phase, attempts, extension } = state;
+  const { attempts, extension } = state;
+  const isRunning = workerOf({ state }) !== undefined;
   // An interrupted attempt does not count.
-  const uncounted = (count: number): number => (phase === "running" ? Math.max(0, count - 1) : count);
+  const uncounted = (count: number): number => (isRunning ? Math.max(0, count - 1) : count);
   return {
     ...state,
-    version: versionOnImport(state, now),
+    // A schedule removes the runs of other definitions up to version 1. Any other state must outrank those in the files
+    // of the exported queue, whose terms may be later than this leader's.
+    version: isUnstarted(state) ? 1 : versionAfter(0, termAfter(term, now)),
+    retriedVersion: 0,
+    payloadVersion: 0,
     attempts: uncounted(attempts),
-    ...(phase === "running" && { phase: "waiting", detail: "" }),
+    ...(isRunning && { phase: "waiting", detail: "" }),
     // The old `endedVersion` would end the next claims as soon as they begin.
     ...(extension && { extension: { ...extension, claims: uncounted(extension.claims), token: "", endedVersion: 0 } }),
   };

@@ -13,7 +13,6 @@ import {
   type EntryRecord,
   idOf,
   isDoubtful,
-  isExtended,
   type QueueRecord,
   recordBytes,
   runKeyOf,
@@ -22,17 +21,12 @@ import {
 import type { ScheduleEntry } from "../../model/schedule-entry.js";
 import { firstReaching } from "../../model/sorted-list.js";
 import { done } from "../../model/transitions.js";
-import type { Change, ImportCounts } from "../../protocol/messages.js";
+import { emptyImportCounts, type ImportCounts, type ResultOf } from "../../protocol/commands.js";
 import type { LeaderParts } from "../leader-parts.js";
 import { isUnstarted, stateOnImport } from "./imported-state.js";
 
 /** What has become of a record. Undefined if it is not counted. */
 type Verdict = keyof ImportCounts | "full" | undefined;
-
-/** The counts at the start of an import. */
-export function emptyCounts(): ImportCounts {
-  return { added: 0, present: 0, finished: 0, duplicates: 0, dropped: 0, entries: 0 };
-}
 
 /** The imports of one term. */
 export class Importer {
@@ -43,11 +37,10 @@ export class Importer {
   }
 
   /** Adds the records in order, and stops at the first one that does not fit. */
-  page(records: readonly QueueRecord[]): Change {
+  page(records: readonly QueueRecord[]): ResultOf<"import"> {
     const { term, retainer, schedules } = this.#parts;
-    const imported = emptyCounts();
-    if (term.whyOutdated !== undefined && records.some(isExtended)) return { imported, outdated: term.whyOutdated };
-    let reason: string | undefined;
+    const imported = emptyImportCounts();
+    let whyFull: string | undefined;
     let job: WholeJob | undefined;
     for (const [index, record] of records.entries()) {
       let verdict: Verdict;
@@ -58,14 +51,14 @@ export class Importer {
       } else if (record.type === "attribute") verdict = this.#addAttribute(record);
       else if (record.type === "entry") verdict = this.#addEntry(record, job);
       if (verdict === "full") {
-        reason = retainer.whyFull;
+        whyFull = retainer.whyFull;
         break;
       }
       if (verdict !== undefined) imported[verdict]++;
     }
     if (imported.entries > 0) schedules.repair();
     for (const record of term.copy.store.expirations(term.copy.now)) term.write(record);
-    return { isApplied: true, imported, reason };
+    return { value: { imported, whyFull } };
   }
 
   #addJob(job: WholeJob): Verdict {
@@ -74,7 +67,7 @@ export class Importer {
     const { record } = job;
     if (store.knows(record)) return store.get(record) === undefined ? "finished" : "present";
     if (this.#isDuplicate(job)) return "duplicates";
-    const state = stateOnImport(job, now);
+    const state = stateOnImport(job, now, store.term);
     if (!retainer.makeSpace(1, contentBytes(record) + (state === undefined ? 0 : contentBytes(state))))
       return state?.phase === "completed" ? "dropped" : "full";
     // With its original time, a merge could take the job for a leftover of a stale file.
@@ -90,7 +83,7 @@ export class Importer {
   #isDuplicate({ record, state }: WholeJob): boolean {
     const { term, schedules } = this.#parts;
     if (!record.key || isDoubtful(state)) return false;
-    if (term.copy.store.find(record.key) !== undefined) return true;
+    if (term.copy.store.find(record.key, "key") !== undefined) return true;
     const name = scheduleOf(record);
     const schedule = name === undefined ? undefined : schedules.get(name);
     return schedule !== undefined && schedule.run.producer !== record.producer && isUnstarted(state);

@@ -1,11 +1,16 @@
-/**
- * The commands that change stored jobs. A resent one that finds its job in another state counts as done, because an
- * earlier leader has most likely made that very change.
- */
+/** The commands that add and change jobs. */
 import { logFloor, logPrefix } from "../../model/attributes.js";
 import { priorityOf, type StoredJob } from "../../model/job-index.js";
-import { type AttributeRecord, contentBytes, nameOf, type QueueRecord, settingsOf } from "../../model/records.js";
-import { extensionOf, requeued, retried } from "../../model/transitions.js";
+import {
+  type AttributeRecord,
+  contentBytes,
+  failureOf,
+  isFinished,
+  nameOf,
+  type QueueRecord,
+  settingsOf,
+} from "../../model/records.js";
+import { amended, done, extensionOf, isRetriedSince, requeued, retried } from "../../model/transitions.js";
 import { whyViewTooLarge } from "../../model/views.js";
 import type { ArgsOf, CommandResult, Handlers } from "../../protocol/commands.js";
 import type { LeaderParts } from "../leader-parts.js";
@@ -18,8 +23,7 @@ const runningReserve = 1.25;
 function lastActivityOf(job: StoredJob, skewMs: number): number {
   const { record, state } = job;
   const { finishedAt, claimedAt } = extensionOf(job);
-  if (state?.phase === "completed" || state?.phase === "failed")
-    return finishedAt >= 0 ? finishedAt : state.at - skewMs;
+  if (isFinished(state)) return finishedAt >= 0 ? finishedAt : state!.at - skewMs;
   return claimedAt >= 0 ? claimedAt : (settingsOf(record).createdAt ?? record.addedAt - skewMs);
 }
 
@@ -28,9 +32,12 @@ export function jobChanges({
   term,
   writer,
   retainer,
+  admission,
   schedules,
   claims,
-}: LeaderParts): Handlers<"update" | "rerun" | "removeIdle" | "sweep" | "annotate" | "log"> {
+}: LeaderParts): Handlers<
+  "add" | "withdraw" | "retry" | "remove" | "update" | "rerun" | "removeIdle" | "sweep" | "annotate" | "log"
+> {
   const { copy, group } = term;
   const { store } = copy;
 
@@ -73,38 +80,67 @@ export function jobChanges({
 
   /** @returns false if the job is spared */
   function act(job: StoredJob, action: ArgsOf<"sweep">["action"]): boolean {
-    const isFinished = job.state?.phase === "completed" || job.state?.phase === "failed";
     if (action === "rerun") rerun(job, {});
     else if (action === "promote") writer.requeue(job, requeued(job, copy.now, 0));
-    else if ((!isFinished && schedules.isNextRun(job.record)) || (action === "removeIdle" && claims.isLeased(job)))
+    else if (
+      (!isFinished(job.state) && schedules.isNextRun(job.record)) ||
+      (action === "removeIdle" && claims.isLeased(job))
+    )
       return false;
     else writer.purge(job);
     return true;
   }
 
   return {
-    update({ job: name, from, delayMs, priority, place }, { records, isResent }) {
-      const job = store.find(name);
-      if (job === undefined) return isResent ? {} : { refusal: "missing" };
+    add: (_args, { records, isResent }) => ({ value: admission.add(records, isResent) }),
+
+    withdraw({ seqs }, { member }) {
+      for (const seq of seqs) term.write(done({ producer: member, seq }, copy.now));
+      return {};
+    },
+
+    retry({ job: name, by, unlessRetriedSince = Number.POSITIVE_INFINITY }) {
+      const job = store.find(name, by);
+      if (job === undefined || failureOf(job.state) === undefined || isRetriedSince(job, unlessRetriedSince))
+        return { value: false };
+      writer.requeue(job, retried(job, copy.now));
+      return { value: true };
+    },
+
+    remove({ job: name, by }) {
+      const job = store.find(name, by);
+      const reason = schedules.whyNeeded(job);
+      if (reason !== undefined) return { refusal: "failed", reason };
+      if (job !== undefined) writer.remove(job);
+      return { value: job !== undefined };
+    },
+
+    update({ job: name, by, from, delayMs, priority, place }, { records }) {
+      const job = store.find(name, by);
+      if (job === undefined) return { refusal: "missing" };
       const state = store.index.listStateOf(job);
       const hasStarted = state !== "waiting" && state !== "delayed";
-      if ((from ?? state) !== state || (delayMs !== undefined && hasStarted))
-        return isResent ? {} : { refusal: "wrong-state" };
+      if ((from ?? state) !== state || (delayMs !== undefined && hasStarted)) return { refusal: "wrong-state" };
       const result = records.length === 0 ? {} : annotate(job, records);
       if (result.refusal !== undefined) return result;
       const { now } = copy;
       const extended = { priority: priority ?? priorityOf(job) };
-      if (delayMs !== undefined) writer.requeue(job, requeued(job, now, delayMs, extended), now);
-      else if (place !== undefined && state === "waiting")
+      const payload = records.length === 0 ? {} : { payloadVersion: job.attributes!.get("payload")!.version };
+      if (delayMs !== undefined) {
+        // A worker that was taken for dead may still run the job, and how that ends must not undo the delay.
+        const endedVersion = writer.nextVersionOf(job) - 1;
+        writer.requeue(job, { ...requeued(job, now, delayMs, { ...extended, endedVersion }), ...payload }, now);
+      } else if (place !== undefined && state === "waiting")
         writer.reorder(job, requeued(job, now, 0, { ...extended, placement: place }));
-      else if (priority !== undefined) writer.amend(job, extended);
+      else if (priority !== undefined) writer.reorder(job, { ...amended(job, extended), ...payload });
       return {};
     },
 
-    rerun(args, { isResent }) {
+    rerun(args) {
       const job = store.find(args.job);
-      if (job !== undefined && store.index.listStateOf(job) === args.from) rerun(job, args);
-      else if (!isResent) return { refusal: job === undefined ? "missing" : "wrong-state" };
+      if (job === undefined) return { refusal: "missing" };
+      if (store.index.listStateOf(job) !== args.from) return { refusal: "wrong-state" };
+      rerun(job, args);
       return {};
     },
 
@@ -133,13 +169,14 @@ export function jobChanges({
       return { value: { names, cursor } };
     },
 
-    annotate: ({ job }, { records }) => annotate(store.find(job), records),
+    annotate: ({ job, by }, { records }) => annotate(store.find(job, by), records),
 
-    log({ job: jobName, keep }, { records, member, number, isResent }) {
-      const job = store.find(jobName);
+    log({ job: jobName, by, keep }, { records, member, number, isResent }) {
+      const job = store.find(jobName, by);
       if (job === undefined) return { refusal: "missing" };
       const line = records[0] as AttributeRecord | undefined;
       const name = `${logPrefix}${member}.${number}`;
+      // A line outlives the result of its command if its leader is superseded.
       if (line !== undefined && !(isResent && job.attributes?.lines.some((one) => one.name === name))) {
         const result = write(job, [{ name, value: line.value }], name.length + contentBytes(line));
         if (result.refusal !== undefined) return result;

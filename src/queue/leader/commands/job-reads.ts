@@ -1,22 +1,44 @@
 /** The commands that read jobs. */
-import { priorityOf } from "../../model/job-index.js";
-import { nameOf, type QueueRecord, recordBytes } from "../../model/records.js";
-import { viewRecordsOf } from "../../model/views.js";
+
+import { compareFailures, priorityOf } from "../../model/job-index.js";
+import { sourceOf, takePage } from "../../model/pages.js";
+import { nameOf, type QueueRecord, recordBytes, type StateRecord } from "../../model/records.js";
+import { currentRecordOf, viewRecordsOf } from "../../model/views.js";
 import { itemBytes } from "../../protocol/batch.js";
 import type { Handlers } from "../../protocol/commands.js";
 import type { LeaderParts } from "../leader-parts.js";
 import { countOf, nameBytes, pageOfRange, sliceOf, visit } from "./selections.js";
 
 /** Their handlers for one term. */
-export function jobReads({ term, writer }: LeaderParts): Handlers<"get" | "list" | "names" | "count" | "logs"> {
+export function jobReads({
+  term,
+  writer,
+}: LeaderParts): Handlers<"failed" | "get" | "list" | "names" | "count" | "logs"> {
   const { group } = term;
   const { store } = term.copy;
   return {
-    get({ job: name, isBrief }) {
-      const job = store.find(name);
+    get({ job: name, by, isBrief }) {
+      const job = store.find(name, by);
       if (job === undefined) return { refusal: "missing" };
       const value = { state: store.index.listStateOf(job), priority: priorityOf(job), skewMs: writer.skewMs };
       return { value, records: isBrief ? [] : viewRecordsOf(job, group.jobMaxBytes) };
+    },
+
+    failed({ cursor, doubtful }) {
+      const jobs = doubtful ? store.index.doubtful : store.index.failed;
+      const until = cursor?.until ?? jobs.last?.state?.at;
+      function* all(): Iterable<QueueRecord> {
+        for (const job of jobs.from(({ state }) => cursor === undefined || compareFailures(state!, cursor) > 0)) {
+          if (job.state!.at > until!) return;
+          yield currentRecordOf(job);
+          yield job.state!;
+        }
+      }
+      const source = sourceOf(all());
+      const records = takePage(source, group.pageBytes);
+      const last = records.at(-1) as StateRecord;
+      const next = source.first && { producer: last.producer, seq: last.seq, at: last.at, until: until! };
+      return { value: { cursor: next, now: term.copy.now }, records };
     },
 
     list({ state, cursor: from }) {
@@ -42,8 +64,8 @@ export function jobReads({ term, writer }: LeaderParts): Handlers<"get" | "list"
 
     count: ({ selections }) => ({ value: selections.map((selection) => countOf(term, selection)) }),
 
-    logs({ job, range }) {
-      const lines = store.find(job)?.attributes?.lines ?? [];
+    logs({ job, by, range }) {
+      const lines = store.find(job, by)?.attributes?.lines ?? [];
       const total = lines.length;
       const { items, rest } = pageOfRange(
         { total, slice: (from, to) => lines.slice(from, to), bytesOf: recordBytes },

@@ -4,6 +4,7 @@
  * A claim is an attempt like an assigned one, so failover, drains and crashes treat both alike. It also has a token,
  * which fences a late result, and a lease, which frees a job that a running process has abandoned.
  */
+
 import { lruSet } from "../../../core/collections/lru.js";
 import type { StoredJob } from "../../model/job-index.js";
 import { stateOf } from "../../model/job-life-cycle.js";
@@ -28,6 +29,7 @@ import {
   workerOf,
 } from "../../model/transitions.js";
 import { viewRecordsOf, whyViewTooLarge } from "../../model/views.js";
+import { itemBytes } from "../../protocol/batch.js";
 import type { ArgsOf, CommandContext, Destination, Handlers, Refusal, ResultOf } from "../../protocol/commands.js";
 import type { JobWriter } from "../job-writer.js";
 import type { Limits } from "../limits.js";
@@ -80,7 +82,7 @@ export class LeaderClaims {
     return link.leaseEndOf(id)! > now;
   }
 
-  #claim({ session, terms }: ArgsOf<"claim">, { member }: CommandContext): ResultOf<"claim"> {
+  #claim({ session, terms }: ArgsOf<"claim">, { member, freeBytes }: CommandContext): ResultOf<"claim"> {
     const { copy, group } = this.#writer.term;
     const { now } = copy;
     const link = this.#scheduler.links.get(member);
@@ -95,6 +97,8 @@ export class LeaderClaims {
       link.awaitJob();
       return {};
     }
+    if (freeBytes < Number.POSITIVE_INFINITY && itemBytes(undefined, viewRecordsOf(job, group.jobMaxBytes)) > freeBytes)
+      return { refusal: "deferred" };
     const { claims, isStalled } = extensionOf(job);
     const isOverCrashLimit = isStalled && job.state!.crashes > maxCrashes && !this.#isScheduled(job);
     if (!isOverCrashLimit) this.#limits.countStart(now, rateLimit);
@@ -129,9 +133,10 @@ export class LeaderClaims {
       return isNews || isResent ? {} : { refusal: "missing" };
     }
     const isOver = claim === undefined ? workerOf(job) === undefined : claim.version <= extensionOf(job).endedVersion;
-    if (isOver && isResent) return {};
+    // An attempt's outcome outlives the result of its command if its leader is superseded, or runs release 0.6.
+    if (isOver && isResent && !extensionOf(job).isStalled) return {};
     // The worker was taken for dead, but nobody else has started the job since.
-    if (claim !== undefined && !isOver && stateOf(job) === "waiting") term.write(adopted(job, member, claim));
+    if (claim !== undefined && !isOver && stateOf(job) === "waiting") this.#writer.change(adopted(job, member, claim));
     const refusal = whyFenced(job, token, member);
     if (refusal !== undefined) return { refusal };
     this.#scheduler.links.get(workerOf(job)!)?.revoke(job.record);

@@ -10,6 +10,8 @@ import { historyOf } from "./finish-counts.js";
 import { sliceOf, visitsMax } from "./selections.js";
 
 type Names =
+  | "pause"
+  | "resume"
   | "settings"
   | "configure"
   | "throttle"
@@ -27,14 +29,7 @@ type Names =
   | "trimEvents";
 
 /** Their handlers for one term. */
-export function queueCommands({
-  term,
-  writer,
-  admission,
-  operations,
-  limits,
-  schedules,
-}: LeaderParts): Handlers<Names> {
+export function queueCommands({ term, writer, admission, limits, schedules }: LeaderParts): Handlers<Names> {
   const { copy, group } = term;
   const { store } = copy;
   const { entries } = store;
@@ -46,7 +41,22 @@ export function queueCommands({
     return existed;
   }
 
+  /** The version follows the clock, so that the later call wins if both sides of a partition have made one. */
+  function setPaused(isPaused: boolean): void {
+    term.write({ type: "pause", version: Math.max(store.pause.version + 1, copy.now), isPaused });
+  }
+
   return {
+    pause() {
+      writer.events.emit({ type: "paused" });
+      setPaused(true);
+      return {};
+    },
+    resume() {
+      writer.events.emit({ type: "resumed" });
+      setPaused(false);
+      return {};
+    },
     settings: () => ({
       value: {
         // A caller in this process must not get the leader's own objects.
@@ -57,20 +67,23 @@ export function queueCommands({
         window: limits.window(copy.now),
       },
     }),
-    configure: ({ settings = {}, labels = {} }) => ({
-      value: { existed: [...setAll("setting", settings), ...setAll("label", labels)] },
-    }),
+    configure({ settings = {}, labels = {} }) {
+      const { rateLimit } = entries.settings;
+      const existed = [...setAll("setting", settings), ...setAll("label", labels)];
+      if ("rateLimit" in settings) limits.rateLimitChanged(rateLimit);
+      return { value: { existed } };
+    },
     throttle: ({ forMs }) => ({ value: limits.throttle(forMs) }),
     history: ({ state }) => ({ value: historyOf(entries, state) }),
 
-    erase({ evenRunning }, { isResent }) {
-      if (!store.pause.isPaused) return isResent ? { value: false } : { refusal: "wrong-state" };
+    erase({ evenRunning }) {
+      if (!store.pause.isPaused) return { refusal: "wrong-state" };
       if (store.index.running.size > 0 && !evenRunning) return { refusal: "claimed" };
       for (const kind of ["schedule", "setting", "label", "history"] as const)
         for (const [name] of entries.values(kind)) writer.deleteEntry(kind, name);
       for (const job of [...store.index.parked]) writer.discard(job);
       for (const state of jobListStates) for (const job of sliceOf(term, { state }, 0, visitsMax)) writer.purge(job);
-      if (store.size === 0) operations.setPaused(false);
+      if (store.size === 0) setPaused(false);
       return { value: store.size > 0 };
     },
 

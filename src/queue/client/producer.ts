@@ -1,0 +1,151 @@
+/** Collects the jobs that a process adds into commands, in the order of the calls, and gives each its number. */
+import { HearsayError } from "../../api/errors.js";
+import type { Wait } from "../../api/scheduling/waiting.js";
+import type { Group } from "../group/group.js";
+import { idOf, type JobRecord, nameOf, recordBytes } from "../model/records.js";
+import type { AddVerdicts } from "../protocol/commands.js";
+import { errorOf } from "./errors.js";
+import { heapBudget } from "./heap-budget.js";
+import type { Lane } from "./lane.js";
+
+/** Limits for the jobs of one queue and process that wait for the leader. See also {@link heapBudget}. */
+const pendingMax = 100_000;
+const pendingMaxBytes = 268_435_456;
+
+/** `name`: with the key of the job or of its duplicate, where there is one. */
+export type ResolvesWith = "id" | "name";
+
+interface PendingJob {
+  /** It gets its number when it is first sent, and keeps it, so that a resend adds nothing. */
+  job: JobRecord;
+  readonly bytes: number;
+  readonly wait: Wait<string>;
+  readonly resolvesWith: ResolvesWith;
+}
+
+/** The producer of one process. It has one command under way at a time. */
+export class Producer {
+  readonly #group: Group;
+  readonly #lanes: { readonly add: Lane; readonly change: Lane };
+  readonly #pending = new Set<PendingJob>();
+  readonly #unsent = new Set<PendingJob>();
+  /** Numbers that no replica has stored. They are used again, or each would leave a hole in the completion records. */
+  readonly #unused: number[] = [];
+  #pendingBytes = 0;
+  #lastSeq = 0;
+  #isSending = false;
+
+  constructor(group: Group, lanes: { readonly add: Lane; readonly change: Lane }) {
+    this.#group = group;
+    this.#lanes = lanes;
+  }
+
+  /** @returns the size of the job. @throws HearsayError `busy` if too many jobs wait */
+  mustFit(job: JobRecord): number {
+    const bytes = recordBytes(job);
+    if (this.#pending.size >= pendingMax || this.#pendingBytes + bytes > pendingMaxBytes)
+      throw new HearsayError("busy", `${this.#pending.size} jobs are already waiting to be added: await some first`);
+    if (!heapBudget.fits(bytes))
+      throw new HearsayError("busy", "the jobs that are waiting to be added fill half of the heap: await some first");
+    return bytes;
+  }
+
+  /** @returns a function that ends the call */
+  push(pending: PendingJob): () => void {
+    const { bytes } = pending;
+    this.#pending.add(pending);
+    this.#unsent.add(pending);
+    this.#pendingBytes += bytes;
+    heapBudget.take(bytes);
+    if (!this.#isSending) void this.#sendAll();
+    return () => {
+      this.#pending.delete(pending);
+      this.#unsent.delete(pending);
+      this.#pendingBytes -= bytes;
+      heapBudget.release(bytes);
+    };
+  }
+
+  async #sendAll(): Promise<void> {
+    this.#isSending = true;
+    // The caller's loop may add more.
+    await undefined;
+    const group = this.#group;
+    // The size of a page is known only with the members.
+    while (
+      (await group.changes.until(() => group.leader !== undefined || this.#unsent.size === 0)) &&
+      this.#unsent.size > 0
+    ) {
+      await this.#send(this.#nextBatch());
+      // In that turn, the callers that have just been resumed fill the next batch.
+      await group.schedule.runner.nextTurn();
+    }
+    this.#isSending = false;
+  }
+
+  #nextBatch(): PendingJob[] {
+    const batch: PendingJob[] = [];
+    let bytes = 0;
+    for (const pending of this.#unsent) {
+      bytes += pending.bytes;
+      if (bytes > this.#group.pageBytes && batch.length > 0) break;
+      pending.job = { ...pending.job, seq: this.#unused.pop() ?? ++this.#lastSeq };
+      batch.push(pending);
+      this.#unsent.delete(pending);
+    }
+    return batch;
+  }
+
+  #send(whole: readonly PendingJob[]): Promise<void> {
+    let batch = whole;
+    return new Promise((resolve) => {
+      this.#lanes.add.push(
+        "add",
+        {},
+        batch.map(({ job }) => job),
+        {
+          onEnd: resolve,
+          onResult: ({ value }, isResent) => {
+            this.#settle(batch, value as AddVerdicts | undefined, isResent);
+            resolve();
+          },
+          // A job must not be added long after its call has timed out.
+          recordsToResend: (isInDoubt) => {
+            if (!isInDoubt) for (const one of batch) if (!this.#pending.has(one)) this.#unused.push(one.job.seq);
+            batch = batch.filter((one) => this.#pending.has(one));
+            if (batch.length === 0) resolve();
+            return batch.map(({ job }) => job);
+          },
+        },
+      );
+    });
+  }
+
+  /**
+   * An earlier leader may have stored a job that this one has refused, and its copy may return. So the callers get
+   * that refusal only once the job has a completion record.
+   */
+  #settle(batch: readonly PendingJob[], verdicts: AddVerdicts | undefined, isResent: boolean): void {
+    const withdrawn: PendingJob[] = [];
+    for (const pending of batch) {
+      const isRefused = verdicts?.refused[pending.job.seq] !== undefined;
+      if (isRefused && isResent) withdrawn.push(pending);
+      else this.#tell(pending, verdicts);
+      if (isRefused && !isResent) this.#unused.push(pending.job.seq);
+    }
+    if (withdrawn.length === 0) return;
+    this.#lanes.change.push("withdraw", { seqs: withdrawn.map(({ job }) => job.seq) }, undefined, {
+      onResult: () => {
+        for (const pending of withdrawn) this.#tell(pending, verdicts);
+      },
+    });
+  }
+
+  #tell({ job, wait, resolvesWith }: PendingJob, verdicts: AddVerdicts | undefined): void {
+    const refused = verdicts?.refused[job.seq];
+    if (refused !== undefined && "error" in refused)
+      wait.reject(errorOf(this.#group.queue, { refusal: refused.error, reason: verdicts!.reasons[refused.error]! }));
+    else if (resolvesWith === "id") wait.resolve(refused?.id ?? idOf(job));
+    else wait.resolve(verdicts?.duplicates[job.seq] ?? nameOf(job));
+  }
+}

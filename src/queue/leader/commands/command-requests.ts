@@ -1,0 +1,133 @@
+/** Decides when the leader runs a batch of commands, and when it replies. That depends on the batch's lane. */
+import { type Answer, type Refusal, type Reply, type Request, refusal } from "../../protocol/messages.js";
+import type { Handover } from "../../replication/handover.js";
+import { leaseMs } from "../../replication/lease.js";
+import type { Replication } from "../../replication/replication.js";
+import { holdMs, type Term } from "../../replication/term.js";
+import type { Scheduler } from "../scheduler.js";
+import type { Executor } from "./executor.js";
+
+/** A partition may follow a call at once, so its reply waits this long for the replicas that it does not need. */
+const standbysMs = leaseMs;
+
+type Batch = Request<"commands">;
+
+/** The requests of one term. */
+export class CommandRequests {
+  readonly #term: Term;
+  readonly #executor: Executor;
+  readonly #replication: Replication;
+  readonly #scheduler: Scheduler;
+  readonly #handover: Handover;
+
+  constructor(term: Term, executor: Executor, replication: Replication, scheduler: Scheduler, handover: Handover) {
+    this.#term = term;
+    this.#executor = executor;
+    this.#replication = replication;
+    this.#scheduler = scheduler;
+    this.#handover = handover;
+  }
+
+  /** @param from - the ID of the sender's peer */
+  respond(batch: Batch, from: string): Promise<Reply<"commands">> {
+    if (batch.lane === "status" || batch.lane === "read") return this.#read(batch);
+    return batch.lane === "work" ? this.#work(batch) : this.#change(batch, from);
+  }
+
+  async #read(batch: Batch): Promise<Reply<"commands">> {
+    const replication = this.#replication;
+    const mayAnswerAlone = (): boolean => batch.lane === "status" || replication.isOnlySide;
+    if (!(await this.#hold(() => this.#scheduler.isReconciled && (replication.isReplicated || mayAnswerAlone()))))
+      return this.#unready;
+    const { answer } = this.#run(batch);
+    if (batch.lane === "status" || !replication.isReplicated) return answer;
+    return (await this.#whileReplicated(replication.mayAnswer())) ? answer : this.#unready;
+  }
+
+  /** Applies a change once enough replicas can take it, and replies once they have it. */
+  async #change(batch: Batch, from: string): Promise<Reply<"commands">> {
+    const { group } = this.#term;
+    const replication = this.#replication;
+    const { state, isOnDisk } = this.#handover;
+    // Another process can wait for the next replica. This one's handlers must finish, and its drain reports the loss.
+    const addsJobs = batch.lane === "add" || batch.commands.some(({ name }) => name === "import");
+    if (addsJobs && state !== "staying" && !isOnDisk && from !== group.leader!.id)
+      return { ok: false, reason: "all its replicas are shutting down" };
+    // What a call does to a job depends on whether that has started, which only the workers may know.
+    const isReconciled = (): boolean => (batch.lane === "add" ? replication : this.#scheduler).isReconciled;
+    const isReady = (): boolean => isReconciled() && replication.isElected && replication.missingCopies === 0;
+    // A shortage of replicas can last, and a held change would take effect after its caller has given up.
+    const isHopeless = (): boolean => replication.lacksReplicas || replication.fileError !== undefined;
+    if (!isReady() && !((await this.#hold(() => isReady() || isHopeless())) && isReady())) return this.#unready;
+    const { forStandbysAt } = replication.log;
+    const { answer, isApplied } = this.#run(batch);
+    if (batch.lane !== "add" || batch.records?.some((one) => one.type === "job" && (one.key || one.dedupeKey)))
+      replication.noteCall();
+    const isForStandbys = replication.log.forStandbysAt > forStandbysAt;
+    // So the start of a new job shares its write.
+    this.#scheduler.run();
+    const follower = batch.mayConfirm ? replication.soleFollower(from) : undefined;
+    const awaits = follower && (await replication.commitWith(follower));
+    if (awaits !== undefined) return { ...answer, awaits };
+    // A resend, or an `add` of duplicates, may write nothing whose copies would show that the leader still leads.
+    const isConfirmed =
+      (await replication.commit()) && (isApplied || (await this.#whileReplicated(replication.mayAnswer())));
+    if (!isConfirmed) return { ...this.#unready, isApplied };
+    if (isForStandbys) await this.#tellEveryReplica();
+    return answer;
+  }
+
+  /**
+   * Applies what a worker has done, and replies once that is `recorded`. While replicas are missing, no job starts, and
+   * those that run must still be able to finish. So then the copies that exist are enough.
+   */
+  async #work(batch: Batch): Promise<Reply<"commands">> {
+    const replication = this.#replication;
+    // Followers that are still catching up will soon make the reply safer, and let a claim succeed.
+    const isReady = (): boolean =>
+      this.#scheduler.isReconciled && (replication.isReplicated || replication.lacksReplicas);
+    if (!isReady() && !(await this.#hold(isReady))) return this.#unready;
+    const { answer, isApplied, hasStartedJob } = this.#run(batch);
+    const isEverywhere = replication.barrier("everywhere");
+    replication.flush();
+    if (replication.isReplicated) {
+      // A copy of a new record shows that the leader still leads. A batch that has only read must ask.
+      if (await this.#whileReplicated(isApplied ? replication.barrier("recorded") : replication.mayAnswer()))
+        return answer;
+      if (hasStartedJob || !replication.lacksReplicas) return { ok: false, isApplied };
+    }
+    return (await this.#term.changes.until(isEverywhere)) ? answer : { ok: false, isApplied };
+  }
+
+  #run(batch: Batch): { answer: Answer<"commands">; isApplied: boolean; hasStartedJob: boolean } {
+    const { log } = this.#replication;
+    // The timer for due jobs may be late, and commands must see the present.
+    if (batch.lane !== "add" && batch.lane !== "status") this.#scheduler.run();
+    const { position } = log;
+    const { hasStartedJob, ...results } = this.#executor.run(batch);
+    if (batch.lane !== "status") this.#term.changed();
+    return { answer: { ok: true, ...results }, isApplied: log.position > position, hasStartedJob };
+  }
+
+  async #tellEveryReplica(): Promise<void> {
+    const replication = this.#replication;
+    const { forStandbysAt } = replication.log;
+    replication.flush(replication.links);
+    await this.#term.changes.until(() => !replication.links.some((link) => link.lags(forStandbysAt)), standbysMs);
+  }
+
+  /** @returns whether the condition holds now, after a short wait if necessary */
+  async #hold(isMet: () => boolean): Promise<boolean> {
+    const { changes } = this.#term;
+    return (await changes.until(isMet, holdMs)) && !changes.isEnded && isMet();
+  }
+
+  /** @returns false if the term ends or its copies go missing first */
+  async #whileReplicated(isMet: () => boolean): Promise<boolean> {
+    return (await this.#term.changes.until(() => isMet() || !this.#replication.isReplicated)) && isMet();
+  }
+
+  get #unready(): Refusal {
+    return this.#term.changes.isEnded ? refusal : { ok: false, reason: this.#replication.whyUnready };
+  }
+}

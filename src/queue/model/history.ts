@@ -1,0 +1,63 @@
+/**
+ * A copy's history: the terms whose logs it contains, oldest first.
+ *
+ * A leader applies a change before its followers have it. If it is then cut off, the next leader continues without that
+ * change, and callers see a queue in which it has never happened. Merging it later would undo what they were told. So
+ * a copy is *superseded* by one that is further on and contains all that it knows to be confirmed. If it has confirmed
+ * changes that the other lacks, both sides of a partition have continued, and the copies have *diverged*.
+ *
+ * An empty history says nothing of a copy. That is so for standbys, damaged files, and whatever release 0.6 has written.
+ */
+import type { TermSpan } from "./records.js";
+
+/** The spans of one copy. */
+export type History = readonly TermSpan[];
+
+/** How another copy relates to this one. `behind`: this one supersedes it. `ahead`: it supersedes this one. */
+export type Relation = "behind" | "ahead" | "diverged";
+
+/** A copy that has been away for more elections than this is taken to have diverged. */
+const spansMax = 32;
+
+/** The history of a copy whose first snapshot has not arrived completely. Any complete copy supersedes it. */
+export const partialHistory: History = [{ term: 0, leader: "", position: 0, confirmed: 0 }];
+
+const isSameTerm = (one: TermSpan, other: TermSpan): boolean => one.term === other.term && one.leader === other.leader;
+
+/** Positive if the first history is further on. */
+export function compareHistories(one: History, other: History): number {
+  const [last, otherLast] = [one.at(-1), other.at(-1)];
+  if (last === undefined || otherLast === undefined) return one.length - other.length;
+  return last.term - otherLast.term || last.position - otherLast.position;
+}
+
+function containsConfirmed(later: History, earlier: History): boolean {
+  const confirmed = earlier.filter((span) => span.confirmed > 0);
+  return confirmed.every((span) => {
+    const same = later.find((one) => isSameTerm(one, span));
+    if (same !== undefined) return same.position >= span.confirmed;
+    // The later history has dropped its oldest spans. Having the last confirmed one vouches for those.
+    return later.length === spansMax && span.term <= later[0]!.term && span !== confirmed.at(-1);
+  });
+}
+
+/** How the other copy relates to one's own. */
+export function relationOf(own: History, other: History): Relation {
+  if (own.length === 0 || other.length === 0) return "diverged";
+  if (compareHistories(own, other) >= 0) return containsConfirmed(own, other) ? "behind" : "diverged";
+  return containsConfirmed(other, own) ? "ahead" : "diverged";
+}
+
+/** The history of a copy that contains both. */
+export function unionOf(one: History, other: History): History {
+  const spans = one.filter((span) => !other.some((same) => isSameTerm(same, span)));
+  for (const span of other) {
+    const { position, confirmed } = one.find((same) => isSameTerm(same, span)) ?? span;
+    spans.push({
+      ...span,
+      position: Math.max(position, span.position),
+      confirmed: Math.max(confirmed, span.confirmed),
+    });
+  }
+  return spans.sort((a, b) => a.term - b.term).slice(-spansMax);
+}

@@ -1,0 +1,51 @@
+/** What a follower must get to have the leader's copy. */
+import { partialHistory } from "../model/history.js";
+import type { StoredJob } from "../model/job-index.js";
+import type { QueueRecord } from "../model/records.js";
+import { changesOf, recordsOf, type Store } from "../model/store.js";
+import type { Merge } from "./merge.js";
+
+/** The leader's copy at one position. The records that are written afterwards must follow it. */
+export interface FollowerSnapshot {
+  /** The jobs that the follower lacks, completion records and events. They are read lazily, and applied page by page. */
+  readonly additions: Iterable<QueueRecord>;
+  /** What takes the place of the follower's own records. It is one group. */
+  readonly replacements: QueueRecord[];
+}
+
+/**
+ * @param held - the jobs that the follower has
+ * @param merge - what is known of them. Undefined if it has been a standby since
+ */
+export function followerSnapshot(
+  store: Store,
+  held: ReadonlySet<StoredJob>,
+  merge: Merge | undefined,
+  hasCopy: boolean,
+): FollowerSnapshot {
+  const lacking: StoredJob[] = [];
+  const replacements: QueueRecord[] = [];
+  for (const job of store.jobsEvenRemoved()) {
+    if (!held.has(job)) lacking.push(job);
+    else if (merge?.agreed.get(job) !== job.revision) {
+      replacements.push({ type: "reset", producer: job.record.producer, seq: job.record.seq });
+      for (const record of changesOf(job)) replacements.push(record);
+    }
+  }
+  replacements.push({ type: "resetValues" });
+  for (const record of store.values()) replacements.push(record);
+  // Last, because it is true only for a replica that has all jobs.
+  if (!store.isCleared) replacements.push({ type: "horizon", at: store.horizon });
+  // The follower of an emptied leader would pass for a copy, and silence the warning that jobs are missing. So it is
+  // emptied too. That record can't come first, because release 0.6 would then take itself for a standby.
+  const first: QueueRecord[] = store.isCleared ? [store.pause, { type: "clear" }] : [];
+  if (!hasCopy && store.history.length > 0 && !merge?.hadHistory)
+    first.push({ type: "history", spans: partialHistory });
+  const events = [...store.events.after(0)].filter((event) => !merge?.sharedEvents.has(event));
+  const completions = store.completions();
+  function* additions(): Iterable<QueueRecord> {
+    for (const part of [first, completions, events]) yield* part;
+    for (const job of lacking) if (store.getEvenRemoved(job.record) === job) yield* recordsOf(job);
+  }
+  return { additions: additions(), replacements };
+}

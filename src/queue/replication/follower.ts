@@ -1,0 +1,198 @@
+/** A replica's side of its sessions with the leader: it votes, lists its copy, and then takes the leader's changes. */
+import type { Group } from "../group/group.js";
+import { fits, whyOutdated, whyTooLarge } from "../group/members.js";
+import type { StoredJob } from "../model/job-index.js";
+import { type RecordSource, sourceOf, takeBulkPage } from "../model/pages.js";
+import type { JobKey, QueueRecord } from "../model/records.js";
+import { changesOf, recordsOf } from "../model/store.js";
+import {
+  type Refusal,
+  type ReplicaOp,
+  type Reply,
+  type Request,
+  refusal,
+  type StreamPosition,
+  type Vote,
+} from "../protocol/messages.js";
+import { leaseMs } from "./lease.js";
+import type { LocalCopy } from "./local-copy.js";
+
+/** After this wait for its own replica, a producer resends its jobs, so that any follower can confirm them. */
+const ownCopyTimeoutMs = 250;
+
+/** The states of a session, each with the requests that it takes. `vote` begins a new session in any state. */
+const takes = {
+  /** It has voted, and will take no change from an earlier term again. */
+  voted: ["open"],
+  /** The leader reads its copy. The first `append` says that the leader has merged all of it. */
+  listing: ["list", "fetch", "append"],
+  /** It gets all changes. */
+  following: ["list", "append"],
+  /** It gets only the pause, the settings and the schedules. */
+  standby: ["list", "append"],
+} as const satisfies Record<string, readonly ReplicaOp[]>;
+
+interface Session {
+  readonly name: string;
+  state: keyof typeof takes;
+  /** What is left of the reply to `open` or `fetch`. */
+  listing: RecordSource;
+  /** The jobs that `open` has listed, and how many of the first of them the leader is known to have. */
+  listed: readonly StoredJob[];
+  merged: number;
+  /** The beginning of a group. It is applied with the rest, or dropped with the session. */
+  staged: QueueRecord[];
+  /** The leader's position up to which this replica counts as a copy. */
+  position: number;
+}
+
+/** A job in a listing begins with its state, or with its key if it has none. */
+function summaryOf(job: StoredJob): QueueRecord[] {
+  const { producer, seq } = job.record;
+  return job.state === undefined ? [{ type: "key", producer, seq }, ...changesOf(job)] : changesOf(job);
+}
+
+/** The follower of one replica. */
+export class Follower {
+  readonly #group: Group;
+  readonly #copy: LocalCopy;
+  #session: Session | undefined;
+  #granted = { holder: "", at: Number.NEGATIVE_INFINITY };
+  /** The last leader that was reported as unable to take over. */
+  #reportedLeader: string | undefined;
+
+  constructor(group: Group, copy: LocalCopy) {
+    this.#group = group;
+    this.#copy = copy;
+  }
+
+  get isFollowing(): boolean {
+    return this.#session?.state === "following";
+  }
+
+  /** The lease that it has last granted. */
+  get lease(): Vote["lease"] {
+    const { holder, at } = this.#granted;
+    return { holder, leftMs: Math.max(0, Math.ceil(at + leaseMs - this.#monotonicMs)) };
+  }
+
+  /** It has read its file. The process before this one may have granted a lease just before it ended. */
+  opened(): void {
+    if (this.#copy.store.vote.term > 0) this.#granted = { holder: "", at: this.#monotonicMs };
+  }
+
+  endSession(): void {
+    this.#session = undefined;
+  }
+
+  /** Answers the replica that it takes for the leader. */
+  respond(request: Request<ReplicaOp>): Reply<ReplicaOp> | Promise<Reply<ReplicaOp>> {
+    const outdated = whyOutdated(this.#group.leader!);
+    if (outdated !== undefined) return this.#refuseLeader(outdated);
+    if (request.op === "vote") return this.#vote(request);
+    if (request.op === "open" && request.skipsVote) this.#begin(request.session);
+    const session = this.#session;
+    if (session?.name !== request.session || !takes[session.state].some((op) => op === request.op)) return refusal;
+    return request.op === "append" ? this.#append(session, request) : this.#list(session, request);
+  }
+
+  /** Waits until this replica has the leader's changes up to a position, on disk if it has a file. */
+  reaches({ session, position }: StreamPosition): Promise<boolean> {
+    const isReached = (): boolean => this.#session?.name === session && this.#session.position >= position;
+    return this.#group.changes.until(isReached, ownCopyTimeoutMs);
+  }
+
+  /** A step of the machine's clock must not shorten a lease. Virtual time has no steps. */
+  get #monotonicMs(): number {
+    const { schedule } = this.#group;
+    return schedule.runner.monotonicMs?.() ?? schedule.now;
+  }
+
+  #begin(name: string): void {
+    this.#session = { name, state: "voted", listing: sourceOf([]), listed: [], merged: 0, staged: [], position: -1 };
+  }
+
+  /** The vote is in the file before the leader counts it. After a restart, an earlier leader could otherwise go on. */
+  async #vote({ term, session }: Request<"vote">): Promise<Reply<"vote">> {
+    const copy = this.#copy;
+    const { vote } = copy.store;
+    const leader = this.#group.leader!.name;
+    const votedTerm = Math.max(vote.term, copy.store.term);
+    const isRepeated = term === votedTerm && term === vote.term && leader === vote.leader;
+    if (term <= votedTerm && !isRepeated) return { ok: false, votedTerm };
+    if (!isRepeated) copy.apply({ ...vote, term, leader });
+    this.#begin(session);
+    if (!(await this.#group.changes.until(copy.flush()))) return refusal;
+    return { ok: true, history: copy.store.history, lease: this.lease };
+  }
+
+  #list(session: Session, { op, lacksFrom, records = [] }: Request<"open" | "list" | "fetch">): Reply<"list"> {
+    const copy = this.#copy;
+    const { store } = copy;
+    const leader = this.#group.leader!;
+    if (op === "open") {
+      store.renewIfCleared(copy.now);
+      session.state = "listing";
+      session.listing = sourceOf(store.snapshot(summaryOf, true));
+      session.listed = store.jobsEvenRemoved();
+    }
+    if (lacksFrom !== undefined) this.#noteMerged(session, lacksFrom);
+    if (op === "fetch") {
+      const jobs = records.flatMap((key) => (key.type === "key" && store.getEvenRemoved(key)) || []);
+      session.listing = sourceOf(jobs.flatMap(recordsOf));
+    }
+    const page = takeBulkPage(session.listing, this.#group.pageBytes).filter(
+      (record) => record.type !== "event" || fits(record, leader),
+    );
+    const oversized = page.find((record) => !fits(record, leader));
+    if (oversized !== undefined) return this.#refuseLeader(whyTooLarge(oversized, leader));
+    return {
+      ok: true,
+      records: page,
+      hasMore: session.listing.first !== undefined,
+      now: store.isBlank ? undefined : copy.now,
+      claimedNow: copy.clock.claimed,
+    };
+  }
+
+  /** The leader fetches jobs in the order of the listing, so it has all before the first that it lacks. */
+  #noteMerged(session: Session, lacksFrom: JobKey): void {
+    const { store, holdings } = this.#copy;
+    const { some } = holdings.of(this.#group.leader!);
+    const end = session.listed.indexOf(store.getEvenRemoved(lacksFrom)!, session.merged);
+    for (; session.merged < end; session.merged++) some.add(session.listed[session.merged]!);
+  }
+
+  #append(session: Session, request: Request<"append">): Reply<"append"> | Promise<Reply<"append">> {
+    const { now, position = -1, isPartial, isStandby, records = [] } = request;
+    const copy = this.#copy;
+    const { changes, leader } = this.#group;
+    // A request is never early, so the highest reading is the most accurate one. But until the first job, the
+    // leader may still set its clock back to that of a replica with jobs.
+    if (session.state !== "following" || copy.store.isBlank || now > copy.now) copy.setClock(now);
+    session.state = isStandby ? "standby" : "following";
+    session.listed = [];
+    this.#granted = { holder: leader!.name, at: this.#monotonicMs };
+    for (const record of records) session.staged.push(record);
+    if (!isPartial) copy.applyAll(session.staged.splice(0));
+    copy.holdings.of(leader!).setBelow(copy.store.arrivals);
+    const confirm = (isOpen: boolean): Reply<"append"> => {
+      const reason = copy.journal?.error?.message;
+      if (!isPartial) session.position = isOpen && reason === undefined ? position : -1;
+      changes.notify();
+      return isOpen ? { ok: true, reason, claimedNow: copy.clock.claimed } : refusal;
+    };
+    return copy.journal === undefined ? confirm(true) : changes.until(copy.flush()).then(confirm);
+  }
+
+  /** The leader can't receive what this replica has. That is reported once for each leader. */
+  #refuseLeader(reason: string): Refusal {
+    const { queue, hooks, leader } = this.#group;
+    if (this.#reportedLeader !== leader!.name) {
+      this.#reportedLeader = leader!.name;
+      const message = `the leader of the queue ${JSON.stringify(queue)} cannot take over, because ${reason}`;
+      hooks.emit({ type: "storage", path: "", message });
+    }
+    return refusal;
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * A leader's log: the records that it writes in its term, counted by their position. It applies each at once, and learns
+ * later that it is *confirmed*, which means that `copies` replicas have it.
+ *
+ * Invariants:
+ *
+ * - Nothing is confirmed before the leader is elected, so an unelected one never supersedes another copy.
+ * - A removal gets its completion record only when it is confirmed, because a merge can't take that record back.
+ */
+import { Queue } from "../../core/collections/queue.js";
+import { broken } from "../../core/invariant.js";
+import type { Writable } from "../../core/writable.js";
+import type { Change } from "../model/backlog.js";
+import { isForStandbys } from "../model/entries.js";
+import { unionOf } from "../model/history.js";
+import type { StoredJob } from "../model/job-index.js";
+import type { QueueRecord } from "../model/records.js";
+import { done } from "../model/transitions.js";
+import type { Term } from "./term.js";
+
+/** Completion records that are written in one turn of the event loop. */
+const completionsMax = 8_192;
+
+/** A replica to which the log is sent. */
+export interface LogReader {
+  /** The position that it has confirmed. -1 without a complete copy. */
+  readonly position: number;
+  push(change: Change): void;
+}
+
+/** The log of one term. */
+export class Log {
+  readonly #writable: Writable<Log> = this;
+  /** The number of records written. */
+  readonly position: number = 0;
+  /** It never falls, and never exceeds {@link position}. */
+  readonly confirmed: number = 0;
+  /** The position of the record that has added this term to the history. Undefined until the leader is elected. */
+  readonly begunAt: number | undefined;
+  /** The position of the last record that standbys need too. */
+  readonly forStandbysAt: number = 0;
+  readonly #term: Term;
+  readonly #readers: () => readonly LogReader[];
+  readonly #onChange: () => void;
+  /** Set while a group is being written. */
+  #group: QueueRecord[] | undefined;
+  /** The positions that are on their way into the leader's own file, and the last one that has arrived or failed. */
+  readonly #writes = new Queue<{ readonly position: number; readonly isWritten: () => boolean }>();
+  #markedAt = 0;
+  #writtenAt = 0;
+  readonly #removals = new Queue<{ readonly position: number; readonly job: StoredJob }>();
+
+  /** @param onChange - is called when there is something new to send */
+  constructor(term: Term, readers: () => readonly LogReader[], onChange: () => void) {
+    this.#term = term;
+    this.#readers = readers;
+    this.#onChange = onChange;
+    for (const job of term.copy.store.removed) this.#removals.push({ position: 0, job });
+  }
+
+  /** See {@link Term.write}. */
+  write(record: QueueRecord): boolean {
+    const { copy, changes } = this.#term;
+    if (changes.isEnded || !copy.store.apply(record)) return false;
+    const position = ++this.#writable.position;
+    if (record.type === "removal") this.#removals.push({ position, job: copy.store.getEvenRemoved(record)! });
+    else if (isForStandbys(record)) this.#writable.forStandbysAt = position;
+    if (this.#group === undefined) this.#publish(record);
+    else this.#group.push(record);
+    return true;
+  }
+
+  /** See {@link Term.atomically}. */
+  atomically<Value>(change: () => Value): Value {
+    if (this.#group !== undefined) return change();
+    const group: QueueRecord[] = [];
+    this.#group = group;
+    try {
+      return change();
+    } finally {
+      this.#group = undefined;
+      if (group.length > 0) this.#publish(group.length === 1 ? group[0]! : group);
+    }
+  }
+
+  /** The leader is elected. From now on, a copy that has its log supersedes those of earlier terms. */
+  begin(): void {
+    const { copy, group, number } = this.#term;
+    if (this.begunAt !== undefined || number <= copy.store.term)
+      broken("a term begins once, and follows all merged ones");
+    const span = { term: number, leader: group.self, position: this.position + 1, confirmed: 0 };
+    this.write({ type: "history", spans: unionOf(copy.store.history, [span]) });
+    this.#writable.begunAt = this.position;
+  }
+
+  /** The record that tells a copy that it has the log up to this position. */
+  markAt(position: number): QueueRecord {
+    // With one copy, the leader's own is enough, and it need not write again to say so.
+    const confirmed = this.#term.settings.copies === 1 ? position : Math.min(position, this.confirmed);
+    return { type: "mark", term: this.#term.number, position, confirmed };
+  }
+
+  /** Notes the position in the leader's own copy, so that it shares the next write with the records before it. */
+  mark(): void {
+    if (this.#group !== undefined) broken("no position lies within a group");
+    const { position } = this;
+    if (this.begunAt === undefined || position === this.#markedAt) return;
+    this.#markedAt = position;
+    this.markConfirmed();
+    this.#writes.push({ position, isWritten: this.#term.copy.barrier() });
+  }
+
+  /** Notes what has been confirmed since, although no record has followed. */
+  markConfirmed(): void {
+    if (this.begunAt !== undefined) this.#term.copy.apply(this.markAt(this.#markedAt));
+  }
+
+  /** Takes in the progress of the file and the followers. */
+  advance(): void {
+    while (this.#writes.first?.isWritten()) this.#writtenAt = this.#writes.shift()!.position;
+    if (this.#writtenAt > this.confirmed) {
+      const confirmed = Math.min(this.#writtenAt, this.#quorumPosition());
+      if (confirmed > this.confirmed && confirmed >= this.begunAt!) {
+        this.#writable.confirmed = confirmed;
+        if (this.#term.settings.copies > 1) this.#onChange();
+      }
+    }
+    if (this.confirmed > 0) this.#completeRemovals();
+  }
+
+  #quorumPosition(): number {
+    const needed = this.#term.settings.copies - 1;
+    if (needed === 0) return this.position;
+    const positions = this.#readers().map(({ position }) => position);
+    return positions.sort((one, other) => other - one)[needed - 1] ?? -1;
+  }
+
+  #completeRemovals(): void {
+    const { copy } = this.#term;
+    for (let count = 0; this.#removals.size > 0 && this.#removals.first!.position <= this.confirmed; count++) {
+      if (count === completionsMax) return;
+      const { job } = this.#removals.shift()!;
+      if (copy.store.removed.has(job)) this.write(done(job.record, copy.now));
+    }
+  }
+
+  #publish(change: Change): void {
+    this.#term.copy.persist(change);
+    for (const reader of this.#readers()) reader.push(change);
+    this.#onChange();
+  }
+}

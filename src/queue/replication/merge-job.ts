@@ -1,0 +1,96 @@
+/** Decides what has become of a job on which two copies disagree. */
+import { Attributes, logPrefix } from "../model/attributes.js";
+import type { Relation } from "../model/history.js";
+import type { StoredJob } from "../model/job-index.js";
+import type { AttributeRecord, JobKey, QueueRecord, StateRecord } from "../model/records.js";
+import { isRetriedSince, removal, versionOf, workerOf } from "../model/transitions.js";
+
+/** What one copy says of a job. */
+export interface JobSummary {
+  readonly state: StateRecord | undefined;
+  /** Named ones first, and then the log. */
+  readonly attributes: readonly AttributeRecord[];
+  readonly isRemoved: boolean;
+}
+
+const noAttributes: readonly AttributeRecord[] = [];
+
+const isLine = ({ name }: AttributeRecord): boolean => name.startsWith(logPrefix);
+
+/** What the own copy says. */
+export function summaryOf({ state, attributes, list }: StoredJob): JobSummary {
+  return { state, attributes: attributes?.records() ?? noAttributes, isRemoved: list === undefined };
+}
+
+/** Whether two copies agree. Two leaders of release 0.6 can give different states one version. */
+export function areSame(one: JobSummary, other: JobSummary): boolean {
+  const [a, b] = [one.state, other.state];
+  const isSameState =
+    a?.version === b?.version &&
+    a?.phase === b?.phase &&
+    a?.at === b?.at &&
+    a?.attempts === b?.attempts &&
+    a?.detail === b?.detail;
+  if (!isSameState || one.isRemoved !== other.isRemoved || one.attributes.length !== other.attributes.length)
+    return false;
+  return one.attributes.every((attribute, index) => {
+    const same = isLine(attribute)
+      ? other.attributes[index]
+      : other.attributes.find(({ name }) => name === attribute.name);
+    return same?.name === attribute.name && same.version === attribute.version && same.value === attribute.value;
+  });
+}
+
+/** A success is a fact, and discarding it would repeat the job. But a later call may have asked for just that. */
+function hasSucceeded({ state }: JobSummary, winner: JobSummary): boolean {
+  if (state?.phase !== "completed" || winner.state?.phase === "completed") return false;
+  return (
+    !isRetriedSince(winner, state.retriedVersion ?? 0) && state.version > (winner.state?.extension?.endedVersion ?? 0)
+  );
+}
+
+/** Outdated copies may return with any state of a doubtful job. Only an operator's retry of that doubt lets it run. */
+function staysDoubtful({ state }: JobSummary, winner: JobSummary): boolean {
+  if (state?.phase !== "doubtful" || winner.state?.phase === "completed" || winner.state?.phase === "doubtful")
+    return false;
+  return !(isRetriedSince(winner, state.version) && winner.state!.at >= state.at);
+}
+
+/**
+ * The copy that supersedes the other wins. Between diverged copies, each record wins by its version. So it does for a
+ * running job, because its worker reports to whichever replica it reaches, even to one without enough copies.
+ */
+export function mergedJob(own: JobSummary, other: JobSummary, relation: Relation): JobSummary {
+  const isOtherLater = versionOf(other) > versionOf(own);
+  const first = relation === "ahead" ? other : own;
+  const isByVersion = relation === "diverged" || workerOf(first) !== undefined;
+  const isRemoved = relation === "diverged" ? own.isRemoved || other.isRemoved : first.isRemoved;
+  const winner = isByVersion && versionOf(other) !== versionOf(own) ? (isOtherLater ? other : own) : first;
+  const loser = winner === own ? other : own;
+  const isSuccess = hasSucceeded(loser, winner);
+  const state =
+    isSuccess || (relation === "diverged" && staysDoubtful(loser, winner))
+      ? { ...loser.state!, version: Math.max(versionOf(loser), versionOf(winner) + 1) }
+      : winner.state;
+  const attributes = new Attributes();
+  for (const attribute of winner.attributes) attributes.apply(attribute);
+  // A resent line has another version, but the same name.
+  const names = new Set(winner.attributes.map(({ name }) => name));
+  for (const attribute of loser.attributes) {
+    const { name, version } = attribute;
+    // One call has changed this payload and the state that has lost, so they lose together.
+    if (name === "payload" && version === loser.state?.payloadVersion && version !== state?.payloadVersion) continue;
+    if (isLine(attribute) ? !names.has(name) : isByVersion || (isSuccess && name === "result"))
+      attributes.apply(attribute);
+  }
+  return { state, attributes: attributes.records(), isRemoved };
+}
+
+/** The records that give a job this summary. */
+export function recordsOfSummary(
+  job: JobKey,
+  { state, attributes, isRemoved }: JobSummary,
+  now: number,
+): QueueRecord[] {
+  return [...(state === undefined ? [] : [state]), ...attributes, ...(isRemoved ? [removal(job, now)] : [])];
+}

@@ -1,0 +1,220 @@
+/**
+ * Merges another replica's copy into the leader's, as its listing arrives.
+ *
+ * Jobs, completion records and events only accumulate, so they are written at once. Whatever a call can change is
+ * collected, and decided in one group at the end. A merge that breaks off then leaves no half of a call behind.
+ */
+import { Queue } from "../../core/collections/queue.js";
+import { type History, type Relation, relationOf, unionOf } from "../model/history.js";
+import type { StoredJob } from "../model/job-index.js";
+import { stateOf } from "../model/job-life-cycle.js";
+import {
+  type AttributeRecord,
+  type EventRecord,
+  type JobKey,
+  type JobRecord,
+  type QueueRecord,
+  scheduleOf,
+} from "../model/records.js";
+import type { ScheduleEntry } from "../model/schedule-entry.js";
+import { doubted, quarantined, removal, versionOf } from "../model/transitions.js";
+import { areSame, type JobSummary, mergedJob, recordsOfSummary, summaryOf } from "./merge-job.js";
+import type { Term } from "./term.js";
+
+/** A job in the listing. */
+export interface ListedJob extends JobKey, JobSummary {
+  readonly attributes: AttributeRecord[];
+  isRemoved: boolean;
+}
+
+/** Whether a record advances the same definition of a schedule further than the other does. */
+function isFurtherRun(record: QueueRecord, other: QueueRecord | undefined): boolean {
+  if (record.type !== "entry" || other?.type !== "entry" || !record.name.startsWith("schedule:")) return false;
+  return record.at === other.at && record.step > other.step && record.value !== "" && other.value !== "";
+}
+
+/** One merge. */
+export class Merge {
+  /** The jobs that the leader lacks, in the order of the listing. */
+  readonly wanted = new Queue<ListedJob>();
+  /** The jobs on which the copies agree, each with the leader's revision at that time. */
+  readonly agreed = new Map<StoredJob, number>();
+  /** The leader's events that the replica has too. */
+  readonly sharedEvents = new Set<QueueRecord>();
+  readonly #term: Term;
+  readonly #history: History;
+  /** The jobs that the replica has. */
+  readonly #held: Set<StoredJob>;
+  readonly #differing = new Map<StoredJob, JobSummary>();
+  readonly #values: QueueRecord[] = [];
+  /** The runs of schedules that only a superseded copy had. */
+  readonly #lateRuns: StoredJob[] = [];
+  /** The last job. The next page may have more of its records. */
+  #open: ListedJob | undefined;
+  #horizon = -1;
+  readonly #doubts = { outdated: 0, duplicates: 0 };
+
+  /** @param held - gets the jobs that the replica has */
+  constructor(term: Term, history: History, held: Set<StoredJob>) {
+    this.#term = term;
+    this.#history = history;
+    this.#held = held;
+  }
+
+  /** Whether the other copy has a history. */
+  get hadHistory(): boolean {
+    return this.#history.length > 0;
+  }
+
+  get relation(): Relation {
+    return relationOf(this.#term.copy.store.history, this.#history);
+  }
+
+  /** Takes the next record of the listing, which ends with the horizon. */
+  take(record: QueueRecord): void {
+    if (record.type === "attribute") this.#open?.attributes.push(record);
+    else if (record.type === "removal") this.#open!.isRemoved = true;
+    else {
+      if (this.#open !== undefined && !this.compare(this.#open)) this.wanted.push(this.#open);
+      this.#open = undefined;
+      if (record.type === "key" || record.type === "state") {
+        const state = record.type === "state" ? record : undefined;
+        this.#open = { producer: record.producer, seq: record.seq, state, attributes: [], isRemoved: false };
+      } else if (record.type === "horizon") this.#horizon = record.at;
+      else if (record.type === "event") this.#mergeEvent(record);
+      else if (record.type === "done") this.#term.write(record);
+      else this.#values.push(record);
+    }
+  }
+
+  /** @returns false if the leader does not know the job */
+  compare(listed: ListedJob): boolean {
+    const { store } = this.#term.copy;
+    const job = store.getEvenRemoved(listed);
+    if (job === undefined) return store.knows(listed);
+    this.#held.add(job);
+    if (areSame(summaryOf(job), listed)) this.agreed.set(job, job.revision);
+    else this.#differing.set(job, listed);
+    return true;
+  }
+
+  /** Stores a job that has been fetched. */
+  restore(record: JobRecord, listed: ListedJob): void {
+    const term = this.#term;
+    const { store } = term.copy;
+    if (this.compare(listed)) return;
+    term.atomically(() => {
+      term.write(record);
+      this.#writeChanges(record, listed);
+      this.compare(listed);
+      const job = store.get(record);
+      if (job !== undefined && record.addedAt <= store.horizon) this.#quarantine(job);
+      else if (job !== undefined && this.relation === "behind") this.#admitLate(job);
+    });
+  }
+
+  /** Decides all that differs, once the leader has all jobs. @param hasCopy - whether the replica has known any job */
+  finish(hasCopy: boolean): void {
+    const term = this.#term;
+    const { store } = term.copy;
+    const { relation } = this;
+    term.atomically(() => {
+      for (const [job, listed] of this.#differing) this.#decide(job, listed, relation);
+      this.#mergeValues(relation);
+      for (const job of store.jobs()) {
+        if (this.#held.has(job)) continue;
+        if (job.record.addedAt <= this.#horizon) this.#quarantine(job);
+        else if (relation === "ahead") this.#admitLate(job);
+      }
+      for (const job of this.#lateRuns) this.#dropIfUnplanned(job);
+      if (hasCopy || this.#horizon > store.horizon) term.write({ type: "horizon", at: this.#horizon });
+      if (relation === "ahead") term.write({ type: "history", spans: this.#history });
+      else if (relation === "diverged" && this.#history.length > 0)
+        term.write({ type: "history", spans: unionOf(store.history, this.#history) });
+    });
+    this.#differing.clear();
+    this.#values.length = 0;
+    this.#report(this.#doubts.outdated, "came from an outdated replica and may already have run");
+    this.#report(this.#doubts.duplicates, "were added by a leader that was cut off, and another job has got their key");
+  }
+
+  #decide(job: StoredJob, listed: JobSummary, relation: Relation): void {
+    const { record } = job;
+    if (this.#term.copy.store.getEvenRemoved(record) !== job) return;
+    const own = summaryOf(job);
+    const merged = mergedJob(own, listed, relation);
+    if (!areSame(merged, own)) {
+      this.#term.write({ type: "reset", producer: record.producer, seq: record.seq });
+      this.#writeChanges(record, merged);
+    }
+    if (areSame(merged, listed)) this.agreed.set(job, job.revision);
+  }
+
+  #writeChanges(record: JobRecord, summary: JobSummary): void {
+    for (const change of recordsOfSummary(record, summary, this.#term.copy.now)) this.#term.write(change);
+  }
+
+  /** A run that has started is a fact too. Its schedule would otherwise wait for a job that has finished. */
+  #mergeValues(relation: Relation): void {
+    const term = this.#term;
+    const { entries } = term.copy.store;
+    const ownOf = (record: QueueRecord): QueueRecord | undefined =>
+      record.type === "entry" && record.name.startsWith("schedule:")
+        ? entries.record("schedule", record.name.slice("schedule:".length))
+        : undefined;
+    const pairs = this.#values.map((other) => ({ other, own: ownOf(other) }));
+    if (relation === "ahead") term.write({ type: "resetValues" });
+    for (const { own, other } of pairs) {
+      if (relation !== "behind" || isFurtherRun(other, own))
+        term.write(own !== undefined && isFurtherRun(own, other) ? own : other);
+    }
+  }
+
+  /**
+   * Only a superseded copy has this job, so its caller has probably given up or is still resending it. It can't be
+   * dropped on that guess. It counts as an `add` that arrives late, and must not displace a job that is confirmed.
+   */
+  #admitLate(job: StoredJob): void {
+    const { copy } = this.#term;
+    const { index } = copy.store;
+    const { record } = job;
+    if (scheduleOf(record) !== undefined) {
+      this.#lateRuns.push(job);
+      return;
+    }
+    const holders = [index.byKey.all(record.key ?? ""), index.byDedupeKey.all(record.dedupeKey)];
+    if (!holders.some((jobs) => jobs.length > 1 && jobs.includes(job))) return;
+    if (stateOf(job) === "completed") this.#term.write(removal(record, copy.now));
+    else if (this.#term.write(doubted(job, copy.now))) this.#doubts.duplicates++;
+  }
+
+  /** The call that has defined the run's schedule is discarded. A schedule creates the run that it needs itself. */
+  #dropIfUnplanned(job: StoredJob): void {
+    const { store, now } = this.#term.copy;
+    const { record } = job;
+    const schedule = store.entries.value<ScheduleEntry>("schedule", scheduleOf(record)!);
+    const isPlanned = schedule?.run.producer === record.producer && schedule.run.seq >= record.seq;
+    if (!isPlanned && versionOf(job) <= 1) this.#term.write(removal(record, now));
+  }
+
+  /** Its completion record may have expired. Running it and dropping it would both be guesses. */
+  #quarantine(job: StoredJob): void {
+    if (stateOf(job) !== "doubtful" && stateOf(job) !== "completed") this.#doubts.outdated++;
+    this.#term.write(quarantined(job, this.#term.copy.now));
+  }
+
+  /** Listeners may have passed the ID of an event that another leader has logged meanwhile. So that one is repeated. */
+  #mergeEvent(event: EventRecord): void {
+    const term = this.#term;
+    const { events } = term.copy.store;
+    const { lastId } = events;
+    if (term.write(event) && event.id < lastId) term.write({ ...event, id: lastId + 1, previousId: lastId });
+    this.sharedEvents.add(events.get(event.id) ?? event);
+  }
+
+  #report(count: number, why: string): void {
+    const { queue, hooks } = this.#term.group;
+    const message = `${count} jobs of the queue ${JSON.stringify(queue)} ${why}, so they are set aside as doubtful. List them with hearsay queue failed --doubtful, and retry or remove them`;
+    if (count > 0) hooks.emit({ type: "storage", path: "", message });
+  }
+}
