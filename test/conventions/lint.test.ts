@@ -23,6 +23,10 @@ const refused: readonly Planted[] = [
   ["src/net/lag.ts", "export const { lagMs } = load;", "plugin"],
   ["src/core/maps/owner.ts", 'import "../peer-core.js";', "plugin"],
   ["src/core/maps/out.ts", 'import "../../api/x.js";', "plugin"],
+  ["src/queue/model/up.ts", 'import "../protocol/x.js";', "plugin"],
+  ["src/queue/replication/up.ts", 'import "../leader/x.js";', "plugin"],
+  ["src/queue/leader/commands/beside.ts", 'import "../../worker/x.js";', "plugin"],
+  ["src/queue/client/owner.ts", 'import "../endpoint.js";', "plugin"],
   ["src/core/session/old-calls.ts", 'import "../../compat/api/x.js";', "plugin"],
   ["src/core/links/old-down.ts", 'import "../../compat/core/session/x.js";', "plugin"],
   ["src/adapters/old.ts", 'import "../compat/api/x.js";', "plugin"],
@@ -53,6 +57,7 @@ const refused: readonly Planted[] = [
 const accepted = {
   "src/core/timing/fine.ts": "if (load.isOverloaded) wait();",
   "src/core/plumtree/fine.ts": 'import "../links/x.js";\nimport "../random.js";\nimport "./x.js";',
+  "src/queue/leader/commands/fine.ts": 'import "../../replication/x.js";\nimport "../../types.js";\nimport "../x.js";',
   "src/core/fanout/old.ts": 'import "../../compat/core/session/x.js";',
   "src/compat/api/fine.ts": 'import "../../api/calls/x.js";\nimport "../../core/x.js";\nimport "../core/maps/x.js";',
   "src/compat/core/maps/fine.ts": 'import "../../../core/maps/x.js";\nimport "../../../core/anti-entropy/x.js";',

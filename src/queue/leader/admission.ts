@@ -1,5 +1,6 @@
 /** Decides what becomes of each job that a producer sends: its key or `dedupeKey` may be taken, or the queue full. */
 
+import type { DedupeWindow } from "../model/entries.js";
 import type { StoredJob } from "../model/job-index.js";
 import {
   contentBytes,
@@ -16,7 +17,7 @@ import {
 import { bytesOf } from "../model/store.js";
 import { requeued } from "../model/transitions.js";
 import type { AddVerdicts } from "../protocol/commands.js";
-import type { DedupeWindow, JobWriter } from "./job-writer.js";
+import type { JobWriter } from "./job-writer.js";
 import type { Retainer } from "./retention.js";
 
 /** Who has a key. With a window, that job may be gone. */

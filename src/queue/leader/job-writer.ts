@@ -5,8 +5,8 @@
  * but never loses it.
  */
 
-import { logPrefix } from "../model/attributes.js";
-import type { EntryKind } from "../model/entries.js";
+import { broken } from "../../core/invariant.js";
+import type { DedupeWindow, EntryKind } from "../model/entries.js";
 import type { EventHead } from "../model/event-log.js";
 import { priorityOf, type StoredJob } from "../model/job-index.js";
 import { idOf, type JobRecord, type StateRecord, settingsOf } from "../model/records.js";
@@ -18,12 +18,6 @@ import type { EventSource } from "./event-source.js";
 
 /** Two clocks are never read at the same instant, and equal times must stay equal when they are converted. */
 const skewJitterMs = 20;
-
-/** The value of a `dedupe` entry: the job that has opened the window. It may be gone. */
-export interface DedupeWindow {
-  readonly id: string;
-  readonly name: string;
-}
 
 /** The parts of a leader that react to changes. */
 export interface JobObserver {
@@ -113,6 +107,7 @@ export class JobWriter {
   }
 
   start(job: StoredJob, state: StateRecord): void {
+    if (!this.term.isReplicated) broken("only an elected leader with enough followers starts a job");
     if (this.events.isOn) this.events.emit({ type: "running", from: "waiting" }, job.record);
     this.change(state);
     if (job.record.key) this.#observer.onKeyedJobTaken(job.record);
@@ -183,12 +178,10 @@ export class JobWriter {
     this.term.write(removal(job.record, this.term.copy.now));
   }
 
-  /** The version of a log line is its place, so that one follows the clock. */
+  /** The version follows the clock, so that the later call wins if both sides of a partition have made one. */
   annotate(job: StoredJob, name: string, value: string): void {
     const { producer, seq } = job.record;
-    const { store, now } = this.term.copy;
-    const previous = job.attributes?.versionOf(name) ?? 0;
-    const version = name.startsWith(logPrefix) ? Math.max(previous + 1, now) : versionAfter(previous, store.term);
+    const version = Math.max((job.attributes?.versionOf(name) ?? 0) + 1, this.term.copy.now);
     if (name === "progress") this.events.emit({ type: "progress" }, job.record, value);
     this.term.write({ type: "attribute", producer, seq, name, version, value });
   }

@@ -108,6 +108,10 @@ export class Leader implements Term {
     return this.handover.state === "stranded";
   }
 
+  get isReplicated(): boolean {
+    return this.#replication.isReplicated;
+  }
+
   write(record: QueueRecord): boolean {
     return this.#replication.log.write(record);
   }

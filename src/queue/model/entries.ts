@@ -10,6 +10,12 @@ import { SortedList } from "./sorted-list.js";
 /** An entry's name is its kind, a colon, and a name within that kind. */
 export type EntryKind = "setting" | "label" | "schedule" | "dedupe" | "rate" | "history";
 
+/** The value of a `dedupe` entry: the job that has opened the window. It may be gone. */
+export interface DedupeWindow {
+  readonly id: string;
+  readonly name: string;
+}
+
 /** When an entry is written. The term keeps the entries of one call together if two sides write in the same millisecond. */
 export interface Moment {
   readonly now: number;

@@ -1,6 +1,5 @@
 /** The units of an export: whole jobs, and the entries that hold a queue's settings, schedules and windows. */
-import type { DedupeWindow } from "../leader/job-writer.js";
-import type { EntryKind } from "./entries.js";
+import type { DedupeWindow, EntryKind } from "./entries.js";
 import {
   type AttributeRecord,
   type EntryRecord,

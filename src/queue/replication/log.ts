@@ -121,6 +121,7 @@ export class Log {
     if (this.#writtenAt > this.confirmed) {
       const confirmed = Math.min(this.#writtenAt, this.#quorumPosition());
       if (confirmed > this.confirmed && confirmed >= this.begunAt!) {
+        if (confirmed > this.position) broken("only what is written is confirmed");
         this.#writable.confirmed = confirmed;
         if (this.#term.settings.copies > 1) this.#onChange();
       }

@@ -52,6 +52,8 @@ export interface Term {
    * `copies`, since that is their best chance.
    */
   readonly isStranded: boolean;
+  /** Whether it is elected and has enough followers, or is stranded. */
+  readonly isReplicated: boolean;
   /** The term that it asks the other replicas to vote for. */
   readonly number: number;
   /** It ends with the term. */
