@@ -86,6 +86,7 @@ export function statusAnswerOf({ at, status }: QueueSample, previous: QueueSampl
   };
   const { isPaused, counts, oldestWaitingMs, bytes, copies, missingCopies, workers } = status;
   return {
+    format: status.format,
     isPaused,
     counts,
     completedJobs: status.completedJobs ?? null,

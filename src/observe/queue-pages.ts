@@ -2,7 +2,7 @@
 import type { Peer } from "../api/peer.js";
 import { readLog, type Send, sweep } from "../queue/client/paging.js";
 import type { Endpoint } from "../queue/endpoint.js";
-import type { JobListState, PurgeOptions, Queue, QueueCallOptions } from "../queue/index.js";
+import type { JobListState, PurgeOptions, Queue, QueueCallOptions, QueueSettings } from "../queue/index.js";
 import { registryOf } from "../queue/local-queues.js";
 
 function endpointOf(peer: Peer, { name }: Queue): Endpoint {
@@ -29,6 +29,12 @@ export async function* purgeInPages(
     limit,
   }))
     yield names.length;
+}
+
+/** Like `queue.settings`, but any leader answers it, as it does `queue.status`. */
+export async function settingsAtLeader(peer: Peer, queue: Queue, options: QueueCallOptions): Promise<QueueSettings> {
+  const { client } = endpointOf(peer, queue);
+  return (await client.command(queue, "settings", {}, { ...options, lane: "status" })).value!.settings;
 }
 
 /** The last `count` lines of a job's log, and the number of all. */

@@ -20,6 +20,7 @@ const perS = z.number().min(0).nullable();
 /** A queue as its leader sees it. */
 export const queueStatusSchema = z
   .object({
+    format: count.optional().describe("the format that all replicas know: 3, or 2 while one runs release 0.6"),
     isPaused: z.boolean(),
     counts: z.object({ waiting: count, delayed: count, running: count, failed: count }),
     completedJobs: count.nullable().describe("retained completed jobs; null if the leader runs release 0.5"),

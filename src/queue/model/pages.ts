@@ -39,7 +39,7 @@ export function takeBulkPage(source: RecordSource, maxBytes: number): QueueRecor
   });
 }
 
-/** Takes at least one record, if there is one. A job is never separated from the state that follows it. */
+/** Takes at least one record, if there is one. A job's state stays with it, and a mark with the record before it. */
 export function takePage<Item extends QueueRecord>(
   source: RecordSource<Item>,
   maxBytes: number,
@@ -49,7 +49,8 @@ export function takePage<Item extends QueueRecord>(
   let bytes = 0;
   for (let next = source.first; next !== undefined; next = source.first) {
     bytes += bytesOf(next);
-    if (bytes > maxBytes && page.length > 0 && !(next.type === "state" && page.at(-1)!.type === "job")) break;
+    const isAttached = next.type === "mark" || (next.type === "state" && page.at(-1)?.type === "job");
+    if (bytes > maxBytes && page.length > 0 && !isAttached) break;
     page.push(next);
     source.shift();
   }

@@ -1,5 +1,5 @@
 /**
- * The version of a job's state or attribute is a term and a counter, packed into one number. So whatever a later leader
+ * The version of a job's state is a term and a counter, packed into one number. So whatever a later leader
  * writes outranks all that an earlier one has written, however often that one has changed the job.
  */
 

@@ -2,9 +2,11 @@
  * Translates records to and from the formats of releases 0.5 (1) and 0.6 (2). Those keep some states in strings, mark a
  * retry by a jump of the version, and have no histories, removals or results of commands.
  */
+import { scheduleIn } from "../model/export-items.js";
 import {
   closedWorkerError,
   doubtfulError,
+  type EntryRecord,
   type QueueRecord,
   type ResultRecord,
   resultOf,
@@ -23,6 +25,14 @@ function olderState(state: StateRecord, format: number): StateRecord {
   const older = format === 1 ? plain : extended;
   if (state.phase === "doubtful") return { ...older, phase: "failed", detail: doubtfulError };
   return state.phase === "detached" ? { ...older, phase: "running", detail: state.detail + detachedSuffix } : older;
+}
+
+/** Release 0.6 would keep a schedule's history, export it, and then refuse to import that export. */
+function olderEntry({ term: _term, ...entry }: EntryRecord): EntryRecord {
+  const schedule = entry.value === "" ? undefined : scheduleIn(entry);
+  return schedule?.history === undefined
+    ? entry
+    : { ...entry, value: JSON.stringify({ ...schedule, history: undefined }) };
 }
 
 function olderResult(result: ResultRecord): ResultRecord {
@@ -45,7 +55,7 @@ export function toOlder(records: readonly QueueRecord[], format: number): QueueR
       case "result":
         return olderResult(record);
       case "entry":
-        return { ...record, term: 0 };
+        return olderEntry(record);
       case "removal":
         return done(record, record.at);
       case "reset":

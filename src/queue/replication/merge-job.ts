@@ -79,7 +79,8 @@ export function mergedJob(own: JobSummary, other: JobSummary, relation: Relation
   for (const attribute of loser.attributes) {
     const { name, version } = attribute;
     // One call has changed this payload and the state that has lost, so they lose together.
-    if (name === "payload" && version === loser.state?.payloadVersion && version !== state?.payloadVersion) continue;
+    const isTied = name === "payload" && version === loser.state?.payloadVersion;
+    if (isTied && (version !== state?.payloadVersion || names.has(name))) continue;
     if (isLine(attribute) ? !names.has(name) : isByVersion || (isSuccess && name === "result"))
       attributes.apply(attribute);
   }

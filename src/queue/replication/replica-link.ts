@@ -382,7 +382,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
     records: readonly QueueRecord[],
     { position, isStandby }: Pick<Body<"append">, "position" | "isStandby">,
   ): Promise<void> {
-    // Half of a message is free beside a page, so a page of changes and its mark need no second one.
+    // A page of a caller's jobs grows by their events. Half of a message is free for that, which saves a round trip.
     const maxBytes = 1.5 * this.term.group.pageBytes;
     const source = sourceOf(records);
     do {

@@ -43,7 +43,7 @@ export function entryLine(entry: EntryRecord): string {
   return lineOf({ entry: kind, name, expiresAt: entry.expiresAt || undefined, value });
 }
 
-/** Release 0.6 refuses to import a schedule's history, but exports it from a newer leader. A schedule works without it. */
+/** Release 0.6 refuses to import a schedule's history. A schedule works without it. */
 function portable(kind: EntryKind, value: unknown): unknown {
   if (kind !== "schedule" || !isObject(value)) return value;
   const { history: _history, ...schedule } = value;

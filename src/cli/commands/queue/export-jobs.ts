@@ -105,11 +105,9 @@ export function jobLines({ record, state, attributes = [] }: WholeJob): string {
     extension: extension && Object.fromEntries(extensionFields.map((name) => [name, extension[name]])),
     ...(isText ? { text: payload.toString() } : { base64: payload.toString("base64") }),
   });
-  // Only the versions of a log matter to an import, and those are times. The others have a term, and can be larger.
-  const lines = attributes.map(({ name, version, value }) =>
-    lineOf({ job: id, attribute: name, version: Math.min(version, timeMax), value }),
+  return (
+    line + attributes.map(({ name, version, value }) => lineOf({ job: id, attribute: name, version, value })).join("")
   );
-  return line + lines.join("");
 }
 
 /** Reads a job, without its attributes. @param maxBytes - the limit for its size */

@@ -1,6 +1,7 @@
 /** `hearsay queue list`, `status` and `failed`. */
 
 import { counted, printable } from "../../../observe/format.js";
+import { settingsAtLeader } from "../../../observe/queue-pages.js";
 import { knownQueues, surveyQueue, usageOf } from "../../../observe/queue-survey.js";
 import type { QueueSettings, QueueStatus, ReplicaStatus, Retention } from "../../../queue/index.js";
 import { exitFine, exitTimeout } from "../../exit-codes.js";
@@ -45,16 +46,18 @@ export function runList(options: ObserverOptions): Promise<number> {
 
 /** Prints the status of one queue. Resolves with the exit code. */
 export function runStatus(name: string, options: ObserverOptions): Promise<number> {
-  return withObserverQueue(name, options, async (queue, output) => {
+  return withObserverQueue(name, options, async (queue, output, peer) => {
     const status = await queue.status({ waitMs: options.timeout });
     // A leader of release 0.5 has neither completed jobs nor settings.
-    const settings = status.completedJobs === undefined ? {} : await queue.settings({ waitMs: options.timeout });
+    const settings =
+      status.completedJobs === undefined ? {} : await settingsAtLeader(peer, queue, { waitMs: options.timeout });
     const field = (label: string, value: number | string): void => output.line(`${label.padEnd(10)}${value}`);
     for (const [label, read] of Object.entries(columns)) field(label, read(status));
     for (const replica of status.replicas) field("", replicaText(replica));
     if (status.completedJobs !== undefined) field("completed", status.completedJobs);
     if (status.doubtfulJobs) field("doubtful", status.doubtfulJobs);
     field("copies", `${status.copies} required, ${status.missingCopies} missing`);
+    field("format", status.format!);
     field("usage", `${Math.floor(100 * usageOf(status))}% of the limit, ${counted(status.bytes, "byte")}`);
     for (const [index, text] of settingsText(settings).entries()) field(index === 0 ? "settings" : "", text);
     output.jsonLine({ ...status, settings });
