@@ -332,3 +332,24 @@ test("a file of format 2 opens whole, also after it has been rewritten", async (
     [{ name: "yearly", cron: "0 0 1 7 *", timeZone: "Asia/Tokyo" }],
   ]);
 });
+
+test("a file of format 3 opens whole, also after it has been rewritten", async () => {
+  const { network, client, replica, doubtful } = await queueWorld();
+  const file = diskWith(readFileSync(new URL("format-3.queue", import.meta.url)));
+  network.crash((await replica({ copies: 1, file })).peer);
+  await replica({ copies: 1, file });
+  const jobs = ["completed", "retried", "changed", "removed", "taken"].map((key) => client.get(key));
+  const reads = [...jobs, client.logs("completed"), client.status(), client.settings(), client.schedules()];
+  expect([await doubtful(), ...(await network.until(Promise.all(reads)))]).toMatchObject([
+    ["late"],
+    { state: "completed", result: { sent: true } },
+    { state: "waiting", attempts: 0 },
+    { state: "delayed", priority: -2, payload: Buffer.from("new") },
+    undefined,
+    { payload: Buffer.from("confirmed") },
+    ["one"],
+    { isPaused: true },
+    { concurrency: 3, keepCompleted: { count: 5 } },
+    [{ name: "yearly", cron: "0 0 1 7 *", timeZone: "Asia/Tokyo" }],
+  ]);
+});

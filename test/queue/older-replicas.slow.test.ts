@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
+import { Transfer } from "../../src/queue/client/transfer.js";
 import { openQueue } from "../../src/queue/index.js";
 import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
 import { linkedPeers } from "../support/api/loopback.js";
@@ -15,11 +16,29 @@ async function start(library: string) {
   const warnings: string[] = [];
   peer.on("storage", ({ message }) => warnings.push(message));
   oldPeer.on("storage", () => {});
+  for (const one of [peer, oldPeer]) one.on("handler-error", () => {});
   return {
+    peer,
     warnings,
     open: (options) => openQueue(peer, "mail", options),
     openOld: (options) => old.openQueue(oldPeer, "mail", options),
   };
+}
+
+/** The calls that release 0.5 has, with a worker of the same process. */
+async function expectPlainCalls(queue) {
+  await queue.pause();
+  const id = await queue.add("bad", { attempts: 1, dedupeKey: "d" });
+  expect(await queue.add("duplicate", { dedupeKey: "d" })).toBe(id);
+  const runs = [];
+  queue.work((job) => Promise.reject(new Error(`run ${runs.push(job.text())}`)));
+  await queue.resume();
+  const error = async () => (await queue.failed().next()).value?.error;
+  await expect.poll(error).toBe("run 1");
+  expect(await queue.retry(id)).toBe(true);
+  await expect.poll(error).toBe("run 2");
+  expect([await queue.remove(id), await queue.remove(id), await queue.retry(id)]).toEqual([true, false, false]);
+  expect(await queue.counts()).toEqual({ waiting: 0, delayed: 0, running: 0, failed: 0 });
 }
 
 describe.runIf(hasRelease(releases["0.5"]))("with a process of release 0.5", () => {
@@ -28,44 +47,51 @@ describe.runIf(hasRelease(releases["0.5"]))("with a process of release 0.5", () 
     library = await buildRelease(releases["0.5"], tempFolder());
   });
 
-  test.each(["leads", "follows"])(
-    "while its replica %s, new features are refused, and work once it has left",
-    async (role) => {
-      const { open, openOld } = await start(library);
-      const options = { store: true, copies: 1 };
-      const first = await (role === "leads" ? openOld : open)(options);
-      await first.add("plain");
-      const second = await (role === "leads" ? open : openOld)(options);
-      const [old, queue] = role === "leads" ? [first, second] : [second, first];
-      await expect.poll(async () => (await queue.status()).replicas.length).toBe(2);
-      const calls = [
-        () => queue.add("keyed", { key: "k" }),
-        () => queue.configure({ concurrency: 1 }),
-        () => queue.schedule("s", "", { everyMs: 3_600_000 }),
-      ];
-      for (const call of calls) await expect(call()).rejects.toThrow(/runs release 0.5.*upgrade all replicas/);
-      await queue.add("plain");
-      await old.close();
-      await expect.poll(async () => (await queue.status()).replicas.length).toBe(1);
-      for (const call of calls) await call();
-      expect(await queue.counts()).toMatchObject({ waiting: 3, delayed: 1 });
-    },
-  );
-
-  test("its worker runs changed jobs, its replica is reported, and it leaves a newer file alone", async () => {
+  test.each(["leads", "follows"])("its replica that %s is refused with the upgrade path", async (role) => {
     const { open, openOld, warnings } = await start(library);
+    const options = { store: true, copies: 1 };
+    const first = await (role === "leads" ? openOld : open)(options);
+    await first.add("plain");
+    await (role === "leads" ? open : openOld)(options);
+    await expect.poll(() => warnings.join()).toMatch(/runs release 0.5: upgrade all replicas to 0.6 first/);
+    await first.add("plain");
+    expect(await first.counts()).toMatchObject({ waiting: 2 });
+  });
+
+  test("its leader takes plain calls, and newer ones are refused with the reason", async () => {
+    const { open, openOld, peer } = await start(library);
+    await openOld({ store: true, copies: 1 });
+    const queue = await open({});
+    const calls = [
+      () => queue.add("keyed", { key: "k" }),
+      () => queue.configure({ concurrency: 1 }),
+      () => queue.schedule("s", "", { everyMs: 3_600_000 }),
+      async () => (await Transfer.begin(peer, "mail", 30_000)).read().next(),
+    ];
+    for (const call of calls) await expect(call()).rejects.toThrow(/runs release 0.5.*upgrade all replicas/);
+    await expectPlainCalls(queue);
+    expect((await queue.status()).format).toBe(1);
+  });
+
+  test("its producer and worker use today's leader", async () => {
+    const { open, openOld } = await start(library);
+    await open({ store: true, copies: 1 });
+    await expectPlainCalls(await openOld({}));
+  });
+
+  test("its worker runs changed jobs, and it leaves a newer file alone", async () => {
+    const { open, openOld } = await start(library);
     const file = join(tempFolder(), "mail.queue");
     const queue = await open({ file, copies: 1 });
     await queue.add("old", { key: "k", attempts: 1 });
     await queue.update("k", { payload: "new", priority: 3 });
-    const old = await openOld({ store: true, copies: 1 });
+    const old = await openOld({});
     old.work((job) => Promise.reject(new Error(job.text())));
     await expect.poll(async () => (await old.failed().next()).value?.error).toBe("new");
-    await expect.poll(() => warnings.join()).toMatch(/cannot be replicated.*release 0.5/);
     await old.close();
     await queue.close();
     const content = readFileSync(file);
-    await expect(openOld({ file })).rejects.toThrow("it has format 2");
+    await expect(openOld({ file })).rejects.toThrow("it has format 3");
     expect(readFileSync(file)).toEqual(content);
   });
 });
@@ -80,27 +106,46 @@ describe.runIf(hasRelease(releases["0.6"]))("with a process of release 0.6", () 
     expect(() => execFileSync(process.execPath, [join(dirname(library), "queue.js")])).not.toThrow();
   });
 
-  test.each(["an upgrade", "a rollback"])("%s keeps keys, settings and schedules, and its file opens", async (way) => {
+  test.each(["leads", "calls"])("all calls work between the releases if it %s", async (role) => {
+    const { open, openOld } = await start(library);
+    const [openLeader, openCaller] = role === "leads" ? [openOld, open] : [open, openOld];
+    await openLeader({ store: true, copies: 1 });
+    const queue = await openCaller({});
+    await queue.configure({ keepCompleted: { count: 1 } });
+    const attempts = [];
+    const stop = queue.work((job) => (attempts.push(job.attempt) === 1 ? job.postpone(50) : "sent"));
+    const id = await queue.add("mail", { key: "k" });
+    await expect.poll(async () => (await queue.get("k")).result).toBe("sent");
+    expect([attempts, await queue.add("again", { key: "k" }), await queue.purge("completed")]).toEqual([[1, 1], id, 1]);
+    stop();
+    await expectPlainCalls(queue);
+  });
+
+  test.each(["an upgrade", "a rollback"])("%s keeps keys, delays, settings and schedules", async (way) => {
     const { open, openOld, warnings } = await start(library);
     const [openBefore, openAfter] = way === "an upgrade" ? [openOld, open] : [open, openOld];
     const options = { file: join(tempFolder(), "mail.queue"), copies: 1 };
     const before = await openBefore(options);
-    await before.add("first", { key: "k" });
-    const after = await openAfter({ store: true, copies: 1 });
+    await before.add("first", { key: "k", delayMs: 3_600_000 });
+    const newFile = join(tempFolder(), "mail.queue");
+    const after = await openAfter({ file: newFile, copies: 1 });
     await expect.poll(async () => (await after.status()).replicas.length).toBe(2);
+    expect((await (way === "an upgrade" ? after : before).status()).format).toBe(2);
     await after.update("k", { payload: "changed" });
     await after.configure({ concurrency: 1 });
     await after.schedule("s", "", { everyMs: 3_600_000 });
     const expectWhole = async (queue) =>
-      expect([(await queue.get("k")).text(), await queue.settings(), await queue.schedules()]).toMatchObject([
-        "changed",
-        { concurrency: 1 },
-        [{ name: "s", everyMs: 3_600_000 }],
-      ]);
+      expect([
+        (await queue.get("k")).text(),
+        (await queue.get("k")).state,
+        await queue.settings(),
+        await queue.schedules(),
+      ]).toMatchObject(["changed", "delayed", { concurrency: 1 }, [{ name: "s", everyMs: 3_600_000 }]]);
     await before.close();
     await expectWhole(after);
+    await after.close();
     const elsewhere = await start(library);
-    await expectWhole(await (way === "an upgrade" ? elsewhere.open : elsewhere.openOld)(options));
+    await expectWhole(await (way === "an upgrade" ? elsewhere.open : elsewhere.openOld)({ file: newFile, copies: 1 }));
     expect([...warnings, ...elsewhere.warnings]).toEqual([]);
   });
 });

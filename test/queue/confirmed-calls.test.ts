@@ -1,0 +1,244 @@
+/** A confirmed call takes effect once, returns its true result, is seen by every later read, and is never undone. */
+import { describe, expect, test } from "vitest";
+import { AnswerError } from "../../src/index.js";
+import { cluster, dayMs } from "./cluster.js";
+import { listed, numbers } from "./world.js";
+
+const later = { delayMs: dayMs };
+
+/** Each call finds five delayed jobs and a failed one, and must give the result of a single server. */
+const calls = {
+  "update of a missing job": [(queue) => queue.update("none", later), false, "0,1,2,3,4"],
+  update: [(queue) => queue.update("0", { payload: "new", delayMs: 2 * dayMs }), true, "1,2,3,4,new"],
+  remove: [(queue) => queue.remove("0"), true, "1,2,3,4"],
+  purge: [(queue) => queue.purge("delayed", { limit: 2 }), 2, "2,3,4"],
+  retry: [(queue) => queue.retry("failed"), true, "0,1,2,3,4"],
+  "large replace": [
+    (queue) => queue.add("new".padEnd(500_000), { key: "0", replace: true, ...later }).then(Boolean),
+    true,
+    "1,2,3,4,new",
+  ],
+} as const;
+
+async function filled() {
+  const world = await cluster("ABC");
+  const { network, app, until } = world;
+  const stop = app.queue.work(() => Promise.reject(new AnswerError("no")));
+  await until(
+    Promise.all([
+      app.queue.add("", { key: "failed" }),
+      ...numbers(5).map((key) => app.queue.add(key, { key, ...later })),
+    ]),
+  );
+  await network.advance(1_000);
+  stop();
+  await network.advance(1_000);
+  return world;
+}
+
+// The request takes 1 ms to the leader, its change 1 ms to a follower, and so do both replies.
+describe.each([1, 2, 3])("if the leader fails %i ms after a call, and returns", (afterMs) => {
+  test.each(Object.keys(calls).flatMap((name) => ["crash", "freeze"].map((fault) => [name, fault])))(
+    "%s takes effect once after a %s",
+    async (name, fault) => {
+      const { network, replicas, app, start, until, warnings } = await filled();
+      const [call, result, left] = calls[name];
+      const called = call(app.queue);
+      await network.advance(afterMs);
+      network[fault](replicas[0].peer);
+      expect(await until(called)).toBe(result);
+      if (fault === "crash") await start("A");
+      else network.thaw(replicas[0].peer);
+      await network.advance(20_000);
+      const delayed = (await until(listed(app.queue, "delayed"))).map((text) => text.trim());
+      expect([String(delayed), await until(app.queue.count("doubtful")), warnings]).toEqual([left, 0, []]);
+    },
+  );
+});
+
+test("a call that waits in the socket of a frozen leader does not run again when that one leads again", async () => {
+  const { network, replicas, app, until } = await cluster("ABC");
+  network.freeze(replicas[0].peer);
+  expect(await until(app.queue.remove("k"))).toBe(false);
+  await until(app.queue.add("new", { key: "k", ...later }));
+  network.thaw(replicas[0].peer);
+  await network.advance(30_000);
+  expect(await until(listed(app.queue, "delayed"))).toEqual(["new"]);
+});
+
+test("a resent add that is a duplicate never runs, although the first leader has stored it", async () => {
+  const { network, replicas, app, start, until } = await cluster("ABC");
+  const other = await start("other", {});
+  network.partition([replicas[0].peer, app.peer]);
+  const resent = app.queue.add("duplicate", { key: "k", ...later, waitMs: 300_000 });
+  await network.advance(100);
+  network.crash(replicas[0].peer);
+  const id = await until(other.queue.add("first", { key: "k", ...later }));
+  network.heal();
+  expect(await until(resent)).toBe(id);
+  await until(app.queue.remove("k"));
+  await start("A");
+  expect(await until(Promise.all([app.queue.count("delayed"), app.queue.count("doubtful")]))).toEqual([0, 0]);
+});
+
+test("a replace that a cut-off leader's own process resends takes effect after all", async () => {
+  const { network, replicas, app, until } = await cluster("ABC");
+  await until(app.queue.add("old", { key: "k", ...later }));
+  network.partition([replicas[0].peer]);
+  const replaced = replicas[0].queue.add("new", { key: "k", replace: true, ...later, waitMs: 300_000 });
+  await network.advance(20_000);
+  expect(await until(app.queue.update("k", { priority: 1 }))).toBe(true);
+  network.heal();
+  await until(replaced);
+  expect([await until(listed(app.queue, "delayed")), await until(app.queue.count("doubtful"))]).toEqual([["new"], 0]);
+});
+
+test("a cut-off leader does not delete a job that the others have retried", async () => {
+  const { network, replicas, app, until } = await filled();
+  await until(app.queue.configure({ keepFailed: { ageMs: 60_000 } }));
+  network.partition([replicas[0].peer]);
+  await network.advance(20_000);
+  expect(await until(app.queue.retry("failed"))).toBe(true);
+  await network.advance(60_000);
+  network.heal();
+  await network.advance(60_000);
+  expect((await until(replicas[0].queue.get("failed")))?.state).toBe("waiting");
+});
+
+test("the failure of an attempt whose worker was taken for dead does not undo a later delay", async () => {
+  const { network, app, start, until } = await cluster("ABC");
+  const worker = await start("worker", {});
+  const failers = [];
+  worker.queue.work(() => new Promise((_, reject) => failers.push(reject)));
+  await until(app.queue.add("mail", { key: "k" }));
+  await network.advance(1_000);
+  network.freeze(worker.peer);
+  await network.advance(20_000);
+  expect(await until(app.queue.update("k", later))).toBe(true);
+  network.thaw(worker.peer);
+  await network.advance(20_000);
+  failers[0](new Error("no"));
+  await network.advance(600_000);
+  expect([failers.length, (await until(app.queue.get("k"))).state]).toEqual([1, "delayed"]);
+});
+
+test("a job that has succeeded at a cut-off leader is not repeated after it returns", async () => {
+  const { network, replicas, app, start, until } = await cluster("ABC");
+  await until(app.queue.configure({ keepCompleted: { count: 10 } }));
+  const finishers = [];
+  replicas[0].queue.work(() => new Promise((resolve) => finishers.push(resolve)));
+  await until(app.queue.add("mail", { key: "k" }));
+  await network.advance(1_000);
+  network.partition([replicas[0].peer]);
+  await network.advance(20_000);
+  finishers[0]("sent");
+  await network.advance(1_000);
+  network.crash(replicas[0].peer);
+  network.heal();
+  await start("A");
+  expect(await until(app.queue.get("k"))).toMatchObject({ state: "completed", result: "sent" });
+});
+
+describe("a leader without enough replicas", () => {
+  const reads = (queue) => Promise.allSettled([queue.get("k", { waitMs: 5_000 }), queue.counts({ waitMs: 5_000 })]);
+  const outcomes = (settled) => settled.map(({ status, reason }) => reason?.code ?? status);
+
+  test.each([0, 2_000, 60_000])("answers only `status` %i ms after two others are cut off from it", async (afterMs) => {
+    const { network, replicas, until } = await cluster("ABC");
+    network.partition([replicas[0].peer]);
+    await network.advance(afterMs);
+    expect(outcomes(await until(reads(replicas[0].queue)))).toEqual(["timeout", "timeout"]);
+    expect((await until(replicas[0].queue.status())).leader).toBe(replicas[0].peer.id);
+  });
+
+  test("answers no read from its file, until a second replica has started", async () => {
+    const { network, replicas, app, start, until } = await cluster("ABC");
+    for (const { peer } of replicas) network.crash(peer);
+    await network.advance(20_000);
+    await start("C");
+    expect(outcomes(await until(reads(app.queue)))).toEqual(["timeout", "timeout"]);
+    await start("new");
+    expect(outcomes(await until(reads(app.queue)))).toEqual(["fulfilled", "fulfilled"]);
+  });
+
+  test.each([
+    ["the only other one has crashed", "AB", "crash"],
+    ["the others have left", "ABC", "drain"],
+  ])("answers reads if %s", async (_, names, end) => {
+    const { network, replicas, app, until } = await cluster(names);
+    for (const { peer } of replicas.slice(1)) await (end === "crash" ? network.crash(peer) : until(peer.drain()));
+    await network.advance(20_000);
+    expect(outcomes(await until(reads(app.queue)))).toEqual(["fulfilled", "fulfilled"]);
+  });
+});
+
+test("standbys that are cut off right after a call keep the pause, the limits and the schedules", async () => {
+  const { network, replicas, app, until } = await cluster("ABCDE");
+  await until(app.queue.schedule("report", "", { everyMs: dayMs }));
+  const [{ nextAt }] = await until(app.queue.schedules());
+  await until(app.queue.configure({ concurrency: 3 }));
+  await until(app.queue.pause());
+  network.partition([replicas[3].peer, replicas[4].peer]);
+  await network.advance(60_000);
+  const { queue } = replicas[4];
+  expect(await until(Promise.all([queue.status(), queue.settings(), queue.schedules()]))).toMatchObject([
+    { isPaused: true, leader: replicas[3].peer.id, counts: { delayed: 1 } },
+    { concurrency: 3 },
+    [{ name: "report", nextAt }],
+  ]);
+});
+
+describe("a schedule whose call has timed out", () => {
+  test.each([
+    ["is stored when the second replica starts", () => {}, [3_000]],
+    ["yields to a later call", (queue) => queue.schedule("s", "", { everyMs: 5_000 }).catch(() => {}), [5_000]],
+    ["is dropped by unschedule", (queue) => queue.unschedule("s").catch(() => {}), []],
+    ["is dropped with its handle", (queue) => queue.close(), []],
+  ])("%s", async (_, then, intervals) => {
+    const { network, replicas, app, start, until } = await cluster("A");
+    await expect(until(app.queue.schedule("s", "", { everyMs: 3_000 }))).rejects.toThrow("will be stored when");
+    await until(Promise.resolve(then(app.queue)));
+    await start("B");
+    await network.advance(5_000);
+    expect((await until(replicas[0].queue.schedules())).map(({ everyMs }) => everyMs)).toEqual(intervals);
+  });
+});
+
+test("a key that is another job's ID names its own job", async () => {
+  const { network, app, until } = await cluster("A", { copies: 1 });
+  const { queue } = app;
+  const stop = queue.work(async (job) => {
+    stop();
+    await queue.add("follow-up", { key: job.id, ...later });
+    await job.progress(1);
+    job.postpone(dayMs);
+  });
+  const id = await until(queue.add("first"));
+  await network.advance(1_000);
+  const jobs = await until(Promise.all([id, { id }, { key: id }].map((name) => queue.get(name))));
+  expect(jobs.map((job) => [job.text(), job.progress])).toEqual([
+    ["first", 1],
+    ["first", 1],
+    ["follow-up", undefined],
+  ]);
+  expect(await until(Promise.all([queue.remove({ id }), queue.remove({ id })]))).toEqual([true, false]);
+  expect((await until(queue.get(id))).text()).toBe("follow-up");
+  await expect(queue.get({ id, key: id })).rejects.toThrow("{ id } or { key }");
+});
+
+test.each([
+  ["a shorter window ends the open one", { max: 2, perMs: 1_000 }, 10],
+  ["a higher limit continues its count", { max: 5, perMs: dayMs }, 5],
+  ["the same limit frees no job", { max: 3, perMs: dayMs }, 3],
+  ["no limit frees all", null, 10],
+])("a changed rate limit applies at once: %s", async (_, rateLimit, started) => {
+  const { network, app, until } = await cluster("A", { copies: 1 });
+  let runs = 0;
+  app.queue.work(() => void runs++);
+  await until(app.queue.configure({ rateLimit: { max: 3, perMs: dayMs } }));
+  await until(Promise.all(numbers(10).map((text) => app.queue.add(text))));
+  await network.advance(5_000);
+  await until(app.queue.configure({ rateLimit }));
+  await network.advance(5_000);
+  expect(runs).toBe(started);
+});
