@@ -79,7 +79,7 @@ export class QueueHandle<Value> implements Queue<Value> {
     this.name = endpoint.group.queue;
     this.#endpoint = endpoint;
     this.#replica = replica;
-    this.#declared = new DeclaredSchedules(endpoint.group, endpoint.client.lanes.change);
+    this.#declared = new DeclaredSchedules(endpoint.group, endpoint.client);
   }
 
   add(payload: PayloadOf<Value>, options: AddOptions = {}): Promise<string> {
@@ -190,7 +190,8 @@ export class QueueHandle<Value> implements Queue<Value> {
       schedule: checkedScheduleName(name),
     });
     const timing = timingOf(options, schedule.clockMs());
-    await this.#declared.declare(this.#sender({ waitMs, signal }), { name, timing }, job);
+    this.#mustBeOpen();
+    await this.#endpoint.track(this.#declared.declare(this, { name, timing }, job, { waitMs, signal }));
   }
 
   async unschedule(name: string, options: QueueCallOptions = {}): Promise<boolean> {

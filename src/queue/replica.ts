@@ -7,7 +7,7 @@ import type { StoredJob } from "./model/job-index.js";
 import { idOf } from "./model/records.js";
 import { termAfter } from "./model/versions.js";
 import type { ReplicaSettings } from "./options.js";
-import { type ReplicaOp, type Reply, type Request, refusal, type Vote } from "./protocol/messages.js";
+import { type ReplicaOp, type Reply, type Request, refusal } from "./protocol/messages.js";
 import { Absences } from "./replication/absences.js";
 import { Follower } from "./replication/follower.js";
 import { LocalCopy } from "./replication/local-copy.js";
@@ -61,10 +61,6 @@ export class Replica implements OwnReplica {
     return Math.max(0, Math.ceil((this.#halfTimeAt ?? Number.POSITIVE_INFINITY) - this.#group.schedule.now));
   }
 
-  get grantedLease(): Vote["lease"] {
-    return this.follower.lease;
-  }
-
   /** Reads the file, and joins as soon as the other members are known. @throws HearsayError `storage` */
   async open(): Promise<void> {
     this.#opening = this.copy.open();
@@ -77,7 +73,7 @@ export class Replica implements OwnReplica {
     const group = this.#group;
     this.copy.clock.setAlone(group.replicas.every(({ name }) => name === group.self));
     this.copy.holdings.membersChanged(group.replicas);
-    if (isMember(this.state)) this.absences.membersChanged();
+    if (isMember(this.state)) this.absences.membersChanged(this.leader?.isElected === true);
     if (hasNewLeader) this.follower.endSession();
     if (group.leader?.name !== group.self || !isMember(this.state)) this.#resign();
     else (this.leader ?? this.#stand()).membersChanged();

@@ -88,7 +88,8 @@ test("an outdated file does not revive a job that was imported as doubtful", asy
   const [{ record, state }] = (await source.exported()) as [WholeJob];
   await source.network.until(source.client.retry(id!));
   await source.network.advance(500);
-  const { network, imported, replica, start, runs, doubtful } = await transferWorld();
+  // With the same random seed, the two queues' leaders would have one name, and pass for one another.
+  const { network, imported, replica, start, runs, doubtful } = await transferWorld({}, 0, 2);
   await imported([{ record, state: { ...state!, phase: "doubtful", detail: "" } }]);
   await replica({ file });
   (await start()).work();

@@ -1,8 +1,11 @@
 /** A confirmed call takes effect once, returns its true result, is seen by every later read, and is never undone. */
 import { describe, expect, test } from "vitest";
 import { AnswerError } from "../../src/index.js";
+import { openQueue } from "../../src/queue/index.js";
+import { registryOf } from "../../src/queue/local-queues.js";
+import { jobOf } from "../../src/queue/options.js";
 import { cluster, dayMs } from "./cluster.js";
-import { listed, numbers } from "./world.js";
+import { hooksOf, listed, numbers, TestDisk } from "./world.js";
 
 const later = { delayMs: dayMs };
 
@@ -139,6 +142,96 @@ test("a job that has succeeded at a cut-off leader is not repeated after it retu
   expect(await until(app.queue.get("k"))).toMatchObject({ state: "completed", result: "sent" });
 });
 
+test.each([{ payload: "new", ...later }, { payload: "new" }])(
+  "a success at a cut-off leader does not undo the update %j",
+  async (changes) => {
+    const { network, replicas, app, until } = await cluster("ABC");
+    const finishers = [];
+    const stop = replicas[0].queue.work(() => new Promise((resolve) => finishers.push(resolve)));
+    await until(app.queue.add("old", { key: "k" }));
+    await network.advance(1_000);
+    stop();
+    network.partition([replicas[0].peer]);
+    finishers[0]();
+    await network.advance(20_000);
+    expect(await until(app.queue.update("k", changes))).toBe(true);
+    network.heal();
+    await network.advance(60_000);
+    expect((await until(app.queue.get("k")))?.text()).toBe("new");
+  },
+);
+
+test("a cut-off leader creates no runs that outlive an unschedule", async () => {
+  const { network, replicas, app, until } = await cluster("ABC");
+  let runs = 0;
+  replicas[0].queue.work(() => void runs++, { concurrency: 100 });
+  await until(app.queue.schedule("s", "", { everyMs: 200 }));
+  await network.advance(1_000);
+  network.partition([replicas[0].peer]);
+  await network.advance(20_000);
+  await until(app.queue.unschedule("s"));
+  await until(app.queue.purge("waiting"));
+  await until(app.queue.purge("delayed"));
+  runs = 0;
+  network.heal();
+  await network.advance(60_000);
+  expect(runs).toBe(0);
+});
+
+test("the resend of an add that opens a deduplication window opens it after all", async () => {
+  const { network, replicas, app, until } = await cluster("ABC");
+  function add({ peer }, payload: string) {
+    const { client, group } = registryOf(peer).byName.get("mail");
+    const job = jobOf(group.self, payload, { dedupeKey: "d", ...later }, 1_000, { dedupe: { windowMs: dayMs } });
+    return client.add(peer, job, { waitMs: 300_000 });
+  }
+  network.partition([replicas[0].peer]);
+  const resent = add(replicas[0], "first");
+  await network.advance(20_000);
+  network.heal();
+  const id = await until(resent);
+  expect([await until(add(app, "second")), await until(listed(app.queue, "delayed"))]).toEqual([id, ["first"]]);
+});
+
+test("a power loss right after a call does not undo it if two replicas that lack it start first", async () => {
+  const { network, replicas, app, start, until } = await cluster("ABCD");
+  const id = await until(app.queue.add("mail", later));
+  await network.advance(1_000);
+  await until(app.queue.remove(id));
+  for (const { peer } of replicas) network.crash(peer);
+  await network.advance(20_000);
+  for (const name of "CDAB") await start(name);
+  expect(await until(app.queue.get(id))).toBeUndefined();
+});
+
+test("a stored result that is too large for a new replica does not keep it from being a copy", async () => {
+  const { network, app, until, warnings } = await cluster("A", { copies: 1 });
+  await until(Promise.all(numbers(500).map((text) => app.queue.add(text, later))));
+  expect(await until(app.queue.purge("delayed"))).toBe(500);
+  const peer = network.addPeer();
+  Object.assign(hooksOf(peer), { maxPayloadBytes: 16_384 });
+  await until(openQueue(peer, "mail", { store: true, copies: 1 }));
+  await network.advance(1_000);
+  expect([(await until(app.queue.status())).replicas[1].isSynced, warnings]).toEqual([true, []]);
+});
+
+test("removals that can't be confirmed do not make the file be rewritten again and again", async () => {
+  const { network, app, start, until } = await cluster("");
+  const file = new TestDisk();
+  await start("A", { file });
+  const other = await start("B");
+  await until(app.queue.configure({ keepCompleted: { ageMs: 60_000 } }));
+  app.queue.work(() => {});
+  await until(Promise.all(numbers(12).map(() => app.queue.add(Buffer.alloc(500_000)))));
+  await network.advance(1_000);
+  network.crash(other.peer);
+  let rewrites = 0;
+  const { replace } = file;
+  file.replace = (chunks) => (++rewrites > 3 ? Promise.reject(new Error("again")) : replace.call(file, chunks));
+  await network.advance(120_000);
+  expect([await until(app.queue.count("completed")), rewrites]).toEqual([0, 0]);
+});
+
 describe("a leader without enough replicas", () => {
   const reads = (queue) => Promise.allSettled([queue.get("k", { waitMs: 5_000 }), queue.counts({ waitMs: 5_000 })]);
   const outcomes = (settled) => settled.map(({ status, reason }) => reason?.code ?? status);
@@ -149,6 +242,31 @@ describe("a leader without enough replicas", () => {
     await network.advance(afterMs);
     expect(outcomes(await until(reads(replicas[0].queue)))).toEqual(["timeout", "timeout"]);
     expect((await until(replicas[0].queue.status())).leader).toBe(replicas[0].peer.id);
+  });
+
+  test("answers no read if the others have left while it was frozen", async () => {
+    const { network, replicas, app, until } = await cluster("ABC");
+    await until(app.queue.add("mail", { key: "k", ...later }));
+    network.freeze(replicas[0].peer);
+    await until(app.queue.remove("k"));
+    for (const { peer } of replicas.slice(1)) await until(peer.drain());
+    network.thaw(replicas[0].peer);
+    await network.advance(20_000);
+    expect(outcomes(await until(reads(replicas[0].queue)))).toEqual(["timeout", "timeout"]);
+  });
+
+  test.each([3, 5, 7, 9, 11])("answers no stale read if it was frozen %i ms into its election", async (afterMs) => {
+    const { network, replicas, app, start, until } = await cluster("ABC");
+    await until(app.queue.add("mail", { key: "k", ...later }));
+    await network.advance(1_000);
+    const drained = replicas[0].peer.drain().catch(() => {});
+    await network.advance(afterMs);
+    network.freeze(replicas[1].peer);
+    await until(drained);
+    await start("A");
+    expect(await until(app.queue.remove("k"))).toBe(true);
+    network.thaw(replicas[1].peer);
+    expect(await until(replicas[1].queue.get("k"))).toBeUndefined();
   });
 
   test("answers no read from its file, until a second replica has started", async () => {

@@ -4,8 +4,8 @@ import { Transfer } from "../../src/queue/client/transfer.js";
 import type { Item } from "../../src/queue/model/export-items.js";
 import { queueWorld } from "./world.js";
 
-export async function transferWorld(options = {}, skewMs = 0) {
-  const world = await queueWorld();
+export async function transferWorld(options = {}, skewMs = 0, randomSeed = 1) {
+  const world = await queueWorld({ randomSeed });
   const { network } = world;
   const leader = await world.replica(options, skewMs);
   await world.replica(options, skewMs);

@@ -14,7 +14,6 @@ import { Producer, type ResolvesWith } from "./producer.js";
 /** What applications call the commands whose own names would mean nothing to them in an error. */
 const callNames: { readonly [Name in CommandName]?: string } = {
   planRun: "upsertJobScheduler",
-  setSchedule: "schedule",
   removeSchedule: "unschedule",
   sweep: "a change of many jobs",
   removeIdle: "remove",
@@ -77,7 +76,7 @@ export class Client {
   /** @throws HearsayError `busy` if too many jobs wait. As a rejection, the same as {@link command} */
   add(owner: object, job: JobRecord, options: QueueCallOptions, resolvesWith: ResolvesWith = "id"): Promise<string> {
     const bytes = this.#producer.mustFit(job);
-    return this.#begin(owner, "add", options, (wait) => this.#producer.push({ job, bytes, wait, resolvesWith }));
+    return this.wait(owner, "add", options, (wait) => this.#producer.push({ job, bytes, wait, resolvesWith }));
   }
 
   /** @throws HearsayError as a rejection: see {@link errorOf}; `timeout`, `aborted`, `closed` */
@@ -89,7 +88,7 @@ export class Client {
   ): Promise<ResultOf<Name>> {
     const { queue, changes } = this.#group;
     if (changes.isEnded) return Promise.reject(queueClosedError(queue));
-    return this.#begin(owner, callNames[name] ?? name, options, ({ resolve, reject }) =>
+    return this.wait(owner, callNames[name] ?? name, options, ({ resolve, reject }) =>
       this.lanes[options.lane ?? lanes[name]].push(name, args, options.records, {
         onResult(result) {
           const error = errorOf(queue, result);
@@ -100,7 +99,8 @@ export class Client {
     );
   }
 
-  #begin<Value>(
+  /** Gives a call its timeout and signal. @param start - begins it, and returns the function that ends it */
+  wait<Value>(
     owner: object,
     op: string,
     options: QueueCallOptions,

@@ -1,55 +1,76 @@
 /**
  * A process declares its schedules when it starts, and seldom awaits that. If the other replicas start late, the call
- * times out, and nothing would ever repeat it. So a schedule stays declared until it is stored, or its handle replaces
- * it, unschedules it or closes.
+ * times out, and nothing would ever repeat it. So its command stays under way until the schedule is stored, or its
+ * handle replaces it, unschedules it or closes.
  */
 import { HearsayError } from "../../api/errors.js";
 import type { Group } from "../group/group.js";
 import type { JobRecord } from "../model/records.js";
 import type { ArgsOf } from "../protocol/commands.js";
+import type { QueueCallOptions } from "../types.js";
+import type { Client } from "./client.js";
 import { errorOf } from "./errors.js";
-import type { Lane } from "./lane.js";
-import type { Send } from "./paging.js";
+
+interface Declaration {
+  giveUp(): void;
+  hasTimedOut: boolean;
+}
 
 /** The schedules of one handle that are not stored yet. */
 export class DeclaredSchedules {
   readonly #group: Group;
-  readonly #lane: Lane;
-  /** By name. `giveUp` is set once the call has timed out. */
-  readonly #declared = new Map<string, { giveUp?: () => void }>();
+  readonly #client: Client;
+  /** The latest declaration of each name. */
+  readonly #declared = new Map<string, Declaration>();
 
-  constructor(group: Group, lane: Lane) {
+  constructor(group: Group, client: Client) {
     this.#group = group;
-    this.#lane = lane;
+    this.#client = client;
   }
 
-  /** @throws HearsayError as a rejection: like `send` */
-  async declare(send: Send, args: ArgsOf<"setSchedule">, job: JobRecord): Promise<void> {
+  /** @throws HearsayError as a rejection: like `Client.command` */
+  async declare(owner: object, args: ArgsOf<"setSchedule">, job: JobRecord, options: QueueCallOptions): Promise<void> {
     const { name } = args;
-    const declaration: { giveUp?: () => void } = {};
+    const { queue, hooks } = this.#group;
+    const declaration: Declaration = { giveUp: () => {}, hasTimedOut: false };
     const isLatest = (): boolean => this.#declared.get(name) === declaration;
-    this.cancel(name);
-    this.#declared.set(name, declaration);
     try {
-      await send("setSchedule", args, [job]);
-    } catch (error) {
-      if (!(error instanceof HearsayError && error.code === "timeout" && isLatest())) throw error;
-      declaration.giveUp = this.#lane.push("setSchedule", args, [job], {
-        onResult: (result) => {
-          this.#declared.delete(name);
-          const refusal = errorOf(this.#group.queue, result);
-          const message = `the schedule ${JSON.stringify(name)} was not stored, because ${refusal?.message}`;
-          if (refusal !== undefined) this.#group.hooks.emit({ type: "storage", path: "", message });
-        },
+      await this.#client.wait<void>(owner, "schedule", options, ({ resolve, reject }) => {
+        this.cancel(name);
+        this.#declared.set(name, declaration);
+        declaration.giveUp = this.#client.lanes.change.push("setSchedule", args, [job], {
+          onResult: (result) => {
+            const error = errorOf(queue, result);
+            if (isLatest()) this.#declared.delete(name);
+            if (error === undefined) resolve();
+            else if (!declaration.hasTimedOut) reject(error);
+            else
+              hooks.emit({
+                type: "storage",
+                path: "",
+                message: `the schedule ${JSON.stringify(name)} was not stored, because ${error.message}`,
+              });
+          },
+        });
+        return () => {};
       });
-      throw new HearsayError("timeout", `${error.message}. The schedule will be stored when the queue is available`);
-    } finally {
-      if (isLatest() && declaration.giveUp === undefined) this.#declared.delete(name);
+    } catch (error) {
+      declaration.hasTimedOut = error instanceof HearsayError && error.code === "timeout" && isLatest();
+      if (declaration.hasTimedOut)
+        throw new HearsayError(
+          "timeout",
+          `${(error as Error).message}. The schedule will be stored when the queue is available`,
+        );
+      declaration.giveUp();
+      if (isLatest()) this.#declared.delete(name);
+      throw error;
     }
   }
 
+  /** A call that still waits goes on until its timeout, and the lane keeps it before any later one. */
   cancel(name: string): void {
-    this.#declared.get(name)?.giveUp?.();
+    const declaration = this.#declared.get(name);
+    if (declaration?.hasTimedOut) declaration.giveUp();
     this.#declared.delete(name);
   }
 

@@ -58,6 +58,11 @@ export function fits(record: QueueRecord, { maxPayloadBytes = Number.POSITIVE_IN
   return record.type === "state" || contentBytes(record) + reservedBytes <= maxPayloadBytes;
 }
 
+/** Whether a record is sent to a replica. One that is too large for it is left out if a copy can do without it. */
+export function isSentTo(record: QueueRecord, member: Member): boolean {
+  return (record.type !== "event" && record.type !== "calls") || fits(record, member);
+}
+
 /** For people: what to do about a record that does not fit. */
 export function whyTooLarge(record: QueueRecord, { address }: Member): string {
   const what = "seq" in record ? `the job ${idOf(record)}` : "a schedule or setting";

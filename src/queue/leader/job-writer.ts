@@ -140,7 +140,7 @@ export class JobWriter {
     const { index } = term.copy.store;
     const { record } = job;
     if (events.isOn) events.emit({ type, from: index.listStateOf(job), attempts }, record, data);
-    if (state === undefined) term.write(done(record, now));
+    if (state === undefined) this.#delete(record, now, true);
     else this.change(state);
     term.totals[type]++;
     if (record.dedupeKey !== "") this.unpark(record.dedupeKey);
@@ -175,7 +175,7 @@ export class JobWriter {
 
   /** Deletes a job on which nothing depends. */
   discard(job: StoredJob): void {
-    this.term.write(removal(job.record, this.term.copy.now));
+    this.#delete(job.record, this.term.copy.now, false);
   }
 
   /** The version follows the clock, so that the later call wins if both sides of a partition have made one. */
@@ -197,6 +197,11 @@ export class JobWriter {
   }
 
   readonly #emitDue = ({ record }: StoredJob): void => this.events.emit({ type: "waiting", from: "delayed" }, record);
+
+  /** With one copy, whatever the leader writes is confirmed, so the completion record need not wait. */
+  #delete(record: JobRecord, now: number, isOutcome: boolean): void {
+    this.term.write(this.term.settings.copies === 1 ? done(record, now) : removal(record, now, isOutcome));
+  }
 
   #store(record: JobRecord): void {
     if (!this.term.write(record)) this.term.write({ type: "reset", producer: record.producer, seq: record.seq });

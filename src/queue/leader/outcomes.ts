@@ -53,8 +53,8 @@ export class Outcomes {
     const isOver = result.version <= (job?.state?.extension?.endedVersion ?? 0);
     if (job?.state?.phase === "completed" || (isOver && workerOf(job!) !== worker)) return;
     if (result.outcome === "completed") {
-      if (job === undefined) term.write(done(result, term.copy.now));
-      else this.#complete(job, result.value);
+      if (job !== undefined) this.#complete(job, result.value);
+      else if (!term.copy.store.knows(result)) term.write(done(result, term.copy.now));
       return;
     }
     if (job === undefined || isDoubtful(job.state) || (isOver && !isExpected)) return;

@@ -67,7 +67,7 @@ export class Scheduler implements Work {
   #hasTakenOver = false;
   #areJobsDetached = false;
   #auditAt = Number.NEGATIVE_INFINITY;
-  /** Set while a due audit waits until the leader knows that it still leads. No job starts before that audit. */
+  /** Set while an audit or a start waits until the leader knows that it still leads. */
   #leads: (() => boolean) | undefined;
   #timer: { readonly at: number; cancel(): void } | undefined;
   #turn = 0;
@@ -143,10 +143,7 @@ export class Scheduler implements Work {
     const { store, now } = this.#term.copy;
     // A leader that is cut off must not use up the attempts of jobs that run on the other side.
     const { isReplicated } = this.#replication;
-    if (isReplicated && this.#auditAt <= now) {
-      this.#leads ??= this.#replication.mayStart();
-      if (this.#leads()) this.#audit(now);
-    }
+    if (isReplicated && this.#auditAt <= now && this.#knowsThatItLeads()) this.#audit(now);
     const isAudited = isReplicated && this.#auditAt > now;
     if (isAudited) this.#parts.followClock();
     const { writer, retainer, limits, isWindingDown } = this.#parts;
@@ -154,6 +151,8 @@ export class Scheduler implements Work {
     // A job that started now could finish when no replica is left to take its result.
     if (isWindingDown()) this.#detachJobs();
     else if (this.#mayStart(now)) this.#startJobs(now);
+    // One round of confirmations serves one run.
+    if (this.#leads?.()) this.#leads = undefined;
     const limitedMs = store.index.waiting > 0 ? limits.waitMs(now) : 0;
     const workAt = Math.min(
       store.index.nextDueAt,
@@ -187,7 +186,15 @@ export class Scheduler implements Work {
     for (const link of this.links.values()) link.close();
   }
 
-  /** While delayed jobs remain to be promoted, one of them may be more urgent than those that wait. */
+  /** A start advances a schedule and counts an attempt, even if it is never sent. Otherwise this asks the followers. */
+  #knowsThatItLeads(): boolean {
+    const { lease } = this.#replication;
+    if (this.#term.isStranded || lease.isHeld) return true;
+    this.#leads ??= lease.check();
+    return this.#leads();
+  }
+
+  /** No job starts before a due audit. While delayed jobs remain to be promoted, one of them may be more urgent than those that wait. */
   #mayStart(now: number): boolean {
     const { index, pause } = this.#term.copy.store;
     return (
@@ -222,6 +229,7 @@ export class Scheduler implements Work {
       const job = link.hasFreeSlot ? index.next(!link.hasSuspect) : undefined;
       skipped++;
       if (job === undefined) continue;
+      if (starts === 0 && !this.#knowsThatItLeads()) break;
       const id = idOf(job.record);
       const verdict = this.#screen(job, id, link);
       if (verdict !== "other-worker") skipped = 0;
@@ -312,7 +320,6 @@ export class Scheduler implements Work {
     }
     this.#parts.repair();
     this.#absent = absent;
-    this.#leads = undefined;
     this.#auditAt = Math.min(...Array.from(absent.values(), ({ until }) => until));
   }
 

@@ -4,7 +4,14 @@ import type { JobListState, QueueCounts } from "../types.js";
 import type { Attributes } from "./attributes.js";
 import { stateOf } from "./job-life-cycle.js";
 import { MultiMap } from "./multi-map.js";
-import { isFinished, type JobKey, type JobRecord, runKeyPrefix, type StateRecord } from "./records.js";
+import {
+  isFinished,
+  type JobKey,
+  type JobRecord,
+  type RemovalRecord,
+  runKeyPrefix,
+  type StateRecord,
+} from "./records.js";
 import { SortedList } from "./sorted-list.js";
 
 /** A job at a replica. */
@@ -18,6 +25,8 @@ export interface StoredJob {
   readonly order: number;
   /** Breaks ties between jobs that are due at the same time. Negative if the job was put first. */
   turn: number;
+  /** Set from its removal until its completion record. */
+  removal: RemovalRecord | undefined;
   /** Counts its changes at this replica. */
   revision: number;
   /** The collection that has it. Undefined once it is removed or deleted. */

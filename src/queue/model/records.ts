@@ -193,6 +193,8 @@ export interface DoneRecord extends JobKey {
 export interface RemovalRecord extends JobKey {
   readonly type: "removal";
   readonly at: number;
+  /** Whether an attempt has ended the job, as opposed to a call or a limit. */
+  readonly isOutcome: boolean;
 }
 
 /** The latest commands of one lane of a process, which a resend must not run again. */

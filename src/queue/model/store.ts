@@ -17,11 +17,11 @@ import {
   keyOf,
   type PauseRecord,
   type QueueRecord,
+  type RemovalRecord,
   recordOverheadBytes,
   type StateRecord,
   type VoteRecord,
 } from "./records.js";
-import { removal } from "./transitions.js";
 
 /** The completion records of a producer without stored jobs are kept this long, and for this many producers. */
 const completionsMaxAgeMs = 86_400_000;
@@ -39,10 +39,10 @@ interface ProducerJobs {
 }
 
 /** The records that say what has become of a job since it was added. */
-export function changesOf({ record, state, attributes, list }: StoredJob): QueueRecord[] {
+export function changesOf({ state, attributes, removal }: StoredJob): QueueRecord[] {
   const records: QueueRecord[] = state === undefined ? [] : [state];
   const all = attributes === undefined ? records : records.concat(attributes.records());
-  if (list === undefined) all.push(removal(record, record.addedAt));
+  if (removal !== undefined) all.push(removal);
   return all;
 }
 
@@ -85,6 +85,7 @@ export class Store {
   readonly #idle = new Set<ProducerJobs>();
   #ranges = 0;
   #jobBytes = 0;
+  #removedBytes = 0;
   #turns = 0;
 
   /** What counts toward `maxBytes`. */
@@ -108,7 +109,8 @@ export class Store {
       this.bytes +
       this.entries.tombstoneBytes +
       this.calls.bytes +
-      recordOverheadBytes * (this.size + this.#producers.size / 2) +
+      this.#removedBytes +
+      recordOverheadBytes * (this.size + this.removed.size + this.#producers.size / 2) +
       rangeBytes * this.#ranges
     );
   }
@@ -138,9 +140,8 @@ export class Store {
     );
   }
 
-  /** Whether this entry, these results, or the job of this record, is still stored. */
+  /** Whether this entry, or the job of this record, is still stored. */
   holds(record: QueueRecord): boolean {
-    if (record.type === "calls") return this.calls.get(record.sender) === record;
     return record.type === "entry" ? this.entries.holds(record) : "seq" in record && !!this.getEvenRemoved(record);
   }
 
@@ -288,6 +289,7 @@ export class Store {
       attributes: undefined,
       order: this.#writable.arrivals++,
       turn: ++this.#turns,
+      removal: undefined,
       revision: 0,
       list: undefined,
     };
@@ -321,18 +323,27 @@ export class Store {
     return isNew;
   }
 
-  #remove(key: JobKey): boolean {
-    const job = this.get(key);
+  #remove(removal: RemovalRecord): boolean {
+    const job = this.get(removal);
     if (job === undefined) return false;
     this.#withdraw(job);
+    job.removal = removal;
     this.removed.add(job);
+    this.#removedBytes += bytesOf(job);
     return true;
+  }
+
+  /** Takes a job out of the index, or out of the removed ones. */
+  #release(job: StoredJob): void {
+    if (job.removal === undefined) this.#withdraw(job);
+    else if (this.removed.delete(job)) this.#removedBytes -= bytesOf(job);
+    job.removal = undefined;
   }
 
   #reset(key: JobKey): boolean {
     const job = this.getEvenRemoved(key);
     if (job === undefined) return false;
-    if (!this.removed.delete(job)) this.#withdraw(job);
+    this.#release(job);
     job.state = job.attributes = undefined;
     job.turn = Math.abs(job.turn);
     this.#enter(job);
@@ -343,7 +354,11 @@ export class Store {
     const last = this.history.at(-1);
     if (last?.term !== term || position < last.position || (position === last.position && confirmed <= last.confirmed))
       return false;
-    this.#writable.history = this.history.with(-1, { term, leader: last.leader, position, confirmed });
+    this.#writable.history = this.history.with(-1, {
+      ...last,
+      position,
+      confirmed: Math.max(confirmed, last.confirmed),
+    });
     return true;
   }
 
@@ -361,7 +376,7 @@ export class Store {
 
   #delete({ jobs }: ProducerJobs, seq: number): void {
     const job = jobs.get(seq);
-    if (jobs.delete(seq) && !this.removed.delete(job!)) this.#withdraw(job!);
+    if (jobs.delete(seq)) this.#release(job!);
   }
 
   #forget(name: string): boolean {
@@ -383,6 +398,7 @@ export class Store {
     this.#writable.index = new JobIndex();
     this.#writable.size = this.#jobBytes = this.#writable.completedBytes = 0;
     this.removed.clear();
+    this.#removedBytes = 0;
     this.events.trim(0);
     this.markIncomplete();
   }

@@ -206,9 +206,9 @@ export function done({ producer, seq }: JobKey, now: number): DoneRecord {
   return { type: "done", producer, seq, last: seq, at: now };
 }
 
-/** A call or a limit deletes the job. */
-export function removal({ producer, seq }: JobKey, now: number): RemovalRecord {
-  return { type: "removal", producer, seq, at: now };
+/** The job is deleted, once that is confirmed. */
+export function removal({ producer, seq }: JobKey, now: number, isOutcome = false): RemovalRecord {
+  return { type: "removal", producer, seq, at: now, isOutcome };
 }
 
 /** What becomes of a job whose completion record may have expired. A completed one has no work left that could be lost. */

@@ -159,7 +159,7 @@ function writeFields(to: PageWriter, record: QueueRecord): PageWriter {
     case "reset":
       return to.uint(record.seq);
     case "removal":
-      return to.uint(record.seq).int(record.at);
+      return to.uint(record.seq).int(record.at).uint(Number(record.isOutcome));
     case "calls":
       return to.string(record.sender).uint(record.last).string(record.results);
     case "history":
@@ -312,7 +312,7 @@ function readFields(from: PageReader, code: number, producer: string): QueueReco
     case codes.event:
       return { type: "event", id: from.varint(), previousId: from.varint(), head: from.string(), data: from.string() };
     case codes.removal:
-      return { type: "removal", producer, seq: from.varint(), at: from.int() };
+      return { type: "removal", producer, seq: from.varint(), at: from.int(), isOutcome: from.varint(1) === 1 };
     case codes.reset:
       return { type: "reset", producer, seq: from.varint() };
     case codes.resetValues:

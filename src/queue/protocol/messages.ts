@@ -39,8 +39,8 @@ export interface ClockReading {
 /** A replica's vote for a leader. */
 export interface Vote {
   readonly history: History;
-  /** The lease that it has last granted. `holder` is empty if it was granted before a restart. */
-  readonly lease: { readonly holder: string; readonly leftMs: number };
+  /** The leases that it has granted, and that still last. `holder` is empty if that was before a restart. */
+  readonly leases: readonly { readonly holder: string; readonly leftMs: number }[];
 }
 
 /** During a merge: the first job in the replica's listing that the leader lacks. */

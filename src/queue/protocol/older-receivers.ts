@@ -19,7 +19,7 @@ const heard = new WeakMap<object, { version?: number | undefined; isApplied?: bo
 /** @returns undefined if there is no reply */
 export async function askOlder(request: Request, to: OlderReceiver): Promise<Reply | undefined> {
   // Its copy has no history, and it grants no lease.
-  if (request.op === "vote") return { ok: true, history: [], lease: { holder: "", leftMs: 0 } };
+  if (request.op === "vote") return { ok: true, history: [], leases: [] };
   if (request.op !== "commands") return (await to.ask(request)) as Reply | undefined;
   const commands = unpack<Command>(request.commands, request.records);
   const first = commands[0]!;

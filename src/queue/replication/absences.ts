@@ -12,21 +12,29 @@ export class Absences {
   readonly #copy: LocalCopy;
   /** The other replicas. Undefined before this one has joined. */
   #present: readonly string[] | undefined;
-  /** The replicas that have gone without leaving, or that it knows only from its file. */
+  /** The replicas that have gone unannounced, or that it knows only from its file. */
   #missing = 0;
+  /** Those that it has released as their leader. Any other one may have confirmed calls without it, and then left. */
+  readonly #released = new Set<string>();
 
   constructor(group: Group, copy: LocalCopy) {
     this.#group = group;
     this.#copy = copy;
   }
 
-  membersChanged(): void {
+  released(name: string): void {
+    this.#released.add(name);
+  }
+
+  /** @param hasLed - whether this replica was the elected leader until now */
+  membersChanged(hasLed: boolean): void {
     const group = this.#group;
     const { vote } = this.#copy.store;
     if (this.#present === undefined) this.#missing = Math.max(0, vote.replicasMax - 1);
     const before = this.#present ?? [];
     const present = group.replicas.map(({ name }) => name).filter((name) => name !== group.self);
-    const lost = before.filter((name) => !present.includes(name) && group.isDead(name));
+    const gone = before.filter((name) => !present.includes(name));
+    const lost = gone.filter((name) => !this.#released.delete(name) && (hasLed || group.isDead(name)));
     const found = present.filter((name) => !before.includes(name));
     this.#missing = Math.max(0, this.#missing + lost.length - found.length);
     this.#present = present;
@@ -36,9 +44,9 @@ export class Absences {
     this.#copy.flush();
   }
 
-  /** @param merged - the number of other replicas whose copies this one has merged as their leader */
-  mayHaveContinued(merged: number, copies: number): boolean {
-    const areAllAccountedFor = this.#missing === 0 && merged >= (this.#present?.length ?? 0);
-    return !areAllAccountedFor && this.#copy.store.vote.replicasMax - 1 - merged >= copies;
+  /** @param isElected - only a replica that has been elected since the others left knows all that they have done */
+  mayHaveContinued(isElected: boolean, copies: number): boolean {
+    const haveAllLeft = isElected && this.#missing === 0 && this.#present?.length === 0;
+    return !haveAllLeft && this.#copy.store.vote.replicasMax - 1 >= copies;
   }
 }

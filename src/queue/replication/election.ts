@@ -42,7 +42,8 @@ export class Election {
       holder === group.self ||
       votes.some(({ member }) => member === holder) ||
       (holder !== "" && group.hasLeft(holder));
-    const leases = settings.copies === 1 ? [] : [replica.grantedLease, ...votes.map(({ lease }) => lease)];
+    const leases =
+      settings.copies === 1 ? [] : [...replica.follower.leases(), ...votes.flatMap(({ leases }) => leases)];
     const waitMs = Math.max(0, ...leases.map(({ holder, leftMs }) => (hasEnded(holder) ? 0 : leftMs)));
     this.#state = "waiting";
     if (waitMs === 0) this.#win();

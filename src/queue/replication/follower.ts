@@ -1,6 +1,6 @@
 /** A replica's side of its sessions with the leader: it votes, lists its copy, and then takes the leader's changes. */
 import type { Group } from "../group/group.js";
-import { fits, whyOutdated, whyTooLarge } from "../group/members.js";
+import { fits, isSentTo, whyOutdated, whyTooLarge } from "../group/members.js";
 import type { StoredJob } from "../model/job-index.js";
 import { type RecordSource, sourceOf, takeBulkPage } from "../model/pages.js";
 import type { JobKey, QueueRecord } from "../model/records.js";
@@ -57,7 +57,8 @@ export class Follower {
   readonly #group: Group;
   readonly #copy: LocalCopy;
   #session: Session | undefined;
-  #granted = { holder: "", at: Number.NEGATIVE_INFINITY };
+  /** When it has last granted a lease, by holder. */
+  readonly #grants = new Map<string, number>();
   /** The last leader that was reported as unable to take over. */
   #reportedLeader: string | undefined;
 
@@ -70,15 +71,16 @@ export class Follower {
     return this.#session?.state === "following";
   }
 
-  /** The lease that it has last granted. */
-  get lease(): Vote["lease"] {
-    const { holder, at } = this.#granted;
-    return { holder, leftMs: Math.max(0, Math.ceil(at + leaseMs - this.#monotonicMs)) };
+  /** The leases that it has granted, and that still last. */
+  leases(): Vote["leases"] {
+    const now = this.#monotonicMs;
+    for (const [holder, at] of this.#grants) if (at + leaseMs <= now) this.#grants.delete(holder);
+    return Array.from(this.#grants, ([holder, at]) => ({ holder, leftMs: Math.ceil(at + leaseMs - now) }));
   }
 
   /** It has read its file. The process before this one may have granted a lease just before it ended. */
   opened(): void {
-    if (this.#copy.store.vote.term > 0) this.#granted = { holder: "", at: this.#monotonicMs };
+    if (this.#copy.store.vote.term > 0) this.#grants.set("", this.#monotonicMs);
   }
 
   endSession(): void {
@@ -123,7 +125,7 @@ export class Follower {
     if (!isRepeated) copy.apply({ ...vote, term, leader });
     this.#begin(session);
     if (!(await this.#group.changes.until(copy.flush()))) return refusal;
-    return { ok: true, history: copy.store.history, lease: this.lease };
+    return { ok: true, history: copy.store.history, leases: this.leases() };
   }
 
   #list(session: Session, { op, lacksFrom, records = [] }: Request<"open" | "list" | "fetch">): Reply<"list"> {
@@ -141,9 +143,7 @@ export class Follower {
       const jobs = records.flatMap((key) => (key.type === "key" && store.getEvenRemoved(key)) || []);
       session.listing = sourceOf(jobs.flatMap(recordsOf));
     }
-    const page = takeBulkPage(session.listing, this.#group.pageBytes).filter(
-      (record) => record.type !== "event" || fits(record, leader),
-    );
+    const page = takeBulkPage(session.listing, this.#group.pageBytes).filter((record) => isSentTo(record, leader));
     const oversized = page.find((record) => !fits(record, leader));
     if (oversized !== undefined) return this.#refuseLeader(whyTooLarge(oversized, leader));
     return {
@@ -172,7 +172,7 @@ export class Follower {
     if (session.state !== "following" || copy.store.isBlank || now > copy.now) copy.setClock(now);
     session.state = isStandby ? "standby" : "following";
     session.listed = [];
-    this.#granted = { holder: leader!.name, at: this.#monotonicMs };
+    this.#grants.set(leader!.name, this.#monotonicMs);
     for (const record of records) session.staged.push(record);
     if (!isPartial) copy.applyAll(session.staged.splice(0));
     copy.holdings.of(leader!).setBelow(copy.store.arrivals);

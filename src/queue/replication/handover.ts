@@ -77,9 +77,11 @@ export class Handover {
   }
 
   /** Confirms that a draining replica may leave. A refusal makes it ask again. */
-  release(member: string): Promise<Reply<"release">> {
+  async release(member: string): Promise<Reply<"release">> {
     if (member === this.#term.group.self) return this.#releaseSelf();
-    return this.state === "staying" ? this.#releaseToStaying(member) : this.#releaseToLastLeader(member);
+    const reply = await (this.state === "staying" ? this.#releaseToStaying(member) : this.#releaseToLastLeader(member));
+    if (reply.ok) this.#term.replica.absences.released(member);
+    return reply;
   }
 
   /** It waits for no worker, because those give their results to this leader. */

@@ -5,7 +5,7 @@
  * follower of the same quorum. So `copies` − 1 replies show that the leader still led when it sent the requests. They
  * also grant it a *lease*, which the next leader waits for. That saves a round trip for each read and start.
  */
-import type { Term } from "./term.js";
+import type { Group } from "../group/group.js";
 
 /** A failover may have to wait this long. A leader whose round trips take longer needs one for each read and start. */
 export const leaseMs = 250;
@@ -18,13 +18,20 @@ export interface Grant {
   readonly round: number;
 }
 
+/** What a lease needs of its term. */
+interface Holder {
+  readonly group: Group;
+  readonly settings: { readonly copies: number };
+  changed(): void;
+}
+
 /** The lease of one term. Nothing renews it while the queue is idle. */
 export class Lease {
-  readonly #term: Term;
+  readonly #term: Holder;
   readonly #followers: () => readonly { readonly grant: Grant }[];
   #round = 0;
 
-  constructor(term: Term, followers: () => readonly { readonly grant: Grant }[]) {
+  constructor(term: Holder, followers: () => readonly { readonly grant: Grant }[]) {
     this.#term = term;
     this.#followers = followers;
   }

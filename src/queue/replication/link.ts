@@ -73,8 +73,11 @@ export abstract class Link<Remote extends Member = Member> {
     const reply = await group.call<Name>(this.member, request);
     if (this.#isClosed || reply === undefined) throw new SessionEnded();
     if (!reply.ok) throw new SessionEnded(reply as Refusal);
-    this.#cancelTimeout?.();
-    this.#cancelTimeout = undefined;
+    // A replica that votes in each session, and then refuses, makes no progress.
+    if (op !== "vote") {
+      this.#cancelTimeout?.();
+      this.#cancelTimeout = undefined;
+    }
     take?.(reply);
     this.term.changed();
     return reply;

@@ -143,7 +143,7 @@ export class LocalCopy {
       store.apply(
         own === undefined ? job.record : { type: "reset", producer: job.record.producer, seq: job.record.seq },
       );
-      for (const record of recordsOfSummary(job.record, summary, this.now)) store.apply(record);
+      for (const record of recordsOfSummary(summary)) store.apply(record);
     }
     for (const record of other.snapshot(() => [])) store.apply(record);
     for (const job of doubtful.flatMap(({ record }) => store.get(record) ?? []))

@@ -14,7 +14,7 @@ import type { Change } from "../model/backlog.js";
 import { isForStandbys } from "../model/entries.js";
 import { unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
-import type { QueueRecord } from "../model/records.js";
+import type { DoneRecord, QueueRecord } from "../model/records.js";
 import { done } from "../model/transitions.js";
 import type { Term } from "./term.js";
 
@@ -93,11 +93,14 @@ export class Log {
     this.#writable.begunAt = this.position;
   }
 
-  /** The record that tells a copy that it has the log up to this position. */
+  /**
+   * The record that tells a follower that it has the log up to this position. If the other replicas are enough to
+   * continue without all that have a change, the follower must not wait to learn that it is confirmed: a power loss in
+   * between would have the change discarded.
+   */
   markAt(position: number): QueueRecord {
-    // With one copy, the leader's own is enough, and it need not write again to say so.
-    const confirmed = this.#term.settings.copies === 1 ? position : Math.min(position, this.confirmed);
-    return { type: "mark", term: this.#term.number, position, confirmed };
+    const { group, settings } = this.#term;
+    return this.#markOf(position, group.replicas.length >= 2 * settings.copies);
   }
 
   /** Notes the position in the leader's own copy, so that it shares the next write with the records before it. */
@@ -110,9 +113,10 @@ export class Log {
     this.#writes.push({ position, isWritten: this.#term.copy.barrier() });
   }
 
-  /** Notes what has been confirmed since, although no record has followed. */
+  /** Notes what has been confirmed since, although no record has followed. With one copy, that is all of it. */
   markConfirmed(): void {
-    if (this.begunAt !== undefined) this.#term.copy.apply(this.markAt(this.#markedAt));
+    if (this.begunAt !== undefined)
+      this.#term.copy.apply(this.#markOf(this.#markedAt, this.#term.settings.copies === 1));
   }
 
   /** Takes in the progress of the file and the followers. */
@@ -129,6 +133,11 @@ export class Log {
     if (this.confirmed > 0) this.#completeRemovals();
   }
 
+  #markOf(position: number, isConfirmed: boolean): QueueRecord {
+    const confirmed = isConfirmed ? position : Math.min(position, this.confirmed);
+    return { type: "mark", term: this.#term.number, position, confirmed };
+  }
+
   #quorumPosition(): number {
     const needed = this.#term.settings.copies - 1;
     if (needed === 0) return this.position;
@@ -136,13 +145,21 @@ export class Log {
     return positions.sort((one, other) => other - one)[needed - 1] ?? -1;
   }
 
+  /** Jobs mostly finish in the order of their numbers, so one record covers many. */
   #completeRemovals(): void {
     const { copy } = this.#term;
-    for (let count = 0; this.#removals.size > 0 && this.#removals.first!.position <= this.confirmed; count++) {
-      if (count === completionsMax) return;
-      const { job } = this.#removals.shift()!;
-      if (copy.store.removed.has(job)) this.write(done(job.record, copy.now));
+    let range: Writable<DoneRecord> | undefined;
+    for (let count = 0; count < completionsMax && this.#removals.size > 0; count++) {
+      if (this.#removals.first!.position > this.confirmed) break;
+      const { record, removal } = this.#removals.shift()!.job;
+      if (removal === undefined) continue;
+      if (range?.producer === record.producer && range.last + 1 === record.seq) range.last++;
+      else {
+        if (range !== undefined) this.write(range);
+        range = done(record, copy.now);
+      }
     }
+    if (range !== undefined) this.write(range);
   }
 
   #publish(change: Change): void {

@@ -2,15 +2,15 @@
 import { Attributes, logPrefix } from "../model/attributes.js";
 import type { Relation } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
-import type { AttributeRecord, JobKey, QueueRecord, StateRecord } from "../model/records.js";
-import { isRetriedSince, removal, versionOf, workerOf } from "../model/transitions.js";
+import type { AttributeRecord, QueueRecord, RemovalRecord, StateRecord } from "../model/records.js";
+import { isRetriedSince, versionOf, workerOf } from "../model/transitions.js";
 
 /** What one copy says of a job. */
 export interface JobSummary {
   readonly state: StateRecord | undefined;
   /** Named ones first, and then the log. */
   readonly attributes: readonly AttributeRecord[];
-  readonly isRemoved: boolean;
+  readonly removal: RemovalRecord | undefined;
 }
 
 const noAttributes: readonly AttributeRecord[] = [];
@@ -18,8 +18,8 @@ const noAttributes: readonly AttributeRecord[] = [];
 const isLine = ({ name }: AttributeRecord): boolean => name.startsWith(logPrefix);
 
 /** What the own copy says. */
-export function summaryOf({ state, attributes, list }: StoredJob): JobSummary {
-  return { state, attributes: attributes?.records() ?? noAttributes, isRemoved: list === undefined };
+export function summaryOf({ state, attributes, removal }: StoredJob): JobSummary {
+  return { state, attributes: attributes?.records() ?? noAttributes, removal };
 }
 
 /** Whether two copies agree. Two leaders of release 0.6 can give different states one version. */
@@ -31,7 +31,7 @@ export function areSame(one: JobSummary, other: JobSummary): boolean {
     a?.at === b?.at &&
     a?.attempts === b?.attempts &&
     a?.detail === b?.detail;
-  if (!isSameState || one.isRemoved !== other.isRemoved || one.attributes.length !== other.attributes.length)
+  if (!isSameState || !one.removal !== !other.removal || one.attributes.length !== other.attributes.length)
     return false;
   return one.attributes.every((attribute, index) => {
     const same = isLine(attribute)
@@ -41,11 +41,15 @@ export function areSame(one: JobSummary, other: JobSummary): boolean {
   });
 }
 
-/** A success is a fact, and discarding it would repeat the job. But a later call may have asked for just that. */
-function hasSucceeded({ state }: JobSummary, winner: JobSummary): boolean {
-  if (state?.phase !== "completed" || winner.state?.phase === "completed") return false;
+/**
+ * Whether the end of an attempt counts although its copy has lost. It is a fact, and discarding it would repeat the
+ * job. But a later call may have asked for just that, by a retry, a delay or a new payload.
+ */
+function stands(finished: JobSummary, winner: JobSummary): boolean {
+  const endedVersion = winner.state?.extension?.endedVersion ?? 0;
   return (
-    !isRetriedSince(winner, state.retriedVersion ?? 0) && state.version > (winner.state?.extension?.endedVersion ?? 0)
+    !isRetriedSince(winner, finished.state?.retriedVersion ?? 0) &&
+    (endedVersion === 0 || versionOf(finished) > endedVersion)
   );
 }
 
@@ -64,10 +68,12 @@ export function mergedJob(own: JobSummary, other: JobSummary, relation: Relation
   const isOtherLater = versionOf(other) > versionOf(own);
   const first = relation === "ahead" ? other : own;
   const isByVersion = relation === "diverged" || workerOf(first) !== undefined;
-  const isRemoved = relation === "diverged" ? own.isRemoved || other.isRemoved : first.isRemoved;
   const winner = isByVersion && versionOf(other) !== versionOf(own) ? (isOtherLater ? other : own) : first;
   const loser = winner === own ? other : own;
-  const isSuccess = hasSucceeded(loser, winner);
+  const isSuccess = loser.state?.phase === "completed" && winner.state?.phase !== "completed" && stands(loser, winner);
+  const second = first === own ? other : own;
+  const isGone = relation === "diverged" || (second.removal?.isOutcome === true && stands(second, first));
+  const removal = first.removal ?? (isGone ? second.removal : undefined);
   const state =
     isSuccess || (relation === "diverged" && staysDoubtful(loser, winner))
       ? { ...loser.state!, version: Math.max(versionOf(loser), versionOf(winner) + 1) }
@@ -84,14 +90,10 @@ export function mergedJob(own: JobSummary, other: JobSummary, relation: Relation
     if (isLine(attribute) ? !names.has(name) : isByVersion || (isSuccess && name === "result"))
       attributes.apply(attribute);
   }
-  return { state, attributes: attributes.records(), isRemoved };
+  return { state, attributes: attributes.records(), removal };
 }
 
 /** The records that give a job this summary. */
-export function recordsOfSummary(
-  job: JobKey,
-  { state, attributes, isRemoved }: JobSummary,
-  now: number,
-): QueueRecord[] {
-  return [...(state === undefined ? [] : [state]), ...attributes, ...(isRemoved ? [removal(job, now)] : [])];
+export function recordsOfSummary({ state, attributes, removal }: JobSummary): QueueRecord[] {
+  return [state, ...attributes, removal].filter((record) => record !== undefined);
 }

@@ -11,20 +11,23 @@ import { stateOf } from "../model/job-life-cycle.js";
 import {
   type AttributeRecord,
   type EventRecord,
+  isFinished,
   type JobKey,
   type JobRecord,
   type QueueRecord,
+  type RemovalRecord,
   scheduleOf,
+  settingsOf,
 } from "../model/records.js";
 import type { ScheduleEntry } from "../model/schedule-entry.js";
-import { doubted, quarantined, removal, versionOf } from "../model/transitions.js";
+import { doubted, quarantined, removal } from "../model/transitions.js";
 import { areSame, type JobSummary, mergedJob, recordsOfSummary, summaryOf } from "./merge-job.js";
 import type { Term } from "./term.js";
 
 /** A job in the listing. */
 export interface ListedJob extends JobKey, JobSummary {
   readonly attributes: AttributeRecord[];
-  isRemoved: boolean;
+  removal: RemovalRecord | undefined;
 }
 
 /** Whether a record advances the same definition of a schedule further than the other does. */
@@ -73,13 +76,13 @@ export class Merge {
   /** Takes the next record of the listing, which ends with the horizon. */
   take(record: QueueRecord): void {
     if (record.type === "attribute") this.#open?.attributes.push(record);
-    else if (record.type === "removal") this.#open!.isRemoved = true;
+    else if (record.type === "removal") this.#open!.removal = record;
     else {
       if (this.#open !== undefined && !this.compare(this.#open)) this.wanted.push(this.#open);
       this.#open = undefined;
       if (record.type === "key" || record.type === "state") {
         const state = record.type === "state" ? record : undefined;
-        this.#open = { producer: record.producer, seq: record.seq, state, attributes: [], isRemoved: false };
+        this.#open = { producer: record.producer, seq: record.seq, state, attributes: [], removal: undefined };
       } else if (record.type === "horizon") this.#horizon = record.at;
       else if (record.type === "event") this.#mergeEvent(record);
       else if (record.type === "done") this.#term.write(record);
@@ -105,7 +108,7 @@ export class Merge {
     if (this.compare(listed)) return;
     term.atomically(() => {
       term.write(record);
-      this.#writeChanges(record, listed);
+      this.#writeChanges(listed);
       this.compare(listed);
       const job = store.get(record);
       if (job !== undefined && record.addedAt <= store.horizon) this.#quarantine(job);
@@ -135,7 +138,7 @@ export class Merge {
     this.#differing.clear();
     this.#values.length = 0;
     this.#report(this.#doubts.outdated, "came from an outdated replica and may already have run");
-    this.#report(this.#doubts.duplicates, "were added by a leader that was cut off, and another job has got their key");
+    this.#report(this.#doubts.duplicates, "were added by a leader that was cut off, and may be duplicates of others");
   }
 
   #decide(job: StoredJob, listed: JobSummary, relation: Relation): void {
@@ -145,13 +148,13 @@ export class Merge {
     const merged = mergedJob(own, listed, relation);
     if (!areSame(merged, own)) {
       this.#term.write({ type: "reset", producer: record.producer, seq: record.seq });
-      this.#writeChanges(record, merged);
+      this.#writeChanges(merged);
     }
     if (areSame(merged, listed)) this.agreed.set(job, job.revision);
   }
 
-  #writeChanges(record: JobRecord, summary: JobSummary): void {
-    for (const change of recordsOfSummary(record, summary, this.#term.copy.now)) this.#term.write(change);
+  #writeChanges(summary: JobSummary): void {
+    for (const change of recordsOfSummary(summary)) this.#term.write(change);
   }
 
   /** A run that has started is a fact too. Its schedule would otherwise wait for a job that has finished. */
@@ -183,7 +186,9 @@ export class Merge {
       return;
     }
     const holders = [index.byKey.all(record.key ?? ""), index.byDedupeKey.all(record.dedupeKey)];
-    if (!holders.some((jobs) => jobs.length > 1 && jobs.includes(job))) return;
+    // What else its `add` has done, such as opening a window, is discarded. Only a resend can do that again.
+    const isIncomplete = Object.values(settingsOf(record).dedupe ?? {}).some(Boolean) && !isFinished(job.state);
+    if (!isIncomplete && !holders.some((jobs) => jobs.length > 1 && jobs.includes(job))) return;
     if (stateOf(job) === "completed") this.#term.write(removal(record, copy.now));
     else if (this.#term.write(doubted(job, copy.now))) this.#doubts.duplicates++;
   }
@@ -194,7 +199,7 @@ export class Merge {
     const { record } = job;
     const schedule = store.entries.value<ScheduleEntry>("schedule", scheduleOf(record)!);
     const isPlanned = schedule?.run.producer === record.producer && schedule.run.seq >= record.seq;
-    if (!isPlanned && versionOf(job) <= 1) this.#term.write(removal(record, now));
+    if (!isPlanned && !isFinished(job.state)) this.#term.write(removal(record, now));
   }
 
   /** Its completion record may have expired. Running it and dropping it would both be guesses. */

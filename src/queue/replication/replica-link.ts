@@ -1,7 +1,7 @@
 /** The leader's side of its sessions with another replica: it gets its vote, merges its copy, and then keeps it up to date. */
 import { broken } from "../../core/invariant.js";
 import type { Writable } from "../../core/writable.js";
-import { fits, type ReplicaMember, whyOutdated, whyTooLarge } from "../group/members.js";
+import { fits, isSentTo, type ReplicaMember, whyOutdated, whyTooLarge } from "../group/members.js";
 import { Backlog, type Change, recordsIn } from "../model/backlog.js";
 import { isForStandbys } from "../model/entries.js";
 import { compareHistories } from "../model/history.js";
@@ -165,8 +165,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
 
   async #askForVote(): Promise<Vote> {
     try {
-      const { history, lease } = await this.call("vote", { term: this.term.number });
-      this.#writable.vote = { history, lease };
+      const { history, leases } = await this.call("vote", { term: this.term.number });
+      this.#writable.vote = { history, leases };
       this.#enter("merging");
       return this.vote!;
     } catch (error) {
@@ -395,8 +395,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
   async #append({ records: page = [], ...head }: Omit<Body<"append">, keyof InSession>): Promise<void> {
     const { copy, group } = this.term;
     const { member } = this;
-    // A replica needs no events to be a copy.
-    const records = page.filter((record) => record.type !== "event" || fits(record, member));
+    const records = page.filter((record) => isSentTo(record, member));
     for (const record of records)
       if (!fits(record, member)) await this.#waitOut(whyTooLarge(record, member), () => !copy.store.holds(record));
     const grant = { sentAt: group.schedule.now, round: this.#owner.lease.round };

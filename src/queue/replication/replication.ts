@@ -69,10 +69,7 @@ export class Replication implements Followers, LinkOwner {
   /** Whether too few replicas are out of its reach to continue the queue without it. See `absences.ts`. */
   get isOnlySide(): boolean {
     const { replica, settings } = this.#term;
-    return !replica.absences.mayHaveContinued(
-      this.#count((link) => link.isReconciled),
-      settings.copies,
-    );
+    return !replica.absences.mayHaveContinued(this.isElected, settings.copies);
   }
 
   /** The copies that `add` lacks. */

@@ -124,15 +124,16 @@ export function jobChanges({
       const result = records.length === 0 ? {} : annotate(job, records);
       if (result.refusal !== undefined) return result;
       const { now } = copy;
-      const extended = { priority: priority ?? priorityOf(job) };
+      // A worker that was taken for dead may still run the job, and how that ends must not undo this call.
+      const endsAttempts = !hasStarted && (delayMs !== undefined || records.length > 0);
+      const ended = endsAttempts ? { endedVersion: writer.nextVersionOf(job) - 1 } : {};
+      const extended = { priority: priority ?? priorityOf(job), ...ended };
       const payload = records.length === 0 ? {} : { payloadVersion: job.attributes!.get("payload")!.version };
-      if (delayMs !== undefined) {
-        // A worker that was taken for dead may still run the job, and how that ends must not undo the delay.
-        const endedVersion = writer.nextVersionOf(job) - 1;
-        writer.requeue(job, { ...requeued(job, now, delayMs, { ...extended, endedVersion }), ...payload }, now);
-      } else if (place !== undefined && state === "waiting")
+      if (delayMs !== undefined) writer.requeue(job, { ...requeued(job, now, delayMs, extended), ...payload }, now);
+      else if (place !== undefined && state === "waiting")
         writer.reorder(job, requeued(job, now, 0, { ...extended, placement: place }));
       else if (priority !== undefined) writer.reorder(job, { ...amended(job, extended), ...payload });
+      else if (endsAttempts) writer.amend(job, extended);
       return {};
     },
 

@@ -129,7 +129,11 @@ export class LeaderClaims {
     if (claim !== undefined) this.#scheduler.links.get(member)?.release(name, claim.version);
     if (job === undefined) {
       // The job is at a replica that this leader has not met yet, and must not run again when that one returns.
-      const isNews = claim !== undefined && destination.to === "completed" && term.write(done(keyOf(name), now));
+      const isNews =
+        claim !== undefined &&
+        destination.to === "completed" &&
+        !store.knows(keyOf(name)) &&
+        term.write(done(keyOf(name), now));
       return isNews || isResent ? {} : { refusal: "missing" };
     }
     const isOver = claim === undefined ? workerOf(job) === undefined : claim.version <= extensionOf(job).endedVersion;
