@@ -4,9 +4,11 @@ import { shrinkPlan } from "../../src/sim/checker/shrink.js";
 import { type Options, plansOf } from "./options.js";
 import { plantedBugs } from "./planted-bugs.js";
 import {
+  addCoverage,
   excusedShare,
   formatPlan,
   type Outcome,
+  printCoverage,
   printExcused,
   printJobs,
   printViolations,
@@ -27,6 +29,7 @@ export async function runChecks(
   /** For each rate limit, the number of runs that have exhausted it. */
   const limits = new Map(limitNames.map((name) => [name, 0]));
   const total = { runs: 0, failed: 0, calls: 0, excusedCalls: 0 };
+  const covered = { confirmed: 0, checked: 0 };
   let isFound = false;
   let hasExcuses = false;
   let allJobs: Outcome["jobs"];
@@ -38,8 +41,9 @@ export async function runChecks(
   }
   await pool.forEach(untilFound(), async (plan) => {
     if (++total.runs % 100 === 0) console.error(`run ${total.runs} of ${options.runs}`);
-    const { violations, calls, excusedCalls, exhausted, jobs } = await pool.run(plan, options.trace);
+    const { violations, calls, excusedCalls, exhausted, jobs, coverage } = await pool.run(plan, options.trace);
     allJobs = sumOfJobs(allJobs, jobs);
+    addCoverage(covered, coverage);
     total.calls += calls;
     total.excusedCalls += excusedCalls ?? 0;
     hasExcuses ||= excusedCalls !== undefined;
@@ -52,7 +56,14 @@ export async function runChecks(
   if (options.json) {
     const exhausted = Object.fromEntries(limits);
     console.log(
-      JSON.stringify({ event: "summary", ...total, excusedShare: excusedShare(total), jobs: allJobs, exhausted }),
+      JSON.stringify({
+        event: "summary",
+        ...total,
+        excusedShare: excusedShare(total),
+        jobs: allJobs,
+        coverage: allJobs && covered,
+        exhausted,
+      }),
     );
   } else {
     if (allJobs !== undefined) printJobs(allJobs);
@@ -60,6 +71,7 @@ export async function runChecks(
       if (total.runs > 1) printUnexhausted(limits);
       printExcused(total);
     }
+    printCoverage(covered);
     console.log(`${total.runs} runs with ${total.calls} calls: ${total.failed} violated a guarantee`);
   }
   return total.failed === 0;

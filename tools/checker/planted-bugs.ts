@@ -3,6 +3,7 @@ import type { Guarantee } from "../../src/sim/checker/checks/violation.js";
 import type { Call, Plan } from "../../src/sim/checker/plan.js";
 import { bullmqBugs } from "./bullmq-bugs.js";
 import type { Edit } from "./edits.js";
+import { queueRuleBugs } from "./queue-rule-bugs.js";
 import type { Workload } from "./workloads.js";
 
 /** A change to the sources, and the guarantee that it violates. */
@@ -32,6 +33,7 @@ function hasSchedule(plan: Plan): boolean {
 /** The bugs, by their names for `--plant`. */
 export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   ...bullmqBugs,
+  ...queueRuleBugs,
   freeze: {
     violates: "host keeps running",
     foundBy: 57,

@@ -5,6 +5,7 @@ import type { Harm } from "../../src/sim/checker/harm.js";
 import type { History } from "../../src/sim/checker/history.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
 import type { JobTally } from "../../src/sim/checker/queues/durability.js";
+import type { Coverage } from "../../src/sim/checker/queues/model/single-server.js";
 
 /** The result of one run. A run that has hung has no lines to show. */
 export interface Outcome {
@@ -15,6 +16,7 @@ export interface Outcome {
   /** The names of the rate limits that it has exhausted. */
   readonly exhausted: readonly string[];
   readonly jobs?: JobTally | undefined;
+  readonly coverage?: Coverage | undefined;
   /** Undefined if the run did not reach its end. */
   readonly harm?: Harm | undefined;
 }
@@ -34,6 +36,19 @@ export function printJobs({ accepted, atRisk, excused, reported, repeated }: Job
     ${share(atRisk)} met faults that could destroy all copies, and ${share(excused)} were lost to them
     ${share(reported)} were lost, and reported by a drain
     ${share(repeated)} succeeded more than once`);
+}
+
+/** Adds the coverage of a run to a total. */
+export function addCoverage(total: Coverage, more: Coverage | undefined): void {
+  total.confirmed += more?.confirmed ?? 0;
+  total.checked += more?.checked ?? 0;
+}
+
+/** Prints the share of calls that had to behave as on a single server, if there were any. */
+export function printCoverage({ confirmed, checked }: Coverage): void {
+  if (confirmed === 0) return;
+  const share = ((100 * checked) / confirmed).toFixed(1);
+  console.log(`${confirmed} confirmed calls have a sequential model, and ${checked} (${share}%) had to follow it`);
 }
 
 /** The calls of all runs, and those whose failure an outage would have excused. */

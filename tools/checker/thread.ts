@@ -21,13 +21,14 @@ setInterval(() => Atomics.add(heartbeats, 0, 1), 100);
 parentPort!.on("message", async ({ plan, trace, library }: Task) => {
   exhausted.clear();
   const other = library && { ...(await import(library.url)), release: library.release };
-  const { violations, history, jobs, excusedCalls } = await (isBullPlan(plan)
+  const { violations, history, jobs, coverage, excusedCalls } = await (isBullPlan(plan)
     ? simulateBullmq(plan)
     : simulate(plan, other));
   if (trace !== undefined) writeHistory(trace, history);
   parentPort!.postMessage({
     violations,
     jobs,
+    coverage,
     excusedCalls,
     harm: isBullPlan(plan) ? undefined : harmOf(history),
     calls: history.calls.size,

@@ -1,5 +1,5 @@
 /** The lines of a history: what applications have called and seen, and what was done to them. */
-import type { LocalQueue } from "../../queue/types.js";
+import type { JobListState, LocalQueue, QueueSettings } from "../../queue/types.js";
 import type { Call, DiskFault, Ending, Outage } from "./plan.js";
 
 /** A process as others see it: its id and its epoch. */
@@ -31,6 +31,18 @@ export interface FailedEntry {
   readonly isDoubtful?: boolean;
 }
 
+/** A job as `get` has found it. */
+export interface Sighting {
+  readonly job: string;
+  /** The calls that have added it, and that have written its payload. */
+  readonly call: string;
+  readonly writer: string;
+  readonly state: JobListState;
+  readonly priority: number;
+  /** By the caller's clock. Undefined if it has finished. */
+  readonly dueInMs?: number | undefined;
+}
+
 /** What a call has resolved with. */
 export interface Result {
   /** The sequence number of a published message. */
@@ -42,14 +54,20 @@ export interface Result {
   readonly pieces?: number;
   /** The id from `add`. */
   readonly job?: string;
-  /** The result of `retry`, `remove` or `unschedule`. */
+  /** The result of `retry`, `remove`, `update` or `unschedule`. */
   readonly isFound?: boolean;
   readonly failed?: readonly FailedEntry[];
   /** The retained jobs, with the handler runs that their results name. */
   readonly completed?: readonly { readonly job: string; readonly run: unknown }[];
-  /** The id of the job that `get` has found. */
-  readonly holder?: string | undefined;
+  /** The ids of the delayed jobs. */
+  readonly delayed?: readonly string[];
+  readonly sighting?: Sighting | undefined;
+  /** The result of `purge` or `count`. */
+  readonly count?: number;
+  readonly settings?: QueueSettings;
   readonly schedules?: readonly string[];
+  /** The interval of each of those schedules. */
+  readonly intervalsMs?: Readonly<Record<string, number>>;
 }
 
 /** What a line says. `call` and `run` are ids that are unique in a history. */
@@ -64,7 +82,7 @@ export type Entry =
       readonly call: string;
       readonly plan: Call;
       readonly to?: ProcessName | undefined;
-      /** The argument of `retry` or `remove`. */
+      /** The argument of `retry`, `remove` or `update`, unless that is a key. */
       readonly job?: string | undefined;
     }
   /** `code` is `resolved`, or the code of the error. */
@@ -76,6 +94,8 @@ export type Entry =
       readonly reader: Reader;
       readonly job?: string;
       readonly attempt?: number;
+      /** The call that has written the job's payload, if that is not `call`. */
+      readonly writer?: string;
       /** For the run of a schedule: the time in its key, and how long ago that is by the worker's clock. */
       readonly due?: { readonly at: number; readonly agoMs: number };
     }

@@ -2,7 +2,7 @@
 
 import type { Overflow } from "../../api/subscribe/message-buffer.js";
 import type { PeerTuning } from "../../core/config.js";
-import type { QueueSettings } from "../../queue/types.js";
+import type { JobListState, QueueSettings } from "../../queue/types.js";
 
 /** The ways to send a message. `live` is `publish` with `retain: false`, and `enqueue-to` has a receiver. */
 export const messageKinds = ["publish", "live", "enqueue", "send", "enqueue-to"] as const;
@@ -11,8 +11,9 @@ export const requestKinds = ["request", "stream", "ask", "job"] as const;
 /** The writes to shared maps. Each is followed by `flush`. */
 export const writeKinds = ["set", "delete", "track", "untrack"] as const;
 /**
- * The methods of a durable queue. `retry` takes each failed job, and `remove` without a key the latest job of its
- * process. `configure` stores the plan's settings, `completed` lists those jobs, and `key` also names a schedule.
+ * The methods of a durable queue. Without a key, `retry` takes each failed job, `update` each delayed one, and `remove`
+ * the latest job of its process. `configure` stores the plan's settings and the call's, `completed` and `delayed`
+ * list those jobs, and `key` also names a schedule. `update` changes the payload if it has `bytes`.
  */
 export type QueueKind =
   | "add"
@@ -22,7 +23,12 @@ export type QueueKind =
   | "resume"
   | "failed"
   | "completed"
+  | "delayed"
   | "get"
+  | "update"
+  | "purge"
+  | "count"
+  | "settings"
   | "configure"
   | "schedule"
   | "unschedule"
@@ -82,6 +88,12 @@ export interface Call extends Script {
   readonly priority?: number;
   readonly dedupeKey?: string;
   readonly replace?: boolean;
+  readonly maxCrashes?: number;
+  readonly state?: JobListState;
+  readonly limit?: number;
+  readonly settings?: QueueSettings;
+  /** The option `waitMs` of a queue's call. */
+  readonly callTimeoutMs?: number;
   readonly everyMs?: number;
   /** Whether `everyMs` is given as a cron expression. It must then divide a minute into whole seconds. */
   readonly isCron?: boolean;

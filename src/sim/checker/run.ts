@@ -21,6 +21,7 @@ import type { Cluster } from "./cluster.js";
 import type { History } from "./history.js";
 import type { Call } from "./plan.js";
 import type { JobTally } from "./queues/durability.js";
+import type { Coverage } from "./queues/model/single-server.js";
 import { Supervisor } from "./supervisor.js";
 
 /** These must hold for every history. */
@@ -72,6 +73,7 @@ export interface CheckReport {
   readonly excusedCalls?: number;
   /** Only for a plan with a queue. */
   readonly jobs?: JobTally;
+  readonly coverage?: Coverage;
 }
 
 /** What is checked in one kind of plan. */
@@ -79,7 +81,7 @@ export interface WorkloadChecks {
   readonly safety: readonly Check[];
   /** The phases between the last fault and the final drain. */
   recovery(cluster: Cluster, eventually: Eventually): Phase[];
-  tally(history: History): Pick<CheckReport, "excusedCalls" | "jobs">;
+  tally(history: History): Pick<CheckReport, "excusedCalls" | "jobs" | "coverage">;
 }
 
 /** The checks of a plan without a queue. */

@@ -7,6 +7,8 @@ const requiredFields: readonly string[] = [
   "to",
   "key",
   "everyMs",
+  "state",
+  "settings",
   "reads",
   "pieces",
   "concurrency",

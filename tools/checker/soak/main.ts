@@ -12,8 +12,10 @@ import { pack } from "../../../test/support/pack.js";
 import { buildRelease, releases } from "../../build/release.js";
 import { bundle } from "../bundle.js";
 import {
+  addCoverage,
   excusedShare,
   type Outcome,
+  printCoverage,
   printExcused,
   printJobs,
   printViolations,
@@ -78,6 +80,7 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exi
 const programs = await install();
 const endAt = performance.now() + options.for;
 const total = { runs: 0, failed: 0, calls: 0, excusedCalls: 0, processes: 0 };
+const covered = { confirmed: 0, checked: 0 };
 let nextSeed = options.randomSeed;
 let allJobs: Outcome["jobs"];
 
@@ -91,9 +94,10 @@ async function work(): Promise<void> {
     const lacksOlderPeer = plan.queue && !hasBystander && options.release?.some(hasQueues) === false;
     if (options.plan === undefined && lacksOlderPeer) continue;
     const { randomSeed } = plan;
-    const { violations, history, lastedMs, jobs, excusedCalls = 0 } = await runInProcesses(plan, programs);
+    const { violations, history, lastedMs, jobs, coverage, excusedCalls = 0 } = await runInProcesses(plan, programs);
     total.runs++;
     allJobs = sumOfJobs(allJobs, jobs);
+    addCoverage(covered, coverage);
     total.calls += history.calls.size;
     total.excusedCalls += excusedCalls;
     total.processes += history.processes.length;
@@ -116,8 +120,17 @@ async function work(): Promise<void> {
 await Promise.all(Array.from({ length: options.parallel }, work));
 if (allJobs !== undefined && !options.json) printJobs(allJobs);
 if (allJobs === undefined && !options.json) printExcused(total);
+if (!options.json) printCoverage(covered);
 if (options.json)
-  console.log(JSON.stringify({ event: "summary", ...total, excusedShare: excusedShare(total), jobs: allJobs }));
+  console.log(
+    JSON.stringify({
+      event: "summary",
+      ...total,
+      excusedShare: excusedShare(total),
+      jobs: allJobs,
+      coverage: allJobs && covered,
+    }),
+  );
 else
   console.log(
     `${total.runs} runs with ${total.processes} processes and ${total.calls} calls: ${total.failed} violated a guarantee`,

@@ -2,11 +2,12 @@
 import { type ExtensionHooks, extensionKey } from "../../../api/extension.js";
 import type { Peer } from "../../../api/peer.js";
 import type { LocalQueue, Queue, QueueOptions } from "../../../queue/types.js";
-import { type Application, type Command, type Host, labelOf, nameOf, rejectionOf } from "../host.js";
+import { type Application, type Command, type Host, nameOf, rejectionOf } from "../host.js";
 import type { Snapshot } from "../lines.js";
 import type { Plan, Slot } from "../plan.js";
 import { type Attempt, ClaimingWorker } from "./claiming-worker.js";
 import { QueueClient } from "./client.js";
+import { jobLabelOf } from "./labels.js";
 import { watchHoldings } from "./watch-holdings.js";
 
 const reopenMs = 500;
@@ -68,7 +69,11 @@ export class QueueApp<File> implements Application {
       replaceWorker();
       if (features?.claims)
         new ClaimingWorker(peer, host, features.settings, (job) => this.#handle(job)).start(slot.concurrency);
-      return new QueueClient(queue, host, replaceWorker, features?.settings ?? {});
+      return new QueueClient(queue, host, {
+        replaceWorker,
+        settings: features?.settings ?? {},
+        clockMs: () => this.#clockMs,
+      });
     };
     this.#client = open();
     void this.#client.then(() => host.record({ event: "ready" }));
@@ -120,10 +125,19 @@ export class QueueApp<File> implements Application {
   async #handle(job: Attempt): Promise<string> {
     const host = this.#host;
     const { attempt, signal } = job;
-    const { id: call, computeMs = 0, waitMs, crashes, throws = 0, refuses } = labelOf(host, job);
+    const { id: call, writer, computeMs = 0, waitMs, crashes, throws = 0, refuses } = jobLabelOf(host, job);
     const run = `${host.number}/${++this.#runs}`;
     if (this.#isKilled) return run;
-    host.record({ event: "began", call, run, reader: "worker", job: job.id, attempt, ...this.#dueOf(job) });
+    host.record({
+      event: "began",
+      call,
+      run,
+      reader: "worker",
+      job: job.id,
+      attempt,
+      ...(writer !== call && { writer }),
+      ...this.#dueOf(job),
+    });
     host.compute(computeMs);
     if (waitMs && !signal.aborted)
       await Promise.race([host.sleep(waitMs), new Promise((resolve) => signal.addEventListener("abort", resolve))]);
@@ -144,8 +158,12 @@ export class QueueApp<File> implements Application {
   #dueOf({ key }: Attempt): { due?: { at: number; agoMs: number } } {
     if (!key?.startsWith("repeat:")) return {};
     const at = Number(key.split(":")[2]);
+    return { due: { at, agoMs: this.#clockMs - at } };
+  }
+
+  get #clockMs(): number {
     const { schedule }: ExtensionHooks = Reflect.get(this.#peer, extensionKey);
-    return { due: { at, agoMs: schedule.clockMs() - at } };
+    return schedule.clockMs();
   }
 
   /** It sends nothing, because traffic could wake a queue that has stalled. */

@@ -2,13 +2,21 @@
 
 import { detectionMs, endedAbruptly, hadEnding } from "../checks/conditions.js";
 import { type Violation, violation } from "../checks/violation.js";
-import { type HandlerRun, type History, isBefore, type ProcessRecord } from "../history.js";
+import {
+  type CallRecord,
+  type HandlerRun,
+  type History,
+  isBefore,
+  type LineOf,
+  type ProcessRecord,
+} from "../history.js";
 import { stalledError, stallsMax } from "./claiming-worker.js";
 import { isLastAttempt, retriesOf } from "./client.js";
 import { earlinessMs } from "./clocks.js";
 import { mayHaveDiverged, mayHaveForgotten, steadyReplicas, transitMs, wasDisturbed } from "./conditions.js";
 import { auditOf, isSuccess, type JobRecord, jobsOf, mayActBetween } from "./jobs.js";
 import { mayBeContested } from "./keys.js";
+import { isSingleServer } from "./model/periods.js";
 
 /** The least that jitter leaves of a backoff. */
 const jitterMin = 0.75;
@@ -44,6 +52,10 @@ function mayBeRetried({ retries }: JobRecord, run: HandlerRun, next: HandlerRun)
   return retries.some((retry) => mayActBetween(retry, run.began, next.began));
 }
 
+function newDelaysOf({ updates }: JobRecord): CallRecord[] {
+  return updates.filter(({ plan }) => plan.delayMs !== undefined);
+}
+
 /** Without faults, and in graceful rollouts, a job runs again only after it has failed. A stale file does not change that. */
 export function* noJobRepeated(history: History): Iterable<Violation> {
   for (const [{ name }, run, next] of informedPairs(history)) {
@@ -60,12 +72,18 @@ export function* noJobRepeated(history: History): Iterable<Violation> {
 
 /** No job starts before its delay or its backoff is over. */
 export function* noEarlyStart(history: History): Iterable<Violation> {
-  for (const { call, began } of history.runs.values()) {
-    if (began.at + earlinessMs(history, call.called.at, began.at) < call.called.at + (call.plan.delayMs ?? 0))
-      yield violation("no early start", `job ${began.job} started during its delay`, call.called, began);
+  for (const job of jobsOf(history)) {
+    for (const { call, began } of job.runs) {
+      const isOver = ({ called, plan }: CallRecord): boolean =>
+        began.at + earlinessMs(history, called.at, began.at) >= called.at + (plan.delayMs ?? 0);
+      // Retrying a doubtful job ends its delay too.
+      if (![call, ...job.retries, ...newDelaysOf(job)].some(isOver))
+        yield violation("no early start", `${job.name} started during its delay`, call.called, began);
+    }
   }
   for (const [job, run, next] of informedPairs(history)) {
     if (run.ended?.event !== "threw" || mayBeRetried(job, run, next)) continue;
+    if (newDelaysOf(job).some((update) => mayActBetween(update, run.began, next.began))) continue;
     const { initialMs, maxMs } = retriesOf(run.call.plan).backoff;
     if (
       next.began.at + earlinessMs(history, run.ended.at, next.began.at) <
@@ -112,6 +130,15 @@ export function* attemptsCount(history: History): Iterable<Violation> {
   }
 }
 
+/** A merge sets a job aside if its completion may be forgotten, or if another leader has given its key to another job. */
+function mayBeDoubtful(history: History, { plan, called, settled }: CallRecord, audit: LineOf): boolean {
+  if (history.outages.some(({ outage }) => outage.do === "skip")) return true;
+  const key = plan.key ?? plan.dedupeKey;
+  if (key === undefined) return false;
+  if (settled?.code !== "resolved") return true;
+  return !isSingleServer(history, called, audit) && mayBeContested(history, key, audit.at - 1);
+}
+
 /** The failed list has only jobs that have used their attempts, once each, with the last error. */
 export function* failedListIsTrue(history: History): Iterable<Violation> {
   const audit = auditOf(history)!;
@@ -122,10 +149,7 @@ export function* failedListIsTrue(history: History): Iterable<Violation> {
       violation("attempts count", `${name} is listed as failed ${text}`, called, last?.began ?? called);
     if (audit.failed!.filter(({ job }) => job === id).length > 1) yield wrong("twice");
     if (failed.isDoubtful) {
-      if (
-        !history.outages.some(({ outage }) => outage.do === "skip") &&
-        !mayBeContested(history, plan.key, audit.at - 1)
-      )
+      if (!mayBeDoubtful(history, history.calls.get(failed.call)!, audit))
         yield wrong("and doubtful, although no record has expired");
       continue;
     }

@@ -13,6 +13,7 @@ import {
   wasDisturbed,
 } from "./conditions.js";
 import { auditOf, callsOf, isSuccess, jobsOf, mayActBetween } from "./jobs.js";
+import { isSingleServer } from "./model/periods.js";
 import { hadOutage } from "./outages.js";
 import { mayBeTrimmed } from "./retention.js";
 
@@ -44,6 +45,7 @@ export function* retryAndRemove(history: History): Iterable<Violation> {
         yield wrong(`${name} is listed after its removal`, called, settled!);
     }
     for (const { called, settled } of removes.length + displacers.length === 0 ? retries : []) {
+      if (called.job === undefined) continue;
       if (settled?.code !== "resolved" || (!settled.isFound && (retries.length > 1 || mayBeTrimmed(history, job))))
         continue;
       if (!runs.some(({ began }) => isBefore(called, began)) && !wasDisturbed(history, called.at, audit.at - 1))
@@ -70,7 +72,7 @@ export function* resumeHolds(history: History): Iterable<Violation> {
   const resumes = callsOf(history, "resume").filter(({ settled }) => settled?.code === "resolved");
   const mayBeLast = (pause: CallRecord): boolean =>
     resumes.every(({ called }) => mayActBetween(pause, called, last)) ||
-    mayHaveForgotten(history, pause.called, last.at);
+    (!isSingleServer(history, pause.called, last) && mayHaveForgotten(history, pause.called, last.at));
   if (state && !callsOf(history, "pause").some(mayBeLast))
     yield wrong("the queue is still paused", resumes.at(-1)?.called ?? state, state);
 }

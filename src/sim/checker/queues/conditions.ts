@@ -1,5 +1,13 @@
 /** When a queue's guarantees apply. All of it follows from the faults, and none from what the queue says about itself. */
-import { areCurrent, detectionMs, endedAbruptly, gossipMs, hadEnding, listedSince } from "../checks/conditions.js";
+import {
+  areCurrent,
+  computedMs,
+  detectionMs,
+  endedAbruptly,
+  gossipMs,
+  hadEnding,
+  listedSince,
+} from "../checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
 import { hadOutage, withoutOutages } from "./outages.js";
 import { isDamaged, isDeletedWith, volumeOf, volumesAt } from "./volumes.js";
@@ -87,7 +95,8 @@ export function mayHaveLostAllCopies(history: History, from: LineOf, to: LineOf)
   return false;
 }
 
-function losesCopy(history: History, process: ProcessRecord): boolean {
+/** Whether the end of a process takes a copy away. */
+export function losesCopy(history: History, process: ProcessRecord): boolean {
   const { slot } = process;
   if (slot.store === "file" && isDamaged(process)) return true;
   if (slot.store === "file" && !isDeletedWith(history, process)) return false;
@@ -106,6 +115,16 @@ export function hadRepair(history: History, fromMs: number, toMs: number): boole
   return false;
 }
 
+/** Whether all replicas have just had the time to merge what they know. */
+export function isMergedAt(history: History, atMs: number): boolean {
+  return hadRepair(history, atMs - repairMs - 1, atMs) && !hadOutage(history, atMs, atMs);
+}
+
+/** How long before a line a leader may have made the decision that caused it. */
+export function lagBeforeMs(history: History, { at }: LineOf): number {
+  return transitMs(history) + computedMs(history.processes, at - repairMs, at);
+}
+
 /**
  * Whether a leader may have lacked something that another had known: there was an outage, or a replica started without
  * one that could tell it everything. A lone replica's intact file tells it everything.
@@ -116,14 +135,18 @@ export function mayHaveDiverged(history: History, fromMs: number, toMs: number):
   const isLone = replicas.every(({ slot }) => slot === replicas[0]!.slot && slot.store === "file");
   if (isLone) return false;
   return replicas.some((replica) => {
-    const { started, ready = history.last } = replica;
-    if (started!.at > toMs) return false;
-    const earlier = replicas.filter((one) => isBefore(one.started, started));
-    const isKnown = (one: ProcessRecord): boolean =>
-      listedSince(replica, one, ready) !== undefined && isBefore(ready, one.closed ?? one.exited);
-    if (earlier.length === 0 || earlier.some(isKnown)) return false;
-    return !hadRepair(history, started!.at, fromMs + gossipMs);
+    const { at } = replica.started!;
+    return at <= toMs && isUninformed(history, replica) && !hadRepair(history, at, fromMs + gossipMs);
   });
+}
+
+/** Whether a replica has opened the queue without seeing any of the earlier ones. */
+export function isUninformed(history: History, replica: ProcessRecord): boolean {
+  const { started, ready = history.last } = replica;
+  const earlier = replicasOf(history).filter((one) => isBefore(one.started, started));
+  const isKnown = (one: ProcessRecord): boolean =>
+    listedSince(replica, one, ready) !== undefined && isBefore(ready, one.closed ?? one.exited);
+  return earlier.length > 0 && !earlier.some(isKnown);
 }
 
 /** Whether anything but graceful rollouts has happened in this time, or shortly before. */

@@ -3,12 +3,17 @@
 import { Dice } from "../dice.js";
 import type { Plan, Slot } from "../plan.js";
 import { drawCalls } from "./draw-calls.js";
+import { drawContentionPlan } from "./draw-contention.js";
 import { drawQueueFaults } from "./draw-faults.js";
 import { withFeatures } from "./draw-features.js";
 import { drawOperation } from "./draw-operations.js";
 
-/** Three seeds in seven add what release 0.5 lacks. Seven is coprime to the cycle of operations, so each gets both kinds. */
+/**
+ * Three seeds in ten have competing calls. None of them would rehearse an operation. Of the others, three in seven add
+ * what release 0.5 lacks. Seven is coprime to the cycle of operations, so each gets both kinds.
+ */
 export function drawQueuePlan(randomSeed: number): Plan {
+  if ([0, 6, 7].includes(randomSeed % 10)) return drawContentionPlan(randomSeed);
   const plan = drawBasicQueuePlan(randomSeed);
   return [2, 4, 6].includes(randomSeed % 7) ? withFeatures(plan) : plan;
 }

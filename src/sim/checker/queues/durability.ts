@@ -110,7 +110,8 @@ export function* drainReportsLosses(history: History): Iterable<Violation> {
   const { shutdown } = history.phases;
   if (shutdown === undefined || replicas.some(({ slot, exited }) => slot.store === "file" || !exited)) return;
   const parked = callsOf(history, "add").at(-1)!;
-  for (const job of jobsOf(history).filter(({ failed, adds }) => failed || adds.includes(parked))) {
+  const keepsFailed = history.plan.features?.settings.keepFailed?.ageMs === undefined;
+  for (const job of jobsOf(history).filter(({ failed, adds }) => (failed && keepsFailed) || adds.includes(parked))) {
     if (!isReported(history, job))
       yield violation("drain reports losses", `no drain has named ${job.name}`, shutdown, history.last);
   }

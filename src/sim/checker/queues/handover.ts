@@ -17,7 +17,7 @@ const resendsMax = 5;
 export function* eachJobIsSentOnce(history: History): Iterable<Violation> {
   if (!areCurrent(...history.processes)) return;
   const replicas = replicasOf(history);
-  const adds = callsOf(history, "add");
+  const adds = [...callsOf(history, "add"), ...callsOf(history, "update")];
   const scheduledRuns = callsOf(history, "schedule").flatMap(({ runs }) => runs).length;
   for (const replica of replicas) {
     const { number, spawned, holdings, runs } = replica;
@@ -28,7 +28,9 @@ export function* eachJobIsSentOnce(history: History): Iterable<Violation> {
     const timesOf = ({ settled }: CallRecord): number =>
       settled?.job !== undefined && isBefore(settled, spawned) ? timesStored(replica, settled.job) : resendsMax;
     const listed = new Set(replica.calls.flatMap(({ settled }) => settled?.completed?.map(({ job }) => job) ?? []));
+    const read = replica.calls.flatMap(({ settled }) => history.calls.get(settled?.sighting?.writer ?? "") ?? []);
     const allowedBytes =
+      read.reduce((sum, writer) => sum + bytesOf(writer), 0) +
       adds.reduce((sum, add) => sum + (listed.has(add.settled?.job ?? "") ? bytesOf(add) : 0), 0) +
       adds.reduce((sum, add) => sum + timesOf(add) * bytesOf(add), 0) +
       runs.reduce((sum, { call }) => sum + bytesOf(call), 0) +

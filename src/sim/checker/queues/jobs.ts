@@ -2,7 +2,7 @@
 
 import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../history.js";
 import type { FailedEntry } from "../lines.js";
-import type { QueueKind } from "../plan.js";
+import { type Call, isKind, type QueueKind } from "../plan.js";
 import { mayHaveForgotten } from "./conditions.js";
 
 /** All that applications have seen of one job. */
@@ -12,9 +12,11 @@ export interface JobRecord {
   /** The calls of `add` that have resolved with its id. Without one, the job was never accepted. */
   readonly adds: CallRecord[];
   readonly runs: HandlerRun[];
+  /** These two include the calls that have named its key, and may have found another job. */
   readonly retries: CallRecord[];
+  readonly updates: CallRecord[];
   readonly removes: CallRecord[];
-  /** The calls that may have removed or replaced it by its key. */
+  /** The calls that may have purged it, or removed or replaced it by its key. */
   readonly displacers: CallRecord[];
   /** Its entry in the failed list at the end of the run. */
   failed?: FailedEntry;
@@ -36,26 +38,47 @@ export function jobsOf(history: History): JobRecord[] {
   const jobs = new Map<string, JobRecord>();
   const jobOf = (id: string): JobRecord => {
     if (!jobs.has(id))
-      jobs.set(id, { name: `job ${id}`, id, adds: [], runs: [], retries: [], removes: [], displacers: [] });
+      jobs.set(id, {
+        name: `job ${id}`,
+        id,
+        adds: [],
+        runs: [],
+        retries: [],
+        updates: [],
+        removes: [],
+        displacers: [],
+      });
     return jobs.get(id)!;
   };
   for (const call of history.calls.values()) {
     const { called, settled, plan } = call;
     if (settled?.job !== undefined) jobOf(settled.job).adds.push(call);
-    if (called.job !== undefined) jobOf(called.job)[plan.kind === "retry" ? "retries" : "removes"].push(call);
+    if (called.job !== undefined) jobOf(called.job)[listOf(plan)].push(call);
   }
   for (const run of history.runs.values()) jobOf(run.began.job!).runs.push(run);
   for (const entry of auditOf(history)?.failed ?? []) jobOf(entry.job).failed = entry;
-  for (const job of jobs.values()) job.displacers.push(...displacersOf(history, job));
+  const indirect = [...history.calls.values()].filter(({ plan }) => plan.key !== undefined || plan.kind === "purge");
+  for (const job of jobs.values()) {
+    for (const call of callsThatMayFind(history, job, indirect)) {
+      const { plan } = call;
+      if (plan.replace || isKind(plan, "remove", "purge")) job.displacers.push(call);
+      else if (isKind(plan, "retry", "update")) job[listOf(plan)].push(call);
+    }
+  }
   return [...jobs.values()];
 }
 
-function displacersOf(history: History, { id, adds, runs }: JobRecord): CallRecord[] {
+function listOf({ kind }: Call): "retries" | "updates" | "removes" {
+  return kind === "retry" ? "retries" : kind === "update" ? "updates" : "removes";
+}
+
+function callsThatMayFind(history: History, { id, adds, runs }: JobRecord, calls: readonly CallRecord[]): CallRecord[] {
   const add = runs[0]?.call ?? adds[0];
-  if (add?.plan.kind !== "add" || add.plan.key === undefined) return [];
-  return [...history.calls.values()].filter((call) => {
+  if (add?.plan.kind !== "add") return [];
+  return calls.filter((call) => {
     const { plan, called, settled } = call;
-    if (plan.key !== add.plan.key || !(plan.replace || plan.kind === "remove") || settled?.job === id) return false;
+    if ((plan.kind !== "purge" && plan.key !== add.plan.key) || settled?.job === id) return false;
+    if (plan.kind === "get" || (plan.kind === "add" && !plan.replace)) return false;
     return (
       mayActBetween(call, add.called, history.last) ||
       mayHaveForgotten(history, called, (add.settled ?? history.last).at)

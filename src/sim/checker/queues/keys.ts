@@ -2,16 +2,15 @@
 import { type Violation, violation } from "../checks/violation.js";
 import { type History, isBefore, type LineOf } from "../history.js";
 import { defies } from "./commands.js";
-import { mayHaveForgotten, repairMs } from "./conditions.js";
+import { isMergedAt, mayHaveForgotten, repairMs } from "./conditions.js";
 import { callsOf, type JobRecord, jobsOf } from "./jobs.js";
-import { isMergedAt } from "./knowledge.js";
 
 const wrong = (text: string, one: LineOf, other: LineOf): Violation =>
   violation("a key names one job", text, one, other);
 
-/** Whether two leaders may each have accepted a job with this key by this time. */
+/** Whether two leaders may each have stored a job with this key by this time. */
 export function mayBeContested(history: History, key: string | undefined, toMs: number): boolean {
-  const adds = callsOf(history, "add").filter(({ plan }) => key !== undefined && plan.key === key);
+  const adds = callsOf(history, "add").filter(({ plan }) => key !== undefined && (plan.key ?? plan.dedupeKey) === key);
   return adds.length > 1 && mayHaveForgotten(history, adds[0]!.called, toMs);
 }
 
@@ -34,10 +33,12 @@ export function* keysFindTheirJobs(history: History): Iterable<Violation> {
       if (plan.key !== key || !isBefore(settled, runs[0]!.ended ?? runs[0]!.began) || !isInformed(called, settled))
         continue;
       if ([...removes, ...displacers].some((call) => isBefore(call.called, settled))) continue;
-      if ((settled!.job ?? settled!.holder) !== id)
+      if ((settled!.job ?? settled!.sighting?.job) !== id)
         yield wrong(`${plan.kind} has missed ${name}`, first.settled!, settled!);
     }
-    for (const call of displacers.filter(({ called, settled }) => isInformed(called, settled))) {
+    for (const call of displacers.filter(
+      ({ plan, called, settled }) => plan.key === key && isInformed(called, settled),
+    )) {
       const late = runs.find((run) => defies(history, run, call));
       if (late) yield wrong(`${name} started after ${call.name} took its key`, call.settled!, late.began);
     }

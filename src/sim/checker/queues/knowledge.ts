@@ -1,18 +1,18 @@
 /** When a leader must know a setting or a schedule. These last for a whole run, so an old fault must not excuse them forever. */
-import { computedMs } from "../checks/conditions.js";
 import { type CallRecord, type History, isBefore, type LineOf } from "../history.js";
 import {
   copiesOf,
-  hadRepair,
   handoverTargetsOf,
+  isMergedAt,
+  lagBeforeMs,
   mayHaveForgotten,
   mayHaveLostAllCopies,
-  repairMs,
   replicasOf,
   transitMs,
 } from "./conditions.js";
 import { callsOf } from "./jobs.js";
-import { hadOutage } from "./outages.js";
+import { sentFrom } from "./model/intervals.js";
+import { isSingleServer } from "./model/periods.js";
 import { isDamaged, isDeletedWith } from "./volumes.js";
 
 /** Whether all copies may have ended between two lines, by faults or because the last replica had no successor. */
@@ -30,28 +30,20 @@ export function mayBeErased(history: History, from: LineOf, to: LineOf): boolean
   );
 }
 
-/** Whether all replicas have just had the time to merge what they know. */
-export function isMergedAt(history: History, atMs: number): boolean {
-  return hadRepair(history, atMs - repairMs - 1, atMs) && !hadOutage(history, atMs, atMs);
-}
-
-/** How long before a line a leader may have made the decision that caused it. */
-export function lagBeforeMs(history: History, { at }: LineOf): number {
-  return transitMs(history) + computedMs(history.processes, at - repairMs, at);
-}
-
-/** Whether the leader that caused a line must have known of a call. */
-export function mustKnow(history: History, call: CallRecord, line: LineOf): boolean {
+/** Whether the leader that started a job must have known of a call. */
+export function mustKnow(history: History, call: CallRecord, line: LineOf<"began">): boolean {
   const { called, settled } = call;
   if (settled?.code !== "resolved" || settled.at + lagBeforeMs(history, line) >= line.at) return false;
+  if (isSingleServer(history, called, line) && isBefore(settled, sentFrom(history, history.runs.get(line.run)!)))
+    return true;
   if (mayBeErased(history, called, line)) return false;
   return (
     !mayHaveForgotten(history, called, line.at) || isMergedAt(history, line.at) || isEverywhere(history, call, line)
   );
 }
 
-/** Whether the plan's settings were in force at a line. */
-export function isConfigured(history: History, line: LineOf): boolean {
+/** Whether the plan's settings were in force when a job started. */
+export function isConfigured(history: History, line: LineOf<"began">): boolean {
   return callsOf(history, "configure").some((call) => mustKnow(history, call, line));
 }
 

@@ -2,9 +2,11 @@
 import { type Violation, violation } from "../checks/violation.js";
 import { type HandlerRun, type History, isBefore, type LineOf } from "../history.js";
 import { earlinessMs } from "./clocks.js";
-import { mayHaveDiverged, mayHaveForgotten, transitMs } from "./conditions.js";
+import { lagBeforeMs, mayHaveDiverged, mayHaveForgotten, transitMs } from "./conditions.js";
 import { jobsOf } from "./jobs.js";
-import { isConfigured, lagBeforeMs } from "./knowledge.js";
+import { isConfigured } from "./knowledge.js";
+import { sentFromMs } from "./model/intervals.js";
+import { isSingleServer } from "./model/periods.js";
 
 function endOf({ ended, process }: HandlerRun): LineOf | undefined {
   return ended ?? process.killed ?? process.closed ?? process.exited;
@@ -40,14 +42,17 @@ export function* globalConcurrency(history: History): Iterable<Violation> {
 export function* rateLimitHolds(history: History): Iterable<Violation> {
   const limit = history.plan.features?.settings.rateLimit;
   if (limit === undefined) return;
-  const starts = [...history.runs.values()].map(({ began }) => began).filter((line) => isConfigured(history, line));
-  for (const [index, first] of starts.entries()) {
-    const fromMs = first.at - lagBeforeMs(history, first);
-    for (const [earlier, last] of starts.slice(index).entries()) {
+  const starts = [...history.runs.values()]
+    .filter(({ began }) => isConfigured(history, began))
+    .map((run) => ({ began: run.began, sentMs: sentFromMs(history, run) }));
+  for (const [index, { began: first }] of starts.entries()) {
+    let fromMs = first.at;
+    for (const [earlier, { began: last, sentMs }] of starts.slice(index).entries()) {
+      fromMs = Math.min(fromMs, sentMs);
       const count = earlier + 1;
       const shortMs = (Math.ceil((count + 1) / limit.max) - 2) * limit.perMs - (last.at - fromMs);
       if (shortMs <= 0 || shortMs <= earlinessMs(history, fromMs, last.at)) continue;
-      if (mayHaveForgotten(history, first, last.at)) break;
+      if (!isSingleServer(history, first, last) && mayHaveForgotten(history, first, last.at)) break;
       yield violation("limits hold", `${count} jobs started in ${last.at - first.at} ms`, first, last);
       return;
     }

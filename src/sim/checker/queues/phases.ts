@@ -11,6 +11,7 @@ import { type History, isBefore, type ProcessRecord } from "../history.js";
 import type { Call } from "../plan.js";
 import type { WorkloadChecks } from "../run.js";
 import { attemptsCount, failedListIsTrue, noEarlyStart, noJobRepeated } from "./attempts.js";
+import { farMs } from "./client.js";
 import { deduplication, errorsHaveCauses, pauseHolds, resumeHolds, retryAndRemove } from "./commands.js";
 import { drainFinishes, drainReportsLosses, noJobLost, tallyJobs } from "./durability.js";
 import { fileHasOneOwner, finishedStaysFinished } from "./files.js";
@@ -19,12 +20,17 @@ import { eachJobIsSentOnce, reportNamesOnlyLosses } from "./handover.js";
 import { callsOf } from "./jobs.js";
 import { conflictsHaveOneWinner, keysFindTheirJobs } from "./keys.js";
 import { globalConcurrency, rateLimitHolds } from "./limits.js";
+import { noMixedCalls, sidesRemember } from "./model/merges.js";
+import { coverageOf, likeASingleServer } from "./model/single-server.js";
 import { completedJobsAreKept, retentionIsBounded } from "./retention.js";
 import { oneRunEachTime, runsAreDue, schedulesGoOn, schedulesSurvive } from "./schedules.js";
 import { dueJobsStart } from "./stalls.js";
 
 /** These must hold for every history with a queue. */
 const queueSafety: readonly Check[] = [
+  likeASingleServer,
+  sidesRemember,
+  noMixedCalls,
   noJobLost,
   noJobRepeated,
   noEarlyStart,
@@ -85,9 +91,21 @@ function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[] {
       return [];
     },
   ];
+  // The last reads show what has become of each call. Then the jobs that would outlast the run are made due.
+  const endDelays: Phase[] = [
+    () => {
+      sendCommand(usersOf(history)[0]!, ...lastReadsOf(history));
+      return settle();
+    },
+    async () => {
+      const hasFarJobs = [...history.calls.values()].some(({ plan }) => (plan.delayMs ?? 0) >= farMs);
+      if (hasFarJobs) sendCommand(usersOf(history)[0]!, { kind: "update", delayMs: 0 });
+      return [];
+    },
+  ];
   const { features } = history.plan;
   return [
-    ...(features ? endSchedules : []),
+    ...(features ? [...endSchedules, ...endDelays] : []),
     () => settle(() => (isPaused() ? [] : workIsDone(history))),
     async () => [...resumeHolds(history)],
     async () => {
@@ -112,6 +130,16 @@ function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[] {
       );
       return settle();
     },
+  ];
+}
+
+function lastReadsOf(history: History): Call[] {
+  const keys = new Set(callsOf(history, "add").flatMap(({ plan }) => plan.key ?? []));
+  const counts = callsOf(history, "count").slice(0, 1);
+  return [
+    { kind: "settings" },
+    ...[...keys].map((key): Call => ({ kind: "get", key })),
+    ...counts.map(({ plan }): Call => ({ kind: "count", state: plan.state! })),
   ];
 }
 
@@ -177,5 +205,5 @@ function* workIsDone(history: History): Iterable<Violation> {
 export const queueChecks: WorkloadChecks = {
   safety: queueSafety,
   recovery: queueRecovery,
-  tally: (history) => ({ jobs: tallyJobs(history) }),
+  tally: (history) => ({ jobs: tallyJobs(history), coverage: coverageOf(history) }),
 };

@@ -4,17 +4,17 @@ import { type Violation, violation } from "../checks/violation.js";
 import type { History, LineOf } from "../history.js";
 import { isLastAttempt } from "./client.js";
 import { earlinessMs } from "./clocks.js";
-import { maxJobsOf, wasDisturbed } from "./conditions.js";
+import { lagBeforeMs, maxJobsOf, wasDisturbed } from "./conditions.js";
 import { auditOf, callsOf, isSuccess, type JobRecord, jobsOf } from "./jobs.js";
-import { isConfigured, lagBeforeMs, mayBeErased } from "./knowledge.js";
+import { isConfigured, mayBeErased } from "./knowledge.js";
 
 const never = Number.POSITIVE_INFINITY;
 const wrong = (text: string, one: LineOf, other: LineOf): Violation => violation("retention holds", text, one, other);
 
-/** Whether a job may have failed, and then have made way for other failed ones. */
+/** Whether a job may have failed, and then have expired or made way for other failed ones. */
 export function mayBeTrimmed(history: History, job: JobRecord): boolean {
-  const count = history.plan.features?.settings.keepFailed?.count;
-  if (count === undefined) return false;
+  const { count, ageMs } = history.plan.features?.settings.keepFailed ?? {};
+  if (count === undefined) return ageMs !== undefined && job.runs.some((run) => !isSuccess(run) && isLastAttempt(run));
   // A crash may use up an attempt before it reaches a handler, and a claimed job fails by crashes alone.
   const mayHaveFailed = ({ adds, runs, failed }: JobRecord): boolean =>
     failed !== undefined ||

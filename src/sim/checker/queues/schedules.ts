@@ -2,10 +2,13 @@
 import { hadEnding } from "../checks/conditions.js";
 import { type Violation, violation } from "../checks/violation.js";
 import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../history.js";
+import { farMs } from "./client.js";
 import { dueTimesOf } from "./clocks.js";
 import { mayHaveForgotten } from "./conditions.js";
 import { auditOf, callsOf, jobsOf, mayActBetween } from "./jobs.js";
-import { lagBeforeMs, mayBeErased, mustKnow } from "./knowledge.js";
+import { mayBeErased, mustKnow } from "./knowledge.js";
+import { sentFromMs } from "./model/intervals.js";
+import { isSingleServer } from "./model/periods.js";
 
 function callsFor(history: History, kind: "schedule" | "unschedule", name: string | undefined): CallRecord[] {
   return callsOf(history, kind).filter(({ plan }) => plan.key === name);
@@ -31,7 +34,8 @@ function* informedPairs(history: History): Iterable<readonly [HandlerRun, Handle
       run.call !== next.call &&
       (mayBeErased(history, from, to) ||
         callsFor(history, "unschedule", name).some((call) => mayActBetween(call, from, to)));
-    if (!isRenewed && !mayHaveForgotten(history, from, to.at)) yield [run, next];
+    if (!isRenewed && (isSingleServer(history, run.call.called, to) || !mayHaveForgotten(history, from, to.at)))
+      yield [run, next];
   }
 }
 
@@ -42,14 +46,14 @@ function creationOf({ lines }: History, { began }: HandlerRun): LineOf {
 
 /** A run is due at the first of the schedule's times after the start of the previous run. */
 export function* oneRunEachTime(history: History): Iterable<Violation> {
-  for (const [{ began, call }, next] of informedPairs(history)) {
+  for (const [run, next] of informedPairs(history)) {
+    const { began, call } = run;
     const everyMs = call.plan.everyMs!;
     const gapMs = next.began.due!.at - began.due!.at;
     const { earliestMs, latestMs } = dueTimesOf(history, began);
     const text = `the schedule ${call.plan.key} of ${everyMs} ms has runs that are ${gapMs} ms apart`;
     // A worker that ends may give a run back, which has then started earlier than its handler shows.
-    const isMadeUp =
-      latestMs + gapMs < began.at - lagBeforeMs(history, began) && !hadEnding(history, earliestMs, began.at);
+    const isMadeUp = latestMs + gapMs < sentFromMs(history, run) && !hadEnding(history, earliestMs, began.at);
     if (gapMs < everyMs || isMadeUp) yield violation("no run doubled", text, began, next.began);
     else if (gapMs > everyMs && earliestMs + gapMs - everyMs > began.at && !hasUnseenFailure(history, call))
       yield violation("no run skipped", text, began, next.began);
@@ -96,7 +100,7 @@ export function* schedulesSurvive(history: History): Iterable<Violation> {
 /** Each schedule that is listed after the faults runs again. No fault excuses that. */
 export function* schedulesGoOn(history: History): Iterable<Violation> {
   const listing = callsOf(history, "schedules").at(-1)?.settled;
-  for (const name of listing?.schedules ?? []) {
+  for (const name of listing?.schedules?.filter((one) => listing.intervalsMs![one]! < farMs) ?? []) {
     const runs = callsFor(history, "schedule", name).flatMap((call) => call.runs);
     if (!runs.some(({ began }) => began.attempt === 1 && isBefore(listing, began)))
       yield violation("no run skipped", `the schedule ${name} has stopped`, listing!, history.last);
