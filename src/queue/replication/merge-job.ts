@@ -93,6 +93,15 @@ export function mergedJob(own: JobSummary, other: JobSummary, relation: Relation
   return { state, attributes: attributes.records(), removal };
 }
 
+/**
+ * What remains of a job that only a superseded copy has. The calls that have changed or removed it were not confirmed
+ * either. Their callers have resent them to the next leader, so they would take effect twice. Parking is part of `add`.
+ */
+export function lateJob(summary: JobSummary): JobSummary {
+  const state = summary.state?.extension?.dedupeRole === "parked" ? summary.state : undefined;
+  return mergedJob({ state, attributes: noAttributes, removal: undefined }, summary, "behind");
+}
+
 /** The records that give a job this summary. */
 export function recordsOfSummary({ state, attributes, removal }: JobSummary): QueueRecord[] {
   return [state, ...attributes, removal].filter((record) => record !== undefined);

@@ -21,7 +21,7 @@ import {
 } from "../model/records.js";
 import type { ScheduleEntry } from "../model/schedule-entry.js";
 import { doubted, quarantined, removal } from "../model/transitions.js";
-import { areSame, type JobSummary, mergedJob, recordsOfSummary, summaryOf } from "./merge-job.js";
+import { areSame, type JobSummary, lateJob, mergedJob, recordsOfSummary, summaryOf } from "./merge-job.js";
 import type { Term } from "./term.js";
 
 /** A job in the listing. */
@@ -106,13 +106,14 @@ export class Merge {
     const term = this.#term;
     const { store } = term.copy;
     if (this.compare(listed)) return;
+    const isLate = this.relation === "behind" && record.addedAt > store.horizon;
     term.atomically(() => {
       term.write(record);
-      this.#writeChanges(listed);
+      this.#writeChanges(isLate && scheduleOf(record) === undefined ? lateJob(listed) : listed);
       this.compare(listed);
       const job = store.get(record);
       if (job !== undefined && record.addedAt <= store.horizon) this.#quarantine(job);
-      else if (job !== undefined && this.relation === "behind") this.#admitLate(job);
+      else if (job !== undefined && isLate) this.#admitLate(job);
     });
   }
 
@@ -123,6 +124,7 @@ export class Merge {
     const { relation } = this;
     term.atomically(() => {
       for (const [job, listed] of this.#differing) this.#decide(job, listed, relation);
+      if (relation === "ahead") this.#resetLateJobs();
       this.#mergeValues(relation);
       for (const job of store.jobs()) {
         if (this.#held.has(job)) continue;
@@ -144,13 +146,25 @@ export class Merge {
   #decide(job: StoredJob, listed: JobSummary, relation: Relation): void {
     const { record } = job;
     if (this.#term.copy.store.getEvenRemoved(record) !== job) return;
-    const own = summaryOf(job);
-    const merged = mergedJob(own, listed, relation);
-    if (!areSame(merged, own)) {
-      this.#term.write({ type: "reset", producer: record.producer, seq: record.seq });
-      this.#writeChanges(merged);
-    }
+    const merged = mergedJob(summaryOf(job), listed, relation);
+    this.#reset(job, merged);
     if (areSame(merged, listed)) this.agreed.set(job, job.revision);
+  }
+
+  /** The leader's own copy is the superseded one. */
+  #resetLateJobs(): void {
+    const { store } = this.#term.copy;
+    for (const job of store.jobsEvenRemoved()) {
+      const isLate = !this.#held.has(job) && job.record.addedAt > this.#horizon;
+      if (isLate && scheduleOf(job.record) === undefined) this.#reset(job, lateJob(summaryOf(job)));
+    }
+  }
+
+  #reset(job: StoredJob, summary: JobSummary): void {
+    if (areSame(summary, summaryOf(job))) return;
+    const { record } = job;
+    this.#term.write({ type: "reset", producer: record.producer, seq: record.seq });
+    this.#writeChanges(summary);
   }
 
   #writeChanges(summary: JobSummary): void {
