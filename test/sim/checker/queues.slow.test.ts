@@ -43,5 +43,7 @@ test.each([
   const plan = planOf("file", calls(2_000, { kind: "add", ...job }), calls(3_000, ...later));
   expect((await simulate(plan)).violations).toEqual([]);
   vi.spyOn(owner.prototype, method).mockReturnValue(result);
-  expect((await simulate(plan)).violations).toMatchObject([{ promise: "commands take effect" }]);
+  const promises = (await simulate(plan)).violations.map(({ promise }) => promise);
+  // The removed job starts, which its sequential model rejects too.
+  expect(promises).toEqual([...(method === "remove" ? ["like a single server"] : []), "commands take effect"]);
 });
