@@ -1,10 +1,49 @@
 /** When the guarantees of this workload apply. */
-import type { History } from "../../../src/sim/checker/history.js";
+import { hadOutage, listedSince } from "../../../src/sim/checker/checks/conditions.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import { replicasOf } from "../../../src/sim/checker/queues/conditions.js";
+import { type Confirmed, isConfirmed, type Operation } from "./operations.js";
+
+/** The number of replicas beyond `copies`. */
+function sparesOf({ plan }: History): number {
+  return plan.slots.filter(({ store }) => store).length - plan.queue!.copies;
+}
 
 /**
  * Whether the queue must behave like a single server. With more than 2 × `copies` − 1 replicas, both sides of an outage
  * may continue. The plans never destroy a copy while another replica is unreachable.
  */
-export function isSingleServer({ plan, outages }: History): boolean {
-  return plan.slots.filter(({ store }) => store).length < 2 * plan.queue!.copies || outages.length === 0;
+export function isSingleServer(history: History): boolean {
+  return sparesOf(history) < history.plan.queue!.copies || history.outages.length === 0;
+}
+
+/** Whether the caller may have been answered by a replica that saw too few others. */
+function mayBeAnsweredAlone(history: History, { caller, called, settled }: Confirmed): boolean {
+  const replicas = replicasOf(history);
+  const isAloneAt = (replica: ProcessRecord, line: LineOf): boolean =>
+    isBefore(line, replica.exited) &&
+    listedSince(caller, replica, line) !== undefined &&
+    replicas.filter(
+      (one) => one === replica || (isBefore(line, one.ending) && listedSince(replica, one, line) !== undefined),
+    ).length < history.plan.queue!.copies;
+  return replicas.some((replica) => {
+    const changes = replica.memberEvents.filter((line) => isBefore(called, line) && isBefore(line, settled));
+    return isBefore(replica.started, settled) && [called, ...changes, settled].some((line) => isAloneAt(replica, line));
+  });
+}
+
+/**
+ * A call without its answer, if that is not guaranteed. A leader without enough copies still answers some calls:
+ *
+ * - Those of running jobs. In an outage, the other replicas may have continued without it.
+ * - Reads, if the others are too few to continue. It may show a change that is unconfirmed, or lack a running job's.
+ */
+export function asGuaranteed(history: History, operation: Operation): Operation {
+  if (!isConfirmed(operation)) return operation;
+  const { kind, called, settled } = operation;
+  const needsCopies =
+    sparesOf(history) > 0
+      ? (kind === "finish" || kind === "renew" || kind === "advance") && hadOutage(history, called.at, settled.at)
+      : kind === "get" || kind === "scheduler";
+  return needsCopies && mayBeAnsweredAlone(history, operation) ? { ...operation, answer: undefined } : operation;
 }

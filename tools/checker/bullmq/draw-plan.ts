@@ -26,15 +26,18 @@ export function drawBullPlan(randomSeed: number): BullPlan {
   const slots = drawSlots(dice, deployment);
   const faults = drawFaults(dice, slots, copies);
   const lockDuration = dice.pick([1_000, 2_000, 4_000]);
+  const atStart = dice.repeat(0, 2, (index) => drawUpsert(dice, `scheduler-${index}`));
   const stories = [
     ...dice.repeat(8, 16, (index) => drawJobCalls(dice, `job-${index}`, lockDuration)),
     ...dice.repeat(0, 1, () => drawSchedulerCalls(dice, "temporary")),
+    ...atStart.map((upsert) => dice.repeat(0, 8, () => upsert)),
   ];
   const steps = stories.flatMap((calls) => {
     const times = calls.map(() => drawTime(dice, faults)).sort((one, other) => one - other);
     return calls.map(
       (call, index): Step => ({
-        atMs: times[index]!,
+        // An upsert just before a whole second races with the start of a run.
+        atMs: call.isCron ? times[index]! - (times[index]! % 1_000) - 1 : times[index]!,
         slot: dice.between(0, slots.length - 1),
         do: "calls",
         stages: inTurn(dice.oneIn(3) ? [call, readOf(call)] : [call]),
@@ -54,7 +57,7 @@ export function drawBullPlan(randomSeed: number): BullPlan {
     seeds: 0,
     contacts: slots.length,
     queue: { copies },
-    bullmq: { worker, atStart: dice.repeat(0, 2, (index) => drawUpsert(dice, `scheduler-${index}`)) },
+    bullmq: { worker, atStart },
     slots,
     steps: [...steps, ...faults].sort((one, other) => one.atMs - other.atMs),
   };

@@ -1,12 +1,15 @@
 /** Checks of BullMQ's jobs. */
 import { hadEnding, hadOutage } from "../../../src/sim/checker/checks/conditions.js";
 import { type Guarantee, type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import { type History, isBefore } from "../../../src/sim/checker/history.js";
-import { isSingleServer } from "./conditions.js";
+import { type History, isBefore, type LineOf } from "../../../src/sim/checker/history.js";
+import { asGuaranteed, isSingleServer } from "./conditions.js";
 import { JobModel, type Rule } from "./job-model.js";
 import { firstUnexplained } from "./linearize.js";
 import { byKey, isConfirmed, type Operation, operationsOf } from "./operations.js";
 import { wasRemovedBefore } from "./scheduler-checks.js";
+
+/** BullMQ's code for a scheduler's run whose ID another job has. */
+const takenIdCode = "-10";
 
 const guaranteeOfRule: readonly (readonly [Rule, Guarantee])[] = [
   ["delays", "no early start"],
@@ -19,7 +22,9 @@ function callsByJob(history: History): [string, Operation[]][] {
   const kinds = ["add", "get", "changeDelay", "promote", "retry", "remove", "claim", "renew", "finish"] as const;
   return Array.from(byKey(history, ...kinds), ([id, calls]) => [
     id,
-    calls.filter((call) => isConfirmed(call) || (call.kind !== "get" && call.kind !== "renew")),
+    calls
+      .map((call) => asGuaranteed(history, call))
+      .filter((call) => isConfirmed(call) || (call.kind !== "get" && call.kind !== "renew")),
   ]);
 }
 
@@ -57,16 +62,30 @@ export function* noJobLost(history: History): Iterable<Violation> {
   }
 }
 
-/** A call times out only next to a fault, and otherwise fails only because its own process shuts down. */
+/** Each failed call has the cause that its error states. */
 export function* errorsHaveCauses(history: History): Iterable<Violation> {
-  for (const { name, caller, called, settled, answer } of operationsOf(history)) {
-    if (settled === undefined || answer !== undefined) continue;
-    const { code, text, at } = settled;
-    const hasCause =
-      code === "timeout"
-        ? hadOutage(history, called.at, at) || hadEnding(history, called.at, at)
-        : code === "closed" && isBefore(caller.ending, settled);
-    if (!hasCause)
-      yield violation("result or stated error", `${name} has failed with ${code}: ${text}`, called, settled);
+  for (const operation of operationsOf(history)) {
+    const { name, called, settled, answer } = operation;
+    if (settled === undefined || answer !== undefined || hasCause(history, operation, settled)) continue;
+    yield violation(
+      "result or stated error",
+      `${name} has failed with ${settled.code}: ${settled.text}`,
+      called,
+      settled,
+    );
+  }
+}
+
+function hasCause(history: History, { key, caller, called }: Operation, settled: LineOf<"settled">): boolean {
+  switch (String(settled.code)) {
+    case "timeout":
+      return hadOutage(history, called.at, settled.at) || hadEnding(history, called.at, settled.at);
+    case "closed":
+      return isBefore(caller.ending, settled);
+    // As on Redis, a slow upsert finds the job of its first run if a removal has made the queue forget that it has run.
+    case takenIdCode:
+      return wasRemovedBefore(history, key!, settled);
+    default:
+      return false;
   }
 }

@@ -116,8 +116,11 @@ export class JobModel implements Model<State> {
       }
       case "renew":
         return changeIf(hasLock, lease ? { ...job, lease: { ...lease, endAtMs } } : job);
-      case "finish":
-        return changeIf(hasLock, finished(job, operation));
+      case "finish": {
+        // A success that a superseded leader has taken is a fact. It fences whichever token has the lock by then.
+        const isFact = isSuccess(operation) && !answer?.isRefused && suspended.some((one) => one.token === token);
+        return changeIf(hasLock || isFact, finished(job, operation));
+      }
       case "remove":
         return state === "waiting" && answer?.isRefused ? [job] : changeIf(state !== "active", null);
       case "promote":
@@ -136,6 +139,10 @@ function isShown({ label, attemptsMade, state, result }: Job, view: JobView | un
   return (
     view?.label === label && view.attemptsMade === attemptsMade && view.finished === finished && view.result === result
   );
+}
+
+function isSuccess({ destination }: Operation): boolean {
+  return destination === "completed" || destination === "removed";
 }
 
 function finished({ label, attemptsMade }: Job, { destination, delayMs, result, called }: Operation): State {

@@ -1,7 +1,7 @@
 /** Checks of BullMQ's job schedulers. A plan never changes the interval of one. */
 import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
 import { type History, isBefore, type LineOf } from "../../../src/sim/checker/history.js";
-import { isSingleServer } from "./conditions.js";
+import { asGuaranteed, isSingleServer } from "./conditions.js";
 import { firstUnexplained, type Model } from "./linearize.js";
 import { byKey, type Confirmed, isConfirmed, type Operation, operationsOf } from "./operations.js";
 
@@ -39,7 +39,9 @@ export function wasRemovedBefore(history: History, name: string, line: LineOf): 
 export function* schedulersFollowTheModel(history: History): Iterable<Violation> {
   if (!isSingleServer(history)) return;
   for (const [name, calls] of callsByScheduler(history)) {
-    const relevant = calls.filter(({ kind, answer }) => answer || kind === "schedule" || kind === "unschedule");
+    const relevant = calls
+      .map((call) => asGuaranteed(history, call))
+      .filter(({ kind, answer }) => answer || kind === "schedule" || kind === "unschedule");
     const stuck = firstUnexplained(existence, relevant);
     if (stuck === undefined) continue;
     const message = `no order of the calls on the scheduler ${name} explains the result of ${stuck.name}`;
@@ -53,13 +55,17 @@ export function* runsKeepTheirInterval(history: History): Iterable<Violation> {
   for (const [name, calls] of callsByScheduler(history)) {
     const everyMs = calls.find(({ kind }) => kind === "schedule")?.everyMs ?? 0;
     const plans = calls.filter(isConfirmed).filter(({ answer }) => answer.run);
-    const starts = startsOf(history, name).filter(({ settled }) => !wasRemovedBefore(history, name, settled));
+    const removedAtMs = calls.find(({ kind }) => kind === "unschedule")?.called.at ?? Number.POSITIVE_INFINITY;
+    const starts = startsOf(history, name).filter((start) => dueAtOf(start) < removedAtMs);
     for (const [index, start] of starts.entries()) {
       const previous = starts[index - 1];
       if (previous === undefined || dueAtOf(previous) === dueAtOf(start)) continue;
       const text = `the scheduler ${name} runs every ${everyMs} ms, but at ${dueAtOf(previous)} and ${dueAtOf(start)}`;
-      const plannings = [start, ...plans.filter((plan) => dueAtOf(plan) > dueAtOf(previous))];
-      const plannedByMs = Math.min(...plannings.map(({ settled }) => settled.at));
+      // A slow upsert may replace a planned run with an earlier one, so plans from before that one's start don't count.
+      const later = plans.filter(
+        (plan) => dueAtOf(plan) > dueAtOf(previous) && isBefore(previous.called, plan.settled),
+      );
+      const plannedByMs = Math.min(...[start, ...later].map(({ settled }) => settled.at));
       const leftOutMs = dueAtOf(start) - everyMs;
       if (leftOutMs < dueAtOf(previous)) yield violation("no run doubled", text, previous.settled, start.settled);
       else if (leftOutMs > dueAtOf(previous) && leftOutMs > plannedByMs)
