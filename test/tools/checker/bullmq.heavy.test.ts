@@ -1,4 +1,5 @@
 /** The real BullMQ on `hearsay/bullmq`, under faults in virtual time. */
+import { readdirSync, readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { drawBullPlan } from "../../../tools/checker/bullmq/draw-plan.js";
 import { operationsOf } from "../../../tools/checker/bullmq/operations.js";
@@ -16,6 +17,13 @@ test("random plans keep all guarantees, and reach leases, fenced tokens and sche
     expect.arrayContaining(["renew", "refused finish", "changeDelay", "promote", "retry", "advance", "unschedule"]),
   );
 }, 120_000);
+
+const folder = new URL("bullmq-regressions/", import.meta.url);
+
+test.each(readdirSync(folder))("%s", { timeout: 120_000 }, async (name) => {
+  const { violations } = await simulateBullmq(JSON.parse(readFileSync(new URL(name, folder), "utf8")));
+  expect(violations).toEqual([]);
+});
 
 test("a plan runs alike each time", async () => {
   const [first, second] = [await simulateBullmq(drawBullPlan(3)), await simulateBullmq(drawBullPlan(3))];

@@ -87,6 +87,9 @@ export class CommandRequests {
     const isReady = (): boolean =>
       this.#scheduler.isReconciled && (replication.isReplicated || replication.lacksReplicas);
     if (!isReady() && !(await this.#hold(isReady))) return this.#unready;
+    // A leader that is cut off misses renewals and results. Its verdict that a job has stalled would outrank those.
+    const expiresLeases = replication.isReplicated && batch.commands.some(({ name }) => name === "reclaim");
+    if (expiresLeases && !(await this.#whileReplicated(replication.mayAnswer()))) return this.#unready;
     const { answer, isApplied, hasStartedJob } = this.#run(batch);
     const isEverywhere = replication.barrier("everywhere");
     replication.flush();

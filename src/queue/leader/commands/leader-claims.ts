@@ -129,18 +129,18 @@ export class LeaderClaims {
     if (claim !== undefined) this.#scheduler.links.get(member)?.release(name, claim.version);
     if (job === undefined) {
       // The job is at a replica that this leader has not met yet, and must not run again when that one returns.
-      const isNews =
-        claim !== undefined &&
-        destination.to === "completed" &&
-        !store.knows(keyOf(name)) &&
-        term.write(done(keyOf(name), now));
-      return isNews || isResent ? {} : { refusal: "missing" };
+      // But a completion record deletes it, so it can't stand for a job that is to be retained.
+      const isDeleted = claim !== undefined && destination.to === "completed" && destination.keep.count === 0;
+      const isNews = isDeleted && !store.knows(keyOf(name)) && term.write(done(keyOf(name), now));
+      return isNews ? {} : { refusal: "missing" };
     }
-    const isOver = claim === undefined ? workerOf(job) === undefined : claim.version <= extensionOf(job).endedVersion;
-    // An attempt's outcome outlives the result of its command if its leader is superseded, or runs release 0.6.
-    if (isOver && isResent && !extensionOf(job).isStalled) return {};
+    const { endedVersion, isStalled } = extensionOf(job);
+    // An attempt's outcome outlives the result of its command if its leader is superseded, or runs release 0.6. If a
+    // later attempt has ended, this one was fenced.
+    if (isResent && claim?.version === endedVersion && !isStalled) return {};
     // The worker was taken for dead, but nobody else has started the job since.
-    if (claim !== undefined && !isOver && stateOf(job) === "waiting") this.#writer.change(adopted(job, member, claim));
+    if (claim !== undefined && claim.version > endedVersion && stateOf(job) === "waiting")
+      this.#writer.change(adopted(job, member, claim));
     const refusal = whyFenced(job, token, member);
     if (refusal !== undefined) return { refusal };
     this.#scheduler.links.get(workerOf(job)!)?.revoke(job.record);
