@@ -16,13 +16,13 @@ export const bullmqBugs = {
     from: "?.renew(idOf(job.record), now + leaseMs);",
     to: ";",
   }),
-  "unfenced-token": bullBug("one token finishes", 10, { file: claims, from: "stored === token", to: "true" }),
-  "upsert-restarts-interval": bullBug("no run doubled", 4, {
+  "unfenced-token": bullBug("one token finishes", 1, { file: claims, from: "stored === token", to: "true" }),
+  "upsert-restarts-interval": bullBug("no run doubled", 1, {
     file: schedulers,
     from: "old.isPending ? old.nextAt :",
     to: "old.isPending ? now :",
   }),
-  "upsert-drops-overdue-run": bullBug("no run skipped", 40, {
+  "upsert-drops-overdue-run": bullBug("no run skipped", 12, {
     file: schedulers,
     from: "isOverdue || hasRun",
     to: "hasRun",
