@@ -33,7 +33,10 @@ async function scheduleWorld() {
         const at = Number(key!.split(":")[2]);
         started.push({ minute: (at - origin) / minuteMs, lateMs: schedule.clockMs() - at });
       });
-    return { peer, queue, work, setError: (ms: number) => void (errorMs = ms) };
+    function setError(ms: number) {
+      errorMs = ms;
+    }
+    return { peer, queue, work, setError };
   }
   return {
     ...world,
