@@ -6,6 +6,7 @@
  */
 
 import { lruSet } from "../../../core/collections/lru.js";
+import { formatOf } from "../../group/members.js";
 import type { StoredJob } from "../../model/job-index.js";
 import { stateOf } from "../../model/job-life-cycle.js";
 import {
@@ -13,6 +14,7 @@ import {
   errorCharactersMax,
   idOf,
   keyOf,
+  latestFormat,
   type StateExtension,
   type StateRecord,
   scheduleOf,
@@ -132,7 +134,9 @@ export class LeaderClaims {
       // But a completion record deletes it, so it can't stand for a job that is to be retained.
       const isDeleted = claim !== undefined && destination.to === "completed" && destination.keep.count === 0;
       const isNews = isDeleted && !store.knows(keyOf(name)) && term.write(done(keyOf(name), now));
-      return isNews ? {} : { refusal: "missing" };
+      // A leader of release 0.6 hands over without its results, so there the first try has most likely deleted the job.
+      const mayBeOwn = isDeleted && isResent && term.group.replicas.some((one) => formatOf(one) < latestFormat);
+      return isNews || mayBeOwn ? {} : { refusal: "missing" };
     }
     const { endedVersion, isStalled } = extensionOf(job);
     // An attempt's outcome outlives the result of its command if its leader is superseded, or runs release 0.6. If a
