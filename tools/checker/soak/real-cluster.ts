@@ -190,18 +190,23 @@ class RealCluster implements Cluster {
 
   /** The earlier releases that a process chooses from. Without any, it runs today's code. */
   #releasesFor(number: number, slot: number, volume: number): Programs["releases"] {
-    const { plan } = this.history;
+    const { plan, processes } = this.history;
     const { releases } = this.#programs;
     const since = (first: string) => releases.filter(({ version }) => isAtLeast(first, version));
     if (plan.queue === undefined) {
       if (number % 2 !== 0) return [];
       return isLoneSurvivor(plan, slot) ? since("0.6") : releases;
     }
-    const isOlder = (number + plan.randomSeed) % 2 === 0;
-    // Release 0.5 neither recovers from a takeover of its file, nor knows the file of another network.
-    if (plan.slots.some((one) => one.volume === volume)) return isOlder ? since("0.6") : [];
-    if (plan.slots[slot]!.isBystander) return releases;
-    return isOlder ? since("0.5") : [];
+    const { isBystander, store } = plan.slots[slot]!;
+    // Earlier releases refuse a file that today's has opened. So a file is only ever upgraded, and a shared one never.
+    if (plan.slots.some((one) => one.volume === volume)) return plan.randomSeed % 2 === 0 ? since("0.6") : [];
+    if (isBystander) return releases;
+    const isUpgraded = processes.some(
+      ({ slot, spawned }) => slot.store === "file" && spawned.volume === volume && spawned.release === undefined,
+    );
+    if ((number + plan.randomSeed) % 2 !== 0 || (store === "file" && isUpgraded)) return [];
+    // Today's replicas refuse those of release 0.5.
+    return since(store === undefined ? "0.5" : "0.6");
   }
 
   #read(): void {
