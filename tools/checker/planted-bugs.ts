@@ -270,7 +270,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     "if (stepMs < stepMinMs) return now;",
     "return now;",
   ),
-  "no-poison-guard": queueBug("no job lost", 16, "leader/scheduler", "link.member.name !== reserved", "true"),
+  "no-poison-guard": queueBug("no job lost", 411, "leader/scheduler", "link.member.name !== reserved", "true"),
   "unreported-attempts": queueBug(
     "no job repeated",
     1,

@@ -13,9 +13,9 @@ function ruleBug(foundBy: number, file: string, from: string, to: string) {
 /** The bugs, by their names for `--plant`. */
 export const queueRuleBugs = {
   // A later leader outranks an earlier one. Here the earlier one's copy wins.
-  "earlier-term-wins": ruleBug(16, "model/history", "last.term - otherLast.term ||", "otherLast.term - last.term ||"),
+  "earlier-term-wins": ruleBug(6, "model/history", "last.term - otherLast.term ||", "otherLast.term - last.term ||"),
   // A leader acts on its own only while it knows that it leads. Here its lease never ends.
-  "endless-lease": ruleBug(190, "replication/lease", "now < sentAt + leaseMs", "true"),
+  "endless-lease": ruleBug(30, "replication/lease", "now < sentAt + leaseMs", "true"),
   // A resend returns the first result. Here it runs again.
-  "forgotten-result": ruleBug(6, "leader/commands/executor", "copy.store.calls.get(sender)", "undefined"),
+  "forgotten-result": ruleBug(16, "leader/commands/executor", "copy.store.calls.get(sender)", "undefined"),
 };

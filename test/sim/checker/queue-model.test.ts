@@ -15,8 +15,8 @@ class ModelStory extends Story {
   readonly #client: number;
   #processes: number;
 
-  constructor(replicas = [file, file, file], copies = 2, settings = {}) {
-    super([...replicas, {}], { queue: { copies }, features: { settings, claims: false } });
+  constructor(replicas = [file, file, file], copies = 2, settings = {}, client = {}) {
+    super([...replicas, client], { queue: { copies }, features: { settings, claims: false } });
     this.#client = this.#processes = replicas.length + 1;
   }
 
@@ -289,6 +289,22 @@ describe("the guarantee", () => {
     };
     expect(coverage(undefined)).toEqual({ confirmed: 2, checked: 2, isValid: false });
     expect(coverage("0.6")).toEqual({ confirmed: 2, checked: 0, isValid: true });
+  });
+
+  test("applies to a caller of release 0.6 until it calls remove", () => {
+    const story = new ModelStory(undefined, 2, {}, { release: "0.6" });
+    story.adds(20, "a");
+    expect(story.periodsS).toEqual(always);
+    story.onKey(30, "remove", {}, missing);
+    expect(story.periodsS[0]).toEqual([0, 30]);
+  });
+
+  test.each([
+    [2, true],
+    [3, false],
+  ])("lets a leader of %i replicas show an unconfirmed job during an outage: %s", (count, isValid) => {
+    const story = new ModelStory(Array(count).fill(file)).freezes(20, 1, 20);
+    expect(story.gets(25, "a", story.adds([21, 41], "a")).gets(30).isValid).toBe(isValid);
   });
 
   test.each([

@@ -3,7 +3,7 @@ import { Dice } from "../dice.js";
 import { type Call, isKind, type Plan, type Slot, type Step } from "../plan.js";
 import { farMs } from "./client.js";
 import { Changes } from "./draw-changes.js";
-import { type Cast, evenSplit, failovers } from "./draw-failovers.js";
+import { type Cast, evenSplit, failovers, freeze } from "./draw-failovers.js";
 
 /** Replicas start one after another, so that their order of succession is known. */
 const staggerMs = 400;
@@ -33,6 +33,8 @@ interface Episode {
   readonly atMs: number;
   readonly forMs: number;
   readonly cast: Cast;
+  /** A leader with an unconfirmed change waits for its followers anyway. Only an idle one depends on its lease. */
+  readonly isIdle: boolean;
 }
 
 /** Most plans have three replicas and two copies. Those with four or five and two copies can split. */
@@ -59,9 +61,11 @@ export function drawContentionPlan(randomSeed: number): Plan {
   let atMs = setUpMs + 2 * leadMs;
   for (let number = 0, episodes = dice.pick([1, 1, 2, 2, 3]); number < episodes; number++) {
     const forMs = dice.between(13_000, 18_000);
-    const faults = (canSplit && !dice.oneIn(4) ? evenSplit : dice.pick(failovers))(dice, cast, forMs);
+    const isIdle = !backlog && dice.oneIn(5);
+    const failover = isIdle && dice.oneIn(2) ? freeze : dice.pick(failovers);
+    const faults = (canSplit && !dice.oneIn(4) ? evenSplit : failover)(dice, cast, forMs);
     script.steps.push(...faults.map((step) => ({ ...step, atMs: atMs + step.atMs })));
-    script.play({ number, atMs, forMs, cast });
+    script.play({ number, atMs, forMs, cast, isIdle });
     const restarted = faults.filter((step) => "downMs" in step).map(({ slot }) => slot);
     cast = { ...cast, replicas: [...cast.replicas.filter((slot) => !restarted.includes(slot)), ...restarted] };
     atMs += forMs + leadMs + dice.pick([3_000, 8_000]);
@@ -109,8 +113,7 @@ class Script {
   play(episode: Episode): void {
     const dice = this.#dice;
     const { atMs, forMs, cast } = episode;
-    // A leader with an unconfirmed change waits for its followers anyway. Only an idle one depends on its lease.
-    if (!this.#topics.backlog && dice.oneIn(5)) {
+    if (episode.isIdle) {
       this.#postpone(episode, false);
       if (this.#topics.expiry) this.#retry(episode);
       return;
@@ -147,9 +150,10 @@ class Script {
 
   /** The new leader postpones a job that the old one sees become due, and perhaps changes too. */
   #postpone(episode: Episode, isContested: boolean): void {
-    const { number, atMs, forMs, cast } = episode;
+    const { number, atMs, forMs, cast, isIdle } = episode;
     const [key, changes] = [`postponed-${number}`, this.#changes];
-    const dueMs = this.#dice.between(takeoverMs + 2_000, forMs);
+    // Starting the job would be a change, so an idle leader often has none that becomes due.
+    const dueMs = isIdle && this.#dice.oneIn(2) ? changes.far() : this.#dice.between(takeoverMs + 2_000, forMs);
     this.#call(atMs - leadMs, [changes.add(key, { delayMs: leadMs + dueMs })]);
     this.#call(atMs + takeoverMs, [changes.update(key, changes.far())], this.#survivorOf(episode));
     if (isContested)

@@ -29,7 +29,8 @@ const drain: Failover = (dice, { replicas }, forMs) => [
   { atMs: 0, slot: replicas[0]!, do: "drain", downMs: dice.pick([0, forMs]) },
 ];
 
-const freeze: Failover = (dice, { replicas }, forMs) => [
+/** The leader wakes without knowing that time has passed. */
+export const freeze: Failover = (dice, { replicas }, forMs) => [
   { atMs: 0, slot: replicas[0]!, do: dice.pick(["freeze", "freeze", "suspend"]), forMs },
 ];
 

@@ -70,7 +70,7 @@ class Search<State> {
     if (!this.#isNew(state, done, used)) return false;
     const first = open[0]![1];
     const { index: endIndex, at: latestMs } = first.to!;
-    if (endIndex > (this.furthest?.operation.to!.index ?? -1)) this.furthest = { operation: first, state, previous };
+    if (endIndex > (this.furthest?.operation.to?.index ?? -1)) this.furthest = { operation: first, state, previous };
     const ready = open.filter(([, { from }]) => from.index <= endIndex);
     // A read that fits now constrains nothing that follows, so no other place needs to be tried for it.
     const reads = ready.filter(([, one]) => one.isRead && one.apply(state, latestMs).length > 0);

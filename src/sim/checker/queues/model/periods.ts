@@ -1,6 +1,7 @@
 /** When a queue must behave like a single server. All of it follows from the faults. */
 import { areAtLeast, detectionMs, endedAbruptly } from "../../checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../../history.js";
+import { isKind } from "../../plan.js";
 import {
   copiesOf,
   isMergedAt,
@@ -33,7 +34,7 @@ export function contains({ fromMs, toMs }: Period, from: LineOf, to: LineOf): bo
   return fromMs <= from.at && to.at < toMs;
 }
 
-/** Whether a process that uses the queue runs a release without this guarantee. Its resends take effect twice. */
+/** Whether a process that uses the queue runs a release without this guarantee. */
 export function isOlderMember(process: ProcessRecord): boolean {
   return !process.slot.isBystander && !areAtLeast("0.7", process);
 }
@@ -67,9 +68,7 @@ function exceptionsIn(history: History): Period[] {
   const outages = outagesIn(history);
   const absences = replicasOf(history).flatMap((process) => absenceOf(history, process) ?? []);
   const othersThan = ({ process }: Absence): Absence[] => absences.filter((one) => one.process.slot !== process.slot);
-  const exceptions: Period[] = history.processes
-    .filter(isOlderMember)
-    .map(({ spawned, exited }) => ({ fromMs: spawned.at, toMs: exited?.at ?? never }));
+  const exceptions = history.processes.filter(isOlderMember).flatMap(exceptionsBy);
   for (const loss of absences.filter(({ process }) => losesCopy(history, process))) {
     exceptions.push(...overlapsOf(loss, [...outages, ...othersThan(loss)]));
     if (steadyReplicas(history, loss.fromMs - transitMs(history), loss.fromMs).length === 0 || copies === 1)
@@ -85,6 +84,14 @@ function exceptionsIn(history: History): Period[] {
   }
   const strangers = replicasOf(history).filter((replica) => isUninformed(history, replica));
   return [...exceptions, ...outages, ...strangers.map(({ started }) => ({ fromMs: started!.at, toMs: started!.at }))];
+}
+
+/** An older replica keeps no history. An older caller sends some calls without a number, so a resend runs again. */
+function exceptionsBy({ slot, spawned, exited, calls }: ProcessRecord): Period[] {
+  if (slot.store !== undefined) return [{ fromMs: spawned.at, toMs: exited?.at ?? never }];
+  return calls
+    .filter(({ plan }) => isKind(plan, "remove", "retry", "pause", "resume"))
+    .map(({ called, settled }) => ({ fromMs: called.at, toMs: (settled ?? exited)?.at ?? never }));
 }
 
 /** Each includes its recovery. A wrong clock makes no replica unreachable, and a shared file does. */
@@ -107,7 +114,7 @@ function absenceOf(history: History, process: ProcessRecord): Absence | undefine
   if (!endedAbruptly(process) && !losesCopy(history, process) && stayers.length >= copiesOf(history).max)
     return undefined;
   const successor = history.processes.find((one) => one.slot === slot && one.ready && isBefore(ending, one.ready));
-  return { process, fromMs: ending!.at, toMs: Math.max(successor?.ready!.at ?? 0, exited?.at ?? never) + repairMs };
+  return { process, fromMs: ending!.at, toMs: Math.max(successor?.ready?.at ?? 0, exited?.at ?? never) + repairMs };
 }
 
 function overlapsOf(period: Period, others: readonly Period[]): Period[] {
