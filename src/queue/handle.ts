@@ -4,6 +4,7 @@ import { HearsayError } from "../api/errors.js";
 import { limit } from "../api/options/call-options.js";
 import { checkNames, choice } from "../api/options/option-names.js";
 import type { PayloadOf } from "../api/topics/topic-types.js";
+import type { CommandOptions } from "./client/client.js";
 import { DeclaredSchedules } from "./client/declared-schedules.js";
 import { queueClosedError } from "./client/errors.js";
 import { readLog, readSchedules, type Send, sweep } from "./client/paging.js";
@@ -241,7 +242,7 @@ export class QueueHandle<Value> implements Queue<Value> {
   }
 
   async counts(options: QueueCallOptions = {}): Promise<QueueCounts> {
-    return (await this.#sender(options, "read")("status", {})).value!.status.counts;
+    return (await this.#sender(options, { lane: "read", callName: "counts" })("status", {})).value!.status.counts;
   }
 
   async status(options: QueueCallOptions = {}): Promise<QueueStatus> {
@@ -288,11 +289,11 @@ export class QueueHandle<Value> implements Queue<Value> {
       );
   }
 
-  #sender(options: QueueCallOptions, lane?: "read"): Send {
+  #sender(options: QueueCallOptions, how?: Pick<CommandOptions, "lane" | "callName">): Send {
     checkNames(options, optionsOf.call);
     return (name, args, records) => {
       this.#mustBeOpen();
-      return this.#endpoint.track(this.#endpoint.client.command(this, name, args, { ...options, records, lane }));
+      return this.#endpoint.track(this.#endpoint.client.command(this, name, args, { ...options, ...how, records }));
     };
   }
 

@@ -8,7 +8,6 @@ import { idOf } from "./model/records.js";
 import { termAfter } from "./model/versions.js";
 import type { ReplicaSettings } from "./options.js";
 import { type ReplicaOp, type Reply, type Request, refusal } from "./protocol/messages.js";
-import { Absences } from "./replication/absences.js";
 import { Follower } from "./replication/follower.js";
 import { LocalCopy } from "./replication/local-copy.js";
 import { isMember, type ReplicaState, transition } from "./replication/replica-life-cycle.js";
@@ -21,7 +20,6 @@ export class Replica implements OwnReplica {
   readonly state: ReplicaState = "opening";
   readonly copy: LocalCopy;
   readonly follower: Follower;
-  readonly absences: Absences;
   /** Set while this replica leads. */
   readonly leader: Leader | undefined;
   readonly #group: Group;
@@ -49,7 +47,6 @@ export class Replica implements OwnReplica {
       () => this.leader?.clockStepped(),
     );
     this.follower = new Follower(group, this.copy);
-    this.absences = new Absences(group, this.copy);
   }
 
   get role(): ReplicaRole {
@@ -73,7 +70,6 @@ export class Replica implements OwnReplica {
     const group = this.#group;
     this.copy.clock.setAlone(group.replicas.every(({ name }) => name === group.self));
     this.copy.holdings.membersChanged(group.replicas);
-    if (isMember(this.state)) this.absences.membersChanged(this.leader?.isElected === true);
     if (hasNewLeader) this.follower.endSession();
     if (group.leader?.name !== group.self || !isMember(this.state)) this.#resign();
     else (this.leader ?? this.#stand()).membersChanged();

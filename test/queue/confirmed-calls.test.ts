@@ -279,6 +279,41 @@ describe("a leader without enough replicas", () => {
     expect(outcomes(await until(reads(app.queue)))).toEqual(["fulfilled", "fulfilled"]);
   });
 
+  test.each(["crash", "drain"])("answers reads if its follower's successor has joined before the %s", async (end) => {
+    const { network, replicas, app, start, until } = await cluster("AB");
+    // A frozen process stays listed for a while, as a crashed one can.
+    if (end === "crash") network.freeze(replicas[1].peer);
+    const successor = await start("C");
+    expect((await until(app.queue.status())).replicas).toHaveLength(3);
+    await (end === "crash" ? network.crash(replicas[1].peer) : until(replicas[1].peer.drain()));
+    await network.advance(70_000);
+    network.crash(replicas[0].peer);
+    await network.advance(20_000);
+    expect(outcomes(await until(reads(successor.queue)))).toEqual(["fulfilled", "fulfilled"]);
+  });
+
+  test("answers no read if it is cut off while one of three replicas restarts", async () => {
+    const { network, replicas, until } = await cluster("ABC");
+    await until(replicas[2].peer.drain());
+    await network.advance(5_000);
+    network.partition([replicas[0].peer]);
+    await network.advance(120_000);
+    expect(outcomes(await until(reads(replicas[0].queue)))).toEqual(["timeout", "timeout"]);
+  });
+
+  test("lets a listener subscribe, which then misses no event when the queue continues", async () => {
+    const { network, replicas, app, start, until } = await cluster("ABC");
+    await until(app.queue.add("mail"));
+    for (const { peer } of replicas) network.crash(peer);
+    await network.advance(20_000);
+    const { queue } = await start("A");
+    const types = [];
+    queue.work(() => {});
+    await until(queue.listen(({ type }) => types.push(type)));
+    await start("B");
+    expect(types).toEqual(["running", "completed", "drained"]);
+  });
+
   test.each([
     ["the only other one has crashed", "AB", "crash"],
     ["the others have left", "ABC", "drain"],

@@ -24,6 +24,7 @@ export function transcribe(namesByPeer: ReadonlyMap<string, string>) {
     if (type === "history") return `history(${record.spans.map(spanText).join(" ")})`;
     if (type === "mark") return `mark(${spanText(record)})`;
     if (type === "entry") return `entry(${record.name}${record.value === "" ? " deleted" : ""})`;
+    if (type === "replicaCount") return `replicas(${record.count})`;
     if (type === "pause") return record.isPaused ? "paused" : "unpaused";
     const detail = record.phase ?? record.outcome ?? (type === "attribute" ? record.name : undefined);
     if (record.seq === 0) return `${type}(${detail})`;

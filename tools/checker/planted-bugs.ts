@@ -281,13 +281,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   "silent-drain": queueBug("drain reports losses", 1, "replica", "unsaved.length === 0 ||", "true ||"),
   "short-delay": queueBug("no early start", 1, "leader/admission", "now + record.dueAt", "now + (record.dueAt >> 1)"),
   "extra-attempt": queueBug("attempts count", 2, "model/transitions", "made >= attempts", "made > attempts"),
-  "forgotten-pause": queueBug(
-    "commands take effect",
-    39,
-    "model/store",
-    "[this.pause, ...this.entries",
-    "[...this.entries",
-  ),
+  "forgotten-pause": queueBug("commands take effect", 39, "model/store", "  this.pause,", ""),
   "skipped-run": {
     ...queueBug(
       "no run skipped",

@@ -27,6 +27,8 @@ const callNames: { readonly [Name in CommandName]?: string } = {
 /** Options of {@link Client.command}. */
 export interface CommandOptions extends QueueCallOptions {
   readonly records?: readonly QueueRecord[] | undefined;
+  /** What an error calls it, if several calls share the command. */
+  readonly callName?: string;
   /** Default: the command's usual one. */
   readonly lane?: LaneName | undefined;
 }
@@ -88,7 +90,7 @@ export class Client {
   ): Promise<ResultOf<Name>> {
     const { queue, changes } = this.#group;
     if (changes.isEnded) return Promise.reject(queueClosedError(queue));
-    return this.wait(owner, callNames[name] ?? name, options, ({ resolve, reject }) =>
+    return this.wait(owner, options.callName ?? callNames[name] ?? name, options, ({ resolve, reject }) =>
       this.lanes[options.lane ?? lanes[name]].push(name, args, options.records, {
         onResult(result) {
           const error = errorOf(queue, result);

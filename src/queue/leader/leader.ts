@@ -108,10 +108,6 @@ export class Leader implements Term {
     return this.handover.state === "stranded";
   }
 
-  get isElected(): boolean {
-    return this.#replication.isElected;
-  }
-
   get isReplicated(): boolean {
     return this.#replication.isReplicated;
   }

@@ -25,7 +25,7 @@ export interface Moment {
 /** Whether standbys have this record too. They may have to continue the queue, and must then obey it. */
 export function isForStandbys(record: QueueRecord): boolean {
   if (record.type === "entry") return /^(?:setting|schedule|label):/.test(record.name);
-  return record.type === "pause" || record.type === "resetValues";
+  return record.type === "pause" || record.type === "resetValues" || record.type === "replicaCount";
 }
 
 const tombstonesMax = 10_000;

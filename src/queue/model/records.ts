@@ -223,8 +223,6 @@ export interface VoteRecord {
   /** The highest term that it has voted for, and that term's leader. */
   readonly term: number;
   readonly leader: string;
-  /** The most replicas that it has seen at one time. */
-  readonly replicasMax: number;
 }
 
 /**
@@ -276,6 +274,8 @@ export type QueueRecord =
   | { readonly type: "clock"; readonly skewMs: number }
   /** The replica has become a standby. */
   | { readonly type: "clear" }
+  /** See `replica-count.ts`. */
+  | { readonly type: "replicaCount"; readonly count: number }
   /** Replaces the history of the copy. */
   | { readonly type: "history"; readonly spans: readonly TermSpan[] }
   /** Extends the last span of the history, if that has this term. */

@@ -73,7 +73,9 @@ export class Store {
   readonly completedBytes: number = 0;
   readonly pause: PauseRecord = neverPaused;
   readonly history: History = [];
-  readonly vote: VoteRecord = { type: "vote", term: 0, leader: "", replicasMax: 0 };
+  readonly vote: VoteRecord = { type: "vote", term: 0, leader: "" };
+  /** The number of the queue's replicas, as the last leader has said it. */
+  readonly replicaCount: number = 0;
   /** An unknown job that was added up to this time may have been completed and forgotten. */
   readonly horizon: number = neverForgotten;
   /** Whether it was emptied because other replicas had the jobs, and has had no copy since. */
@@ -185,6 +187,9 @@ export class Store {
         return true;
       case "mark":
         return this.#mark(record);
+      case "replicaCount":
+        this.#writable.replicaCount = record.count;
+        return true;
       case "vote":
         this.#writable.vote = record;
         return true;
@@ -233,9 +238,14 @@ export class Store {
     if (this.isCleared) for (const producer of this.#idle) producer.doneAt = Math.max(producer.doneAt, now);
   }
 
-  /** The pause, the entries and the results of commands. */
+  /** The pause, the entries, the results of commands, and the number of replicas. */
   values(): QueueRecord[] {
-    return [this.pause, ...this.entries.records(), ...this.calls.records()];
+    return [
+      this.pause,
+      ...this.entries.records(),
+      ...this.calls.records(),
+      { type: "replicaCount", count: this.replicaCount },
+    ];
   }
 
   /** The completion records, read lazily. */

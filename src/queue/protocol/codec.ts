@@ -50,6 +50,7 @@ const codes = {
   vote: 24,
   calledState: 25,
   termEntry: 26,
+  replicaCount: 27,
 } as const;
 
 class PageWriter {
@@ -169,7 +170,9 @@ function writeFields(to: PageWriter, record: QueueRecord): PageWriter {
     case "mark":
       return to.uint(record.term).uint(record.position).uint(record.confirmed);
     case "vote":
-      return to.uint(record.term).string(record.leader).uint(record.replicasMax);
+      return to.uint(record.term).string(record.leader);
+    case "replicaCount":
+      return to.uint(record.count);
     case "settled":
       return to.uint(record.seq).uint(record.version);
     case "result":
@@ -331,7 +334,9 @@ function readFields(from: PageReader, code: number, producer: string): QueueReco
     case codes.mark:
       return { type: "mark", term: from.varint(), position: from.varint(), confirmed: from.varint() };
     case codes.vote:
-      return { type: "vote", term: from.varint(), leader: from.string(), replicasMax: from.varint() };
+      return { type: "vote", term: from.varint(), leader: from.string() };
+    case codes.replicaCount:
+      return { type: "replicaCount", count: from.varint() };
     case codes.calledState: {
       const versions = { retriedVersion: from.varint(), payloadVersion: from.varint() };
       return Object.assign(readFields(from, from.u8(), producer) as StateRecord, versions);

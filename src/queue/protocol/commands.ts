@@ -301,7 +301,8 @@ export type Handlers<Names extends CommandName> = {
 /**
  * Commands of one lane run in order. Each lane waits for something else, and must not hold up the others:
  *
- * - `status` needs only the leader, because an operator needs it most when the queue is unavailable.
+ * - `status` needs only the leader. An operator needs it most when the queue is unavailable, and a listener must have
+ *   subscribed before jobs start again.
  * - `read` waits until the leader knows that it still leads, and that what it has read is confirmed.
  * - `add` and `change` wait until `copies` replicas have the change.
  * - `work` is what running jobs need. It goes on with a full disk or missing copies, because finishing jobs helps then.
@@ -324,7 +325,7 @@ export const lanes: Readonly<Record<CommandName, LaneName>> = {
   schedules: "read",
   dedupeHolder: "read",
   history: "read",
-  subscribe: "read",
+  subscribe: "status",
   withdraw: "change",
   import: "change",
   retry: "change",

@@ -64,6 +64,7 @@ export function toOlder(records: readonly QueueRecord[], format: number): QueueR
       case "history":
       case "mark":
       case "vote":
+      case "replicaCount":
         return [];
       default:
         return record;

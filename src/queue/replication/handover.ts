@@ -80,7 +80,8 @@ export class Handover {
   async release(member: string): Promise<Reply<"release">> {
     if (member === this.#term.group.self) return this.#releaseSelf();
     const reply = await (this.state === "staying" ? this.#releaseToStaying(member) : this.#releaseToLastLeader(member));
-    if (reply.ok) this.#term.replica.absences.released(member);
+    // A leader that is not elected may not know all that the replica has confirmed.
+    if (reply.ok && this.#replication.isElected) this.#replication.replicaCount.released(member);
     return reply;
   }
 

@@ -145,7 +145,9 @@ export class LocalCopy {
       );
       for (const record of recordsOfSummary(summary)) store.apply(record);
     }
+    const count = Math.max(store.replicaCount, other.replicaCount);
     for (const record of other.snapshot(() => [])) store.apply(record);
+    store.apply({ type: "replicaCount", count });
     for (const job of doubtful.flatMap(({ record }) => store.get(record) ?? []))
       store.apply(quarantined(job, this.now));
     if (other.vote.term > store.vote.term) store.apply(other.vote);

@@ -55,6 +55,7 @@ export class Merge {
   /** The last job. The next page may have more of its records. */
   #open: ListedJob | undefined;
   #horizon = -1;
+  #replicaCount = 0;
   readonly #doubts = { outdated: 0, duplicates: 0 };
 
   /** @param held - gets the jobs that the replica has */
@@ -67,6 +68,11 @@ export class Merge {
   /** Whether the other copy has a history. */
   get hadHistory(): boolean {
     return this.#history.length > 0;
+  }
+
+  /** The number of replicas that the other copy knows of. */
+  get replicaCount(): number {
+    return this.#replicaCount;
   }
 
   get relation(): Relation {
@@ -86,6 +92,7 @@ export class Merge {
       } else if (record.type === "horizon") this.#horizon = record.at;
       else if (record.type === "event") this.#mergeEvent(record);
       else if (record.type === "done") this.#term.write(record);
+      else if (record.type === "replicaCount") this.#replicaCount = record.count;
       else this.#values.push(record);
     }
   }

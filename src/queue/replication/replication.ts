@@ -1,4 +1,5 @@
 /** Decides which replicas hold copies, and when a change has enough of them. */
+
 import type { Writable } from "../../core/writable.js";
 import { byPreference } from "../group/members.js";
 import { compareHistories } from "../model/history.js";
@@ -8,6 +9,7 @@ import { Election } from "./election.js";
 import { Lease } from "./lease.js";
 import { Log } from "./log.js";
 import type { Merge } from "./merge.js";
+import { ReplicaCount } from "./replica-count.js";
 import { type LinkOwner, ReplicaLink } from "./replica-link.js";
 import type { Term } from "./term.js";
 
@@ -23,6 +25,7 @@ export class Replication implements Followers, LinkOwner {
   readonly links: readonly ReplicaLink[] = [];
   readonly log: Log;
   readonly lease: Lease;
+  readonly replicaCount: ReplicaCount;
   readonly adoptions: number = 0;
   readonly #election: Election;
   /** The position of the last call on which a start may depend. */
@@ -42,6 +45,7 @@ export class Replication implements Followers, LinkOwner {
       () => this.#flushSoon(),
     );
     this.lease = new Lease(term, () => this.links);
+    this.replicaCount = new ReplicaCount(term, this.lease);
     this.#election = new Election(term, () => {
       this.log.begin();
       // What it has merged may contain calls that no leader has confirmed.
@@ -66,10 +70,9 @@ export class Replication implements Followers, LinkOwner {
     return this.#count((link) => link.state !== "unfit") < this.neededHolders;
   }
 
-  /** Whether too few replicas are out of its reach to continue the queue without it. See `absences.ts`. */
+  /** Whether too few other replicas exist to continue the queue without it, and those that it sees have voted for it. */
   get isOnlySide(): boolean {
-    const { replica, settings } = this.#term;
-    return !replica.absences.mayHaveContinued(this.isElected, settings.copies);
+    return !this.replicaCount.allowsOtherSide && this.links.every((link) => link.state !== "voting");
   }
 
   /** The copies that `add` lacks. */
@@ -138,7 +141,9 @@ export class Replication implements Followers, LinkOwner {
       return link;
     });
     for (const link of this.links) if (!links.includes(link)) link.close();
+    const before = this.links;
     this.#writable.links = links;
+    this.replicaCount.linksChanged(before, links);
     this.assignDuties();
   }
 
@@ -152,7 +157,10 @@ export class Replication implements Followers, LinkOwner {
   adopt(merge: Merge, hasCopy: boolean): void {
     const { store } = this.#term.copy;
     const { history } = store;
+    const { relation } = merge;
     merge.finish(hasCopy);
+    // A copy that is behind may be from before some replicas were released.
+    if (relation !== "behind") this.replicaCount.raise(merge.replicaCount);
     if (store.history !== history) this.#writable.adoptions++;
   }
 
@@ -164,6 +172,7 @@ export class Replication implements Followers, LinkOwner {
           isReconciled && vote ? { ...vote, member: member.name } : [],
         ),
       );
+    this.replicaCount.advance(this.links);
     this.log.advance();
     this.assignDuties();
   }
@@ -270,6 +279,7 @@ export class Replication implements Followers, LinkOwner {
   end(): void {
     this.#cancelFlush?.();
     this.#election.end();
+    this.replicaCount.end();
     this.log.mark();
     this.log.markConfirmed();
     this.#term.copy.flush();

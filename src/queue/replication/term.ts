@@ -5,7 +5,6 @@ import type { Group } from "../group/group.js";
 import type { QueueRecord } from "../model/records.js";
 import type { ReplicaSettings } from "../options.js";
 import type { QueueTotals } from "../types.js";
-import type { Absences } from "./absences.js";
 import type { Follower } from "./follower.js";
 import type { LocalCopy } from "./local-copy.js";
 import type { ReplicaState } from "./replica-life-cycle.js";
@@ -34,7 +33,6 @@ export interface OwnReplica {
   /** How long it can still wait for something that only makes its handover better: until half of its timeout. */
   readonly waitLeftMs: number;
   readonly follower: Follower;
-  readonly absences: Absences;
   /** A replica has voted for a term that is at least as high. That ends this one, and begins a higher one. */
   outranked(votedTerm: number): void;
 }

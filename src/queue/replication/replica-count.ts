@@ -1,0 +1,97 @@
+/**
+ * A leader without enough replicas can't learn whether it still leads. Refusing all reads then would hide the queue
+ * from whoever runs one or two replicas, or shuts the last one down. So it refuses them only if enough other replicas
+ * to continue without it may be running.
+ *
+ * For that, each copy has the number of the queue's replicas: the most that have answered a leader at one time. The
+ * list of members would not do, because it shows a crashed process beside its successor. The number falls only after a
+ * leader has released a replica, because a frozen one can't tell what the others did before they left.
+ */
+import type { Lease } from "./lease.js";
+import type { ReplicaLink } from "./replica-link.js";
+import type { Term } from "./term.js";
+
+/** A replica that restarts is back within this time. Until then, it may turn up on the other side of a partition. */
+const restartMs = 60_000;
+
+/** Keeps that number during one term. */
+export class ReplicaCount {
+  readonly #term: Term;
+  readonly #lease: Lease;
+  /** The replicas that this leader has released, and that have yet to go. */
+  readonly #released = new Set<string>();
+  /** When the last replica joined, by `schedule.now`. Undefined once all have answered since. */
+  #joinedAt: number | undefined;
+  /** Set from a release until the number is lowered. `leads` is set once the replica has stayed away. */
+  #lowering: { cancel(): void; leads?: () => boolean } | undefined;
+
+  constructor(term: Term, lease: Lease) {
+    this.#term = term;
+    this.#lease = lease;
+  }
+
+  /** Whether enough other replicas to form a queue may be running. */
+  get allowsOtherSide(): boolean {
+    return this.#stored - 1 >= this.#term.settings.copies;
+  }
+
+  released(member: string): void {
+    this.#released.add(member);
+  }
+
+  /** Asks the replicas whether they are still there, if another has joined. */
+  linksChanged(before: readonly ReplicaLink[], links: readonly ReplicaLink[]): void {
+    const gone = before.filter((link) => !links.includes(link));
+    if (gone.length > 0) this.end();
+    if (gone.length > 0 && gone.every(({ member }) => this.#released.delete(member.name)))
+      this.#lower(links.length + 1);
+    if (links.every((link) => before.includes(link))) return;
+    this.end();
+    this.#joinedAt = this.#term.group.schedule.now;
+    for (const link of before) link.greeted();
+  }
+
+  /** Takes in the replies of the replicas. */
+  advance(links: readonly ReplicaLink[]): void {
+    if (this.#lowering?.leads?.()) {
+      this.end();
+      this.#set(links.length + 1);
+    }
+    const joinedAt = this.#joinedAt;
+    if (joinedAt === undefined) return;
+    const answered = links.filter(({ grant }) => grant.sentAt >= joinedAt).length;
+    if (answered === links.length) this.#joinedAt = undefined;
+    this.raise(1 + answered);
+  }
+
+  /** There have been this many at one time. */
+  raise(count: number): void {
+    if (count > this.#stored) this.#set(count);
+  }
+
+  end(): void {
+    this.#lowering?.cancel();
+    this.#lowering = undefined;
+  }
+
+  /** If too few replicas are left for a queue, it is being shut down, and the last one has all that was confirmed. */
+  #lower(count: number): void {
+    const { group, settings } = this.#term;
+    if (count < settings.copies) this.#set(count);
+    else if (count <= settings.copies && this.allowsOtherSide) {
+      const cancel = group.schedule.after(restartMs, () => {
+        this.#lowering = { cancel, leads: this.#lease.check() };
+        this.#term.changed();
+      });
+      this.#lowering = { cancel };
+    }
+  }
+
+  get #stored(): number {
+    return this.#term.copy.store.replicaCount;
+  }
+
+  #set(count: number): void {
+    this.#term.write({ type: "replicaCount", count });
+  }
+}
