@@ -21,6 +21,7 @@ import { callsOf } from "./jobs.js";
 import { conflictsHaveOneWinner, keysFindTheirJobs } from "./keys.js";
 import { globalConcurrency, rateLimitHolds } from "./limits.js";
 import { noMixedCalls, sidesRemember } from "./model/merges.js";
+import { isOlderMember } from "./model/periods.js";
 import { coverageOf, likeASingleServer } from "./model/single-server.js";
 import { completedJobsAreKept, retentionIsBounded } from "./retention.js";
 import { oneRunEachTime, runsAreDue, schedulesGoOn, schedulesSurvive } from "./schedules.js";
@@ -183,13 +184,22 @@ function* replicasConverge(history: History): Iterable<Violation> {
   }
 }
 
+/** A standby of release 0.6 calls itself a follower once it is sent the pause or a setting, so its leader is asked. */
+function roleOf(process: ProcessRecord, status: QueueStatus | undefined): string | undefined {
+  const { started, state } = process;
+  const listed = status?.replicas.find(({ id }) => started?.name.startsWith(id.slice(0, 8)));
+  return listed !== undefined && isOlderMember(process) ? listed.role : state?.queue?.role;
+}
+
 /** Only finished jobs remain, and each follower has as many as the leader. */
 function* workIsDone(history: History): Iterable<Violation> {
   const users = usersOf(history);
   const status = statusOf(history);
   const finished = status && status.counts.failed + (status.doubtfulJobs ?? 0) + (status.completedJobs ?? 0);
-  for (const { number, spawned, state } of users) {
-    const { role, storedJobs, runningJobs } = state?.queue ?? {};
+  for (const user of users) {
+    const { number, spawned, state } = user;
+    const { storedJobs, runningJobs } = state?.queue ?? {};
+    const role = roleOf(user, status);
     const expected = role === "leader" || role === "follower" ? finished : 0;
     if (storedJobs === expected && runningJobs === 0) continue;
     yield violation(
