@@ -55,9 +55,22 @@ export function* oneRunEachTime(history: History): Iterable<Violation> {
     // A worker that ends may give a run back, which has then started earlier than its handler shows.
     const isMadeUp = latestMs + gapMs < sentFromMs(history, run) && !hadEnding(history, earliestMs, began.at);
     if (gapMs < everyMs || isMadeUp) yield violation("no run doubled", text, began, next.began);
-    else if (gapMs > everyMs && earliestMs + gapMs - everyMs > began.at && !hasUnseenFailure(history, call))
+    else if (
+      gapMs > everyMs &&
+      earliestMs + gapMs - everyMs > began.at &&
+      !hasUnseenFailure(history, call) &&
+      !mayHaveJumped(history, run, next)
+    )
       yield violation("no run skipped", text, began, next.began);
   }
+}
+
+/** A cron schedule follows its machine's clock, and does not make up the times that a step of that clock passes over. */
+function mayHaveJumped({ outages, plan }: History, { began, call }: HandlerRun, next: HandlerRun): boolean {
+  const [fromMs, toMs] = [Math.min(began.at, next.began.at), Math.max(began.at, next.began.at)];
+  const isStep = ({ at, outage }: LineOf<"outage">): boolean =>
+    outage.do === "clock" && plan.slots[outage.slot]!.store !== undefined && at <= toMs && fromMs <= at + outage.forMs;
+  return call.plan.isCron === true && outages.some(isStep);
 }
 
 /** Crashes can use up the attempts of a run before any reaches a handler. */
