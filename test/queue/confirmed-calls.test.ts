@@ -1,9 +1,10 @@
 /** A confirmed call takes effect once, returns its true result, is seen by every later read, and is never undone. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
 import { AnswerError } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
 import { registryOf } from "../../src/queue/local-queues.js";
 import { jobOf } from "../../src/queue/options.js";
+import { Follower } from "../../src/queue/replication/follower.js";
 import { cluster, dayMs } from "./cluster.js";
 import { hooksOf, listed, numbers, TestDisk } from "./world.js";
 
@@ -160,6 +161,21 @@ test.each([{ payload: "new", ...later }, { payload: "new" }])(
     expect((await until(app.queue.get("k")))?.text()).toBe("new");
   },
 );
+
+test("a follower whose session breaks right after a call does not undo the next one", async () => {
+  const { network, replicas, app, until } = await cluster("ABC", { file: undefined, store: true });
+  await until(app.queue.add("old", { key: "k", ...later }));
+  await network.advance(1_000);
+  await until(app.queue.update("k", { payload: "first" }));
+  // It refuses one request, and is merged again while the other follower confirms a call.
+  const { respond } = Follower.prototype;
+  const spy = vi.spyOn(Follower.prototype, "respond").mockImplementationOnce(() => ({ ok: false }));
+  onTestFinished(() => spy.mockRestore());
+  spy.mockImplementation(respond);
+  const updates = ["second", "third"].map((payload) => replicas[0].queue.update("k", { payload }));
+  await network.advance(1_000);
+  expect([await Promise.all(updates), (await until(app.queue.get("k"))).text()]).toEqual([[true, true], "third"]);
+});
 
 test("a cut-off leader creates no runs that outlive an unschedule", async () => {
   const { network, replicas, app, until } = await cluster("ABC");

@@ -27,8 +27,8 @@ interface PendingJob {
 export class Producer {
   readonly #group: Group;
   readonly #lanes: { readonly add: Lane; readonly change: Lane };
+  /** In the order of the calls. Those that have been sent have a number. */
   readonly #pending = new Set<PendingJob>();
-  readonly #unsent = new Set<PendingJob>();
   /** Numbers that no replica has stored. They are used again, or each would leave a hole in the completion records. */
   readonly #unused: number[] = [];
   #pendingBytes = 0;
@@ -54,13 +54,11 @@ export class Producer {
   push(pending: PendingJob): () => void {
     const { bytes } = pending;
     this.#pending.add(pending);
-    this.#unsent.add(pending);
     this.#pendingBytes += bytes;
     heapBudget.take(bytes);
     if (!this.#isSending) void this.#sendAll();
     return () => {
       this.#pending.delete(pending);
-      this.#unsent.delete(pending);
       this.#pendingBytes -= bytes;
       heapBudget.release(bytes);
     };
@@ -71,12 +69,13 @@ export class Producer {
     // The caller's loop may add more.
     await undefined;
     const group = this.#group;
-    // The size of a page is known only with the members.
-    while (
-      (await group.changes.until(() => group.leader !== undefined || this.#unsent.size === 0)) &&
-      this.#unsent.size > 0
-    ) {
-      await this.#send(this.#nextBatch());
+    for (;;) {
+      // The size of a page is known only with the members.
+      if (group.leader === undefined)
+        await group.changes.until(() => group.leader !== undefined || this.#pending.size === 0);
+      const batch = group.changes.isEnded ? [] : this.#nextBatch();
+      if (batch.length === 0) break;
+      await this.#send(batch);
       // In that turn, the callers that have just been resumed fill the next batch.
       await group.schedule.runner.nextTurn();
     }
@@ -86,12 +85,13 @@ export class Producer {
   #nextBatch(): PendingJob[] {
     const batch: PendingJob[] = [];
     let bytes = 0;
-    for (const pending of this.#unsent) {
+    for (const pending of this.#pending) {
+      // It waits for its withdrawal.
+      if (pending.job.seq > 0) continue;
       bytes += pending.bytes;
       if (bytes > this.#group.pageBytes && batch.length > 0) break;
       pending.job = { ...pending.job, seq: this.#unused.pop() ?? ++this.#lastSeq };
       batch.push(pending);
-      this.#unsent.delete(pending);
     }
     return batch;
   }

@@ -88,10 +88,11 @@ export class Journal {
   }
 
   /** Queues a change that the store has applied. A group shares one block, whose checksum makes it atomic. */
-  append(change: Change): void {
+  append(change: Change, bytes?: number): void {
+    if (!("type" in change) && change.length === 0) return;
     this.#writable.appended += "type" in change ? 1 : change.length;
     if ("type" in change && change.type === "clock") this.#writable.skewMs = change.skewMs;
-    if (this.#state !== "waiting") this.#pending.push(change);
+    if (this.#state !== "waiting") this.#pending.push(change, bytes);
     if (this.error !== undefined) this.#writable.position = this.appended;
   }
 

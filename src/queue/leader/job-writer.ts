@@ -68,7 +68,8 @@ export class JobWriter {
   /** Writes the state that a transition has made, in this leader's term. @returns false if the term has ended */
   change(state: StateRecord): boolean {
     const version = versionAfter(state.version - 1, this.term.copy.store.term);
-    return this.term.write(version === state.version ? state : { ...state, version });
+    // The record is new, and a copy of it would cost every start.
+    return this.term.write(Object.assign(state, { version }));
   }
 
   /** Stores a job that the queue does not know, or has only set aside. */

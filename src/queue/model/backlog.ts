@@ -13,7 +13,8 @@ export function recordsIn(change: Change): readonly QueueRecord[] {
   return "type" in change ? [change] : change;
 }
 
-function bytesIn(change: Change): number {
+/** Upper bound for the encoded size of a change. */
+export function bytesIn(change: Change): number {
   return "type" in change ? recordBytes(change) : change.reduce((sum, record) => sum + recordBytes(record), 0);
 }
 
@@ -33,8 +34,7 @@ export class Backlog {
     return this.#bytes;
   }
 
-  push(change: Change): void {
-    const bytes = bytesIn(change);
+  push(change: Change, bytes: number = bytesIn(change)): void {
     this.#changes.push(change);
     this.#sizes.push(bytes);
     this.#size += "type" in change ? 1 : change.length;

@@ -356,6 +356,9 @@ export function resultOf(
   { producer, seq, version, attempts }: JobKey & Pick<StateRecord, "version" | "attempts">,
   outcome: Outcome,
 ): ResultRecord {
+  // Nearly every job ends so, and a spread would take several times as long.
+  if (outcome.outcome === "completed")
+    return { type: "result", producer, seq, version, attempts, outcome: "completed", value: outcome.value };
   return { type: "result", producer, seq, version, attempts, ...outcome };
 }
 

@@ -58,6 +58,16 @@ export function bytesOf({ record, state, attributes }: StoredJob): number {
   return contentBytes(record) + (isCounted ? contentBytes(state) : 0) + (attributes?.bytes ?? 0);
 }
 
+/** Roughly the size of a job. Every finished job needs that twice, so it counts no bytes of UTF-8. */
+function largePartsOf({ record, state, attributes }: StoredJob): number {
+  const { payload, settings, dedupeKey, key = "" } = record;
+  return (
+    payload.length +
+    3 * (settings.length + dedupeKey.length + key.length + (state?.detail.length ?? 0)) +
+    (attributes?.bytes ?? 0)
+  );
+}
+
 /** The state of one replica. */
 export class Store {
   readonly #writable: Writable<Store> = this;
@@ -339,14 +349,14 @@ export class Store {
     this.#withdraw(job);
     job.removal = removal;
     this.removed.add(job);
-    this.#removedBytes += bytesOf(job);
+    this.#removedBytes += largePartsOf(job);
     return true;
   }
 
   /** Takes a job out of the index, or out of the removed ones. */
   #release(job: StoredJob): void {
     if (job.removal === undefined) this.#withdraw(job);
-    else if (this.removed.delete(job)) this.#removedBytes -= bytesOf(job);
+    else if (this.removed.delete(job)) this.#removedBytes -= largePartsOf(job);
     job.removal = undefined;
   }
 

@@ -173,8 +173,8 @@ export class Follower {
     session.state = isStandby ? "standby" : "following";
     session.listed = [];
     this.#grants.set(leader!.name, this.#monotonicMs);
-    for (const record of records) session.staged.push(record);
-    if (!isPartial) copy.applyAll(session.staged.splice(0));
+    if (isPartial) for (const record of records) session.staged.push(record);
+    else copy.applyAll(session.staged.length === 0 ? records : session.staged.splice(0).concat(records));
     copy.holdings.of(leader!).setBelow(copy.store.arrivals);
     const confirm = (isOpen: boolean): Reply<"append"> => {
       const reason = copy.journal?.error?.message;

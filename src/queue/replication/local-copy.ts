@@ -14,6 +14,8 @@ import { QueueClock } from "./queue-clock.js";
 /** A smaller lead of the clock over its record in the file is not worth a write. */
 const skewStepMs = 100;
 
+const isEvent = ({ type }: QueueRecord): boolean => type === "event";
+
 /** The copy of one replica. */
 export class LocalCopy {
   readonly store = new Store();
@@ -103,15 +105,15 @@ export class LocalCopy {
 
   /** Applies a group of records, which its file then has whole or not at all. */
   applyAll(records: readonly QueueRecord[]): void {
-    this.persist(records.filter((record) => this.store.apply(record)));
+    if (this.journal === undefined) for (const record of records) this.store.apply(record);
+    else this.persist(records.filter((record) => this.store.apply(record)));
   }
 
-  /** Queues a change for the file, which the store has applied. Files have no events. */
-  persist(change: Change): void {
+  /** Queues a change for the file, which the store has applied. Files have no events. @param bytes - its size, if known */
+  persist(change: Change, bytes?: number): void {
     if (this.journal === undefined) return;
-    const kept =
-      "type" in change && change.type !== "event" ? change : recordsIn(change).filter(({ type }) => type !== "event");
-    if ("type" in kept || kept.length > 0) this.journal.append(kept);
+    if ("type" in change ? change.type !== "event" : !change.some(isEvent)) this.journal.append(change, bytes);
+    else this.journal.append(recordsIn(change).filter((record) => !isEvent(record)));
   }
 
   /** A predicate: whether the changes so far are written, or have failed. */

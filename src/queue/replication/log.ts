@@ -10,22 +10,21 @@
 import { Queue } from "../../core/collections/queue.js";
 import { broken } from "../../core/invariant.js";
 import type { Writable } from "../../core/writable.js";
-import type { Change } from "../model/backlog.js";
+import { bytesIn, type Change } from "../model/backlog.js";
 import { isForStandbys } from "../model/entries.js";
-import { unionOf } from "../model/history.js";
+import { type History, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
-import type { DoneRecord, QueueRecord } from "../model/records.js";
-import { done } from "../model/transitions.js";
+import type { QueueRecord, RemovalRecord } from "../model/records.js";
 import type { Term } from "./term.js";
 
 /** Completion records that are written in one turn of the event loop. */
-const completionsMax = 8_192;
+const completionsMax = 16_384;
 
 /** A replica to which the log is sent. */
 export interface LogReader {
   /** The position that it has confirmed. -1 without a complete copy. */
   readonly position: number;
-  push(change: Change): void;
+  push(change: Change, bytes: number): void;
 }
 
 /** The log of one term. */
@@ -48,14 +47,25 @@ export class Log {
   readonly #writes = new Queue<{ readonly position: number; readonly isWritten: () => boolean }>();
   #markedAt = 0;
   #writtenAt = 0;
-  readonly #removals = new Queue<{ readonly position: number; readonly job: StoredJob }>();
+  readonly #removals = new Queue<{
+    readonly position: number;
+    readonly job: StoredJob;
+    readonly removal: RemovalRecord;
+  }>();
 
   /** @param onChange - is called when there is something new to send */
   constructor(term: Term, readers: () => readonly LogReader[], onChange: () => void) {
     this.#term = term;
     this.#readers = readers;
     this.#onChange = onChange;
-    for (const job of term.copy.store.removed) this.#removals.push({ position: 0, job });
+    for (const job of term.copy.store.removed) this.#removals.push({ position: 0, job, removal: job.removal! });
+  }
+
+  /** The history of the leader's copy. The stored one lags behind the log, so a follower's could seem to be ahead of it. */
+  get history(): History {
+    const { history } = this.#term.copy.store;
+    if (this.begunAt === undefined) return history;
+    return history.with(-1, { ...history.at(-1)!, position: this.position, confirmed: this.confirmed });
   }
 
   /** See {@link Term.write}. */
@@ -63,7 +73,8 @@ export class Log {
     const { copy, changes } = this.#term;
     if (changes.isEnded || !copy.store.apply(record)) return false;
     const position = ++this.#writable.position;
-    if (record.type === "removal") this.#removals.push({ position, job: copy.store.getEvenRemoved(record)! });
+    if (record.type === "removal")
+      this.#removals.push({ position, job: copy.store.getEvenRemoved(record)!, removal: record });
     else if (isForStandbys(record)) this.#writable.forStandbysAt = position;
     if (this.#group === undefined) this.#publish(record);
     else this.#group.push(record);
@@ -109,7 +120,8 @@ export class Log {
     const { position } = this;
     if (this.begunAt === undefined || position === this.#markedAt) return;
     this.#markedAt = position;
-    this.markConfirmed();
+    // Without a file, nothing reads it before the next `markConfirmed`.
+    if (this.#term.copy.journal !== undefined) this.markConfirmed();
     this.#writes.push({ position, isWritten: this.#term.copy.barrier() });
   }
 
@@ -127,10 +139,32 @@ export class Log {
       if (confirmed > this.confirmed && confirmed >= this.begunAt!) {
         if (confirmed > this.position) broken("only what is written is confirmed");
         this.#writable.confirmed = confirmed;
-        if (this.#term.settings.copies > 1) this.#onChange();
+        if (this.#term.settings.copies > 1 || this.#removals.size > 0) this.#onChange();
       }
     }
-    if (this.confirmed > 0) this.#completeRemovals();
+  }
+
+  /** Gives the confirmed removals their completion records. One covers many, since jobs finish roughly in order. */
+  completeRemovals(): void {
+    const byProducer = new Map<string, number[]>();
+    for (let count = 0; count < completionsMax && this.confirmed > 0 && this.#removals.size > 0; count++) {
+      if (this.#removals.first!.position > this.confirmed) break;
+      const { job, removal } = this.#removals.shift()!;
+      // A merge has discarded it, and the job may have an unconfirmed one by now.
+      if (job.removal !== removal) continue;
+      if (!byProducer.has(removal.producer)) byProducer.set(removal.producer, []);
+      byProducer.get(removal.producer)!.push(removal.seq);
+    }
+    const at = this.#term.copy.now;
+    for (const [producer, seqs] of byProducer) {
+      seqs.sort((one, other) => one - other);
+      for (let first = 0, last = 0; first < seqs.length; first = ++last) {
+        while (seqs[last + 1] === seqs[last]! + 1) last++;
+        this.write({ type: "done", producer, seq: seqs[first]!, last: seqs[last]!, at });
+      }
+    }
+    if (this.#removals.size > 0 && this.#removals.first!.position <= this.confirmed && this.confirmed > 0)
+      this.#onChange();
   }
 
   #markOf(position: number, isConfirmed: boolean): QueueRecord {
@@ -141,30 +175,15 @@ export class Log {
   #quorumPosition(): number {
     const needed = this.#term.settings.copies - 1;
     if (needed === 0) return this.position;
+    if (needed === 1) return this.#readers().reduce((most, { position }) => Math.max(most, position), -1);
     const positions = this.#readers().map(({ position }) => position);
     return positions.sort((one, other) => other - one)[needed - 1] ?? -1;
   }
 
-  /** Jobs mostly finish in the order of their numbers, so one record covers many. */
-  #completeRemovals(): void {
-    const { copy } = this.#term;
-    let range: Writable<DoneRecord> | undefined;
-    for (let count = 0; count < completionsMax && this.#removals.size > 0; count++) {
-      if (this.#removals.first!.position > this.confirmed) break;
-      const { record, removal } = this.#removals.shift()!.job;
-      if (removal === undefined) continue;
-      if (range?.producer === record.producer && range.last + 1 === record.seq) range.last++;
-      else {
-        if (range !== undefined) this.write(range);
-        range = done(record, copy.now);
-      }
-    }
-    if (range !== undefined) this.write(range);
-  }
-
   #publish(change: Change): void {
-    this.#term.copy.persist(change);
-    for (const reader of this.#readers()) reader.push(change);
+    const bytes = bytesIn(change);
+    this.#term.copy.persist(change, bytes);
+    for (const reader of this.#readers()) reader.push(change, bytes);
     this.#onChange();
   }
 }

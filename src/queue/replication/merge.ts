@@ -4,6 +4,7 @@
  * Jobs, completion records and events only accumulate, so they are written at once. Whatever a call can change is
  * collected, and decided in one group at the end. A merge that breaks off then leaves no half of a call behind.
  */
+
 import { Queue } from "../../core/collections/queue.js";
 import { type History, type Relation, relationOf, unionOf } from "../model/history.js";
 import type { StoredJob } from "../model/job-index.js";
@@ -21,6 +22,7 @@ import {
 } from "../model/records.js";
 import type { ScheduleEntry } from "../model/schedule-entry.js";
 import { doubted, quarantined, removal } from "../model/transitions.js";
+import type { Log } from "./log.js";
 import { areSame, type JobSummary, lateJob, mergedJob, recordsOfSummary, summaryOf } from "./merge-job.js";
 import type { Term } from "./term.js";
 
@@ -45,6 +47,7 @@ export class Merge {
   /** The leader's events that the replica has too. */
   readonly sharedEvents = new Set<QueueRecord>();
   readonly #term: Term;
+  readonly #log: Log;
   readonly #history: History;
   /** The jobs that the replica has. */
   readonly #held: Set<StoredJob>;
@@ -59,8 +62,9 @@ export class Merge {
   readonly #doubts = { outdated: 0, duplicates: 0 };
 
   /** @param held - gets the jobs that the replica has */
-  constructor(term: Term, history: History, held: Set<StoredJob>) {
+  constructor(term: Term, log: Log, history: History, held: Set<StoredJob>) {
     this.#term = term;
+    this.#log = log;
     this.#history = history;
     this.#held = held;
   }
@@ -75,8 +79,10 @@ export class Merge {
     return this.#replicaCount;
   }
 
+  /** An elected leader has all that was confirmed, so whatever another copy claims, it does not take that one's place. */
   get relation(): Relation {
-    return relationOf(this.#term.copy.store.history, this.#history);
+    const relation = relationOf(this.#log.history, this.#history);
+    return relation === "ahead" && this.#log.begunAt !== undefined ? "diverged" : relation;
   }
 
   /** Takes the next record of the listing, which ends with the horizon. */
@@ -142,7 +148,7 @@ export class Merge {
       if (hasCopy || this.#horizon > store.horizon) term.write({ type: "horizon", at: this.#horizon });
       if (relation === "ahead") term.write({ type: "history", spans: this.#history });
       else if (relation === "diverged" && this.#history.length > 0)
-        term.write({ type: "history", spans: unionOf(store.history, this.#history) });
+        term.write({ type: "history", spans: unionOf(this.#log.history, this.#history) });
     });
     this.#differing.clear();
     this.#values.length = 0;

@@ -124,12 +124,13 @@ export class ReplicaLink extends Link<ReplicaMember> {
   }
 
   /** Queues a change until the next {@link flush}. */
-  push(change: Change): void {
+  push(change: Change, bytes: number): void {
     const backlog = this.#backlog;
     if (backlog === undefined) return;
-    if (this.state !== "standby") backlog.push(change);
+    if (this.state !== "standby") backlog.push(change, bytes);
     else for (const record of recordsIn(change)) if (isForStandbys(record)) backlog.push(record);
-    if (backlog.bytes > this.term.copy.store.snapshotBytes + backlogSlackBytes) this.reset();
+    if (backlog.bytes > backlogSlackBytes && backlog.bytes > this.term.copy.store.snapshotBytes + backlogSlackBytes)
+      this.reset();
   }
 
   /** @param withConfirmed - whether it must also learn what is confirmed, even if it has all records */
@@ -181,11 +182,11 @@ export class ReplicaLink extends Link<ReplicaMember> {
     const owner = this.#owner;
     const { adoptions } = owner;
     this.#holding.some.clear();
-    const merge = new Merge(this.term, history, this.#holding.some);
+    const merge = new Merge(this.term, owner.log, history, this.#holding.some);
     this.#writable.hasCopy = await this.#read("open", [], (record) => merge.take(record));
     await this.#fetch(merge);
     // The copy that is furthest on goes first, and the others then have nothing to add.
-    await this.until(() => compareHistories(history, store.history) <= 0 || !owner.hasEarlierSource(this));
+    await this.until(() => compareHistories(history, owner.log.history) <= 0 || !owner.hasEarlierSource(this));
     // The jobs on which the copies agreed may have been replaced by those of a third one since.
     if (merge.relation === "ahead" && owner.adoptions !== adoptions) throw new SessionEnded();
     owner.adopt(merge, this.hasCopy);
@@ -267,6 +268,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
     }
     // The pages may show changes up to here, without the rest of their groups.
     const completeAt = log.position;
+    let isOnePage = false;
     for (let records = replacements, sentBelow: number | undefined = arrivals; ; ) {
       const isComplete = position >= completeAt;
       const { confirmed } = log;
@@ -277,7 +279,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
         this.#pageSentAt = group.schedule.now;
       }
       if (isComplete && log.begunAt !== undefined) records.push(log.markAt(position));
-      await this.#appendGroup(records, { position: isComplete ? position : undefined });
+      const head = { position: isComplete ? position : undefined };
+      await (isOnePage ? this.#append({ records, ...head }) : this.#appendGroup(records, head));
       this.#holding.setBelow(sentBelow ?? this.#orderAfter(records));
       if (this.#isDropped(backlog)) return;
       if (isComplete) {
@@ -290,7 +293,9 @@ export class ReplicaLink extends Link<ReplicaMember> {
         await this.until(() => hasNews() || isAsked() || this.duty === "drop" || this.#backlog !== backlog);
         if (this.#isDropped(backlog)) return;
       }
+      const { bytes } = backlog;
       records = backlog.take(group.pageBytes);
+      isOnePage = this.isSynced && bytes - backlog.bytes <= group.pageBytes;
       position += records.length;
       sentBelow = backlog.size === 0 ? copy.store.arrivals : undefined;
     }

@@ -299,6 +299,7 @@ export class Replication implements Followers, LinkOwner {
   #flushSoon(): void {
     this.#cancelFlush ??= this.#term.group.schedule.after(lazyFlushMs, () => {
       this.#cancelFlush = undefined;
+      this.log.completeRemovals();
       this.log.mark();
       this.log.markConfirmed();
       for (const link of this.links) link.flush(this.#term.settings.copies > 1);
