@@ -182,7 +182,7 @@ export class Leader implements Term {
       const link = this.#replication.linkTo(name);
       const { hasFile } = replica;
       const isDraining = link === undefined ? this.replica.state !== "serving" : replica.isDraining;
-      const role = link === undefined ? "leader" : link.isSynced || link.duty === "hold" ? "follower" : "standby";
+      const role = link === undefined ? "leader" : link.isSynced || link.copyPlan === "hold" ? "follower" : "standby";
       return { id, address, role, hasFile, isSynced: link?.isHealthy ?? journal?.error === undefined, isDraining };
     });
     return {

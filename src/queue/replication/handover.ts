@@ -69,7 +69,7 @@ export class Handover {
     const { changes, group, replica } = this.#term;
     await changes.until(() => !this.hasEmptySuccessors, togetherMs);
     const isFilled = (link: ReplicaLink): boolean =>
-      !link.isStaying || link.duty !== "hold" || link.isSynced || link.state === "unfit";
+      !link.isStaying || link.copyPlan !== "hold" || link.isSynced || link.state === "unfit";
     const replication = this.#replication;
     await changes.until(() => replication.links.every(isFilled), replica.waitLeftMs);
     // The next leader would get the rest no faster by fetching it, and all replicas would list their jobs first.
@@ -90,7 +90,7 @@ export class Handover {
     const replication = this.#replication;
     const isEmptied = (): boolean => {
       const link = replication.linkTo(member);
-      return link?.duty !== "drop" || !link.hasCopy;
+      return link?.copyPlan !== "drop" || !link.hasCopy;
     };
     const ok = await this.#confirm("handedOver", () => this.state === "staying" && this.#isMerged(member), isEmptied);
     // A worker that has not reported yet may run a job that crashes it.

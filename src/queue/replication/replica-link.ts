@@ -62,7 +62,7 @@ const keyOf = ({ producer, seq }: JobKey): JobKey => ({ producer, seq });
 export class ReplicaLink extends Link<ReplicaMember> {
   readonly #writable: Writable<ReplicaLink> = this;
   /** `hold`: it should have a copy. `keep`: only if it has one already. `drop`: enough others have one. */
-  duty: "hold" | "keep" | "drop" = "keep";
+  copyPlan: "hold" | "keep" | "drop" = "keep";
   readonly state: LinkState = "voting";
   /** Set from `merging` on. */
   readonly vote: Vote | undefined;
@@ -152,7 +152,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
       await this.#waitOut(outdated, () => false);
     }
     for (let merge: Merge | undefined = await this.#merge(await this.#askForVote()); ; merge = undefined) {
-      if (this.hasCopy || this.duty === "hold") await this.#stream(merge);
+      if (this.hasCopy || this.copyPlan === "hold") await this.#stream(merge);
       await this.#standBy();
     }
   }
@@ -290,7 +290,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
         const toldConfirmed = Math.min(position, confirmed);
         const hasNews = (): boolean => this.#flushed.position > position || this.#flushed.confirmed > toldConfirmed;
         const isAsked = (): boolean => this.isGreeted || this.grant.round < lease.round;
-        await this.until(() => hasNews() || isAsked() || this.duty === "drop" || this.#backlog !== backlog);
+        await this.until(() => hasNews() || isAsked() || this.copyPlan === "drop" || this.#backlog !== backlog);
         if (this.#isDropped(backlog)) return;
       }
       const { bytes } = backlog;
@@ -304,7 +304,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
   /** @throws SessionEnded if the backlog has overflowed */
   #isDropped(backlog: Backlog): boolean {
     if (this.#backlog !== backlog) throw new SessionEnded();
-    return this.duty === "drop";
+    return this.copyPlan === "drop";
   }
 
   /**
@@ -322,9 +322,10 @@ export class ReplicaLink extends Link<ReplicaMember> {
     // An empty file must say that it is a standby's, or its replica would not warn if it returned alone.
     let isMarked = false;
     const hasHadJobs = (): boolean => !store.isBlank || store.isCleared;
-    const needsMark = (): boolean => !isMarked && this.member.replica.hasFile && this.duty === "drop" && hasHadJobs();
+    const needsMark = (): boolean =>
+      !isMarked && this.member.replica.hasFile && this.copyPlan === "drop" && hasHadJobs();
     const isNeeded = (): boolean =>
-      (this.hasCopy ? this.duty !== "drop" : this.duty === "hold") || this.#backlog !== backlog;
+      (this.hasCopy ? this.copyPlan !== "drop" : this.copyPlan === "hold") || this.#backlog !== backlog;
     for (;;) {
       await this.until(() => isNeeded() || backlog.size > 0 || this.isGreeted || needsMark());
       const { position } = log;

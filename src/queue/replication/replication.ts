@@ -144,14 +144,14 @@ export class Replication implements Followers, LinkOwner {
     const before = this.links;
     this.#writable.links = links;
     this.replicaCount.linksChanged(before, links);
-    this.assignDuties();
+    this.planCopies();
   }
 
   merged(): void {
     this.#mergedAt = this.log.position;
     this.#hasMergedCopy ||= this.links.some((link) => link.broughtCopy);
     this.#isMergeWritten = this.#term.copy.flush();
-    this.assignDuties();
+    this.planCopies();
   }
 
   adopt(merge: Merge, hasCopy: boolean): void {
@@ -174,26 +174,26 @@ export class Replication implements Followers, LinkOwner {
       );
     this.replicaCount.advance(this.links);
     this.log.advance();
-    this.assignDuties();
+    this.planCopies();
   }
 
   /**
    * `copies` followers hold the jobs, which makes one spare. So does the next leader, for a quick failover, and so do up
    * to `copies` newcomers, because all older replicas may be about to leave together.
    */
-  assignDuties(): void {
+  planCopies(): void {
     const { settings, group } = this.#term;
     let holders = 0;
     let complete = 0;
     let newcomers = 0;
     for (const link of this.links) {
-      if (!link.isStaying && this.#isFileObsolete(link)) link.duty = "drop";
+      if (!link.isStaying && this.#isFileObsolete(link)) link.copyPlan = "drop";
       else if (holders < settings.copies || link.member === group.replicas[1]) {
-        link.duty = "hold";
+        link.copyPlan = "hold";
         if (link.fileError === undefined && link.unfitError === undefined) holders++;
         if (this.#isComplete(link)) complete++;
-      } else if (link.isStaying && link.isNewcomer && newcomers++ < settings.copies) link.duty = "hold";
-      else link.duty = complete >= settings.copies && link.isStaying ? "drop" : "keep";
+      } else if (link.isStaying && link.isNewcomer && newcomers++ < settings.copies) link.copyPlan = "hold";
+      else link.copyPlan = complete >= settings.copies && link.isStaying ? "drop" : "keep";
     }
   }
 
@@ -324,7 +324,7 @@ export class Replication implements Followers, LinkOwner {
     const needed = this.neededHealthy;
     return this.links
       .filter((link) => link.isHealthy)
-      .filter((link, index) => index < needed || (link.isStaying && link.duty === "hold"));
+      .filter((link, index) => index < needed || (link.isStaying && link.copyPlan === "hold"));
   }
 
   /** After a power loss, standbys may return first. Their queue would look healthy and empty. */
