@@ -2,6 +2,7 @@
  * A sorted list that stays cheap to change at any place. Inserting into one array would move up to a million items, so
  * they are kept in blocks.
  */
+import type { Writable } from "../../core/writable.js";
 
 /** An insertion moves at most this many items. */
 export const blockMax = 512;
@@ -19,8 +20,8 @@ export function firstReaching<Item>(items: readonly Item[], hasReached: (item: I
 
 /** No two items may compare as equal, and their order must not change while they are in the list. */
 export class SortedList<Item> {
-  /** Read-only outside. */
-  size = 0;
+  readonly #writable: Writable<SortedList<Item>> = this;
+  readonly size: number = 0;
   /** None is empty. */
   readonly #blocks: Item[][] = [];
   readonly #compare: (one: Item, other: Item) => number;
@@ -45,7 +46,7 @@ export class SortedList<Item> {
   /** The end is the usual place, and needs no search. */
   add(item: Item): void {
     const tail = this.#blocks.at(-1);
-    this.size++;
+    this.#writable.size++;
     if (tail !== undefined && this.#compare(tail.at(-1)!, item) > 0) this.#insert(item);
     else if (tail !== undefined && tail.length < blockMax) tail.push(item);
     else this.#blocks.push([item]);
@@ -54,7 +55,7 @@ export class SortedList<Item> {
   /** Removes an item that is in the list. The first one needs no search. */
   delete(item: Item): void {
     const head = this.#blocks[0]!;
-    this.size--;
+    this.#writable.size--;
     if (head[0] !== item) this.#remove(item);
     else if (head.length > 1) head.shift();
     else this.#blocks.shift();

@@ -146,10 +146,11 @@ export function* drainFinishes(history: History): Iterable<Violation> {
     if (closed.code === "resolved" || closed.code === "storage" || hadOutage(history, ending.at, closed.at)) continue;
     // Its calls and results may have found too few replicas, except at the end, when it has none.
     const hadShortage = hadEnding(history, ending.at, closed.at, (one) => one.slot.store !== undefined);
-    const hadCalls = calls.some(({ settled }) => settled?.code !== "resolved" && isBefore(ending, settled));
-    const hadLongJob = runs.some(
-      ({ ended }) => (ended ?? closed).at + transitMs(history) >= ending.at + drainMsOf(process),
+    const leavesNoTime = ({ at }: { at: number }): boolean => at + transitMs(history) >= ending.at + drainMsOf(process);
+    const hadCalls = calls.some(
+      ({ settled }) => isBefore(ending, settled) && (settled?.code !== "resolved" || leavesNoTime(settled)),
     );
+    const hadLongJob = runs.some(({ ended }) => leavesNoTime(ended ?? closed));
     // A process that has just started needs some seconds to find the others, which a short timeout does not allow.
     const wasJoining = closed.at - (process.ready ?? closed).at < detectionMs;
     if ((hadShortage && hadCalls) || hadLongJob || (wasJoining && isBefore(ending, process.ready))) continue;

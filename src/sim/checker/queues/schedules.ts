@@ -57,12 +57,24 @@ export function* oneRunEachTime(history: History): Iterable<Violation> {
     if (gapMs < everyMs || isMadeUp) yield violation("no run doubled", text, began, next.began);
     else if (
       gapMs > everyMs &&
-      earliestMs + gapMs - everyMs > began.at &&
+      earliestMs + gapMs - everyMs > previousStartMs(history, run, next) &&
       !hasUnseenFailure(history, call) &&
       !mayHaveJumped(history, run, next)
     )
       yield violation("no run skipped", text, began, next.began);
   }
+}
+
+/**
+ * When the run before `next` started. That is usually the one with the previous time. But a leader whose clock is behind
+ * its predecessor's runs a time that was passed over, after a later one.
+ */
+function previousStartMs(history: History, run: HandlerRun, next: HandlerRun): number {
+  const earlier = scheduledRuns(history).filter(
+    ({ call, began }) =>
+      call.plan.key === run.call.plan.key && began.due!.at <= run.began.due!.at && isBefore(began, next.began),
+  );
+  return Math.max(run.began.at, ...earlier.map(({ began }) => began.at));
 }
 
 /** A cron schedule follows its machine's clock, and does not make up the times that a step of that clock passes over. */
