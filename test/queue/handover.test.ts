@@ -179,6 +179,34 @@ describe("the last replica without a file", () => {
     expect([runs.sort(), events]).toEqual([numbers(20).sort(), []]);
   });
 
+  /** Two replicas, of which the one that runs `first` crashes. The other drains, and takes the rest of the jobs. */
+  async function afterCrashIn(first: string, delayed: string[] = []) {
+    const world = await queueWorld();
+    const { network, replica, add, runs } = world;
+    const [last, crashing] = [await replica(), await replica()];
+    await add([first], { backoff: { initialMs: 0 } });
+    await add(["a", "b"]);
+    await add(delayed, later);
+    crashing.work(1e6, 1);
+    await network.until(() => runs.length === 1);
+    if (first !== "poison") network.crash(crashing.peer);
+    last.work(3_000, 1);
+    return { ...world, last };
+  }
+
+  test("names the jobs that it loses, although one of them has crashed a worker and would crash it too", async () => {
+    const { network, last, runs, events } = await afterCrashIn("poison", ["delayed"]);
+    await expect(network.until(last.peer.drain())).rejects.toMatchObject({ code: "storage" });
+    expect(runs).toEqual(["poison", "a", "b"]);
+    expect(events.flatMap((event) => event.lost?.keys ?? [])).toHaveLength(2);
+  });
+
+  test("runs a job whose worker has crashed when no other is left to lose", async () => {
+    const { network, last, runs, events } = await afterCrashIn("innocent");
+    await network.until(last.peer.drain());
+    expect([runs, events]).toEqual([["innocent", "a", "b", "innocent"], []]);
+  });
+
   test("does not restart a worker that the application has stopped", async () => {
     const { network, replica, add, runs } = await queueWorld();
     const { peer, work } = await replica({ copies: 1 });

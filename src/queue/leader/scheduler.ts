@@ -9,6 +9,7 @@ import { currentRecordOf } from "../model/views.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term, Work } from "../replication/term.js";
 import type { JobWriter } from "./job-writer.js";
+import { areOnlyCrashedLeft, hasCrashedWorker } from "./last-copy.js";
 import type { Limits } from "./limits.js";
 import { Outcomes } from "./outcomes.js";
 import type { Retainer } from "./retention.js";
@@ -18,8 +19,8 @@ import { WorkerLink } from "./worker-link.js";
 const unknownWorkerMs = 3_000;
 /** Jobs that start in one turn of the event loop. The workers' replies start the next ones. */
 const startsMax = 2_048;
-/** How long a job waits for a worker that still runs an attempt which no longer counts. */
-const endedAttemptMs = 1_000;
+/** How long a job waits that its worker must not start yet. The jobs behind it go ahead. */
+const stepAsideMs = 1_000;
 const crash: Failure = { kind: "crash", error: "its worker crashed or became unreachable" };
 
 /** A worker that has jobs, but is not a member. */
@@ -102,7 +103,9 @@ export class Scheduler implements Work {
 
   get hasDueJobs(): boolean {
     const { index, pause } = this.#term.copy.store;
-    return index.running.size > 0 || (index.waiting > 0 && !pause.isPaused && this.workers.length > 0);
+    const hasSteppedAside = index.nextDueAt <= this.#term.copy.now + stepAsideMs && areOnlyCrashedLeft(index);
+    const isDue = index.waiting > 0 || hasSteppedAside;
+    return index.running.size > 0 || (isDue && !pause.isPaused && this.workers.length > 0);
   }
 
   /** The workers that can be given jobs. */
@@ -249,15 +252,22 @@ export class Scheduler implements Work {
     const isTooLarge = !fits(record, link.member);
     if (isTooLarge && this.#needsOtherWorker(job, link)) return "other-worker";
     if (this.#adopt(job, id) || this.#parts.holdsBack(job)) return "settled";
-    if (link.attempts.has(id) && link.slots > 0) {
-      // A worker runs one attempt of a job at a time, and the jobs behind this one must not wait for the ended one.
-      this.#parts.writer.reorder(job, requeued(job, this.#term.copy.now, endedAttemptMs));
+    // A worker runs one attempt of a job at a time, and it may still run one that no longer counts.
+    if ((link.attempts.has(id) && link.slots > 0) || this.#endangersLastCopy(job, link)) {
+      this.#parts.writer.reorder(job, requeued(job, this.#term.copy.now, stepAsideMs));
       return "settled";
     }
     if (!isTooLarge) return "start";
     // It would block all the jobs behind it.
     this.outcomes.reject(job, whyTooLarge(record, link.member));
     return "settled";
+  }
+
+  /** With `copies: 1` the application has accepted that a crash takes the jobs along. */
+  #endangersLastCopy(job: StoredJob, link: WorkerLink): boolean {
+    const { isStranded, settings, group, copy } = this.#term;
+    if (!isStranded || settings.copies === 1 || link.member.name !== group.self) return false;
+    return hasCrashedWorker(job) && !areOnlyCrashedLeft(copy.store.index);
   }
 
   #needsOtherWorker(job: StoredJob, link: WorkerLink): boolean {

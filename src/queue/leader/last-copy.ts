@@ -1,0 +1,19 @@
+/**
+ * A stranded leader runs jobs in the process that has their last copy. A job that crashed it would take the others along,
+ * and no drain would name them. So a job whose worker has crashed before waits until there is nothing else to lose.
+ */
+import type { JobIndex, StoredJob } from "../model/job-index.js";
+
+/** Whether a worker has crashed while it ran this job. */
+export function hasCrashedWorker({ state }: StoredJob): boolean {
+  return (state?.crashes ?? 0) > 0;
+}
+
+/** Whether every job that must not be lost is still to run, and has met a crash. */
+export function areOnlyCrashedLeft({ failed, parked, running, ready, delayed }: JobIndex): boolean {
+  return (
+    failed.size === 0 &&
+    [...running, ...parked].every(hasCrashedWorker) &&
+    [ready, delayed].every(({ blocks }) => blocks.every((block) => block.every(hasCrashedWorker)))
+  );
+}
