@@ -34,7 +34,7 @@ function* olderCallsSettle(history: History): Iterable<Violation> {
 /** All processes follow one leader, and that has no job in these states. */
 function hasNoJobs(...states: readonly ("waiting" | "running" | "delayed")[]): Check {
   return function* ({ survivors, last }) {
-    const status = survivors.find(({ state }) => state?.queue?.status)?.state!.queue!.status;
+    const status = survivors.find(({ state }) => state?.queue?.status)?.state?.queue?.status;
     for (const { number, spawned, state = last } of survivors) {
       if (status === undefined || state.event !== "state" || state.queue?.leader !== status.leader)
         yield violation("queue finishes", `peer ${number} does not know the leader`, spawned, state);
