@@ -270,7 +270,10 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     "if (stepMs < stepMinMs) return now;",
     "return now;",
   ),
-  "no-poison-guard": queueBug("no job lost", 411, "leader/scheduler", "link.member.name !== reserved", "true"),
+  "no-poison-guard": {
+    ...queueBug("no job lost", 1615, "leader/scheduler", "link.member.name !== reserved", "true"),
+    needs: (plan) => callsOf(plan).some(({ crashes }) => crashes) && plan.slots.every(({ store }) => store !== "file"),
+  },
   "unreported-attempts": queueBug(
     "no job repeated",
     1,

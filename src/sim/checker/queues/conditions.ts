@@ -88,8 +88,8 @@ export function mayHaveLostAllCopies(history: History, from: LineOf, to: LineOf)
     );
     holders.add(overlaps ? process : slot);
     hadDestruction ||= ending!.how === "crash" || ending!.how === "close" || (killed !== undefined && copies === 1);
-    hadDestruction ||=
-      slot.store === "file" && handoverTargetsOf(history, process).length === 0 && isDeletedWith(history, process);
+    const isFileLost = slot.store === "file" && (isDamaged(process) || isDeletedWith(history, process));
+    hadDestruction ||= isFileLost && handoverTargetsOf(history, process).length === 0;
     if (hadDestruction && holders.size >= copies) return true;
   }
   return false;
