@@ -95,7 +95,10 @@ export default defineConfig(({ mode }) => {
   const isLong = mode === "long";
 
   // What a developer's shell says of a network must not reach the tests, nor the programs that they start.
-  const ofNetwork = ["SEEDS", "PEERS", "LISTEN", "ADVERTISE", "SECRET"].map((name) => [`HEARSAY_${name}`, ""]);
+  const ofNetwork = ["DATA_DIR", "SEEDS", "PEERS", "LISTEN", "ADVERTISE", "SECRET"].map((name) => [
+    `HEARSAY_${name}`,
+    "",
+  ]);
   const common = {
     // Tests start hundreds of processes. With extra certificates, each would take a tenth of a second to read them.
     env: {

@@ -1,7 +1,9 @@
 /** What modules with a protocol of their own, such as `hearsay/queue`, need of a peer beyond its public methods. */
+
 import type { PeerId } from "../core/model/identity.js";
 import type { PeerState } from "../core/model/record.js";
 import type { QuestionHandler } from "./calls/inbound-call.js";
+import type { DataDirectory } from "./data-directory.js";
 import type { AttemptFailedEvent } from "./events/attempt-failed-event.js";
 import type { HandlerErrorEvent } from "./events/call-events.js";
 import type { QueueTroubleEvent } from "./events/queue-trouble-event.js";
@@ -19,6 +21,8 @@ export class ExtensionHooks {
   readonly maxPayloadBytes: number;
   /** Whether the peer was given seeds or peers to join through. */
   readonly hasContacts: boolean;
+  /** Set if the peer has the option `dataDir`. */
+  readonly dataDirectory: DataDirectory | undefined;
   /** Timers and time slices, which also work in virtual time. */
   readonly schedule: Schedule;
   readonly interceptors: Interceptors;
@@ -26,8 +30,10 @@ export class ExtensionHooks {
 
   constructor(
     services: PeerServices,
-    { maxPayloadBytes, hasContacts = false }: { maxPayloadBytes: number; hasContacts?: boolean },
+    traits: { maxPayloadBytes: number; hasContacts?: boolean; dataDirectory?: DataDirectory | undefined },
   ) {
+    const { maxPayloadBytes, hasContacts = false } = traits;
+    this.dataDirectory = traits.dataDirectory;
     this.hasContacts = hasContacts;
     this.maxPayloadBytes = maxPayloadBytes;
     this.schedule = services.schedule;
@@ -69,9 +75,10 @@ export class ExtensionHooks {
     });
   }
 
-  /** Emits an event of the peer. Without a listener, `storage` becomes a warning. */
+  /** Emits an event of the peer. Without a listener, `storage` and a new `queue-trouble` become warnings. */
   emit(event: StorageEvent | AttemptFailedEvent | QueueTroubleEvent | HandlerErrorEvent): void {
     if (event.type === "storage") this.#services.emitLoss(event);
+    else if (event.type === "queue-trouble") this.#services.emitLoss(event, !event.isResolved);
     else this.#services.events.emit(event.type, event, undefined);
   }
 

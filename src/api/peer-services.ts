@@ -9,6 +9,7 @@ import { closedError } from "./errors.js";
 import type { HandlerErrorEvent, NoWorkerEvent } from "./events/call-events.js";
 import { Emitter } from "./events/emitter.js";
 import { type ApplicationEvent, type PeerEventMap, senderOf } from "./events/peer-events.js";
+import type { QueueTroubleEvent } from "./events/queue-trouble-event.js";
 import { Interceptors } from "./interceptors.js";
 import { SharedMaps, type StorageEvent } from "./maps/shared-maps.js";
 import { MultipartAssembler } from "./outbound/multipart.js";
@@ -156,9 +157,9 @@ export class PeerServices {
   }
 
   /**
-   * Emits an event. If it reports lost data and has no listener, prints a warning too, so that the loss is not silent.
+   * Emits an event. If it reports lost data or a stuck queue and has no listener, prints a warning too.
    */
-  emitLoss(event: StorageEvent | UnsentEvent, isLoss = true): void {
+  emitLoss(event: StorageEvent | UnsentEvent | QueueTroubleEvent, isLoss = true): void {
     if (isLoss && !this.events.has(event.type)) this.warn(event.message);
     this.emit(event);
   }

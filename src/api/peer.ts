@@ -10,6 +10,7 @@ import type { Bivariant } from "./added.js";
 import { AnswerStream } from "./calls/answer-stream.js";
 import { defaultTimeoutMs, withTimeout } from "./calls/call.js";
 import type { AnswerOptions, QuestionHandler, Worker } from "./calls/inbound-call.js";
+import type { DataDirectory } from "./data-directory.js";
 import { closedError, HearsayError } from "./errors.js";
 import type { Listener, ListenOptions } from "./events/emitter.js";
 import { checkEvent, type PeerEventMap } from "./events/peer-events.js";
@@ -96,6 +97,8 @@ export interface PeerTraits {
   readonly hasContacts?: boolean;
   /** How long its process may stall without being declared dead. Default: 0. */
   readonly maxPauseMs?: number;
+  /** Its data directory. Default: none. */
+  readonly dataDirectory?: DataDirectory | undefined;
 }
 
 /**
@@ -163,7 +166,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
    *
    * @param topic - 1 to 255 bytes of UTF-8
    * @param payload - bytes, which are copied, or text. For other values, use `json`
-   * @throws HearsayError as a rejection: `alone` if there is no other peer; `busy` if too many messages already wait;
+   * @throws HearsayError as a rejection: `alone` (see `allowAlone`); `busy` if too many messages already wait;
    *   `timeout` if no neighbor has acknowledged the message in time (it may still spread); `bad-topic`, `bad-payload`,
    *   `too-large`, `bad-option`, `aborted`, `closed`
    */
@@ -175,7 +178,8 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
     return this.#sending("publish", topic, payload, options, (checked) => {
       checkNames(checked, optionsOf.publish);
       this.#mayPublish(checked);
-      return this.#services.sender.publish(topic, payload, checked);
+      const mayBeAlone = this.#isWholeDeployment && checked.allowAlone === undefined;
+      return this.#services.sender.publish(topic, payload, mayBeAlone ? { ...checked, allowAlone: true } : checked);
     });
   }
 
@@ -666,7 +670,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   ready(options: ReadyOptions = {}): Promise<PeerState[]> {
     return this.#paced(async () => {
       warnOfUnknown("ready", options, { atLeast: true, signal: true }, this.#runner.warn);
-      const { atLeast = 2, signal } = options;
+      const { atLeast = this.#isWholeDeployment ? 1 : 2, signal } = options;
       checkedCount("atLeast", atLeast);
       this.#requireOpen();
       // Check the cheap count first. Listing all peers at every join would be quadratic in the size of the network.
@@ -842,6 +846,11 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
   /** The peers that may own keys. */
   #candidates(): NativePeerState[] {
     return this.#isDirectoryKnown ? this.#present() : [];
+  }
+
+  /** Whether it is not expected to have company: it has a data directory, and no seeds or peers to look for. */
+  get #isWholeDeployment(): boolean {
+    return this.#traits.dataDirectory !== undefined && !this.#traits.hasContacts;
   }
 
   get #isDirectoryKnown(): boolean {

@@ -6,7 +6,7 @@ import type { Entry } from "../core/model/message.js";
 import type { PeerCore } from "../core/peer-core.js";
 
 /** The core's methods that the API may call. Startup, socket and timer inputs are reserved for the driver. */
-export type PeerRequests = Omit<PeerCore, keyof Core<never> | "start" | "work">;
+export type PeerRequests = Omit<PeerCore, keyof Core<never> | "start" | "connect" | "work">;
 
 /** The access to a shared map that a {@link Snapshot} needs to save and load it. Entries include tombstones. */
 export interface SavedMap {

@@ -1,10 +1,13 @@
 /** The public options of `hearsay/bullmq`. */
 import type { QueueOptions } from "../queue/types.js";
 
-/** They apply to each queue that this process uses through BullMQ. */
+/** They apply to each queue that this process stores for BullMQ. A peer with `dataDir` needs none of them. */
 export interface BackendOptions extends Pick<QueueOptions, "copies" | "maxJobs" | "maxBytes" | "adoptFrom"> {
-  /** Whether this process stores the jobs, from a queue's first use until the peer closes. Default: only with `dataDir`. */
+  /**
+   * Whether this process stores the jobs of BullMQ's queues, including those that only other processes use. Default: only
+   * if it or its peer has a `dataDir`.
+   */
   readonly store?: boolean | undefined;
-  /** A directory for one file per queue. Each process needs its own. Default: memory only. */
+  /** A directory for one file per queue, which no other process uses. Default: the peer's `dataDir`, or memory only. */
   readonly dataDir?: string | undefined;
 }

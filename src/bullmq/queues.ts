@@ -1,14 +1,18 @@
 /** Opens the queues behind BullMQ's objects. */
-import { join } from "node:path";
+import { resolve } from "node:path";
 import { HearsayError } from "../api/errors.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
 import type { Endpoint } from "../queue/endpoint.js";
 import { DiskFile } from "../queue/file/disk-file.js";
-import { openQueue, type Queue, type QueueOptions } from "../queue/index.js";
+import { folderAt, openOnDisk } from "../queue/file-storage.js";
+import type { Queue, QueueOptions } from "../queue/index.js";
 import { registryOf } from "../queue/local-queues.js";
 import { badOption, replicaSettingsOf } from "../queue/options.js";
+import { DirectoryStorage } from "../queue/storage/directory-storage.js";
+import { storeForFactory } from "../queue/storage/factory-storage.js";
+import type { StoredQueues } from "../queue/storage/stored-queues.js";
 import { Clock } from "./clock.js";
 import type { BackendOptions } from "./options.js";
 
@@ -18,47 +22,48 @@ export interface OpenQueue {
   readonly endpoint: Endpoint;
 }
 
-/** Names may contain slashes, and characters that Windows forbids. */
-function fileNameOf(queue: string): string {
-  return `${encodeURIComponent(queue).replaceAll("*", "%2A")}.queue`;
-}
-
 /** The queues of one factory. */
 export class Queues {
   readonly peer: Peer;
   readonly hooks: ExtensionHooks;
   readonly clock: Clock;
-  readonly #options: BackendOptions;
-  readonly #stores: boolean;
-  /** Closing a `Queue` of BullMQ must not drop its jobs, so these stay open until the peer closes. */
-  readonly #replicas = new Map<string, Promise<unknown>>();
+  readonly #handleOptions: QueueOptions;
+  /** Set if the factory has replicas of its own. Closing a `Queue` of BullMQ must not drop its jobs, so no handle has them. */
+  readonly #stored: StoredQueues | undefined;
 
   /** @throws HearsayError `bad-option` */
   constructor(peer: Peer, options: BackendOptions) {
-    this.peer = peer;
-    this.hooks = Reflect.get(Object(peer), extensionKey);
-    if (this.hooks === undefined)
+    const hooks: ExtensionHooks = Reflect.get(Object(peer), extensionKey);
+    if (hooks === undefined)
       throw new HearsayError("bad-option", "createBackendFactory needs a peer from `await createPeer()`");
-    this.clock = new Clock(this.hooks.schedule);
+    this.peer = peer;
+    this.hooks = hooks;
+    this.clock = new Clock(hooks.schedule);
     checkNames(options, { store: true, copies: true, dataDir: true, maxJobs: true, maxBytes: true, adoptFrom: true });
-    const { dataDir } = options;
+    const { dataDir, store, ...limits } = options;
     if (dataDir !== undefined && (typeof dataDir !== "string" || dataDir === ""))
       throw badOption("dataDir", "the path of a directory", dataDir);
-    this.#options = { ...options };
-    this.#stores = replicaSettingsOf(this.#optionsOf("queue"), (path) => new DiskFile(path)) !== undefined;
+    const stores = replicaSettingsOf({ ...limits, store, file: dataDir }, (path) => new DiskFile(path)) !== undefined;
+    const shared = hooks.dataDirectory?.path;
+    const usesShared =
+      shared !== undefined && store !== false && (dataDir === undefined || resolve(dataDir) === shared);
+    this.#handleOptions = usesShared ? limits : { store: false };
+    if (store === false) DirectoryStorage.of(peer)?.optOut();
+    if (usesShared || !stores || hooks.schedule.isEnded) return;
+    const folder = dataDir === undefined ? undefined : folderAt(peer, dataDir, { prefersOlderNames: true });
+    this.#stored = storeForFactory(peer, hooks, folder, limits);
   }
 
   /** @throws HearsayError as a rejection: see `openQueue` */
   async open(name: string): Promise<OpenQueue> {
-    const { byName } = registryOf<Endpoint>(this.peer);
-    if (this.#stores && !byName.get(name)?.hasReplica)
-      this.#replicas.set(name, openQueue(this.peer, name, this.#optionsOf(name)));
-    await this.#replicas.get(name);
-    return { handle: await openQueue(this.peer, name), endpoint: byName.get(name)! };
-  }
-
-  #optionsOf(name: string): QueueOptions {
-    const { dataDir, ...options } = this.#options;
-    return { ...options, file: dataDir === undefined ? undefined : join(dataDir, fileNameOf(name)) };
+    const handle = await openOnDisk(this.peer, name, this.#handleOptions, "bullmq");
+    const endpoint = registryOf<Endpoint>(this.peer).byName.get(name)!;
+    try {
+      await this.#stored?.store(name);
+    } catch (error) {
+      await handle.close();
+      throw error;
+    }
+    return { handle, endpoint };
   }
 }

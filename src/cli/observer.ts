@@ -26,16 +26,18 @@ const warningsMax = 3;
  * Joins, does the work, and leaves. Resolves with the exit code of the work.
  *
  * @param unfinished - the error's text if the user ends the command first
+ * @param files - with a data directory: the command opens its queues if no other process does. `create`: it may be new
  */
 export async function withObserver(
   options: ObserverOptions,
   unfinished: string,
   work: (peer: Peer, output: Output) => Promise<number>,
+  files?: "open" | "create",
 ): Promise<number> {
   const { output, shutdown } = takeTerminal(options);
-  const observer = await Observer.start(await readSomeContacts(options), options);
+  const observer = await Observer.start(await readSomeContacts(options, files === "create"), options);
   try {
-    const working = observer.join(output).then(() => work(observer.peer, output));
+    const working = observer.join(output, files !== undefined).then(() => work(observer.peer, output));
     const exitCode = await Promise.race([working, shutdown.requested]);
     if (exitCode === undefined) throw new Failure(unfinished, exitInterrupted);
     return exitCode;
@@ -77,9 +79,17 @@ export class Observer {
     return new Observer(started, contacts, timeout);
   }
 
-  /** Joins, and waits for a neighbor, which may start at the same time. Throws a {@link Failure} if there is none. */
-  async join(output: Output): Promise<void> {
-    const joining = this.#started.join().then(() => this.#firstNeighbor());
+  /**
+   * Joins, and waits for a neighbor, which may start at the same time. Throws a {@link Failure} if there is none.
+   *
+   * @param opensFiles - whether it needs no neighbor if it has a data directory, because it can open the queues itself
+   */
+  async join(output: Output, opensFiles = false): Promise<void> {
+    const isSelfSufficient = opensFiles && this.#contacts.dataDir !== undefined;
+    const joining = this.#started.join().then(async () => {
+      if (isSelfSufficient) (await import("../queue/file-storage.js")).storeDirectory(this.peer);
+      else await this.#firstNeighbor();
+    });
     await withProgress(output, `joining through ${contactsText(this.#contacts)}`, joining);
   }
 
@@ -95,9 +105,10 @@ export class Observer {
 
   #reasons(): string[] {
     if (this.#warnings.size > 0) return [...this.#warnings];
-    const { seeds, peers } = this.#contacts;
+    const { seeds, peers, dataDir } = this.#contacts;
     // Any reachable peer would have become a neighbor, so all of the given peers are unreachable.
     const silent = peers.length > 0 ? [`no link to ${contactsText({ seeds: [], peers })}`] : [];
-    return [...(seeds.length > 0 ? ["the seeds know no other peer"] : []), ...silent];
+    const unused = dataDir === undefined ? [] : [`no process uses the data directory ${dataDir}`];
+    return [...unused, ...(seeds.length > 0 ? ["the seeds know no other peer"] : []), ...silent];
   }
 }

@@ -84,6 +84,7 @@ Peers on several machines need the same secret: see hearsay secret --help.
 Durations need a unit: 250ms, 5s, 2m, 1h.
 
 Environment variables. An option on the command line takes precedence:
+  HEARSAY_DATA_DIR                 directory that the processes of one machine share
   HEARSAY_SEEDS, HEARSAY_PEERS     addresses, separated by commas
   HEARSAY_LISTEN                   port, ip or ip:port to listen on
   HEARSAY_ADVERTISE                IP or hostname at which others reach a peer, with or without a port

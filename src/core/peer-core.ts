@@ -12,7 +12,7 @@ import type { ReplicatedMaps } from "./maps/replicated-maps.js";
 import type { StoreLimit } from "./maps/store.js";
 import type { Address } from "./model/address.js";
 import type { Batch } from "./model/batch.js";
-import type { PeerId } from "./model/identity.js";
+import type { Contact, PeerId } from "./model/identity.js";
 import type { Entry, Message } from "./model/message.js";
 import type { PeerProfile, PeerState } from "./model/record.js";
 import type { Beginning, NeighborState, PeerCounters, PeerSelf } from "./peer-events.js";
@@ -86,7 +86,15 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#components.watermarks.start(now);
     this.#components.classic.start(now, beginning.seeds);
     this.#components.registration.start(now, beginning.seeds);
+    if (beginning.contacts !== undefined) this.#components.overlay.meet(now, beginning.contacts);
     this.#components.overlay.start(now, beginning.peers);
+    this.#router.drain(now);
+  }
+
+  /** Makes a peer a neighbor that is known to run, but may be in another part of the network. */
+  connect(now: number, contact: Contact): void {
+    this.#beginInput(now);
+    this.#components.overlay.forceNeighbor(now, contact);
     this.#router.drain(now);
   }
 

@@ -1,6 +1,7 @@
 /** A native peer behind an admin endpoint. */
 
 import { HearsayError } from "../api/errors.js";
+import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
 import type { PeerId } from "../core/model/identity.js";
 import { now } from "../net/platform/clock.js";
@@ -43,8 +44,11 @@ export function peerSubject({ peer, watch }: Pick<StartedPeer, "peer" | "watch">
       if (peer.isDraining) return ["it is draining"];
       const faults = certificateFaults(watch.certificateExpiresAt);
       if (!watch.isJoined) return [...faults, "it has not joined yet"];
-      // A peer that is alone stays ready if it is the last instance. One that never joined is probably misconfigured.
-      return peer.isAlone && !watch.inspection.hasFoundNetwork ? [...faults, "no other peer can be reached"] : faults;
+      // A peer that is alone stays ready if it is the last instance. One that never found its contacts is misconfigured.
+      const { hasContacts }: ExtensionHooks = Reflect.get(peer, extensionKey);
+      return hasContacts && peer.isAlone && !watch.inspection.hasFoundNetwork
+        ? [...faults, "no other peer can be reached"]
+        : faults;
     },
     counters() {
       const { messages, bytes } = watch.inspection.kept;

@@ -50,8 +50,8 @@ export function logTo(logger: Logger, peer: Peer, watch: PeerWatch): (warning: s
     const level = isLoss(event) || event.type === "handler-error" ? "error" : "warn";
     if (limitOf(level, event.type).admit()) log(level, event.type, warning, eventFields(event));
   });
-  // Without a listener the peer warns of these losses, and the log would have them twice.
-  for (const type of ["storage", "unsent", "duplicate-identity"] as const) peer.on(type, () => {});
+  // Without a listener the peer warns of these, and the log would have them twice.
+  for (const type of ["storage", "unsent", "duplicate-identity", "queue-trouble"] as const) peer.on(type, () => {});
   watch.whenEnded(() =>
     queueMicrotask(() => {
       for (const limit of limits.values()) limit.flush();

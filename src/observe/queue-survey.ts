@@ -1,10 +1,13 @@
 /** Inspects the queues of a network from any peer, for the admin endpoint and the command line. */
+
 import { HearsayError } from "../api/errors.js";
 import type { QueueTroubleCause } from "../api/events/queue-trouble-event.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
+import { openOnDisk } from "../queue/file-storage.js";
 import { shortageOf, type Trouble, troublesOf } from "../queue/health/troubles.js";
-import { listQueues, openQueue, type Queue, type QueueListing, type QueueStatus } from "../queue/index.js";
+import { listQueues, type Queue, type QueueListing, type QueueStatus } from "../queue/index.js";
+import { DirectoryStorage } from "../queue/storage/directory-storage.js";
 
 export { usageOf } from "../queue/health/troubles.js";
 
@@ -57,13 +60,15 @@ export async function withQueue<Result>(
 ): Promise<Result> {
   const listing = (await knownQueues(peer, waitMs)).find((known) => known.name === name);
   if (!listing?.replicas) {
+    const error = DirectoryStorage.of(peer)?.errorOf(name);
+    if (error !== undefined) throw new HearsayError("storage", error);
     throw new HearsayError("no-responder", `no replica of the queue ${JSON.stringify(name)} is running`);
   }
   return withHandle(peer, name, use);
 }
 
 async function withHandle<Result>(peer: Peer, name: string, use: (queue: Queue) => Promise<Result>): Promise<Result> {
-  const queue = await openQueue(peer, name);
+  const queue = await openOnDisk(peer, name, {}, "visitor");
   try {
     return await use(queue);
   } finally {

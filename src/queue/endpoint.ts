@@ -32,12 +32,15 @@ export class Endpoint implements GroupListener {
   readonly client: Client;
   readonly worker: Worker;
   readonly listeners: Listeners;
+  /** Set while this process runs its replica only for other processes. See {@link startReplica}. */
+  onReplicaTaken: (() => void) | undefined;
   readonly #peer: Peer;
   readonly #isObserver: boolean;
   readonly #totals: Totals = { added: 0, completed: 0, retried: 0, failed: 0 };
   readonly #troubles: TroubleWatch;
   readonly #cleanUps: (() => void)[];
   #replica: Replica | undefined;
+  #starting: Promise<void> | undefined;
   #workCall: WorkCall | undefined;
   #handles = 0;
 
@@ -86,21 +89,44 @@ export class Endpoint implements GroupListener {
     return this.#replica !== undefined;
   }
 
-  /** Makes this process a replica. */
-  async startReplica(settings: ReplicaSettings): Promise<Replica> {
-    if (this.#replica !== undefined) {
+  /**
+   * Makes this process a replica. A replica that it runs only for other processes gives way, and its jobs are kept.
+   *
+   * @param onTaken - marks such a replica, and is called when it gives way
+   */
+  async startReplica(settings: ReplicaSettings, onTaken?: () => void): Promise<Replica> {
+    while (this.onReplicaTaken !== undefined && this.#starting !== undefined) await this.#starting.catch(() => {});
+    const before = this.#replica;
+    const giveWay = this.onReplicaTaken;
+    if (before !== undefined && giveWay === undefined) {
       throw new HearsayError(
         "bad-option",
         `this peer already stores the queue ${JSON.stringify(this.group.queue)}: open further handles without store`,
       );
     }
+    this.onReplicaTaken = onTaken;
+    const { storage } = settings;
+    if (before !== undefined && (storage === undefined || storage.path === before.settings.storage?.path)) {
+      giveWay!();
+      before.configure(settings);
+      return before;
+    }
     const replica = new Replica(this.group, settings, this.#totals);
-    this.#replica = replica;
+    const replace = (): Replica => {
+      this.#replica = replica;
+      giveWay!();
+      return before!;
+    };
+    this.#replica ??= replica;
     try {
-      await replica.open();
+      this.#starting = replica.open(before && replace);
+      await this.#starting;
     } catch (error) {
-      this.#replica = undefined;
+      this.#replica = before;
+      this.onReplicaTaken = giveWay;
       throw error;
+    } finally {
+      this.#starting = undefined;
     }
     if (this.#peer.isDraining) this.#peer.onDrain(() => replica.handOver(this.group.hooks.drainDeadline));
     return replica;
@@ -109,7 +135,7 @@ export class Endpoint implements GroupListener {
   /** @throws HearsayError `storage` if jobs end with the replica */
   async endReplica(): Promise<void> {
     const ending = this.#replica?.end();
-    this.#replica = undefined;
+    this.#replica = this.onReplicaTaken = undefined;
     this.group.announce({ replica: undefined });
     await ending;
   }
@@ -157,6 +183,11 @@ export class Endpoint implements GroupListener {
     if (hasNewLeader) this.worker.leaderChanged();
     this.#replica?.membersChanged(hasNewLeader);
     this.#troubles.changed();
+    const registry = registryOf(this.#peer);
+    if (registry.hasWorked || !this.group.members.some(({ name, worker }) => worker && name === this.group.self))
+      return;
+    registry.hasWorked = true;
+    registry.onFirstWorker?.();
   }
 
   statusChanged(): void {

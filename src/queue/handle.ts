@@ -69,13 +69,20 @@ export class QueueHandle<Value> implements Queue<Value> {
   readonly #endpoint: Endpoint;
   readonly #replica: Replica | undefined;
   readonly #defaults: JobDefaults | undefined;
+  readonly #onClose: () => void;
   readonly #stopListeners = new Set<() => void>();
   readonly #declared: DeclaredSchedules;
   #stopWorker: (() => void) | undefined;
   #closing: Promise<void> | undefined;
   #isClosed = false;
 
-  constructor(endpoint: Endpoint, replica: Replica | undefined, defaults: JobDefaults | undefined) {
+  constructor(
+    endpoint: Endpoint,
+    replica: Replica | undefined,
+    defaults: JobDefaults | undefined,
+    onClose: () => void,
+  ) {
+    this.#onClose = onClose;
     this.#defaults = defaults;
     this.name = endpoint.group.queue;
     this.#endpoint = endpoint;
@@ -280,6 +287,7 @@ export class QueueHandle<Value> implements Queue<Value> {
     try {
       if (this.#replica !== undefined) await endpoint.endReplica();
     } finally {
+      this.#onClose();
       await endpoint.release();
     }
     if (isLate)

@@ -1,9 +1,6 @@
 /** `hearsay/queue`: durable job queues, replicated among the application's own processes. */
-import { getHeapStatistics } from "node:v8";
 import type { Peer } from "../api/peer.js";
-import { heapBudget } from "./client/heap-budget.js";
-import { DiskFile } from "./file/disk-file.js";
-import { openQueue as open } from "./open-queue.js";
+import { openOnDisk } from "./file-storage.js";
 import type { Queue, QueueOptions } from "./types.js";
 
 export { localQueues } from "./local-queues.js";
@@ -44,7 +41,8 @@ export type {
  * Opens a queue whose jobs outlive the process that adds them. It reads the file, but waits for no other process.
  *
  * ```ts
- * const mail = await openQueue(peer, "mail", { store: true });
+ * const peer = await createPeer({ dataDir: "data" });
+ * const mail = await openQueue(peer, "mail");
  * mail.work((job) => send(job.text()), { concurrency: 4 });
  * await mail.add("hello");
  * ```
@@ -58,6 +56,5 @@ export function openQueue<Value = unknown>(
   name: string,
   options: QueueOptions = {},
 ): Promise<Queue<Value>> {
-  heapBudget.setHeapLimit(getHeapStatistics().heap_size_limit);
-  return open(peer, name, options, (path) => new DiskFile(path));
+  return openOnDisk(peer, name, options);
 }

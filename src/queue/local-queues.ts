@@ -10,11 +10,15 @@ export interface Registry<Entry> {
   readonly byName: Map<string, Entry>;
   /** Number of entries that were ever made. */
   opened: number;
+  /** Whether any of its queues has ever had a worker in this process. */
+  hasWorked: boolean;
+  onFirstWorker?: () => void;
 }
 
 /** Makes the registry if the peer has none. */
 export function registryOf<Entry extends { snapshot(): LocalQueue }>(peer: Peer): Registry<Entry> {
-  if (!(registryKey in peer)) Object.defineProperty(peer, registryKey, { value: { byName: new Map(), opened: 0 } });
+  if (!(registryKey in peer))
+    Object.defineProperty(peer, registryKey, { value: { byName: new Map(), opened: 0, hasWorked: false } });
   return Reflect.get(peer, registryKey);
 }
 

@@ -1,24 +1,36 @@
 /** Opens and finds queues. It imports nothing from Node.js, so the simulator can use it. */
+
 import { closedError, HearsayError } from "../api/errors.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
+import { abortable } from "../api/scheduling/waiting.js";
 import { Endpoint } from "./endpoint.js";
 import { memoryFile } from "./file/memory-file.js";
 import { memberOf, queuePrefix } from "./group/members.js";
 import { QueueHandle } from "./handle.js";
 import { checkName, defaultsOf, replicaSettingsOf } from "./options.js";
+import { DirectoryStorage } from "./storage/directory-storage.js";
+import { Requests } from "./storage/requests.js";
 import type { Queue, QueueCallOptions, QueueListing, QueueOptions, QueueStorage } from "./types.js";
 
 /** Room for a page of records beside the head of a message. */
 const payloadMinBytes = 16_384;
 
-/** The `openQueue` of `hearsay/queue`. `diskFile` makes real files, which a virtual peer does not need. */
+/** What the modules of this package add to the options of `openQueue`. */
+export interface OpenOptions {
+  /** Makes real files, which a virtual peer does not need. */
+  readonly diskFile?: (path: string) => QueueStorage;
+  /** Default: it asks those who store queues by themselves to store this one. `visitor`: it only looks at the queue. */
+  readonly role?: "bullmq" | "visitor" | undefined;
+}
+
+/** The `openQueue` of `hearsay/queue`. */
 export async function openQueue<Value = unknown>(
   peer: Peer,
   name: string,
   options: QueueOptions = {},
-  diskFile?: (path: string) => QueueStorage,
+  { diskFile, role }: OpenOptions = {},
 ): Promise<Queue<Value>> {
   const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
   if (hooks === undefined) throw new HearsayError("bad-option", "openQueue needs a peer from `await createPeer()`");
@@ -31,10 +43,23 @@ export async function openQueue<Value = unknown>(
     virtualLogs ? memoryFile(virtualLogs, path) : diskFile!(path),
   );
   const defaults = defaultsOf(options);
+  const { store, file, copies, maxJobs, maxBytes, adoptFrom } = options;
+  const isDeclined = store === false || file !== undefined || role === "visitor";
+  const directory = isDeclined ? undefined : DirectoryStorage.of(peer);
   const endpoint = Endpoint.acquire(peer, hooks, name);
+  const requests = Requests.of(peer, hooks);
+  const owner = {};
+  const withdraw = (): void => requests.set(name, owner, undefined);
+  const asked = (directory ?? settings) && { copies, maxJobs, maxBytes, adoptFrom };
+  const isBullmq = role === "bullmq" || undefined;
+  if (role !== "visitor") requests.set(name, owner, { ...asked, use: isDeclined ? "declined" : "wanted", isBullmq });
   try {
-    return new QueueHandle<Value>(endpoint, settings && (await endpoint.startReplica(settings)), defaults);
+    if (directory !== undefined) await directory.store(name);
+    const replica =
+      directory === undefined && settings !== undefined ? await endpoint.startReplica(settings) : undefined;
+    return new QueueHandle<Value>(endpoint, replica, defaults, withdraw);
   } catch (error) {
+    withdraw();
     await endpoint.release();
     throw error;
   }
@@ -49,6 +74,13 @@ export async function listQueues(peer: Peer, options: Pick<QueueCallOptions, "si
   checkNames(options, { signal: true });
   const presence = peer.presence(`${queuePrefix}*`);
   await presence.ready(options);
+  const directory = DirectoryStorage.of(peer);
+  // The holder may still be reading the files.
+  if (
+    directory !== undefined &&
+    !(await abortable<boolean>(options.signal, ({ resolve }) => void directory.whenOpen().then(resolve)))
+  )
+    throw closedError();
   const queues = new Map<string, QueueListing>();
   for (const entry of presence.list()) {
     const member = memberOf(entry);

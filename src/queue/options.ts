@@ -26,6 +26,8 @@ export interface ReplicaSettings {
   readonly maxBytes: number;
   readonly storage: QueueStorage | undefined;
   readonly adoptFrom: string | undefined;
+  /** Whether it must hand its jobs over before it leaves, which it need not if its file stays in use. Default: it must. */
+  readonly needsHandover?: (() => boolean) | undefined;
 }
 
 /** All states in which a job can be listed. */

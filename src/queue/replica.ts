@@ -22,8 +22,11 @@ export class Replica implements OwnReplica {
   readonly follower: Follower;
   /** Set while this replica leads. */
   readonly leader: Leader | undefined;
+  readonly settings: ReplicaSettings;
+  /** Resolves when it has ended, and its file is closed. */
+  readonly closed: Promise<void>;
+  #markClosed!: () => void;
   readonly #group: Group;
-  readonly #settings: ReplicaSettings;
   readonly #totals: Totals;
   #rank = 0;
   #opening: Promise<void> | undefined;
@@ -38,7 +41,10 @@ export class Replica implements OwnReplica {
 
   constructor(group: Group, settings: ReplicaSettings, totals: Totals) {
     this.#group = group;
-    this.#settings = settings;
+    this.settings = settings;
+    this.closed = new Promise((resolve) => {
+      this.#markClosed = resolve;
+    });
     this.#totals = totals;
     this.copy = new LocalCopy(
       group,
@@ -58,12 +64,33 @@ export class Replica implements OwnReplica {
     return Math.max(0, Math.ceil((this.#halfTimeAt ?? Number.POSITIVE_INFINITY) - this.#group.schedule.now));
   }
 
-  /** Reads the file, and joins as soon as the other members are known. @throws HearsayError `storage` */
-  async open(): Promise<void> {
+  /**
+   * Reads the file, and joins as soon as the other members are known.
+   *
+   * @param replace - is called once the file is read, and returns a replica of this process whose jobs this one takes
+   * @throws HearsayError `storage`
+   */
+  async open(replace?: () => Replica): Promise<void> {
     this.#opening = this.copy.open();
     await this.#opening;
+    const before = replace?.();
+    if (before !== undefined) {
+      before.#enter("ended");
+      this.copy.absorb(before.copy.store);
+      this.copy.journal?.rewriteSoon();
+      void before.copy.close().then(before.#markClosed);
+    }
     this.follower.opened();
     if (this.state === "opening") void this.#join();
+  }
+
+  /** Changes the limits and the number of copies. A leader begins a new term, because its quorum may have changed. */
+  configure({ copies, maxJobs, maxBytes, needsHandover }: ReplicaSettings): void {
+    const before = this.settings;
+    this.#writable.settings = { ...before, copies, maxJobs, maxBytes, needsHandover };
+    if (copies === before.copies && maxJobs === before.maxJobs && maxBytes === before.maxBytes) return;
+    this.#resign();
+    if (isMember(this.state)) this.#announce();
   }
 
   membersChanged(hasNewLeader: boolean): void {
@@ -90,8 +117,10 @@ export class Replica implements OwnReplica {
    * Gives up the lead, and resolves when the jobs no longer depend on this process. It keeps serving until its end.
    *
    * @param deadline - when the caller stops waiting, by `schedule.now`
+   * @param isForced - whether its file goes out of use, whatever `settings.needsHandover` says
    */
-  async handOver(deadline: number): Promise<void> {
+  async handOver(deadline: number, isForced = false): Promise<void> {
+    if (!isForced && this.copy.isOnDisk && this.settings.needsHandover?.() === false) return;
     const halfTimeAt = (this.#group.schedule.now + deadline) / 2;
     this.#halfTimeAt = Math.min(this.#halfTimeAt ?? halfTimeAt, halfTimeAt);
     this.#handingOver ??= this.#drain().finally(() => {
@@ -110,11 +139,12 @@ export class Replica implements OwnReplica {
     // The caller of `open` gets its error.
     if (state === "opening") await this.#opening?.catch(() => {});
     await copy.close();
+    this.#markClosed();
     if (unsaved.length === 0 || copy.isOnDisk || copy.journal?.lock === "taken" || schedule.isEnded) return;
     const why = copy.journal?.error?.message ?? "this replica has no file";
     const message = `${unsaved.length} ${unsaved.length === 1 ? "job" : "jobs"} of the queue ${JSON.stringify(queue)} could not be saved: no other replica has taken over, and ${why}`;
     const lost = { map: queue, keys: unsaved.map(({ record }) => idOf(record)) };
-    hooks.emit({ type: "storage", path: this.#settings.storage?.path ?? "", message, lost });
+    hooks.emit({ type: "storage", path: this.settings.storage?.path ?? "", message, lost });
     throw new HearsayError("storage", message);
   }
 
@@ -127,10 +157,14 @@ export class Replica implements OwnReplica {
       this.#release = undefined;
       this.#group.announce({ replica: undefined });
     } else if (state === "serving" || (state === "draining" && before !== "released")) {
-      const { copies, storage } = this.#settings;
-      const isDraining = state === "draining";
-      this.#group.announce({ replica: { rank: this.#rank, copies, hasFile: storage !== undefined, isDraining } });
+      this.#announce();
     }
+  }
+
+  #announce(): void {
+    const { copies, storage } = this.settings;
+    const isDraining = this.state === "draining" || this.state === "released";
+    this.#group.announce({ replica: { rank: this.#rank, copies, hasFile: storage !== undefined, isDraining } });
   }
 
   async #join(): Promise<void> {
@@ -191,7 +225,7 @@ export class Replica implements OwnReplica {
     const { copy } = this;
     const known = Math.max(this.#lastTerm, copy.store.vote.term, copy.store.term);
     this.#lastTerm = termAfter(known, this.#group.schedule.clockMs());
-    const parts = { group: this.#group, copy, settings: this.#settings, totals: this.#totals, replica: this };
+    const parts = { group: this.#group, copy, settings: this.settings, totals: this.#totals, replica: this };
     this.#writable.leader = new Leader(parts, this.#lastTerm);
     return this.leader!;
   }

@@ -9,11 +9,11 @@ import type { PayloadOf } from "../api/topics/topic-types.js";
 
 /** Options of `openQueue`. All but `store` and `defaults` apply only to replicas, and the leader's values are in force. */
 export interface QueueOptions {
-  /** Whether this process is a replica, which stores jobs. Default: false, or true with `file`. */
+  /** Whether this process, or its data directory, stores the jobs. Default: true with `dataDir` or `file`, otherwise false. */
   readonly store?: boolean | undefined;
-  /** Number of replicas that must have a job before `add` resolves. Default: 2. */
+  /** Number of replicas that must have a job before `add` resolves. Default: 2, or 1 with `dataDir` and no seeds or peers. */
   readonly copies?: number | undefined;
-  /** Keeps this replica's jobs across restarts. Each replica of each queue needs its own. Default: memory only. */
+  /** Keeps this replica's jobs across restarts. Each replica of each queue needs its own. Default: one in `dataDir`, or none. */
   readonly file?: string | QueueStorage | undefined;
   /** Accepts a file that was written in the network of this name, after a rename. Default: only this network's. */
   readonly adoptFrom?: string | undefined;

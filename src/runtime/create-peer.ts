@@ -37,6 +37,8 @@ import { loadIdentity } from "../storage/identity-file.js";
 import { SnapshotFile } from "../storage/snapshot-file.js";
 import { unsigned } from "../wire/native/signed.js";
 import { bugWarning } from "./bug-warning.js";
+import { openDirectory } from "./directory-options.js";
+import { DirectoryPeers } from "./directory-peers.js";
 import { Joining } from "./joining.js";
 import { pauseWarning } from "./pause-warning.js";
 import { advertised, type PeerOptions, settingsOf, withEnvironment } from "./peer-options.js";
@@ -53,7 +55,7 @@ const partingStepMs = 10;
  *
  * @typeParam Topics - the type of the payload for each topic. Default: any topic, with any payload
  * @throws HearsayError `bad-option` for an invalid option; `wrong-network` or `wrong-secret` if all given seeds and
- *   peers refuse this peer; `aborted`. {@link IdentityError} if the identity file can't be used. {@link ListenError} if
+ *   peers refuse this peer, or the data directory does; `storage` if that can't be used; `aborted`. {@link IdentityError} if the identity file can't be used. {@link ListenError} if
  *   it can't listen there
  */
 export async function createPeer<Topics extends Record<string, AnyTopics> = AnyTopics>(
@@ -90,7 +92,11 @@ export interface StartedPeer {
  * @param watching - for code that watches the peer from outside of its application
  * @throws HearsayError `bad-option`; {@link IdentityError}; {@link ListenError}
  */
-export async function startPeer(options: PeerOptions = {}, watching: WatchOptions = {}): Promise<StartedPeer> {
+export async function startPeer(given: PeerOptions = {}, watching: WatchOptions = {}): Promise<StartedPeer> {
+  const open = given.dataDir === undefined ? undefined : await openDirectory(given.dataDir, given);
+  const options = open?.options ?? given;
+  // The queues of a directory must run although the application has not opened them. Tools open them when they need them.
+  const queues = open === undefined || options.observer ? undefined : await import("../queue/file-storage.js");
   const { listenPort, lastPort, host, seeds, peers, network, config, tags, joinTimeoutMs, signal } =
     settingsOf(options);
   warnOfFakeTimers();
@@ -181,6 +187,15 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     security.onTrouble = (event) => services.sink.notify(event);
   }
   const { id } = driver.core.self.contact;
+  const directoryPeers =
+    open &&
+    new DirectoryPeers(open, {
+      core: driver.core,
+      security,
+      call: (input) => driver.call(input),
+      report: (message) => services.emitLoss({ type: "storage", path: open.path, message }),
+    });
+  const dataDirectory = directoryPeers?.directory;
   const runner: PeerRunner = {
     get address() {
       return driver.core.self.contact.address;
@@ -204,6 +219,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
     snapshot: (path, map) => new SnapshotFile(path, map),
     unref: () => driver.unref(),
     async close() {
+      dataDirectory?.close();
       // Give the peer a moment to dial its seeds and unregister.
       await runner.settle(() => !driver.core.isParting, partingMaxMs);
       await driver.close();
@@ -219,6 +235,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
       isObserver: options.observer === true,
       maxPauseMs,
       hasContacts: others.length > 0,
+      dataDirectory,
     },
     runner,
     services,
@@ -226,11 +243,14 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   const isOverloaded = now() - setupBegunAt > setupMaxMs;
   const join = async () => {
     try {
+      if (dataDirectory !== undefined) await dataDirectory.listen();
+      const contacts = directoryPeers && { contacts: directoryPeers.enter() };
       const outcome = joining.wait(joinTimeoutMs, signal);
       driver.core.topics.hold();
-      driver.call((core, at) => core.start(at, { seeds, peers, isOverloaded }));
+      driver.call((core, at) => core.start(at, { seeds, peers, isOverloaded, ...contacts }));
       await outcome;
       driver.callLater((core, at) => core.topics.release(at));
+      queues?.storeDirectory(peer);
     } catch (error) {
       await peer.close();
       throw error;
@@ -239,6 +259,7 @@ export async function startPeer(options: PeerOptions = {}, watching: WatchOption
   const crash = () => {
     driver.crash();
     services.end();
+    dataDirectory?.close();
   };
   const watch = watchOf(driver, services, security, refusals, (question) =>
     reporter.report(question, {

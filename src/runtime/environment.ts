@@ -56,6 +56,11 @@ export const environment = {
       "an IP or a name that others can reach, with a port or without",
     );
   },
+  /** `HEARSAY_DATA_DIR`: the path of a directory. */
+  get dataDir(): string | undefined {
+    warnOfQuotes(readVariable("HEARSAY_DATA_DIR") ?? "", "HEARSAY_DATA_DIR");
+    return variable("HEARSAY_DATA_DIR", (text) => text, "the path of a directory");
+  },
   /** `HEARSAY_MAX_PAUSE_MS`: a number of milliseconds. */
   get maxPauseMs(): number | undefined {
     const read = (text: string) => (/^\d+$/.test(text) && Number(text) <= maxPauseLimitMs ? Number(text) : undefined);

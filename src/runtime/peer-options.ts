@@ -17,6 +17,11 @@ import { checkListen, checkNetwork, checkPort, checkSignal, given } from "./opti
 /** Options of {@link createPeer}, all of them optional. */
 export interface PeerOptions extends SecurityOptions {
   /**
+   * A directory on a local disk, created if needed. All processes that name it find each other, and share the queues
+   * that it stores. Without seeds, peers and a secret, it is the whole configuration. Default: none.
+   */
+  readonly dataDir?: string | undefined;
+  /**
    * Addresses of seeds: `ip:port` or `name:port`. The peer registers with more than half of them, and gets the
    * addresses of other peers there.
    */
@@ -57,7 +62,8 @@ export interface PeerOptions extends SecurityOptions {
   readonly observer?: boolean;
   /**
    * How long this process may stall, as in a long computation: at most 120,000. While its port accepts connections,
-   * other peers wait that long before they declare it dead. Default: 0, so that only the preset counts.
+   * other peers wait that long before they declare it dead. Default: 30,000 with `dataDir`, otherwise 0, so that
+   * only the preset counts.
    */
   readonly maxPauseMs?: number;
   /**
@@ -88,6 +94,7 @@ export interface PeerOptions extends SecurityOptions {
 }
 
 const optionNames = {
+  dataDir: true,
   seeds: true,
   peers: true,
   listen: true,
@@ -129,13 +136,14 @@ export interface PeerSettings {
 
 /** Fills in missing options from environment variables. */
 export function withEnvironment(options: PeerOptions): PeerOptions {
-  const { seeds = environment.seeds, peers = environment.peers } = options;
+  const { seeds = environment.seeds, peers = environment.peers, dataDir = environment.dataDir } = options;
   const { advertise = environment.advertise, maxPauseMs = environment.maxPauseMs } = options;
   const listen = listenOf(options);
-  return { ...options, ...given({ seeds, peers, advertise, maxPauseMs }), listen: given(listenPlace(listen)) };
+  return { ...options, ...given({ seeds, peers, advertise, maxPauseMs, dataDir }), listen: given(listenPlace(listen)) };
 }
 
-function listenOf({ listen = {} }: PeerOptions): ListenPlace {
+/** The option `listen` as an object. @throws HearsayError `bad-option` */
+export function listenOf({ listen = {} }: PeerOptions): ListenPlace {
   const place = typeof listen === "string" ? readListenPlace(listen) : listen;
   if (place === undefined) {
     throw new HearsayError(

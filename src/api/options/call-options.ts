@@ -91,7 +91,8 @@ export interface DrainOptions {
 export interface PublishOptions extends SendOptions {
   /**
    * Publish also if there is no neighbor, or if none acknowledges the message within 5 s. The message is kept for peers
-   * that join later, within the limits of history. Default: false, and `publish` rejects with `alone` or `timeout`.
+   * that join later, within the limits of history. With false, `publish` rejects with `alone` or `timeout`.
+   * Default: true for a peer with `dataDir` and without seeds or peers, otherwise false.
    */
   readonly allowAlone?: boolean | undefined;
   /**
@@ -122,7 +123,7 @@ export interface AskOptions extends NoteOptions {
 
 /** Options of `Peer.ready`. */
 export interface ReadyOptions {
-  /** Number of living peers to wait for, this one included. Default: 2. */
+  /** Number of living peers to wait for, this one included. Default: 2, or 1 with `dataDir` and no seeds or peers. */
   readonly atLeast?: number | undefined;
   /** Ends the wait with an `AbortError`. */
   readonly signal?: AbortSignal | undefined;

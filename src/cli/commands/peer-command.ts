@@ -84,6 +84,7 @@ async function runPeer(options: PeerCommandOptions): Promise<number> {
 const onlyClassic = ["liveness"] as const;
 const onlyNative = [
   "peer",
+  "dataDir",
   "network",
   "secretFile",
   "tlsCert",

@@ -2,7 +2,7 @@
 
 import { Command } from "commander";
 import { lazyAction } from "../action.js";
-import { networkOption, secondsOption, secretOptions } from "../options/flags.js";
+import { dataDirOption, networkOption, secondsOption, secretOptions } from "../options/flags.js";
 import { addressValue, addressValues } from "../options/values.js";
 
 /** `hearsay peers`. */
@@ -21,6 +21,7 @@ export function peersCommand(): Command {
     .option("--peer <address>", "address of a peer to ask, as ip:port; can be repeated", addressValues)
     .option("--seed <address>", "address of a seed to ask, as ip:port; can be repeated", addressValues)
     .option("--config <file>", "file with a list of seeds, one ip:port per line (default: config.txt, if it exists)")
+    .addOption(dataDirOption())
     .addOption(networkOption())
     .option("--watch", "poll until stopped, and print changes")
     .addOption(secondsOption("--every <time>", "with --watch: polling interval", 1))

@@ -112,12 +112,12 @@ function jobsCommand(name: "retry" | "remove", summary: string): Command {
 }
 
 function replicaCommand(): Command {
-  return contactOptions(new Command("replica"))
+  const dataDirText = "directory for this replica's files, created if needed (default: memory only)";
+  return contactOptions(new Command("replica"), dataDirText)
     .summary("run a dedicated replica, which stores jobs and runs none")
     .description("Stores the jobs of these queues until you stop it. On SIGTERM or Ctrl-C, it hands them over first.")
     .argument("<queues...>", "names of the queues")
     .addOption(portOption())
-    .option("--data-dir <folder>", "directory for this replica's files, created if needed (default: memory only)")
     .option("--adopt-from <network>", "accept files that were written in this other network, after renaming it")
     .option("--copies <count>", "replicas that must have a job before it is accepted (default: 2)", positive)
     .option("--max-jobs <count>", "limit for the stored jobs of each queue (default: 100000)", positive)
@@ -139,6 +139,7 @@ function priorityValue(text: string): number {
 
 const queueExamples = `
 Examples:
+  hearsay queue list --data-dir data
   hearsay queue list --seed 127.0.0.1:5001
   hearsay queue add mail '{"to":"ann"}' --delay 10m
   hearsay queue failed mail --json | jq .error

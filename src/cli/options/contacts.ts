@@ -10,12 +10,15 @@ export interface ContactOptions {
   readonly config?: string;
   readonly seed?: readonly Address[];
   readonly peer?: readonly Address[];
+  readonly dataDir?: string;
 }
 
 /** Addresses to join through. */
 export interface Contacts {
   readonly seeds: readonly Address[];
   readonly peers: readonly Address[];
+  /** The processes of this data directory are contacts too. */
+  readonly dataDir?: string;
 }
 
 const usualConfig = "config.txt";
@@ -26,34 +29,48 @@ const usualConfig = "config.txt";
  * @throws {@link SeedsFileError} if the list of seeds can't be used; HearsayError `bad-option` if a variable is invalid
  */
 export async function readContacts(options: ContactOptions): Promise<Contacts> {
-  const { config, seed, peer } = options;
+  const { config, seed, peer, dataDir = environment.dataDir } = options;
   const seeds = seed ?? (config === undefined ? environment.seeds : undefined);
   const peers = peer ?? environment.peers;
   const path = config ?? impliedConfig(options);
   // Imported lazily: `--help` loads this file, and whatever it shares with the library is bundled into `hearsay/sim`.
   const { readSeedsFile } = await import("../../storage/seeds-file.js");
   const listed = path === undefined ? [] : await readSeedsFile(path);
-  return { seeds: [...new Set([...listed, ...(seeds ?? [])])], peers: peers ?? [] };
+  return {
+    seeds: [...new Set([...listed, ...(seeds ?? [])])],
+    peers: peers ?? [],
+    ...(dataDir !== undefined && { dataDir }),
+  };
 }
 
-/** `config.txt`, if it exists and no option or variable names a seed, a peer or another file. */
-export function impliedConfig({ config, seed, peer }: ContactOptions): string | undefined {
-  const named = config ?? seed ?? peer ?? environment.seeds ?? environment.peers;
+/** `config.txt`, if it exists and no option or variable names a seed, a peer, a data directory or another file. */
+export function impliedConfig({ config, seed, peer, dataDir }: ContactOptions): string | undefined {
+  const named = config ?? seed ?? peer ?? dataDir ?? environment.seeds ?? environment.peers ?? environment.dataDir;
   return named === undefined && existsSync(usualConfig) ? usualConfig : undefined;
 }
 
-/** Like {@link readContacts}, but throws a {@link Failure} if no seed or peer is named. */
-export async function readSomeContacts(options: ContactOptions): Promise<Contacts> {
+/**
+ * Like {@link readContacts}, but throws a {@link Failure} if no seed, peer or data directory is named.
+ *
+ * @param createsDirectory - whether a data directory may be missing. Otherwise that is taken for a typing error
+ */
+export async function readSomeContacts(options: ContactOptions, createsDirectory = false): Promise<Contacts> {
   const contacts = await readContacts(options);
-  if (contacts.seeds.length + contacts.peers.length > 0) return contacts;
+  if (contacts.dataDir !== undefined && !createsDirectory) mustBeDataDirectory(contacts.dataDir);
+  if (contacts.dataDir !== undefined || contacts.seeds.length + contacts.peers.length > 0) return contacts;
   throw usageFailure(
-    `no seed or peer is given, and there is no ${usualConfig} here: use --seed ip:port, --peer ip:port, --config, or the variable HEARSAY_SEEDS`,
+    `no seed or peer is given, and there is no ${usualConfig} here: use --data-dir, --seed ip:port, --peer ip:port, --config, or the variable HEARSAY_SEEDS`,
   );
 }
 
+/** @throws Failure if there is nothing at this path */
+export function mustBeDataDirectory(path: string): void {
+  if (!existsSync(path)) throw usageFailure(`there is no data directory ${path}`);
+}
+
 /** The first three addresses, and the number of the others. */
-export function contactsText({ seeds, peers }: Contacts): string {
-  const all = [...seeds, ...peers];
+export function contactsText({ seeds, peers, dataDir }: Contacts): string {
+  const all = [...(dataDir === undefined ? [] : [dataDir]), ...seeds, ...peers];
   const shown = all.slice(0, 3).join(", ");
   return all.length > 3 ? `${shown} and ${all.length - 3} more` : shown;
 }

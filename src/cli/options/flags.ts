@@ -19,8 +19,9 @@ export const day = 86_400_000;
 export const messagesMax = 1_000_000;
 
 /** Options for the address of a peer, and for joining the network. */
-export function contactOptions(command: Command): Command {
+export function contactOptions(command: Command, dataDirText?: string): Command {
   return secretOptions(command)
+    .addOption(dataDirOption(dataDirText))
     .option("--seed <address>", "address of a seed, as ip:port; can be repeated", addressValues)
     .option("--peer <address>", "address of a peer to join through, as ip:port; can be repeated", addressValues)
     .option("--config <file>", "file with a list of seeds, one ip:port per line (default: config.txt, if it exists)")
@@ -50,6 +51,13 @@ export function secretOptions(command: Command): Command {
       "--insecure",
       "allow links without encryption. Without a secret, links to other machines need this option. With a secret, it also admits peers without a secret",
     );
+}
+
+/** `--data-dir`. */
+export function dataDirOption(
+  text = "data directory of the application, which replaces addresses and a secret (default: the variable HEARSAY_DATA_DIR)",
+): Option {
+  return new Option("--data-dir <folder>", text);
 }
 
 /** `--port`, for commands that take any free port by default. */

@@ -49,7 +49,7 @@ export function printSecurity(
   secrets: readonly string[],
 ): void {
   if (secrets.length > 0) output.note(`Links are encrypted; fingerprints: ${secrets.join(", ")}`);
-  if (host !== undefined || !isConfined(secretOf(options))) return;
+  if (host !== undefined || secrets.length > 0 || !isConfined(secretOf(options))) return;
   output.note(
     "Only this machine can reach it. To let other machines in, start all seeds and peers with the same --secret-file, or with --insecure",
   );

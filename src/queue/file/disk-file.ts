@@ -1,11 +1,12 @@
 /** A queue file on a real disk. */
-import { constants, existsSync, fstatSync, statSync } from "node:fs";
+import { constants, existsSync, fstatSync, rmSync, statSync } from "node:fs";
 import { copyFile, type FileHandle, link, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
 import { whenUnlocked } from "../../net/platform/file-locks.js";
 import { createFolder, removeDrafts, targetOf, writeWhole } from "../../storage/whole-file.js";
-import { FileLock, LockWatch } from "./lock.js";
-import type { LockedStorage } from "./locked-storage.js";
+import { FileLock, isShared, LockWatch } from "./lock.js";
+import { type LockedStorage, lockLostMessage } from "./locked-storage.js";
+import type { StoredFile } from "./queue-folder.js";
 
 const readMaxBytes = 67_108_864;
 /**
@@ -16,15 +17,19 @@ const syncFlag =
   process.platform === "linux" && !("bun" in process.versions || "deno" in process.versions) ? constants.O_DSYNC : 0;
 
 /** See {@link LockedStorage}. */
-export class DiskFile implements LockedStorage {
+export class DiskFile implements LockedStorage, StoredFile {
   readonly path: string;
   wasEmpty = false;
   readonly #target: string;
   readonly #watch: LockWatch;
+  readonly #isHolder: (() => boolean) | undefined;
   #lock: FileLock | undefined;
+  #deletesOnClose = false;
   #file: FileHandle | undefined;
 
-  constructor(path: string) {
+  /** @param isHolder - for a file in a data directory: whether this process holds that directory */
+  constructor(path: string, isHolder?: () => boolean) {
+    this.#isHolder = isHolder;
     this.path = path;
     this.#target = targetOf(path);
     this.#watch = new LockWatch(this.#target);
@@ -46,7 +51,17 @@ export class DiskFile implements LockedStorage {
   }
 
   isFree(): boolean {
-    return this.#watch.isFree();
+    if (this.#isHolder === undefined) return this.#watch.isFree();
+    return this.#isHolder() && (isShared(this.#target) || this.#watch.isFree());
+  }
+
+  /** Only in a data directory. Elsewhere the application owns the file, and may delete it before it closes the peer. */
+  isDeleted(): boolean {
+    return this.#isHolder !== undefined && this.#file !== undefined && fstatSync(this.#file.fd).nlink === 0;
+  }
+
+  deleteOnClose(): void {
+    this.#deletesOnClose = true;
   }
 
   async open(): Promise<Uint8Array> {
@@ -56,7 +71,8 @@ export class DiskFile implements LockedStorage {
     await this.close();
     await createFolder(dirname(target));
     this.wasEmpty = false;
-    this.#lock = new FileLock(target);
+    if (this.#isHolder?.() === false) throw new Error(lockLostMessage);
+    this.#lock = new FileLock(target, this.#isHolder !== undefined);
     try {
       await removeDrafts(target);
       const content = await whenUnlocked(() => readAll(target));
@@ -101,6 +117,11 @@ export class DiskFile implements LockedStorage {
   }
 
   async close(): Promise<void> {
+    if (this.#deletesOnClose && this.#lock?.isHeld) {
+      // Windows can't delete an open file.
+      await this.#closeFile();
+      if (this.#lock.isHeld) rmSync(this.#target, { force: true });
+    }
     this.#lock?.release();
     this.#lock = undefined;
     await this.#closeFile();

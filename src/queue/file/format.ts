@@ -90,11 +90,16 @@ function isOlderFile(file: Buffer): boolean {
   return versionOf(file) !== latestFormat;
 }
 
+/** The queue that a file holds. Undefined if that part is damaged. */
+export function queueNameOf(file: Buffer): string | undefined {
+  return bodyAt(file, preambleBytes)?.toString();
+}
+
 /** Why this queue must leave an intact file alone. Undefined if it may use the file. */
 export function whyForeign(file: Buffer, name: string): string | undefined {
   const version = versionOf(file) ?? latestFormat;
   if (version > latestFormat) return `it has format ${version}, and this release reads up to ${latestFormat}`;
-  const owner = bodyAt(file, preambleBytes)?.toString() ?? name;
+  const owner = queueNameOf(file) ?? name;
   return owner === name ? undefined : `it holds the queue ${JSON.stringify(owner)}`;
 }
 

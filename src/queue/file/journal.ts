@@ -110,9 +110,21 @@ export class Journal {
     if (!this.#locked.isHeld()) this.#fail(new Error(lockLostMessage));
   }
 
+  /** Fails if the file is gone, so that it is written again. */
+  checkFile(): void {
+    if (this.#state === "current" && this.#writing === undefined && this.#locked?.isDeleted?.())
+      this.#fail(new Error("it was deleted or replaced"));
+  }
+
+  /** Writes the whole state before any further change, because the store has changed without `append`. */
+  rewriteSoon(): void {
+    if (this.#state === "current") this.#retry();
+  }
+
   /** Writes what is left, with a last try after a failure, unless the process counts as killed. */
   async close(): Promise<void> {
     if (this.#state === "closed") return;
+    this.checkFile();
     if (this.#state === "waiting") this.#retry();
     else if (this.#state === "current") this.flush();
     if (this.#writing !== undefined) await this.#writing;

@@ -24,13 +24,35 @@ function startOf(pid: number): string {
   }
 }
 
+/**
+ * Whether a thread of this process still has a lock. Node.js closes the descriptors of a thread that ends. Other runtimes
+ * may not, and there only the renewals tell.
+ */
+function isHeldByThread(path: string, descriptor: unknown): boolean {
+  const { ino, mtimeMs } = statSync(path, { bigint: true });
+  if (typeof descriptor !== "number") return true;
+  const closesDescriptors = !("bun" in process.versions || "deno" in process.versions);
+  return closesDescriptors
+    ? fstatSync(descriptor, { bigint: true }).ino === ino
+    : Date.now() - Number(mtimeMs) <= abandonedMs;
+}
+
+/** Whether the lock of a file was taken by a holder of its data directory. The next holder need not wait for that one. */
+export function isShared(file: string): boolean {
+  try {
+    return JSON.parse(readFileSync(`${file}.lock`, "utf8")).isShared === true;
+  } catch {
+    return false;
+  }
+}
+
 function runningOwnerOf(path: string): number | undefined {
   try {
-    const { pid, host, start, lockedAt, isRenewed } = JSON.parse(readFileSync(path, "utf8"));
+    const { pid, host, start, lockedAt, isRenewed, descriptor } = JSON.parse(readFileSync(path, "utf8"));
     const ageS = (Date.now() - lockedAt) / 1_000;
     if (host !== hostname() || start !== startOf(pid)) return undefined;
     // A restarted container reuses its process ids, and a sandbox may hide their start times.
-    if (pid === process.pid) return ageS < process.uptime() ? pid : undefined;
+    if (pid === process.pid) return ageS < process.uptime() && isHeldByThread(path, descriptor) ? pid : undefined;
     if (process.platform === "linux" && Number(start) === 0) return undefined;
     // Without a start time, as on Windows and macOS, only a renewal tells the owner from a process that reuses its id.
     if (start === "" && isRenewed && Date.now() - statSync(path).mtimeMs > abandonedMs) return undefined;
@@ -72,23 +94,28 @@ export class FileLock {
   readonly #inode: bigint;
   #renewal: NodeJS.Timeout | undefined;
 
-  /** @throws Error if a running process has the file; the errors of Node.js */
-  constructor(file: string) {
+  /**
+   * @param isOfHolder - whether this process holds the file's data directory
+   * @throws Error if a running process has the file; the errors of Node.js
+   */
+  constructor(file: string, isOfHolder = false) {
     this.#path = `${file}.lock`;
-    const owner = runningOwnerOf(this.#path);
+    const owner = isOfHolder && isShared(file) ? undefined : runningOwnerOf(this.#path);
     if (owner !== undefined)
       throw new Error(
         `process ${owner} already uses it, according to ${this.#path}; give each replica of each queue its own file`,
       );
+    rmSync(this.#path, { force: true });
+    this.#descriptor = openSync(this.#path, "wx", 0o600);
     const content = JSON.stringify({
       pid: process.pid,
       host: hostname(),
       start: startOf(process.pid),
       lockedAt: Date.now(),
       isRenewed: true,
+      descriptor: this.#descriptor,
+      isShared: isOfHolder || undefined,
     });
-    rmSync(this.#path, { force: true });
-    this.#descriptor = openSync(this.#path, "wx", 0o600);
     this.#inode = fstatSync(this.#descriptor, { bigint: true }).ino;
     try {
       writeSync(this.#descriptor, content);

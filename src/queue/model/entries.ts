@@ -10,6 +10,9 @@ import { SortedList } from "./sorted-list.js";
 /** An entry's name is its kind, a colon, and a name within that kind. */
 export type EntryKind = "setting" | "label" | "schedule" | "dedupe" | "rate" | "history";
 
+/** Obliterating a queue leaves the tombstone of this label. It tells such a queue from one that has merely run empty. */
+export const erasedLabel = "hearsay.erased";
+
 /** The value of a `dedupe` entry: the job that has opened the window. It may be gone. */
 export interface DedupeWindow {
   readonly id: string;

@@ -52,7 +52,7 @@ export class LocalCopy {
         schedule,
         progressed,
         report,
-        absorb: (state) => this.#absorb(state),
+        absorb: (state) => this.absorb(state),
       });
   }
 
@@ -133,7 +133,7 @@ export class LocalCopy {
    * Merges by versions, and leaves the rest to the next leader, to which an empty history says that this copy may have
    * diverged. Either side may be older than the other's completion records.
    */
-  #absorb(other: Store): void {
+  absorb(other: Store): void {
     const { store } = this;
     const doubtful = [
       ...store.jobs().filter(({ record }) => record.addedAt <= other.horizon && !other.knows(record)),

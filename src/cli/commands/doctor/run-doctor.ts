@@ -4,6 +4,7 @@
  * It disturbs nobody. Most checks only say hello. For the rest it joins as an observer, with an identity and a port of
  * its own. It joins through a single peer, because a peer with links into two networks would merge them.
  */
+
 import { HearsayError } from "../../../api/errors.js";
 import { type Address, splitAddress } from "../../../core/model/address.js";
 import type { Contact } from "../../../core/model/identity.js";
@@ -13,6 +14,7 @@ import { exitFailed, exitFine, exitInterrupted } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { secretOf } from "../../options/security.js";
 import { takeTerminal } from "../../terminal/shutdown-signal.js";
+import { checkDirectory } from "./data-directory.js";
 import { Findings } from "./findings.js";
 import { checkIdentities } from "./identities.js";
 import { advertisedHost, checkAdvertised, checkInbound } from "./inbound.js";
@@ -44,11 +46,13 @@ interface ObserverHolder {
   started?: StartedPeer;
 }
 
-async function examine(options: DoctorOptions, findings: Findings, holder: ObserverHolder): Promise<void> {
-  if (options.envFile === undefined) checkVariables(findings);
-  else if (!(await useEnvFile(options.envFile, findings))) {
+async function examine(flags: DoctorOptions, findings: Findings, holder: ObserverHolder): Promise<void> {
+  if (flags.envFile === undefined) checkVariables(findings);
+  else if (!(await useEnvFile(flags.envFile, findings))) {
     return findings.skipped("reach", "the network is checked when the env file is fixed");
   }
+  const options = await checkDirectory(flags, findings);
+  if (options === undefined) return;
   const service = await examineSettings(options, findings);
   if (service === undefined) return findings.skipped("reach", "the network is checked when the service can start");
   const sightings: Contact[] = [];

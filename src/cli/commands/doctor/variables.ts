@@ -8,7 +8,7 @@ const prefix = "HEARSAY_";
 
 /** The variables that describe a service, without their prefix. */
 const settings: readonly string[] = [
-  ...["SEEDS", "PEERS", "LISTEN", "ADVERTISE", "NETWORK", "MAX_PAUSE_MS", "SECRET"],
+  ...["DATA_DIR", "SEEDS", "PEERS", "LISTEN", "ADVERTISE", "NETWORK", "MAX_PAUSE_MS", "SECRET"],
   ...["TLS_CERT", "TLS_KEY", "TLS_CA", "HTTP_TOKEN", "REDIS_PASSWORD"],
 ];
 const known: readonly string[] = [...settings, "DEBUG"].map((name) => prefix + name);

@@ -40,7 +40,7 @@ export async function runNativePeer(options: PeerCommandOptions): Promise<number
   const redis = await openRedis?.(peer, output, (line) => journal.warn(line));
   output.note(`Peer is listening on port ${port}, others reach it at ${peer.address}`);
   output.event("listening", { port, address: peer.address, id: peer.id, network: peer.network });
-  const isFirst = contacts.seeds.length + contacts.peers.length === 0;
+  const isFirst = contacts.seeds.length + contacts.peers.length === 0 && contacts.dataDir === undefined;
   if (isFirst)
     output.note(`No seed or peer is given, so this is the first peer. Others join it with --peer ${peer.address}`);
   printSecurity(output, options, listen.host, started.watch.secrets);

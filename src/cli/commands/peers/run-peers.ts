@@ -14,8 +14,10 @@ import { type DirectoryAnswer, queryDirectory } from "../../../net/diagnostics/d
 import type { Security } from "../../../net/security/security.js";
 import { printable, tagsText } from "../../../observe/format.js";
 import { environment } from "../../../runtime/environment.js";
-import { exitFine } from "../../exit-codes.js";
+import { exitAlone, exitFine } from "../../exit-codes.js";
+import { Failure } from "../../failure.js";
 import { type ContactOptions, contactsText, readSomeContacts } from "../../options/contacts.js";
+import { directoryContacts } from "../../options/directory-contacts.js";
 import { clientSecurityOf, type SecretOptions } from "../../options/security.js";
 import { type Output, type OutputOptions, wantsColor, withProgress } from "../../terminal/output.js";
 import { takeTerminal } from "../../terminal/shutdown-signal.js";
@@ -38,8 +40,9 @@ export interface PeersCommandOptions extends OutputOptions, ContactOptions, Secr
  *
  * @throws {@link Failure} if no peer or seed is named; HearsayError if none answers
  */
-export async function runPeers(address: Address | undefined, options: PeersCommandOptions): Promise<number> {
-  const { output, shutdown } = takeTerminal(options);
+export async function runPeers(address: Address | undefined, flags: PeersCommandOptions): Promise<number> {
+  const { output, shutdown } = takeTerminal(flags);
+  const options = address === undefined ? await withDirectory(flags) : flags;
   const { peer = [], seed, config } = options;
   const isNamed = address !== undefined || peer.length > 0 || seed !== undefined || config !== undefined;
   const named = { ...options, peer: address === undefined ? peer : [address, ...peer], seed: seed ?? [] };
@@ -57,6 +60,15 @@ export async function runPeers(address: Address | undefined, options: PeersComma
     if (!shutdown.isRequested) throw error;
   }
   return exitFine;
+}
+
+/** Adds the processes of a data directory. Addresses on the command line take precedence over the variable. */
+async function withDirectory(options: PeersCommandOptions): Promise<PeersCommandOptions> {
+  const path = options.dataDir ?? ((options.peer ?? options.seed ?? options.config) ? undefined : environment.dataDir);
+  if (path === undefined) return options;
+  const { peer, ...access } = await directoryContacts(path, options);
+  if (peer.length === 0) throw new Failure(`no process uses the data directory ${path}`, exitAlone);
+  return { ...options, ...access, peer };
 }
 
 /** Returns the first answer. If no address answers, throws the error of the last one. */

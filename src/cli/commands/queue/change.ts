@@ -25,12 +25,17 @@ export async function runAdd(name: string, text: string | undefined, options: Ad
   const { delay: delayMs, priority, dedupeKey, attempts, attemptTimeout: timeoutMs, timeout: waitMs } = options;
   const backoff = { initialMs: options.backoff, maxMs: options.maxBackoff };
   const payload = text === "-" ? await wholeInput() : (text ?? "");
-  return withObserverQueue(name, options, async (queue, output) => {
-    const id = await queue.add(payload, { delayMs, priority, dedupeKey, attempts, backoff, timeoutMs, waitMs });
-    output.line(printable(id));
-    output.jsonLine({ id });
-    return exitFine;
-  });
+  return withObserverQueue(
+    name,
+    options,
+    async (queue, output) => {
+      const id = await queue.add(payload, { delayMs, priority, dedupeKey, attempts, backoff, timeoutMs, waitMs });
+      output.line(printable(id));
+      output.jsonLine({ id });
+      return exitFine;
+    },
+    "add",
+  );
 }
 
 /** Retries or removes jobs, and prints the id of each. Resolves with the exit code. */

@@ -25,23 +25,28 @@ const columns: Readonly<Record<string, (status: QueueStatus) => number | string>
 
 /** Prints one row for each queue. Resolves with the exit code. */
 export function runList(options: ObserverOptions): Promise<number> {
-  return withObserver(options, "stopped before all queues had responded", async (peer, output) => {
-    const survey = knownQueues(peer, options.timeout).then((listings) =>
-      Promise.all(listings.map((listing) => surveyQueue(peer, listing, options.timeout))),
-    );
-    const queues = await withProgress(output, "waiting for the queues", survey);
-    const rows = queues.map(({ name, status }) => [
-      ...Object.values(columns).map((read) => (status === null ? "?" : String(read(status)))),
-      printable(name),
-    ]);
-    if (rows.length === 0) output.note("No peer stores or processes a queue");
-    else for (const line of tableLines([[...Object.keys(columns), "queue"], ...rows])) output.line(line);
-    for (const { name, status, error } of queues) {
-      output.jsonLine(status ?? { name, error });
-      if (status === null) output.warning(`${name}: ${error}`);
-    }
-    return queues.every(({ status }) => status !== null) ? exitFine : exitTimeout;
-  });
+  return withObserver(
+    options,
+    "stopped before all queues had responded",
+    async (peer, output) => {
+      const survey = knownQueues(peer, options.timeout).then((listings) =>
+        Promise.all(listings.map((listing) => surveyQueue(peer, listing, options.timeout))),
+      );
+      const queues = await withProgress(output, "waiting for the queues", survey);
+      const rows = queues.map(({ name, status }) => [
+        ...Object.values(columns).map((read) => (status === null ? "?" : String(read(status)))),
+        printable(name),
+      ]);
+      if (rows.length === 0) output.note("No peer stores or processes a queue");
+      else for (const line of tableLines([[...Object.keys(columns), "queue"], ...rows])) output.line(line);
+      for (const { name, status, error } of queues) {
+        output.jsonLine(status ?? { name, error });
+        if (status === null) output.warning(`${name}: ${error}`);
+      }
+      return queues.every(({ status }) => status !== null) ? exitFine : exitTimeout;
+    },
+    "open",
+  );
 }
 
 /** Prints the status of one queue. Resolves with the exit code. */

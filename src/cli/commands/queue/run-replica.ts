@@ -1,11 +1,12 @@
 /** `hearsay queue replica`: stores the jobs of some queues until it is stopped, and then hands them over. */
-import { createHash } from "node:crypto";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { journalOf } from "../../../observe/peer-journal.js";
+import { folderAt } from "../../../queue/file-storage.js";
 import { openQueue } from "../../../queue/index.js";
 import { checkName } from "../../../queue/options.js";
 import { environment, listenPlace } from "../../../runtime/environment.js";
 import { given } from "../../../runtime/option-checks.js";
+import { isDataDirectory } from "../../../storage/data-directory/layout.js";
 import { createFolder } from "../../../storage/whole-file.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
@@ -17,12 +18,8 @@ import { printedLog } from "../../terminal/log-print.js";
 import { type OutputOptions, withProgress } from "../../terminal/output.js";
 import { takeTerminal } from "../../terminal/shutdown-signal.js";
 
-/** A file name has at most 255 bytes, including suffixes such as `.queue.damaged.2`. */
-const stemMax = 200;
-
 /** The options of `hearsay queue replica`. */
 export interface ReplicaCommandOptions extends OutputOptions, ContactOptions, HttpOptions, NativeOptions {
-  readonly dataDir?: string;
   readonly adoptFrom?: string;
   readonly copies?: number;
   readonly maxJobs?: number;
@@ -33,12 +30,16 @@ export interface ReplicaCommandOptions extends OutputOptions, ContactOptions, Ht
 
 /** Resolves with the exit code. Rejects if the handover leaves jobs unsaved. */
 export async function runReplica(names: readonly string[], options: ReplicaCommandOptions): Promise<number> {
-  const { dataDir, adoptFrom, copies, maxJobs, maxBytes, advertise = environment.advertise } = options;
+  const { adoptFrom, copies, maxJobs, maxBytes, advertise = environment.advertise } = options;
   for (const name of names) checkName(name);
   const { output, shutdown } = takeTerminal(options, "server");
   const place = await endpointSettings(options);
-  const contacts = await readContacts(options);
-  if (dataDir !== undefined) await createDirectory(dataDir);
+  const { dataDir, seeds, peers } = await readContacts(options);
+  // In release 0.6 the flag has named a directory for this replica alone, which brings no secret and no other defaults.
+  const isShared = dataDir !== undefined && (options.dataDir === undefined || isDataDirectory(dataDir));
+  const ownDir = isShared ? undefined : dataDir;
+  const contacts = { seeds, peers, ...(isShared && { dataDir }) };
+  if (ownDir !== undefined) await createDirectory(ownDir);
   const listen = listenPlace(options);
   // It runs no application code, so `peer.owner()` must never elect it.
   const traits = { observer: true, history: "none" } as const;
@@ -60,13 +61,13 @@ export async function runReplica(names: readonly string[], options: ReplicaComma
     await Promise.race([joining, shutdown.requested]);
     for (const name of new Set(names)) {
       if (shutdown.isRequested) break;
-      const file = dataDir === undefined ? undefined : join(dataDir, fileNameOf(name));
+      const file = ownDir && join(ownDir, basename(folderAt(peer, ownDir).pathOf(name)));
       await withProgress(
         output,
         `opening ${name}`,
         openQueue(peer, name, { store: true, file, adoptFrom, copies, maxJobs, maxBytes }),
       );
-      output.note(`Storing the queue ${name} in ${file ?? "memory"}`);
+      output.note(`Storing the queue ${name} in ${file ?? dataDir ?? "memory"}`);
       output.event("storing", { queue: name, file: file ?? null });
     }
     isOpen = true;
@@ -88,12 +89,4 @@ async function createDirectory(path: string): Promise<void> {
   } catch (error) {
     throw new Failure(`cannot create the data directory: ${(error as Error).message}`, exitFailed, error);
   }
-}
-
-/** Percent-encodes a name, so that it stays inside the directory and is unique where file names ignore case. */
-function fileNameOf(name: string): string {
-  const escaped = name.replace(/[^a-z0-9_-]+/g, (text) => Buffer.from(text).toString("hex").replace(/../g, "%$&"));
-  if (escaped.length <= stemMax) return `${escaped}.queue`;
-  const hash = createHash("sha256").update(name).digest("hex");
-  return `${escaped.slice(0, stemMax - hash.length - 1)}.${hash}.queue`;
 }

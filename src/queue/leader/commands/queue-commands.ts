@@ -1,6 +1,6 @@
 /** The commands about the queue as a whole: its settings, schedules, deduplication keys and events. */
 
-import type { EntryKind } from "../../model/entries.js";
+import { type EntryKind, erasedLabel } from "../../model/entries.js";
 import { sourceOf, takePage } from "../../model/pages.js";
 import type { EventRecord, JobRecord } from "../../model/records.js";
 import { jobListStates } from "../../options.js";
@@ -83,8 +83,10 @@ export function queueCommands({ term, writer, admission, limits, schedules }: Le
         for (const [name] of entries.values(kind)) writer.deleteEntry(kind, name);
       for (const job of [...store.index.parked]) writer.discard(job);
       for (const state of jobListStates) for (const job of sliceOf(term, { state }, 0, visitsMax)) writer.purge(job);
-      if (store.size === 0) setPaused(false);
-      return { value: store.size > 0 };
+      if (store.size > 0) return { value: true };
+      writer.deleteEntry("label", erasedLabel);
+      setPaused(false);
+      return { value: false };
     },
 
     schedule({ name }) {

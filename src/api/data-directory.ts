@@ -1,0 +1,40 @@
+/** What a peer's data directory offers to its queues. The simulator has a virtual one. */
+
+/** Says which process holds the files of a directory. */
+export interface DirectoryLock {
+  /** It is the same for as long as the directory exists, so a change shows that the directory was deleted. */
+  readonly generation: string;
+  /** See {@link processName}. Undefined if the lock is free. */
+  readonly holder: string | undefined;
+}
+
+/** What comes of {@link DataDirectory.connect}. */
+export interface ProcessListener {
+  /** The process is not stalled. */
+  onAnswer?(): void;
+  /** It does not hold the lock, or no longer. `hasEnded`: the system has confirmed that it no longer runs. */
+  onClose(hasEnded: boolean): void;
+}
+
+/** One process's use of a data directory. Methods throw the errors of the file system. */
+export interface DataDirectory {
+  readonly path: string;
+  /** The name of this process. */
+  readonly self: string;
+  readLock(): DirectoryLock;
+  /** Changes the holder atomically. @returns false if the lock has changed since it was read */
+  passLock(lock: DirectoryLock, to: string | undefined): boolean;
+  /** How long a process of this directory may stall. Undefined if it is not listed there. */
+  maxPauseMsOf(process: string): number | undefined;
+  /** Connects to another process, which keeps the connection while it holds the lock. @returns a function that ends it */
+  connect(process: string, listener: ProcessListener): () => void;
+  /** Ends the connections of the other processes, so that they read the lock again. */
+  disconnectAll(): void;
+  /** Calls the listener every few seconds, after the directory has been checked and, if it was deleted, restored. */
+  onCheck(listener: () => void): void;
+}
+
+/** The name of a process in a data directory. */
+export function processName({ id, epoch }: { readonly id?: string | undefined; readonly epoch: number }): string {
+  return `${id}-${Math.floor(epoch).toString(36)}`;
+}

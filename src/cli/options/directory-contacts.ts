@@ -1,0 +1,29 @@
+/** Finds the processes of a data directory for commands that only ask them, and don't join the directory. */
+import { isLoopback, splitAddress } from "../../core/model/address.js";
+import { isEncrypted } from "../../net/security/options.js";
+import { directoryError, layoutOf, networkOfDirectory } from "../../storage/data-directory/layout.js";
+import { listProcesses, runningOf } from "../../storage/data-directory/processes.js";
+import { type ContactOptions, mustBeDataDirectory } from "./contacts.js";
+import type { NativeOptions } from "./native-start.js";
+import { secretOf } from "./security.js";
+
+/** The options that lead to the running processes of a directory. */
+export type DirectoryContacts = Required<Pick<ContactOptions, "peer">> &
+  Pick<NativeOptions, "network" | "secretFile" | "host">;
+
+/** @throws Failure if there is no such directory; HearsayError `storage` if it can't be read */
+export async function directoryContacts(path: string, options: NativeOptions): Promise<DirectoryContacts> {
+  mustBeDataDirectory(path);
+  const { processes, secret } = layoutOf(path);
+  const hasSecret = isEncrypted(secretOf(options));
+  try {
+    const network = options.network ?? (await networkOfDirectory(path));
+    const running = await runningOf(processes, listProcesses(processes));
+    const peer = running.map(({ address }) => address);
+    const usesGenerated = !hasSecret && running.some(({ hasGeneratedSecret }) => hasGeneratedSecret);
+    const isOnLoopback = peer.every((address) => isLoopback(splitAddress(address).ip));
+    return { peer, network, ...(usesGenerated && { secretFile: secret, ...(isOnLoopback && { host: "127.0.0.1" }) }) };
+  } catch (error) {
+    throw directoryError(path, error);
+  }
+}

@@ -1,0 +1,41 @@
+/** Connects the queues with the real disk. `createPeer` loads this file for a peer with a data directory. */
+
+import { getHeapStatistics } from "node:v8";
+import { type ExtensionHooks, extensionKey } from "../api/extension.js";
+import type { Peer } from "../api/peer.js";
+import { heapBudget } from "./client/heap-budget.js";
+import { DiskFile } from "./file/disk-file.js";
+import { DiskFolder, type FolderOptions } from "./file/disk-folder.js";
+import { type OpenOptions, openQueue } from "./open-queue.js";
+import { DirectoryStorage } from "./storage/directory-storage.js";
+import type { Queue, QueueOptions } from "./types.js";
+
+/** `openQueue` with real files. */
+export function openOnDisk<Value>(
+  peer: Peer,
+  name: string,
+  options: QueueOptions,
+  role?: OpenOptions["role"],
+): Promise<Queue<Value>> {
+  heapBudget.setHeapLimit(getHeapStatistics().heap_size_limit);
+  if (role !== "visitor" && options?.store !== false) storeDirectory(peer);
+  return openQueue(peer, name, options, { diskFile: (path) => new DiskFile(path), role });
+}
+
+/** The queues' files in a directory. Its troubles become `storage` events of the peer. */
+export function folderAt(peer: Peer, path: string, options: Omit<FolderOptions, "report"> = {}): DiskFolder {
+  const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
+  return new DiskFolder(path, {
+    ...options,
+    report: (path, message) => hooks.emit({ type: "storage", path, message }),
+  });
+}
+
+/** Makes a peer take part in storing the queues of its data directory. It does nothing for any other value. */
+export function storeDirectory(peer: Peer): void {
+  const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
+  const directory = hooks?.dataDirectory;
+  if (directory === undefined || hooks!.schedule.isEnded || DirectoryStorage.of(peer) !== undefined) return;
+  const isHolder = (): boolean => directory.readLock().holder === directory.self;
+  DirectoryStorage.start(peer, hooks!, folderAt(peer, directory.path, { isHolder }));
+}

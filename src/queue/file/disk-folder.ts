@@ -1,0 +1,79 @@
+/** A directory with one file for each queue, on a real disk. */
+import { closeSync, openSync, readdirSync, readSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { DiskFile } from "./disk-file.js";
+import { fileNameOf, olderFileNameOf, queueOfFile } from "./file-names.js";
+import { queueNameOf } from "./format.js";
+import type { QueueFolder, StoredFile } from "./queue-folder.js";
+
+/** Enough for the preamble and the longest name. */
+const headBytes = 512;
+
+/** The options of a {@link DiskFolder}. */
+export interface FolderOptions {
+  /** Set for the data directory of a peer: whether this process holds it. */
+  readonly isHolder?: () => boolean;
+  /** Of two files for one queue, it uses the one that this program has used in release 0.6. */
+  readonly prefersOlderNames?: boolean;
+  report(path: string, message: string): void;
+}
+
+/** See {@link QueueFolder}. */
+export class DiskFolder implements QueueFolder {
+  readonly #path: string;
+  readonly #options: FolderOptions;
+
+  constructor(path: string, options: FolderOptions) {
+    this.#path = resolve(path);
+    this.#options = options;
+  }
+
+  queues(): string[] {
+    const names = this.#files().flatMap((file) => queueOfFile(file, () => nameIn(join(this.#path, file))) ?? []);
+    return [...new Set(names)];
+  }
+
+  fileOf(queue: string): StoredFile {
+    return new DiskFile(this.pathOf(queue), this.#options.isHolder);
+  }
+
+  /** The path of a queue's file, which need not exist. An older name stays, so that backup scripts still find it. */
+  pathOf(queue: string): string {
+    const names = [...new Set([fileNameOf(queue), olderFileNameOf(queue)])];
+    // The listing tells names apart that the file system may not: `Mail.queue` is not the older name of `mail`.
+    const files = names.length === 1 ? [] : this.#files();
+    const found = names.filter((name) => files.includes(name)).map((name) => join(this.#path, name));
+    const [path = join(this.#path, names[0]!), unused] = this.#options.prefersOlderNames ? found.reverse() : found;
+    if (unused !== undefined) {
+      this.#options.report(
+        unused,
+        `the queue ${JSON.stringify(queue)} has two files, and uses only ${path}. To get the jobs of ${unused}, move it into an empty directory, and pipe hearsay queue export --data-dir from there into hearsay queue import`,
+      );
+    }
+    return path;
+  }
+
+  #files(): string[] {
+    try {
+      return readdirSync(this.#path);
+    } catch {
+      // It does not exist yet, or the first file that is opened reports the error.
+      return [];
+    }
+  }
+}
+
+function nameIn(path: string): string | undefined {
+  try {
+    const head = Buffer.alloc(headBytes);
+    const descriptor = openSync(path, "r");
+    try {
+      return queueNameOf(head.subarray(0, readSync(descriptor, head)));
+    } finally {
+      closeSync(descriptor);
+    }
+  } catch {
+    // The file is still opened when a process asks for its queue, which then reports the error.
+    return undefined;
+  }
+}

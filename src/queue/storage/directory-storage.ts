@@ -1,0 +1,178 @@
+/** The queues of a peer's data directory: which ones it stores, with which options, and who holds their files. */
+import type { DataDirectory } from "../../api/data-directory.js";
+import { closedError, HearsayError } from "../../api/errors.js";
+import type { ExtensionHooks } from "../../api/extension.js";
+import type { Peer } from "../../api/peer.js";
+import type { QueueFolder } from "../file/queue-folder.js";
+import { registryOf } from "../local-queues.js";
+import { Holder } from "./holder.js";
+import {
+  mergedOptions,
+  type ProcessTraits,
+  type Published,
+  type QueueRequest,
+  type ReplicaOptions,
+  Requests,
+} from "./requests.js";
+import { needsReplicas, type StoragePolicy, StoredQueues } from "./stored-queues.js";
+
+/** A process that has run for this long is not a script. */
+const settledMs = 5_000;
+/** In the global registry, like the open queues. */
+const storageKey = Symbol.for("hearsay.queues.directory");
+
+/** The directory of one peer. */
+export class DirectoryStorage implements StoragePolicy {
+  readonly #peer: Peer;
+  readonly #hooks: ExtensionHooks;
+  readonly #directory: DataDirectory;
+  readonly #folder: QueueFolder;
+  readonly #requests: Requests;
+  readonly #queues: StoredQueues;
+  readonly #holder: Holder;
+  /** Whether each process is listed in the directory. A process is listed before it joins, so this never changes. */
+  readonly #isListed = new Map<string, boolean>();
+  /** By queue, the holder's error that this process has passed on. */
+  readonly #reported = new Map<string, string>();
+  #isSettled = false;
+  #hasOptedOut = false;
+
+  /** @returns undefined if the peer has no directory, or has not begun to store its queues */
+  static of(peer: Peer): DirectoryStorage | undefined {
+    return Reflect.get(peer, storageKey);
+  }
+
+  /** Makes a peer take part in holding its directory, unless it does already. */
+  static start(peer: Peer, hooks: ExtensionHooks, folder: QueueFolder): void {
+    if (!(storageKey in peer))
+      Object.defineProperty(peer, storageKey, { value: new DirectoryStorage(peer, hooks, folder) });
+  }
+
+  private constructor(peer: Peer, hooks: ExtensionHooks, folder: QueueFolder) {
+    const directory = hooks.dataDirectory!;
+    const requests = Requests.of(peer, hooks);
+    const needsHandover = (): boolean => this.#needsHandover();
+    this.#peer = peer;
+    this.#hooks = hooks;
+    this.#directory = directory;
+    this.#folder = folder;
+    this.#requests = requests;
+    this.#queues = new StoredQueues({ peer, hooks, requests, folder, isBullmq: false, needsHandover }, this);
+    this.#holder = new Holder({
+      peer,
+      hooks,
+      requests,
+      directory,
+      queues: this.#queues,
+      traits: () => this.#traits(),
+      // A process that drains may have results to store, and be the last one.
+      isWilling: () => !this.#hasOptedOut && (!peer.isDraining || requests.hasOpenQueues),
+      siblings: () => this.#siblings(),
+    });
+    const publish = (): void => requests.setTraits(this.#traits());
+    publish();
+    registryOf(peer).onFirstWorker = publish;
+    peer.onDrain(publish);
+    requests.onChange(() => this.#passErrorsOn());
+    if (hooks.peer(peer.id)!.isObserver) return;
+    hooks.schedule.after(settledMs, () => {
+      this.#isSettled = true;
+      publish();
+    });
+  }
+
+  /** Leaves the files to the other processes of the directory, for good. */
+  optOut(): void {
+    this.#hasOptedOut = true;
+    this.#requests.setTraits(this.#traits());
+  }
+
+  /** Reads a queue's file if this process is the holder. @throws HearsayError as a rejection: `storage`, `closed` */
+  async store(name: string): Promise<void> {
+    const holder = this.#holder;
+    if (!(await holder.changes.until(() => holder.state !== "starting"))) throw closedError();
+    if (holder.failure !== undefined) throw new HearsayError("storage", holder.failure);
+    if (holder.state === "holding") await this.#queues.store(name);
+  }
+
+  /** Waits until each file has a replica, or has failed to get one. @returns false if the peer closes first */
+  whenOpen(): Promise<boolean> {
+    const holder = this.#holder;
+    const isOpen = (queue: string): boolean =>
+      this.#requests.byQueue.get(queue)?.some(({ stored, error, use }) => stored || error || use === "declined") ??
+      false;
+    return holder.changes.until(
+      () => this.#hasOptedOut || holder.state === "failing" || this.#folder.queues().every(isOpen),
+    );
+  }
+
+  /** Why the holder can't store a queue. */
+  errorOf(queue: string): string | undefined {
+    const requests = this.#requests.byQueue.get(queue) ?? [];
+    return this.#holder.failure ?? requests.find((request) => request.error && this.#isLocal(request))?.error;
+  }
+
+  interestIn(_queue: string, requests: readonly Published<QueueRequest>[]): "wanted" | "declined" | "none" {
+    const uses = requests.filter((request) => this.#isLocal(request)).map(({ use }) => use);
+    if (uses.includes("wanted")) return "wanted";
+    if (uses.includes("declined")) return "declined";
+    return requests.some(needsReplicas) ? "wanted" : "none";
+  }
+
+  /** An option stays when the process that has asked for it ends, or each run of a script would change the limits. */
+  optionsOf(requests: readonly Published<QueueRequest>[], before: ReplicaOptions): ReplicaOptions {
+    const local = mergedOptions(requests.filter((request) => this.#isLocal(request)));
+    const all = mergedOptions(requests);
+    return {
+      copies: local.copies ?? all.copies ?? before.copies ?? (this.#hooks.hasContacts ? 2 : 1),
+      maxJobs: local.maxJobs ?? all.maxJobs ?? before.maxJobs,
+      maxBytes: local.maxBytes ?? all.maxBytes ?? before.maxBytes,
+      adoptFrom: local.adoptFrom ?? all.adoptFrom ?? before.adoptFrom,
+    };
+  }
+
+  opensFileOf(): boolean {
+    return true;
+  }
+
+  #traits(): ProcessTraits {
+    const { hasWorked } = registryOf(this.#peer);
+    return { hasWorked, isSettled: this.#isSettled, isLeaving: this.#hasOptedOut || this.#hooks.hasDrainBegun };
+  }
+
+  #isLocal({ id, process }: Published<object>): boolean {
+    if (id === this.#peer.id) return true;
+    if (this.#isListed.size > 2 * this.#requests.processes.length) this.#isListed.clear();
+    if (!this.#isListed.has(process)) this.#isListed.set(process, this.#directory.maxPauseMsOf(process) !== undefined);
+    return this.#isListed.get(process)!;
+  }
+
+  #siblings(): Published<ProcessTraits>[] {
+    return this.#requests.processes.filter((one) => one.id !== this.#peer.id && this.#isLocal(one));
+  }
+
+  /**
+   * The directory stays a copy if another of its processes stays. And processes of the directory take the files when
+   * they need them, so only those elsewhere have reason to wait for the last holder.
+   */
+  #needsHandover(): boolean {
+    const siblings = this.#siblings();
+    if (siblings.some(({ isLeaving }) => !isLeaving)) return false;
+    const present = this.#peer.peers({ where: { status: ["alive", "suspect"], dialect: "native", isObserver: false } });
+    return present.some(({ isSelf, id }) => !isSelf && !siblings.some((sibling) => sibling.id === id));
+  }
+
+  /** The holder's log may be the one that nobody reads. */
+  #passErrorsOn(): void {
+    if (this.#holder.state !== "waiting") return;
+    for (const queue of this.#reported.keys()) if (this.errorOf(queue) === undefined) this.#reported.delete(queue);
+    for (const queue of this.#requests.byQueue.keys()) {
+      const error = this.errorOf(queue);
+      if (error === undefined || error === this.#reported.get(queue) || this.#requests.own(queue).use === undefined)
+        continue;
+      this.#reported.set(queue, error);
+      const message = `the queue ${JSON.stringify(queue)} is not stored: ${error}`;
+      this.#hooks.emit({ type: "storage", path: this.#directory.path, message });
+    }
+  }
+}

@@ -1,0 +1,260 @@
+/**
+ * Decides which process of a data directory holds its files. The directory's lock is the only authority: gossip merely
+ * says who should try first, and whom to ask for the lock.
+ *
+ * Specification: docs/internals/protocol/data-directory.md.
+ */
+import type { DataDirectory, DirectoryLock } from "../../api/data-directory.js";
+import type { ExtensionHooks } from "../../api/extension.js";
+import type { Peer } from "../../api/peer.js";
+import type { Writable } from "../../core/writable.js";
+import { fileTrouble } from "../../storage/file-trouble.js";
+import { Condition, repeatDelayMs } from "../group/condition.js";
+import type { ProcessTraits, Published, Requests } from "./requests.js";
+import type { StoredQueues } from "./stored-queues.js";
+
+const moveTopic = "\u0001hearsay/storage/move";
+/** How long a process leaves a free lock to a better one, which may be stalled. */
+const precedenceMs = 250;
+/** A holder that has declared a shorter pause still gets this long, because a takeover reads all files. */
+const pauseMinMs = 5_000;
+const moveTimeoutMs = 30_000;
+
+/**
+ * - `starting`: it has not read the lock yet, or is about to take it.
+ * - `waiting`: another process holds the files, or this one has opted out.
+ * - `holding`: this one does.
+ * - `failing`: the lock can't be used.
+ */
+export type HolderState = "starting" | "waiting" | "holding" | "failing";
+
+/** Lower is better: a long-running process without workers, one with workers, what may be a script, one that leaves. */
+function rankOf({ hasWorked, isSettled, isLeaving }: ProcessTraits): number {
+  if (isLeaving) return 3;
+  return isSettled ? Number(hasWorked) : 2;
+}
+
+/** What a {@link Holder} needs of its process. */
+export interface HolderParts {
+  readonly peer: Peer;
+  readonly hooks: ExtensionHooks;
+  readonly requests: Requests;
+  readonly directory: DataDirectory;
+  readonly queues: StoredQueues;
+  traits(): ProcessTraits;
+  /** Whether this process would take a free lock. */
+  isWilling(): boolean;
+  /** The other processes of the directory. */
+  siblings(): Published<ProcessTraits>[];
+}
+
+/** One process's part in holding a directory. */
+export class Holder {
+  readonly #writable: Writable<Holder> = this;
+  readonly state: HolderState = "starting";
+  /** Why it is `failing`. */
+  readonly failure: string | undefined;
+  /** Notified when the state or the requests change, and at each check of the directory. It ends with the peer. */
+  readonly changes: Condition;
+  readonly #parts: HolderParts;
+  /** The lock as this process has taken it. Set until its files are closed. */
+  #held: DirectoryLock | undefined;
+  /** The process that has asked for the lock. */
+  #successor: string | undefined;
+  #checks = 0;
+
+  constructor(parts: HolderParts) {
+    const { hooks, requests, directory } = parts;
+    this.#parts = parts;
+    this.changes = new Condition(hooks.schedule);
+    requests.onChange(() => this.changes.notify());
+    directory.onCheck(() => {
+      this.#checks++;
+      this.changes.notify();
+    });
+    hooks.answer(moveTopic, (request) => {
+      this.#successor = request.text();
+      this.changes.notify();
+      return "";
+    });
+    hooks.onClose(() => this.#close());
+    hooks.schedule.whenEnded(() => this.changes.end());
+    // The code that has awaited `createPeer` may be about to opt out, or to open a queue with options.
+    void hooks.schedule.runner.nextTurn().then(() => hooks.schedule.runner.isolated(() => void this.#run()));
+  }
+
+  async #run(): Promise<void> {
+    const { directory, hooks } = this.#parts;
+    let before: string | undefined;
+    for (let repeats = 0; !this.changes.isEnded; ) {
+      try {
+        const lock = directory.readLock();
+        // A connection can also end because this process has too many open files.
+        repeats = lock.holder === before ? repeats + 1 : 0;
+        before = lock.holder;
+        if (lock.holder === directory.self) await this.#hold(lock);
+        else if (!this.#parts.isWilling()) await this.#abstain(lock);
+        else if (lock.holder === undefined || (await this.#outlasts(lock.holder))) await this.#take(lock);
+        else if (repeats > 0) await this.#pause(repeatDelayMs(repeats - 1));
+      } catch (error) {
+        const message = `cannot use the data directory ${directory.path}: ${fileTrouble(error as Error)}`;
+        if (message !== this.failure) hooks.emit({ type: "storage", path: directory.path, message });
+        this.#enter("failing", message);
+        await this.#pause(repeatDelayMs(++repeats));
+      }
+    }
+  }
+
+  #enter(state: HolderState, failure?: string): void {
+    this.#writable.state = state;
+    this.#writable.failure = failure;
+    this.changes.notify();
+  }
+
+  #pause(forMs: number): Promise<boolean> {
+    return this.changes.until(() => false, forMs);
+  }
+
+  async #abstain(lock: DirectoryLock): Promise<void> {
+    const checks = this.#checks;
+    this.#enter("waiting");
+    // A request for the lock may still be answered, and the next check finds that.
+    await this.changes.until(() => this.#parts.isWilling() || (lock.holder !== undefined && checks !== this.#checks));
+  }
+
+  async #take(lock: DirectoryLock): Promise<void> {
+    const { directory, traits, siblings, isWilling } = this.#parts;
+    const own = traits();
+    const hasBetter = siblings().some((other) => other.process !== lock.holder && rankOf(other) < rankOf(own));
+    // A process that drains has usually finished by then, and need not read the files.
+    if (hasBetter || own.isLeaving) await this.#pause(precedenceMs);
+    if (!this.changes.isEnded && isWilling()) directory.passLock(lock, directory.self);
+  }
+
+  /** Waits while another process holds the lock. @returns true if that has ended or stalls, false if the lock may have changed */
+  async #outlasts(holder: string): Promise<boolean> {
+    const { directory, hooks } = this.#parts;
+    const maxPauseMs = directory.maxPauseMsOf(holder);
+    if (maxPauseMs !== undefined) this.#enter("waiting");
+    let outcome: boolean | undefined;
+    const finish = (isOver: boolean): void => {
+      outcome ??= isOver;
+      this.changes.notify();
+    };
+    const disconnect = directory.connect(holder, { onClose: finish });
+    let stopProbe: (() => void) | undefined;
+    let isAsking = false;
+    try {
+      for (let checks = this.#checks; ; checks = this.#checks) {
+        const isOpen = await this.changes.until(() => outcome !== undefined || checks !== this.#checks);
+        if (!isOpen || outcome !== undefined) return isOpen && outcome!;
+        if (directory.readLock().holder !== holder) return false;
+        this.#enter("waiting");
+        const other = this.#parts.siblings().find(({ process }) => process === holder);
+        if (other === undefined || hooks.peer(other.id)?.status !== "alive") {
+          stopProbe ??= this.#probe(holder, Math.max(pauseMinMs, maxPauseMs ?? 0), (hasAnswered) => {
+            stopProbe = undefined;
+            if (!hasAnswered) finish(true);
+          });
+        } else if (!isAsking && other.hasWorked && rankOf(this.#parts.traits()) === 0) {
+          isAsking = true;
+          void hooks.ask(other.id, moveTopic, Buffer.from(directory.self), moveTimeoutMs).then(() => {
+            isAsking = false;
+          });
+        }
+      }
+    } finally {
+      stopProbe?.();
+      disconnect();
+    }
+  }
+
+  /**
+   * Gossip can't tell a stalled holder from one that this process merely can't reach, and two such processes would take
+   * the lock from each other for ever. So the holder must also fail to answer through the directory.
+   */
+  #probe(holder: string, timeoutMs: number, onEnd: (hasAnswered: boolean) => void): () => void {
+    const { directory, hooks } = this.#parts;
+    const end = (hasAnswered: boolean): void => {
+      stop();
+      onEnd(hasAnswered);
+    };
+    const disconnect = directory.connect(holder, { onAnswer: () => end(true), onClose: () => end(true) });
+    const cancel = hooks.schedule.after(timeoutMs, () => end(false));
+    const stop = (): void => {
+      disconnect();
+      cancel();
+    };
+    return stop;
+  }
+
+  async #hold(lock: DirectoryLock): Promise<void> {
+    const { queues, isWilling } = this.#parts;
+    this.#held = lock;
+    this.#successor = undefined;
+    // The lock that it had asked for may come when it is already leaving.
+    if (!isWilling()) return this.#unlock(undefined);
+    queues.start();
+    this.#enter("holding");
+    for (let checks = this.#checks; ; checks = this.#checks) {
+      const hasOptedOut = (): boolean => !isWilling() && !this.#parts.peer.isDraining && !queues.hasUnsavedJobs;
+      const isDue = (): boolean => checks !== this.#checks || this.#successor !== undefined || hasOptedOut();
+      if (!(await this.changes.until(isDue))) return;
+      if (!this.#keepsLock()) return this.#release(undefined);
+      queues.checkFiles();
+      const successor = this.#parts.siblings().find(({ process }) => process === this.#successor);
+      this.#successor = undefined;
+      if (queues.hasUnsavedJobs) continue;
+      if (successor !== undefined && rankOf(successor) === 0) return this.#release(successor.process);
+      if (!hasOptedOut()) continue;
+      await queues.handOver();
+      return this.#release(undefined);
+    }
+  }
+
+  /**
+   * If another process has taken the lock, the files are the truth, and the copy in memory is outdated. If the directory
+   * was deleted, that copy is the only one. So the lock is then taken back, even from a process that has started since.
+   */
+  #keepsLock(): boolean {
+    const { directory } = this.#parts;
+    try {
+      const lock = directory.readLock();
+      if (lock.generation === this.#held!.generation) return lock.holder === directory.self;
+      if (directory.passLock(lock, directory.self)) this.#held = { ...lock, holder: directory.self };
+    } catch {
+      // A failing disk says nothing about the lock, and the files report it.
+    }
+    return true;
+  }
+
+  async #release(to: string | undefined): Promise<void> {
+    this.#enter("waiting");
+    await this.#parts.queues.stop();
+    this.#unlock(to);
+  }
+
+  #unlock(to: string | undefined): void {
+    const { directory } = this.#parts;
+    const held = this.#held;
+    this.#held = undefined;
+    try {
+      if (held !== undefined) directory.passLock(held, to);
+    } finally {
+      directory.disconnectAll();
+    }
+  }
+
+  /** The rest of a close may wait for a stalled peer, so the lock is passed on as soon as the files are closed. */
+  async #close(): Promise<void> {
+    this.changes.end();
+    if (this.#held === undefined) return;
+    this.#keepsLock();
+    await this.#parts.queues.close();
+    try {
+      this.#unlock(undefined);
+    } catch {
+      // The others take the lock when this peer has ended.
+    }
+  }
+}

@@ -1,0 +1,189 @@
+/**
+ * Tells the processes that store queues by themselves which queues are in use. These are the holders of data
+ * directories, and BullMQ's factories with `store: true`. Their own code may never open a queue that needs their copy.
+ */
+import { processName } from "../../api/data-directory.js";
+import type { ExtensionHooks } from "../../api/extension.js";
+import type { Presence, Present } from "../../api/maps/shared-maps.js";
+import { json } from "../../api/messages/payload.js";
+import type { Peer } from "../../api/peer.js";
+import type { Writable } from "../../core/writable.js";
+import { repeatDelayMs } from "../group/condition.js";
+import type { QueueOptions } from "../types.js";
+
+const listName = "\u0001hearsay/storage";
+const processKey = "process";
+const queueKeyPrefix = "queue/";
+/** In the global registry, like the open queues. */
+const requestsKey = Symbol.for("hearsay.queues.requests");
+
+/** The options of a replica that a process can ask another one for. */
+export type ReplicaOptions = Pick<QueueOptions, "copies" | "maxJobs" | "maxBytes" | "adoptFrom">;
+
+/** What a process says about one queue. */
+export interface QueueRequest extends ReplicaOptions {
+  /** `wanted`: it has the queue open. `declined`: the same, but its data directory need not store it. */
+  readonly use?: "wanted" | "declined" | undefined;
+  readonly isBullmq?: boolean | undefined;
+  /** Set if the process stores the queue by itself. `erased`: it has been obliterated, and is still empty. */
+  readonly stored?: "serving" | "erased" | undefined;
+  /** Why it can't store the queue. */
+  readonly error?: string | undefined;
+}
+
+/** What a process with a data directory says about itself. */
+export interface ProcessTraits {
+  /** It stays set, so that the files don't move back and forth. */
+  readonly hasWorked: boolean;
+  /** Whether it has run for longer than a script does. */
+  readonly isSettled: boolean;
+  /** Whether it drains, or stores nothing. */
+  readonly isLeaving: boolean;
+}
+
+/** Who has published a value: the id of its peer, and its name in a data directory. */
+export type Published<Value> = Value & { readonly id: string; readonly process: string };
+
+/** The largest of each limit, because the smaller one would refuse jobs that a process has allowed for. */
+export function mergedOptions(all: readonly ReplicaOptions[]): ReplicaOptions {
+  const largest = (name: "copies" | "maxJobs" | "maxBytes"): number | undefined =>
+    Math.max(0, ...all.map((options) => options[name] ?? 0)) || undefined;
+  const adoptFrom = all.find((options) => options.adoptFrom !== undefined)?.adoptFrom;
+  return { copies: largest("copies"), maxJobs: largest("maxJobs"), maxBytes: largest("maxBytes"), adoptFrom };
+}
+
+/** The requests of one peer, and its view of all others. */
+export class Requests {
+  readonly #writable: Writable<Requests> = this;
+  /** Whether the requests from before this peer's start are known. */
+  readonly isReady: boolean = false;
+  /** By queue, including this peer's. */
+  readonly byQueue: ReadonlyMap<string, readonly Published<QueueRequest>[]> = new Map();
+  readonly processes: readonly Published<ProcessTraits>[] = [];
+  readonly #hooks: ExtensionHooks;
+  readonly #presence: Presence;
+  /** By queue, the part of each handle and of each stored replica. */
+  readonly #own = new Map<string, Map<object, QueueRequest>>();
+  readonly #published = new Map<string, string>();
+  readonly #listeners: (() => void)[] = [];
+  readonly #refreshSoon: () => void;
+  #traits: ProcessTraits | undefined;
+  #failures = 0;
+
+  static of(peer: Peer, hooks: ExtensionHooks): Requests {
+    if (!(requestsKey in peer)) Object.defineProperty(peer, requestsKey, { value: new Requests(peer, hooks) });
+    return Reflect.get(peer, requestsKey);
+  }
+
+  private constructor(peer: Peer, hooks: ExtensionHooks) {
+    this.#hooks = hooks;
+    this.#presence = peer.presence(listName);
+    this.#refreshSoon = hooks.schedule.once(() => hooks.schedule.runner.isolated(() => this.#refresh()));
+    const updates = this.#presence.changes();
+    // `ready` rejects only if the peer closes.
+    this.#presence.ready().then(
+      () => this.#watch(updates),
+      () => {},
+    );
+  }
+
+  /** Calls the listener after each change. */
+  onChange(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Sets one part of this peer's request for a queue. Undefined removes it. */
+  set(queue: string, owner: object, part: QueueRequest | undefined): void {
+    const parts = this.#own.get(queue) ?? new Map<object, QueueRequest>();
+    if (JSON.stringify(parts.get(owner)) === JSON.stringify(part)) return;
+    if (part === undefined) parts.delete(owner);
+    else parts.set(owner, part);
+    if (parts.size === 0) this.#own.delete(queue);
+    else this.#own.set(queue, parts);
+    this.#refreshSoon();
+  }
+
+  setTraits(traits: ProcessTraits): void {
+    if (JSON.stringify(traits) === JSON.stringify(this.#traits)) return;
+    this.#traits = traits;
+    this.#refreshSoon();
+  }
+
+  /** This peer's request for a queue, which it may not have published yet. */
+  own(queue: string): QueueRequest {
+    const parts = [...(this.#own.get(queue)?.values() ?? [])];
+    const first = <Name extends keyof QueueRequest>(name: Name): QueueRequest[Name] =>
+      parts.find((part) => part[name])?.[name];
+    const use = parts.some((part) => part.use === "wanted") ? "wanted" : first("use");
+    return {
+      ...mergedOptions(parts),
+      use,
+      isBullmq: first("isBullmq"),
+      stored: first("stored"),
+      error: first("error"),
+    };
+  }
+
+  /** Whether this peer has any queue open. */
+  get hasOpenQueues(): boolean {
+    return [...this.#own.keys()].some((queue) => this.own(queue).use !== undefined);
+  }
+
+  async #watch(updates: AsyncIterable<unknown>): Promise<void> {
+    this.#writable.isReady = true;
+    this.#refreshSoon();
+    for await (const _ of updates) this.#refreshSoon();
+  }
+
+  #refresh(): void {
+    const processes = this.#presence.list().filter(({ key }) => key === processKey);
+    // Only a data directory stores native queues by itself, so a network without one is spared their requests.
+    this.#publish(this.#traits !== undefined || processes.length > 0);
+    if (!this.isReady) return;
+    const entries = this.#presence.list();
+    const byQueue = new Map<string, Published<QueueRequest>[]>();
+    for (const entry of entries) {
+      if (!entry.key.startsWith(queueKeyPrefix)) continue;
+      const queue = entry.key.slice(queueKeyPrefix.length);
+      byQueue.set(queue, [...(byQueue.get(queue) ?? []), ...valuesOf<QueueRequest>(entry)]);
+    }
+    this.#writable.byQueue = byQueue;
+    this.#writable.processes = entries.flatMap((entry) =>
+      entry.key === processKey ? valuesOf<ProcessTraits>(entry) : [],
+    );
+    for (const listener of this.#listeners) listener();
+  }
+
+  #publish(hasDirectories: boolean): void {
+    const wanted = new Map<string, object>(this.#traits && [[processKey, this.#traits]]);
+    for (const queue of this.#own.keys()) {
+      const request = this.own(queue);
+      if (hasDirectories || request.isBullmq) wanted.set(queueKeyPrefix + queue, request);
+    }
+    try {
+      for (const key of this.#published.keys()) {
+        if (wanted.has(key)) continue;
+        this.#presence.untrack(key);
+        this.#published.delete(key);
+      }
+      for (const [key, value] of wanted) {
+        const text = JSON.stringify(value);
+        if (text !== this.#published.get(key)) this.#presence.track(key, json(value));
+        this.#published.set(key, text);
+      }
+      this.#failures = 0;
+    } catch {
+      // Full shared maps refuse the entry. The queues' own entries report that.
+      this.#hooks.schedule.after(repeatDelayMs(this.#failures++), this.#refreshSoon);
+    }
+  }
+}
+
+/** The value of an entry, or none if a later release has written another format. */
+function valuesOf<Value>(entry: Present): Published<Value>[] {
+  try {
+    return [{ ...entry.json<Value>(), id: entry.peer.id!, process: processName(entry.peer) }];
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,192 @@
+/** A replica that no handle owns: this process runs it for a data directory, or for a factory of BullMQ. */
+import type { ExtensionHooks } from "../../api/extension.js";
+import type { Peer } from "../../api/peer.js";
+import { backoffMs } from "../../core/timing/backoff.js";
+import { Endpoint } from "../endpoint.js";
+import type { QueueFolder, StoredFile } from "../file/queue-folder.js";
+import { erasedLabel } from "../model/entries.js";
+import { checkName, type ReplicaSettings, replicaSettingsOf } from "../options.js";
+import type { Replica } from "../replica.js";
+import type { ReplicaOptions, Requests } from "./requests.js";
+
+/** A file that can't be opened may be large, and stays so until somebody repairs it. */
+const retryFirstMs = 1_000;
+const retryMaxMs = 10_000;
+
+/** What the stored queues of one directory or factory share. */
+export interface StorageContext {
+  readonly peer: Peer;
+  readonly hooks: ExtensionHooks;
+  readonly requests: Requests;
+  /** Undefined if the jobs are kept only in memory. */
+  readonly folder: QueueFolder | undefined;
+  readonly isBullmq: boolean;
+  /** See `ReplicaSettings.needsHandover`. */
+  readonly needsHandover?: () => boolean;
+}
+
+/** One such queue. Its steps run one after the other, so a file is never opened while it is being closed. */
+export class StoredQueue {
+  readonly name: string;
+  readonly #context: StorageContext;
+  #running:
+    | { readonly endpoint: Endpoint; readonly replica: Replica; readonly file: StoredFile | undefined }
+    | undefined;
+  #options: ReplicaOptions = {};
+  #steps: Promise<unknown> = Promise.resolve();
+  #pendingSteps = 0;
+  #failure: { readonly message: string; readonly count: number; readonly retryAt: number } | undefined;
+
+  constructor(name: string, context: StorageContext) {
+    this.name = name;
+    this.#context = context;
+  }
+
+  get replica(): Replica | undefined {
+    return this.#running?.replica;
+  }
+
+  get options(): ReplicaOptions {
+    return this.#options;
+  }
+
+  get isBusy(): boolean {
+    return this.#pendingSteps > 0;
+  }
+
+  /** After a failed start: when to try again, by `schedule.now`. */
+  get retryAt(): number | undefined {
+    return this.#failure?.retryAt;
+  }
+
+  /** Whether it was obliterated, and has got nothing since. */
+  get isErased(): boolean {
+    const store = this.replica?.copy.store;
+    if (store === undefined || store.size > 0 || store.pause.isPaused) return false;
+    const kinds = ["label", "setting", "schedule"] as const;
+    return (
+      store.entries.record("label", erasedLabel) !== undefined &&
+      kinds.every((kind) => store.entries.values(kind).length === 0)
+    );
+  }
+
+  /** The other replicas of the queue. */
+  get otherReplicas(): number {
+    const group = this.#running?.endpoint.group;
+    return group?.replicas.filter(({ name }) => name !== group.self).length ?? 0;
+  }
+
+  /**
+   * Starts the replica, or gives it other options. It does nothing if a handle of this peer has a replica of its own.
+   *
+   * @param isAsked - whether the application waits for it. It then gets the error, which is otherwise reported
+   * @throws HearsayError as a rejection, if `isAsked`: see `openQueue`
+   */
+  start(options: ReplicaOptions, isAsked: boolean): Promise<void> {
+    this.#options = options;
+    return this.#step(async () => {
+      try {
+        await this.#start(isAsked);
+        this.#failure = undefined;
+      } catch (error) {
+        this.#fail(error as Error, isAsked);
+      } finally {
+        this.publish();
+      }
+    });
+  }
+
+  /**
+   * Ends the replica at once, and closes its file.
+   *
+   * @param deletesFile - is asked at the moment when the replica ends
+   */
+  stop(deletesFile: () => boolean = () => false): Promise<void> {
+    return this.#step(async () => {
+      const running = this.#running;
+      if (running !== undefined && deletesFile()) running.file?.deleteOnClose();
+      this.#running = this.#failure = undefined;
+      this.publish();
+      // A replica that ends with unsaved jobs has reported them.
+      await running?.endpoint.endReplica().catch(() => {});
+      await running?.endpoint.release().catch(() => {});
+    });
+  }
+
+  /** Resolves when the end of the peer has closed the file. */
+  whenClosed(): Promise<void> {
+    return this.#step(async () => await this.replica?.closed);
+  }
+
+  /** Tells the other processes how it is doing. */
+  publish(): void {
+    const { requests, isBullmq } = this.#context;
+    const stored = this.#running && (this.isErased ? "erased" : "serving");
+    const error = this.#failure?.message;
+    requests.set(this.name, this, stored || error ? { stored, error, isBullmq: isBullmq || undefined } : undefined);
+  }
+
+  #step(run: () => Promise<void>): Promise<void> {
+    this.#pendingSteps++;
+    const step = this.#steps.then(run).finally(() => this.#pendingSteps--);
+    this.#steps = step.catch(() => {});
+    return step;
+  }
+
+  async #start(isAsked: boolean): Promise<void> {
+    const { peer, hooks, folder } = this.#context;
+    if (this.#running !== undefined) {
+      this.#running.replica.configure(this.#settings(this.#running.file));
+      if (isAsked && this.#context.isBullmq) this.#running.endpoint.onReplicaTaken = undefined;
+      return;
+    }
+    checkName(this.name);
+    const endpoint = Endpoint.acquire(peer, hooks, this.name);
+    try {
+      const mayTake = isAsked && this.#context.isBullmq && endpoint.onReplicaTaken !== undefined;
+      if (endpoint.hasReplica && !mayTake) return await endpoint.release();
+      const file = folder?.fileOf(this.name);
+      const onTaken = (): void => void this.#giveWay();
+      // The options of a factory that the application has used for this queue are as binding as those of `openQueue`.
+      const replica = await endpoint.startReplica(
+        this.#settings(file),
+        isAsked && this.#context.isBullmq ? undefined : onTaken,
+      );
+      this.#running = { endpoint, replica, file: replica.settings.storage as StoredFile | undefined };
+    } catch (error) {
+      await endpoint.release();
+      throw error;
+    }
+  }
+
+  #giveWay(): Promise<void> {
+    return this.#step(async () => {
+      const running = this.#running;
+      this.#running = undefined;
+      this.publish();
+      await running?.endpoint.release().catch(() => {});
+    });
+  }
+
+  #settings(file: StoredFile | undefined): ReplicaSettings {
+    const settings = replicaSettingsOf({ ...this.#options, store: true, file }, () => file!)!;
+    return { ...settings, needsHandover: this.#context.needsHandover };
+  }
+
+  #fail(error: Error, isAsked: boolean): void {
+    const { hooks, peer } = this.#context;
+    const { message } = error;
+    const before = this.#failure;
+    if (!hooks.schedule.isEnded) {
+      const count = (before?.count ?? 0) + 1;
+      this.#failure = { message, count, retryAt: hooks.schedule.now + backoffMs(count - 1, retryFirstMs, retryMaxMs) };
+    }
+    if (isAsked) throw error;
+    if (message === before?.message || peer.isDraining) return;
+    hooks.emit({
+      type: "storage",
+      path: "",
+      message: `the queue ${JSON.stringify(this.name)} is not stored: ${message}`,
+    });
+  }
+}

@@ -1,0 +1,74 @@
+/** The defaults that follow from a peer's data directory. */
+import { resolve } from "node:path";
+import { HearsayError } from "../api/errors.js";
+import { readVariable } from "../net/platform/read-variable.js";
+import { isEncrypted } from "../net/security/options.js";
+import { createSecret } from "../net/security/secret.js";
+import { readSecrets } from "../net/security/secret-texts.js";
+import { createOnce, directoryError, layoutOf, prepareDirectory } from "../storage/data-directory/layout.js";
+import { listProcesses, type ProcessEntry, removeOrphans, runningOf } from "../storage/data-directory/processes.js";
+import { environment } from "./environment.js";
+import { listenOf, type PeerOptions, settingsOf } from "./peer-options.js";
+
+/** On one machine nothing is gained by giving up early: a killed process is detected at once anyway. */
+const defaultMaxPauseMs = 30_000;
+
+/** A data directory that is ready for a peer. */
+export interface OpenDirectory {
+  /** An absolute path, so that `process.chdir` does not move it. */
+  readonly path: string;
+  /** The peer's options, with the directory's defaults. */
+  readonly options: PeerOptions;
+  /** The generated secret, if the peer uses it. */
+  readonly secret: string | undefined;
+  /** Whether the peer was told nothing of a network, so that the directory's processes are all that it can reach. */
+  readonly isLocal: boolean;
+  /** The processes that use the directory now. */
+  readonly running: readonly ProcessEntry[];
+}
+
+/**
+ * Creates the directory if it is missing, and removes the entries of processes that have ended.
+ *
+ * @throws HearsayError as a rejection: `bad-option`, `storage`, `wrong-network`
+ */
+export async function openDirectory(dataDir: string, given: PeerOptions): Promise<OpenDirectory> {
+  if (typeof dataDir !== "string" || dataDir === "" || dataDir.includes("\0"))
+    throw new HearsayError("bad-option", "dataDir must be the path of a directory");
+  const path = resolve(dataDir);
+  const isLocal = !isEncrypted(given) && !given.insecure && !given.seeds?.length && !given.peers?.length;
+  const { secret: file, processes } = layoutOf(path);
+  // Invalid options must not leave a directory behind.
+  const { network: wanted } = settingsOf(isLocal ? { ...given, secret: { file } } : given);
+  try {
+    const network = await prepareDirectory(path, wanted);
+    mustBelong(path, network, given);
+    removeOrphans(processes);
+    const running = await runningOf(processes, listProcesses(processes));
+    const options = { ...given, network, maxPauseMs: given.maxPauseMs ?? defaultMaxPauseMs };
+    // A tool that names only the directory must also reach an application that runs on loopback without a secret.
+    const isPlain = running.length > 0 && running.every(({ credentials }) => credentials.length === 0);
+    if (!isLocal || isPlain) return { path, options, secret: undefined, isLocal, running };
+    await createOnce(file, `${createSecret()}\n`);
+    const [secret] = await readSecrets(file);
+    return { path, options: { ...options, secret: { file }, listen: localPlace(given) }, secret, isLocal, running };
+  } catch (error) {
+    throw directoryError(path, error);
+  }
+}
+
+/** A peer that names no network takes the directory's. */
+function mustBelong(path: string, network: string, options: PeerOptions): void {
+  const named = options.network ?? (readVariable("HEARSAY_NETWORK")?.trim() ? environment.network : network);
+  if (named === network) return;
+  throw new HearsayError(
+    "wrong-network",
+    `the data directory ${path} belongs to the network ${JSON.stringify(network)}, not to ${JSON.stringify(named)}: give each network its own directory. If the network was renamed, change the name in ${layoutOf(path).manifest}, and open its queues with adoptFrom`,
+  );
+}
+
+/** With a secret of its own, a peer would listen on all interfaces. */
+function localPlace(options: PeerOptions): NonNullable<PeerOptions["listen"]> {
+  const place = listenOf(options) as NonNullable<PeerOptions["listen"]>;
+  return place.host === undefined && options.advertise === undefined ? { ...place, host: "127.0.0.1" } : place;
+}

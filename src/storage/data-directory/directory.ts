@@ -1,0 +1,165 @@
+/** A data directory on a real disk, from the start of a peer to its end. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import type { DataDirectory, DirectoryLock, ProcessListener } from "../../api/data-directory.js";
+import { createOnce, directoryError, layoutOf, prepareDirectory } from "./layout.js";
+import { passLock, readLock } from "./lock.js";
+import { listProcesses, type ProcessEntry, readEntry, removeProcess, runningOf, writeEntry } from "./processes.js";
+import { connectTo, ProcessSocket, socketNameOf } from "./sockets.js";
+
+/** File systems can't be watched reliably, and nothing that a check finds is urgent. */
+const checkIntervalMs = 2_000;
+
+/** What a directory needs of its peer. */
+export interface DirectoryUser {
+  readonly network: string;
+  /** The generated secret, if the peer uses it. */
+  readonly secret: string | undefined;
+  /** Whether the peer knows a process as a member of its network. */
+  knows(process: string): boolean;
+  /** Gets the running processes that the peer does not know, after each check. */
+  meet(strangers: readonly ProcessEntry[]): void;
+  report(message: string): void;
+}
+
+/** See {@link DataDirectory}. */
+export class DiskDirectory implements DataDirectory {
+  readonly path: string;
+  readonly self: string;
+  readonly #folder: string;
+  readonly #user: DirectoryUser;
+  readonly #listeners: (() => void)[] = [];
+  #entry: ProcessEntry | undefined;
+  #socket: ProcessSocket | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #isClosed = false;
+  /** The failure of the last check, which is reported once. */
+  #failure: string | undefined;
+
+  constructor(path: string, self: string, user: DirectoryUser) {
+    this.path = path;
+    this.self = self;
+    this.#folder = layoutOf(path).processes;
+    this.#user = user;
+  }
+
+  /** Creates the socket of this process. @throws HearsayError `storage` as a rejection */
+  async listen(): Promise<void> {
+    try {
+      this.#socket = await ProcessSocket.listen(this.#folder, this.self, () => this.#isHolder());
+    } catch (error) {
+      const { code } = error as NodeJS.ErrnoException;
+      const isUnsupported = code === "ENOTSUP" || code === "EOPNOTSUPP" || code === "EINVAL";
+      throw directoryError(
+        this.path,
+        isUnsupported ? new Error("its file system has no Unix sockets: use a local disk or a volume") : error,
+      );
+    }
+  }
+
+  /**
+   * Lists this process, and then reads the list. So of two processes that start together, at least one finds the other.
+   *
+   * @returns the other processes
+   * @throws HearsayError `storage`
+   */
+  enter(entry: ProcessEntry): ProcessEntry[] {
+    try {
+      writeEntry(this.#folder, entry);
+      this.#entry = entry;
+      this.#checkLater();
+      return this.#others().flatMap((name) => readEntry(this.#folder, name) ?? []);
+    } catch (error) {
+      throw directoryError(this.path, error);
+    }
+  }
+
+  readLock(): DirectoryLock {
+    return readLock(this.path);
+  }
+
+  passLock(lock: DirectoryLock, to: string | undefined): boolean {
+    return passLock(this.path, lock, to);
+  }
+
+  maxPauseMsOf(process: string): number | undefined {
+    return readEntry(this.#folder, process)?.maxPauseMs;
+  }
+
+  connect(process: string, listener: ProcessListener): () => void {
+    return connectTo(this.#folder, process, listener);
+  }
+
+  disconnectAll(): void {
+    this.#socket?.disconnectAll();
+  }
+
+  onCheck(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** To the others, the process has ended. If it still has the lock, they take it. */
+  close(): void {
+    this.#isClosed = true;
+    clearTimeout(this.#timer);
+    this.#socket?.close();
+    removeProcess(this.#folder, this.self);
+  }
+
+  #isHolder(): boolean {
+    try {
+      return this.readLock().holder === this.self;
+    } catch {
+      // The other process reads the lock again at its next check.
+      return true;
+    }
+  }
+
+  #others(): string[] {
+    return listProcesses(this.#folder).filter((name) => name !== this.self);
+  }
+
+  #checkLater(): void {
+    this.#timer = setTimeout(async () => {
+      await this.#check();
+      if (this.#isClosed) return this.close();
+      this.#checkLater();
+      for (const listener of this.#listeners) listener();
+    }, checkIntervalMs);
+    this.#timer.unref?.();
+  }
+
+  async #check(): Promise<void> {
+    const user = this.#user;
+    try {
+      if (!this.#isListed) await this.#restore();
+      const strangers = await runningOf(
+        this.#folder,
+        this.#others().filter((name) => !user.knows(name)),
+      );
+      this.#failure = undefined;
+      if (!this.#isClosed) user.meet(strangers);
+    } catch (error) {
+      const { message } = directoryError(this.path, error);
+      if (message !== this.#failure && !this.#isClosed) user.report(message);
+      this.#failure = message;
+    }
+  }
+
+  get #isListed(): boolean {
+    const hasSocket = process.platform === "win32" || existsSync(join(this.#folder, socketNameOf(this.self)));
+    return hasSocket && existsSync(join(this.#folder, `${this.self}.json`));
+  }
+
+  /** The jobs are still in the holder's memory, and it needs a directory to write them to. */
+  async #restore(): Promise<void> {
+    const { network, secret, report } = this.#user;
+    this.#socket?.close();
+    removeProcess(this.#folder, this.self);
+    await prepareDirectory(this.path, network);
+    if (secret !== undefined) await createOnce(layoutOf(this.path).secret, `${secret}\n`);
+    await this.listen();
+    writeEntry(this.#folder, this.#entry!);
+    report(`the data directory ${this.path} was deleted while in use, or a part of it. It has been created again`);
+  }
+}

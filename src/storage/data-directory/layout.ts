@@ -1,0 +1,107 @@
+/** Creates a data directory, and decides whether this process may use it. */
+import { existsSync, statSync } from "node:fs";
+import { link } from "node:fs/promises";
+import { join } from "node:path";
+import { HearsayError } from "../../api/errors.js";
+import { readTextFile } from "../../net/platform/text-file.js";
+import { fileTrouble } from "../file-trouble.js";
+import { createFolder, writeWhole } from "../whole-file.js";
+
+const format = 1;
+
+/** The paths in a data directory, apart from the lock and the queues' files. */
+export function layoutOf(directory: string): Readonly<Record<"manifest" | "secret" | "processes", string>> {
+  return {
+    manifest: join(directory, "hearsay.json"),
+    secret: join(directory, "secret"),
+    processes: join(directory, "processes"),
+  };
+}
+
+/** Whether a peer has used this directory as its `dataDir`. */
+export function isDataDirectory(directory: string): boolean {
+  return existsSync(layoutOf(directory).manifest);
+}
+
+/** The error for a data directory that can't be used. Errors of the API are passed on. */
+export function directoryError(directory: string, cause: unknown): HearsayError {
+  if (cause instanceof HearsayError) return cause;
+  return new HearsayError("storage", `cannot use the data directory ${directory}: ${fileTrouble(cause as Error)}`, {
+    cause,
+  });
+}
+
+/**
+ * Creates what is missing.
+ *
+ * @param network - the network of a new directory
+ * @returns the network of the directory
+ * @throws Error as a rejection, which says what is wrong
+ */
+export async function prepareDirectory(directory: string, network: string): Promise<string> {
+  const { manifest, secret, processes } = layoutOf(directory);
+  // Kubernetes and Docker give a volume to root, and let the application's user write in it.
+  mustOwn(directory, "it", true);
+  for (const path of [manifest, secret, processes]) mustOwn(path, path, false);
+  await createFolder(directory, 0o700);
+  await createOnce(manifest, `${JSON.stringify({ format, network })}\n`);
+  const stored = await networkOfDirectory(directory);
+  await createFolder(processes, 0o700);
+  return stored;
+}
+
+/** Writes a file, unless it exists. Processes that try at the same time all get the first one's. */
+export async function createOnce(path: string, content: string): Promise<void> {
+  if (existsSync(path)) return;
+  try {
+    await writeWhole(path, content, (draft) => link(draft, path));
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
+  }
+}
+
+/** Files are written for their owner only. If root used another user's directory, that user would be locked out. */
+function mustOwn(path: string, subject: string, mayBeRoots: boolean): void {
+  const owner = ownerOf(path);
+  const user = owner === undefined ? undefined : currentUser();
+  if (user === undefined || owner === user || (owner === 0 && mayBeRoots)) return;
+  throw new Error(
+    `${subject} belongs to the user with the ID ${owner}, and this process runs as ${user}: run it as that user, or change the owner with chown -R`,
+  );
+}
+
+function ownerOf(path: string): number | undefined {
+  try {
+    return statSync(path).uid;
+  } catch {
+    // It is missing, or its first use reports the error.
+    return undefined;
+  }
+}
+
+function currentUser(): number | undefined {
+  try {
+    return process.geteuid?.();
+  } catch {
+    // Deno needs --allow-sys for it.
+    return undefined;
+  }
+}
+
+/** The network that a directory belongs to. @throws Error as a rejection, which says what is wrong */
+export async function networkOfDirectory(directory: string): Promise<string> {
+  const { manifest } = layoutOf(directory);
+  const text = await readTextFile(manifest);
+  let stored: { readonly format?: unknown; readonly network?: unknown } | undefined;
+  try {
+    stored = JSON.parse(text);
+  } catch {
+    // It is reported like a file without the fields.
+  }
+  if (typeof stored?.format === "number" && stored.format > format)
+    throw new Error(`it has format ${stored.format}, and this release reads up to ${format}`);
+  if (stored?.format === format && typeof stored.network === "string" && stored.network !== "") return stored.network;
+  throw new Error(
+    `${manifest} is damaged, or is another program's. It holds no jobs: delete it to have it written again`,
+  );
+}

@@ -1,0 +1,86 @@
+/**
+ * The lock of a data directory. Node.js has no `flock`, and a lock file that is deleted and created again has a race:
+ * two processes find its owner dead, and the slower one deletes the lock of the faster one.
+ *
+ * So the lock is one empty file that is only ever renamed, to `holder/<generation>.<holder>`. Of all processes that
+ * have read the same name, only one can rename it. That needs no space either, so it works on a full disk.
+ */
+import { randomBytes } from "node:crypto";
+import { mkdirSync, readdirSync, renameSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { DirectoryLock } from "../../api/data-directory.js";
+
+const free = "free";
+const lockName = /^([0-9a-f]{16})\.(free|[0-9a-f]{32}-[0-9a-z]+)$/;
+
+const folderOf = (directory: string): string => join(directory, "holder");
+const nameOf = ({ generation, holder = free }: DirectoryLock): string => `${generation}.${holder}`;
+const codeOf = (error: unknown): string | undefined => (error as NodeJS.ErrnoException).code;
+
+/** Reads the lock, and creates it if the directory has none. @throws the errors of Node.js */
+export function readLock(directory: string): DirectoryLock {
+  const lock = findLock(directory);
+  if (lock !== undefined) return lock;
+  const failure = createLock(directory);
+  const created = findLock(directory);
+  if (created !== undefined) return created;
+  throw failure ?? new Error("it is being deleted");
+}
+
+/** @returns false if the lock has changed since it was read. @throws the errors of Node.js */
+export function passLock(directory: string, lock: DirectoryLock, holder: string | undefined): boolean {
+  const folder = folderOf(directory);
+  try {
+    renameSync(join(folder, nameOf(lock)), join(folder, nameOf({ ...lock, holder })));
+    return true;
+  } catch (error) {
+    if (codeOf(error) === "ENOENT") return false;
+    throw error;
+  }
+}
+
+/**
+ * A backup that is restored over the directory adds a second lock. All processes then use the first by name, and
+ * remove the others. A listing during a rename may show both names, so only other generations are removed.
+ */
+function findLock(directory: string): DirectoryLock | undefined {
+  const folder = folderOf(directory);
+  let names: string[];
+  try {
+    names = readdirSync(folder).filter((name) => lockName.test(name));
+  } catch (error) {
+    if (codeOf(error) === "ENOENT") return undefined;
+    throw error;
+  }
+  const [first, ...others] = names.sort();
+  if (first === undefined) return undefined;
+  const [, generation, holder] = lockName.exec(first)!;
+  for (const other of others) if (!other.startsWith(generation!)) rmSync(join(folder, other), { force: true });
+  return { generation: generation!, holder: holder === free ? undefined : holder };
+}
+
+/** A folder can't be renamed onto one that has a file, so only one process succeeds. @returns the error of the others */
+function createLock(directory: string): unknown {
+  const generation = randomBytes(8).toString("hex");
+  const folder = folderOf(directory);
+  const draft = `${folder}.${generation}`;
+  try {
+    mkdirSync(draft, { recursive: true, mode: 0o700 });
+    writeFileSync(join(draft, nameOf({ generation, holder: undefined })), "", { mode: 0o600 });
+    // Windows does not even replace an empty folder.
+    if (process.platform === "win32") removeIfEmpty(folder);
+    renameSync(draft, folder);
+    return undefined;
+  } catch (error) {
+    rmSync(draft, { recursive: true, force: true });
+    return error;
+  }
+}
+
+function removeIfEmpty(folder: string): void {
+  try {
+    rmdirSync(folder);
+  } catch {
+    // It is missing, or another process has created the lock.
+  }
+}
