@@ -34,6 +34,8 @@ function under(...beginnings: string[]): string[] {
 const withSuffix = (suffix: string) => all.filter((path) => path.endsWith(`.${suffix}.test.ts`));
 const patient = withSuffix("patient");
 const alone = withSuffix("alone");
+/** With `HEARSAY_LONG` these run 20 to 32 busy peers, which fill the machine. */
+const aloneIfLong = under("net/guarantees/", "net/twenty-peers").filter((path) => patient.includes(path));
 const slow = [...patient, ...alone, ...withSuffix("slow")];
 const heavy = withSuffix("heavy");
 
@@ -93,6 +95,7 @@ export default defineConfig(({ mode }) => {
   /** Each file belongs to the first project that takes it. */
   const take = (wanted: (path: string) => boolean) => [...left].filter((path) => wanted(path) && left.delete(path));
   const isLong = mode === "long";
+  const isAlone = (path: string) => alone.includes(path) || (isLong && aloneIfLong.includes(path));
 
   // What a developer's shell says of a network must not reach the tests, nor the programs that they start.
   const ofNetwork = ["DATA_DIR", "SEEDS", "PEERS", "LISTEN", "ADVERTISE", "SECRET"].map((name) => [
@@ -130,8 +133,14 @@ export default defineConfig(({ mode }) => {
 
   const projects = [
     { ...common, name: "mocking", include: take(replacesModules) },
-    { ...common, ...built, ...last, name: "patient", include: take((path) => patient.includes(path)) },
-    { ...common, ...built, ...afterAll, name: "alone", include: take((path) => alone.includes(path)) },
+    {
+      ...common,
+      ...built,
+      ...last,
+      name: "patient",
+      include: take((path) => patient.includes(path) && !isAlone(path)),
+    },
+    { ...common, ...built, ...afterAll, name: "alone", include: take(isAlone) },
     { ...common, ...built, name: "isolated", include: take(needsOwnProcess) },
     // A worker runs one of these after the other, and keeps its imports and its compiled code.
     { ...common, ...built, name: "shared", include: [...left], isolate: false },
