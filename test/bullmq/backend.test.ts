@@ -80,7 +80,7 @@ test("jobs and schedulers outlive a restart, and an upsert keeps the run that fe
   await other.add("other prefix", 1);
   await other.close();
   await before.peer.drain();
-  expect(readdirSync(options.dataDir).sort()).toEqual(["..%2F%7Bstaging%7D%3Amail.queue", "bull%3Amail.queue"]);
+  expect(readdirSync(options.dataDir).sort()).toEqual(["%2e%2e%2f%7bstaging%7d%3amail.queue", "bull%3amail.queue"]);
   const [after] = await bullPeers(options);
   const queue = after.queue();
   await queue.upsertJobScheduler("yearly", { pattern: "0 0 1 1 *" });

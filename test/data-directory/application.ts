@@ -1,0 +1,119 @@
+/** Runs the processes of an application with a data directory, and reads their log. */
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { expect } from "vitest";
+import type { Machine } from "../net/namespaces/machines.js";
+import { killedAtEnd, tempFolder } from "../support/cleanup.js";
+import { until } from "../support/patience.js";
+
+export const memberProgram = fileURLToPath(new URL("member.mjs", import.meta.url));
+
+export interface Role {
+  readonly adds?: boolean;
+  readonly works?: boolean;
+  readonly options?: object;
+  /** It runs there, in a PID namespace of its own. */
+  readonly container?: Machine;
+}
+
+export class Application {
+  readonly folder = tempFolder();
+  readonly dataDir = join(this.folder, "data");
+  readonly #log = join(this.folder, "log");
+  readonly #killed = new Set<string>();
+  #count = 0;
+
+  constructor() {
+    writeFileSync(this.#log, "");
+  }
+
+  setupOf({ adds, works, options }: Role) {
+    return { name: `p${++this.#count}`, log: this.#log, adds, works, options: { dataDir: this.dataDir, ...options } };
+  }
+
+  start(role: Role) {
+    const setup = this.setupOf(role);
+    const { name } = setup;
+    const args = [memberProgram, JSON.stringify(setup)];
+    const child: ChildProcess =
+      role.container?.start("unshare", "--pid", "--fork", "--kill-child", "--mount-proc", process.execPath, ...args) ??
+      killedAtEnd(spawn(process.execPath, args, { stdio: ["ignore", "inherit", "inherit"] }));
+    const exited = once(child, "exit");
+    const count = (what: string) => this.lines(what).filter((line) => line.name === name).length;
+    return {
+      name,
+      child,
+      exited,
+      started: async () => {
+        await until(() => count("started") > 0, `the start of ${name}`);
+        return this.lines("started").find((line) => line.name === name)!.value;
+      },
+      /** Waits until it has done that ten more times. */
+      goesOn: (what: "added" | "ran") => {
+        const goal = count(what) + 10;
+        return until(
+          () => count(what) >= goal,
+          () => `${name} has ${what} more jobs: ${this.troubles()}`,
+        );
+      },
+      kill: async () => {
+        this.markKilled(name);
+        child.kill("SIGKILL");
+        await exited;
+      },
+      stop: async () => {
+        child.kill("SIGTERM");
+        expect(await exited).toEqual([0, null]);
+      },
+    };
+  }
+
+  markKilled(name: string): void {
+    this.#killed.add(name);
+  }
+
+  lines(wanted: string) {
+    return readFileSync(this.#log, "utf8")
+      .split("\n")
+      .slice(0, -1)
+      .flatMap((line) => {
+        const [what, name, ...rest] = line.split(" ");
+        return what === wanted ? { name: name!, value: rest.join(" ") } : [];
+      });
+  }
+
+  troubles(): string[] {
+    return [...this.lines("failed"), ...this.lines("storage")].map(({ value }) => value);
+  }
+
+  /** The id of the peer that has the lock. */
+  holder(): string {
+    return readdirSync(join(this.dataDir, "holder"))[0]!.split(/[.-]/)[1]!;
+  }
+
+  /** Waits until all accepted jobs have run. Only a killed worker's may have run before. @returns their number */
+  async expectAllRun(): Promise<number> {
+    const added = this.lines("added").map(({ value }) => value);
+    const missing = () => {
+      const ran = new Set(this.lines("ran").map(({ value }) => value));
+      return added.filter((job) => !ran.has(job));
+    };
+    await until(
+      () => missing().length === 0,
+      () => `the runs of ${missing().slice(0, 10)}`,
+    );
+    const lastRunner = new Map<string, string>();
+    const repeated = [];
+    for (const { name, value } of this.lines("ran")) {
+      if (lastRunner.has(value) && !this.#killed.has(lastRunner.get(value)!)) repeated.push(value);
+      lastRunner.set(value, name);
+    }
+    expect(repeated).toEqual([]);
+    return added.length;
+  }
+}
+
+export type Member = ReturnType<Application["start"]>;

@@ -1,0 +1,271 @@
+import { execFileSync } from "node:child_process";
+import {
+  chmodSync,
+  chownSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
+import { join } from "node:path";
+import { describe, expect, test } from "vitest";
+import { createPeer, type PeerOptions } from "../../src/index.js";
+import { createSecret } from "../../src/net/security/secret.js";
+import { fileNameOf, olderFileNameOf, queueOfFile } from "../../src/queue/file/file-names.js";
+import { listQueues, localQueues, openQueue } from "../../src/queue/index.js";
+import { passLock, readLock } from "../../src/storage/data-directory/lock.js";
+import { Machine } from "../net/namespaces/machines.js";
+import { listed } from "../queue/world.js";
+import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { until } from "../support/patience.js";
+
+const newPath = () => join(tempFolder(), "data");
+const isPosix = process.platform !== "win32";
+
+async function start(dataDir: string, options: PeerOptions = {}) {
+  const peer = closedAtEnd(await createPeer({ dataDir, ...options }));
+  const messages: string[] = [];
+  peer.on("storage", ({ message }) => messages.push(message));
+  return { peer, messages };
+}
+
+/** A directory in which no process runs, with one waiting job. */
+async function stored(dataDir = newPath(), name = "mail") {
+  const { peer } = await start(dataDir);
+  await (await openQueue(peer, name)).add("kept");
+  await peer.drain();
+  return dataDir;
+}
+
+async function waitingIn(dataDir: string, name = "mail") {
+  const { peer } = await start(dataDir);
+  return (await listed(await openQueue(peer, name), "waiting")).sort();
+}
+
+describe("a data directory", () => {
+  test("is a whole deployment for one peer, on loopback and for its owner only", async () => {
+    const dataDir = await stored();
+    const { peer } = await start(dataDir);
+    expect(await listQueues(peer)).toEqual([{ name: "mail", replicas: 1, workers: 0 }]);
+    expect(await peer.publish("news", "tea")).toMatchObject({ neighbors: 0 });
+    await expect(peer.publish("news", "tea", { allowAlone: false })).rejects.toMatchObject({ code: "alone" });
+    expect(await peer.ready()).toHaveLength(1);
+    expect(peer.address).toMatch(/^127\.0\.0\.1:/);
+    await expect(createPeer({ peers: [peer.address] })).rejects.toMatchObject({ code: "wrong-secret" });
+    const paths = [dataDir, ...["secret", "mail.queue", "processes", "holder"].map((name) => join(dataDir, name))];
+    if (isPosix) expect(paths.filter((path) => statSync(path).mode & 0o077)).toEqual([]);
+  });
+
+  test("joins peers that start at the same moment, and gives their queue one replica", async () => {
+    const dataDir = newPath();
+    const peers = (await Promise.all(Array.from({ length: 8 }, () => start(dataDir)))).map(({ peer }) => peer);
+    const queues = await Promise.all(peers.map((peer) => openQueue(peer, "mail")));
+    await Promise.all(queues.map((queue, index) => queue.add(`${index}`)));
+    await Promise.all(peers.map((peer) => peer.ready({ atLeast: 8 })));
+    expect(await queues[7]!.status()).toMatchObject({
+      counts: { waiting: 8 },
+      copies: 1,
+      replicas: [{ hasFile: true }],
+    });
+  });
+
+  test.runIf(isPosix)("may have a path that is too long for a socket, and be named through a link", async () => {
+    const dataDir = join(tempFolder(), "a long name ".repeat(12), "däta");
+    const link = newPath();
+    const first = await start(dataDir);
+    symlinkSync(dataDir, link);
+    await (await openQueue(first.peer, "mail")).add("kept");
+    const mail = await openQueue((await start(link)).peer, "mail");
+    await first.peer.close();
+    expect(await listed(mail, "waiting")).toEqual(["kept"]);
+  });
+
+  test("can be copied while it is in use, and the copy is a network of its own", async () => {
+    const [dataDir, copy] = [await stored(), newPath()];
+    const { peer } = await start(dataDir);
+    await listQueues(peer);
+    cpSync(dataDir, copy, { recursive: true, filter: (path) => !path.endsWith(".sock") });
+    expect(await waitingIn(copy)).toEqual(["kept"]);
+    expect(peer.peers()).toHaveLength(1);
+  });
+
+  test("opens the files of release 0.6 under both of its names", async () => {
+    const dataDir = newPath();
+    const long = `bull:${"Ü".repeat(90)}`;
+    const peer = closedAtEnd(await createPeer());
+    const files = {
+      "bull:Mail": olderFileNameOf("bull:Mail"),
+      "bull:sms": fileNameOf("bull:sms"),
+      [long]: fileNameOf(long),
+    };
+    for (const [name, file] of Object.entries(files))
+      await (await openQueue(peer, name, { file: join(dataDir, file), copies: 1 })).add(name);
+    await peer.drain();
+    const names = (await listQueues((await start(dataDir)).peer)).map(({ name }) => name);
+    expect(names).toEqual(Object.keys(files));
+    for (const name of names) expect(await waitingIn(dataDir, name)).toEqual([name]);
+    expect(
+      readdirSync(dataDir)
+        .filter((file) => file.endsWith(".queue"))
+        .sort(),
+    ).toEqual(Object.values(files).sort());
+  });
+
+  test("reports a second file of one queue, and leaves it alone", async () => {
+    const dataDir = await stored(newPath(), "bull:mail");
+    const older = join(dataDir, olderFileNameOf("bull:mail"));
+    cpSync(join(dataDir, fileNameOf("bull:mail")), older);
+    const content = readFileSync(older);
+    const { peer, messages } = await start(dataDir);
+    await listQueues(peer);
+    await until(() => messages.some((message) => message.includes("has two files")), "the report");
+    expect(readFileSync(older)).toEqual(content);
+  });
+
+  test("gives the jobs of a queue to a handle with a file of its own", async () => {
+    const [dataDir, file] = [await stored(), join(tempFolder(), "own.queue")];
+    const { peer } = await start(dataDir);
+    await listQueues(peer);
+    await (await openQueue(peer, "mail", { file, copies: 1 })).add("new");
+    await peer.drain();
+    const mail = await openQueue(closedAtEnd(await createPeer()), "mail", { file, copies: 1 });
+    expect(await listed(mail, "waiting")).toEqual(["kept", "new"]);
+  });
+});
+
+describe("a data directory that is deleted while in use", () => {
+  test.each(["the directory", "its queue's file"])("gets its jobs back at the close, if that was %s", async (what) => {
+    const dataDir = await stored();
+    const { peer } = await start(dataDir);
+    await listQueues(peer);
+    rmSync(what === "the directory" ? dataDir : join(dataDir, "mail.queue"), { recursive: true });
+    await peer.drain();
+    expect(await waitingIn(dataDir)).toEqual(["kept"]);
+  });
+
+  test("is reported, and merged with what a new process has written meanwhile", async () => {
+    const dataDir = await stored();
+    const first = await start(dataDir);
+    const mail = await openQueue(first.peer, "mail");
+    rmSync(dataDir, { recursive: true });
+    const second = await start(dataDir);
+    await (await openQueue(second.peer, "mail")).add("between");
+    await mail.add("later");
+    await until(() => first.messages.some((message) => message.includes("was deleted while in use")), "the report");
+    await Promise.all([first.peer.drain(), second.peer.drain()]);
+    expect(await waitingIn(dataDir)).toEqual(["between", "kept", "later"]);
+  });
+});
+
+describe("a peer is refused", () => {
+  test("a directory of another network, unless it names none", async () => {
+    const dataDir = newPath();
+    await start(dataDir, { network: "shop" });
+    await expect(createPeer({ dataDir, network: "blog" })).rejects.toMatchObject({
+      code: "wrong-network",
+      message: expect.stringContaining('belongs to the network "shop", not to "blog"'),
+    });
+  });
+
+  test("a directory whose processes have a secret that it lacks", async () => {
+    const dataDir = newPath();
+    await start(dataDir, { secret: createSecret(), listen: { host: "127.0.0.1" } });
+    await expect(createPeer({ dataDir })).rejects.toMatchObject({ code: "wrong-secret" });
+    expect(readdirSync(join(dataDir, "processes")).filter((file) => file.endsWith(".json"))).toHaveLength(1);
+  });
+
+  test.each([
+    ["{", "is damaged"],
+    ['{"format":2}', "it has format 2, and this release reads up to 1"],
+  ])("the manifest %s", async (content, reason) => {
+    const dataDir = await stored();
+    writeFileSync(join(dataDir, "hearsay.json"), content);
+    await expect(createPeer({ dataDir })).rejects.toMatchObject({
+      code: "storage",
+      message: expect.stringContaining(reason),
+    });
+    rmSync(join(dataDir, "hearsay.json"));
+    expect(await waitingIn(dataDir)).toEqual(["kept"]);
+  });
+
+  test("a file in the place of the directory, and an invalid option before anything is created", async () => {
+    const dataDir = newPath();
+    await expect(createPeer({ dataDir, maxPauseMs: -1 })).rejects.toMatchObject({ code: "bad-option" });
+    await expect(createPeer({ dataDir: "" })).rejects.toMatchObject({ code: "bad-option" });
+    expect(existsSync(dataDir)).toBe(false);
+    writeFileSync(dataDir, "");
+    await expect(createPeer({ dataDir })).rejects.toThrow("there is a file where its folder should be");
+  });
+
+  test.runIf(process.getuid?.() === 0)("another user's directory, which it would lock that user out of", async () => {
+    const dataDir = tempFolder();
+    chownSync(dataDir, 65_534, 65_534);
+    await expect(createPeer({ dataDir })).rejects.toThrow("belongs to the user with the ID 65534");
+    expect(readdirSync(dataDir)).toEqual([]);
+  });
+
+  test.runIf(isPosix && process.getuid?.() !== 0)("a directory that it may not write", async () => {
+    const dataDir = tempFolder();
+    chmodSync(dataDir, 0o500);
+    await expect(createPeer({ dataDir })).rejects.toThrow(`cannot use the data directory ${dataDir}: not allowed`);
+  });
+});
+
+describe.runIf(Machine.obstacle() === undefined)("a volume", () => {
+  function mounted() {
+    const volume = tempFolder();
+    execFileSync("mount", ["-t", "tmpfs", "-o", "size=1m", "tmpfs", volume]);
+    atEnd(() => execFileSync("umount", ["-l", volume]));
+    return volume;
+  }
+
+  test("that is read-only is refused", async () => {
+    const volume = await stored(mounted());
+    execFileSync("mount", ["-o", "remount,ro", volume]);
+    await expect(createPeer({ dataDir: volume })).rejects.toThrow("the file system is read-only");
+  });
+
+  test("that is full refuses new processes and jobs, and still changes its holder", async () => {
+    const volume = await stored(mounted());
+    const first = await start(volume);
+    await listQueues(first.peer);
+    const second = await start(volume);
+    const mail = await openQueue(second.peer, "mail");
+    expect(() => writeFileSync(join(volume, "filler"), Buffer.alloc(2 ** 21))).toThrow("ENOSPC");
+    await expect(createPeer({ dataDir: volume })).rejects.toThrow("the disk is full");
+    await first.peer.close();
+    await until(() => localQueues(second.peer)[0]!.role === "leader", "the takeover");
+    rmSync(join(volume, "filler"));
+    await until(() => localQueues(second.peer)[0]!.fileError === undefined, "the file is written again");
+    await mail.add("later");
+    await second.peer.drain();
+    expect(await waitingIn(volume)).toEqual(["kept", "later"]);
+  });
+});
+
+test("of all who have read the same lock, only one can pass it on", () => {
+  const dataDir = newPath();
+  mkdirSync(dataDir);
+  const [one, other] = [`${"a".repeat(32)}-1`, `${"b".repeat(32)}-1`];
+  const free = readLock(dataDir);
+  expect([passLock(dataDir, free, one), passLock(dataDir, free, other)]).toEqual([true, false]);
+  expect(readLock(dataDir)).toEqual({ generation: free.generation, holder: one });
+  rmSync(dataDir, { recursive: true });
+  expect(readLock(dataDir).generation).not.toBe(free.generation);
+});
+
+test("the names of files differ without regard to case, fit the file system, and lead back to their queues", () => {
+  const names = ["mail", "Mail", "../mail", "a%3ab", "a:b", "é".repeat(100), `${"é".repeat(99)}É`];
+  const files = names.map(fileNameOf);
+  expect(new Set(files.map((file) => file.toLowerCase())).size).toBe(names.length);
+  expect(files.filter((file) => file.length > 220 || file.includes("/"))).toEqual([]);
+  expect(files.map((file, index) => queueOfFile(file, () => names[index]))).toEqual(names);
+  expect(["mail.queue.lock", "mail copy.queue", "%.queue"].map((file) => queueOfFile(file, () => "mail"))).toEqual(
+    Array(3).fill(undefined),
+  );
+});
