@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { Command, Option } from "commander";
 import { benchCalls, type CallsOptions, callLoads, callsListing, callsTable } from "./calls.js";
 import { benchDashboard, dashboardTable } from "./dashboard.js";
+import { benchDirectory } from "./directory.js";
 import { table } from "./figures.js";
 import { buildFolder, integer, integers, jsonObject, nodeOption, someOf } from "./flags.js";
 import { defaultRates, type Kind, kinds, type Rates } from "./fleet/load.js";
@@ -238,6 +239,18 @@ program
   .option("--profile <dir>", "write a CPU profile of each process to this folder")
   .action(async ({ json, ...plan }: QueueFlags) => {
     report(await benchQueue({ ...plan, progress }), queueTable, json);
+  });
+
+program
+  .command("directory")
+  .description(
+    "a data directory through hearsay/bullmq/register: the takeover after a kill, and a script, compared with Redis",
+  )
+  .option("--rounds <n>", "rounds for each median", integer(1, 100), 9)
+  .option("--jobs <n>", "the jobs in the file that is taken over", integer(1, 100_000), 10_000)
+  .option("--json", "print one JSON object for each figure")
+  .action(async ({ json, ...plan }: { json?: boolean; rounds: number; jobs: number }) => {
+    report(await benchDirectory({ ...plan, progress }), queueTable, json);
   });
 
 program

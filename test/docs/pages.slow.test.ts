@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { promisify } from "node:util";
 import { afterAll, describe, expect, test } from "vitest";
 import { patienceMs } from "../support/patience.js";
@@ -26,10 +26,12 @@ afterAll(() => rmSync(folder, { recursive: true }));
 
 /** Runs a program as a reader would: JavaScript in plain Node.js, and TypeScript with tsx. */
 async function outputOf(code: string, language: string): Promise<string> {
-  const path = join(folder, `program.m${language}`);
+  // Programs may create a data directory.
+  const cwd = mkdtempSync(resolve(folder, "program-"));
+  const path = join(cwd, `program.m${language}`);
   writeFileSync(path, code);
   const flags = language === "ts" ? ["--import", "tsx"] : [];
-  const { stdout } = await run(process.execPath, [...flags, path], { timeout: patienceMs });
+  const { stdout } = await run(process.execPath, [...flags, path], { cwd, timeout: patienceMs });
   return stdout;
 }
 

@@ -115,22 +115,22 @@ describe("in the project that the first lines make", () => {
 
   test("three shops take orders during a rolling restart, and send each receipt once", async () => {
     await savePrograms();
-    const shown = ["3000", "3001", "3002", "7946", "7947", "7948"];
+    const shown = ["3000", "3001", "3002"];
     const ports = await freePorts(shown.length);
-    const [shared, ...own] = blocksOf(gettingStarted, "sh")
+    const own = blocksOf(gettingStarted, "sh")
       .find((block) => block.includes("PORT=3002"))!
       .replace(/\d{4}/g, (port) => String(ports[shown.indexOf(port)]))
       .trim()
       .split("\n")
       .map((line) => Object.fromEntries([...line.matchAll(/(\w+)=(\S+)/g)].map(([, name, value]) => [name, value])));
-    const shops = await Promise.all(own.map((variables) => openShop({ ...shared, ...variables })));
+    const shops = await Promise.all(own.map((variables) => openShop(variables)));
     await shops[0]!.order("tea");
     for (const { printed } of shops) await expect.poll(printed).toContain("ordered: tea for 3\n");
 
     for (const [index, variables] of own.entries()) {
       await shops[index]!.stop();
       expect(await shops[index + 1]!.order(`cake${index}`)).toBe(`cake${index} for 5\n`);
-      shops.push(await openShop({ ...shared, ...variables }));
+      shops.push(await openShop(variables));
     }
     const receipts = () => shops.flatMap(({ printed }) => printed().match(/(?<=^receipt: )\w+/gm) ?? []).sort();
     await expect.poll(receipts).toEqual(["cake0", "cake1", "cake2", "tea"]);
