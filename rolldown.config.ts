@@ -35,6 +35,8 @@ const entries = {
   "admin/index": "src/admin/index.ts",
   "queue/index": "src/queue/index.ts",
   "bullmq/index": "src/bullmq/index.ts",
+  "bullmq/register/index": "src/bullmq/register/index.ts",
+  "bullmq/test/index": "src/bullmq/test/index.ts",
   "redis/index": "src/redis/index.ts",
 };
 /** Each adapter is an entry; what it is for, its users have already. */
@@ -65,7 +67,7 @@ export default [
   // start. `dist` has every module beside it, with its types, for benches.
   {
     ...common,
-    external: [],
+    external: ["bullmq"],
     // Otherwise an unused import of `node:module` stays among the bundler's helpers, and every entry loads them.
     treeshake: { moduleSideEffects: "no-external" },
     input: { ...entries, "cli/main": "src/cli/main.ts" },
@@ -121,6 +123,7 @@ export default [
   // For those who can't load the other one: Jest, TypeScript's `node16`, old bundlers.
   {
     ...common,
+    external: [/^node:/, "bullmq"],
     input: entries,
     plugins: [
       embedDashboard(),

@@ -7,6 +7,7 @@ import { Connection } from "./connection.js";
 import { EventStream, emitEvent } from "./events.js";
 import type { BullWorker } from "./fetcher.js";
 import { flows } from "./flows.js";
+import type { Lease } from "./lease.js";
 import type { Queues } from "./queues.js";
 import { reading } from "./reading.js";
 import { schedulers } from "./schedulers.js";
@@ -31,6 +32,7 @@ class BackendBase extends EventEmitter {
   readonly #prefix: string;
   readonly #stream: EventStream;
   readonly #siblings = new Map<string, IQueueBackend>();
+  #releasing: Promise<void> | undefined;
 
   constructor(connection: Connection, prefix: string, name: string) {
     super();
@@ -52,21 +54,34 @@ class BackendBase extends EventEmitter {
     await this.#stream.subscribing;
   }
 
-  async close(isForced?: boolean): Promise<void> {
-    const wasOpen = this.closing === undefined;
-    await Promise.all([this.#connection, ...this.#siblings.values()].map((one) => one.close(isForced)));
-    if (wasOpen) this.emit("close");
+  close(isForced = false): Promise<void> {
+    return this.#close(isForced, isForced);
   }
 
+  /** Every `QueueEvents` closes this way, so the peer must still end gracefully. */
   disconnect(): Promise<void> {
-    return this.close(true);
+    return this.#close(true, false);
+  }
+
+  async #close(abortsCalls: boolean, isForced: boolean): Promise<void> {
+    const wasOpen = this.closing === undefined;
+    try {
+      await Promise.all([this.#connection, ...this.#siblings.values()].map((one) => one.close(abortsCalls)));
+    } finally {
+      this.#releasing ??= this.#connection.lease.release(isForced);
+      await this.#releasing;
+    }
+    if (wasOpen) this.emit("close");
   }
 
   /** A sibling opens its queue at its first call, so a flow that is refused opens none. */
   forQueue(name: string, prefix: string = this.#prefix): IQueueBackend {
     const key = `${prefix}:${name}`;
-    if (!this.#siblings.has(key))
-      this.#siblings.set(key, assemble(this.#connection.queues, name, { prefix }, undefined).backend);
+    if (!this.#siblings.has(key)) {
+      // It closes with this backend, which then releases the lease for both.
+      const lease = { ...this.#connection.lease, release: async () => {} };
+      this.#siblings.set(key, assemble(lease, name, { prefix }, undefined).backend);
+    }
     return this.#siblings.get(key)!;
   }
 
@@ -115,13 +130,13 @@ class BackendBase extends EventEmitter {
 }
 
 function assemble(
-  queues: Queues,
+  lease: Lease,
   name: string,
   options: Options,
   work: Work | undefined,
 ): { backend: IQueueBackend & EventEmitter; connection: Connection } {
   const { prefix = "bull" } = options;
-  const connection = new Connection(queues, `${prefix}:${name}`);
+  const connection = new Connection(lease, `${prefix}:${name}`);
   const backend = Object.assign(new BackendBase(connection, prefix, name), {
     ...reading(connection),
     ...changing(connection, work !== undefined),
@@ -137,35 +152,41 @@ function assemble(
  * The worker's own close would not wait for jobs that were fetched by hand, and could not be forced when the drain times
  * out. So it comes only after the claims have ended.
  */
-async function closeGracefully(worker: BullWorker, connection: Connection): Promise<void> {
+async function closeGracefully(worker: BullWorker, connection: Connection, { hooks }: Queues): Promise<void> {
   await worker.pause(true);
   await connection.queue?.endpoint.worker.finished();
-  const { schedule, drainDeadline } = connection.queues.hooks;
+  const { schedule, drainDeadline } = hooks;
   await worker.close(schedule.isEnded || schedule.now >= drainDeadline);
 }
 
+/** Makes the end of the peer close a worker. */
+function closeWithPeer(worker: BullWorker, backend: IQueueBackend, connection: Connection, queues: Queues): void {
+  connection.onClose(queues.peer.onDrain(() => closeGracefully(worker, connection, queues)));
+  // Its timers would keep the process alive, and the results of its jobs can no longer be stored.
+  connection.onClose(
+    queues.hooks.schedule.whenEnded(() =>
+      queueMicrotask(() => void Promise.allSettled([worker.close(true), backend.close(true)])),
+    ),
+  );
+}
+
 /** Makes a backend, and begins to open its queue. @throws HearsayError `bad-option` for a worker on an observer */
-export function createBackend(queues: Queues, name: string, options: Options, work: Work | undefined): IQueueBackend {
-  const { peer, hooks } = queues;
-  if (work !== undefined && hooks.peer(peer.id)?.isObserver)
+export function createBackend(lease: Lease, name: string, options: Options, work: Work | undefined): IQueueBackend {
+  if (work !== undefined && lease.queues?.hooks.peer(lease.queues.peer.id)?.isObserver)
     throw new HearsayError("bad-option", "an observer can't run a worker");
-  const { backend, connection } = assemble(queues, name, options, work);
+  const { backend, connection } = assemble(lease, name, options, work);
   const worker = work?.worker;
-  if (worker !== undefined) {
-    connection.onClose(peer.onDrain(() => closeGracefully(worker, connection)));
-    // Its timers would keep the process alive, and the results of its jobs can no longer be stored.
-    connection.onClose(
-      hooks.schedule.whenEnded(() =>
-        queueMicrotask(() => void Promise.allSettled([worker.close(true), backend.close(true)])),
-      ),
-    );
-  }
+  if (worker !== undefined) connection.onStart((queues) => closeWithPeer(worker, backend, connection, queues));
   backend
     .waitUntilReady()
     .then(() => {
       if (work !== undefined) connection.announce(backend.clientName(options.name ? `:w:${options.name}` : ""));
       backend.emit("ready");
     })
-    .catch((error) => backend.listenerCount("error") > 0 && backend.emit("error", error));
+    .catch((error) => {
+      // A close abandons the start of the peer, which is no error.
+      const isAbandoned = connection.closing !== undefined && error?.code === "closed";
+      if (!isAbandoned && backend.listenerCount("error") > 0) backend.emit("error", error);
+    });
   return backend;
 }

@@ -35,7 +35,7 @@ const bulkPartJobs = 5_000;
 
 /** Those methods for one connection. */
 export function changing(connection: Connection, isWorker: boolean): Pick<IQueueBackend, Methods> {
-  const { send, clock } = connection;
+  const { send } = connection;
   const sendNote = isWorker ? connection.sendForJob : send;
 
   async function sweepAll(args: ArgsOf<"sweep">): Promise<string[]> {
@@ -47,13 +47,13 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
   const methods: Pick<IQueueBackend, Methods> = {
     addJob: (job: JobJson, jobId) =>
       connection.use(({ endpoint: { client, group } }) =>
-        client.add(connection, recordOf(job, jobId, group, clock.now()), {}, "name"),
+        client.add(connection, recordOf(job, jobId, group, connection.clock.now()), {}, "name"),
       ),
 
     addJobs: (entries, onJobAdded) =>
       connection.use(async ({ endpoint: { client, group } }) => {
         // One invalid job refuses the whole bulk.
-        const records = entries.map(({ job, jobId }) => recordOf(job, jobId, group, clock.now()));
+        const records = entries.map(({ job, jobId }) => recordOf(job, jobId, group, connection.clock.now()));
         const ids: string[] = [];
         for (let start = 0; start < records.length; start += bulkPartJobs) {
           const adds = records.slice(start, start + bulkPartJobs).map(async (record, index) => {

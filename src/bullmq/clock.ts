@@ -1,21 +1,22 @@
 /** The adapter's time and timers. They are the peer's, so the adapter also runs in virtual time. */
 import type { Schedule } from "../api/scheduling/schedule.js";
 
-/** The clocks of one peer. */
+/** The clocks of one peer, or those of the process while the peer has not started. */
 export class Clock {
-  readonly #schedule: Schedule;
+  readonly #schedule: Schedule | undefined;
 
-  constructor(schedule: Schedule) {
+  constructor(schedule: Schedule | undefined) {
     this.#schedule = schedule;
   }
 
   /** Milliseconds since 1970. BullMQ passes times from `Date.now()`, and on a real peer this is the same clock. */
   now(): number {
-    return this.#schedule.clockMs();
+    return this.#schedule?.clockMs() ?? Date.now();
   }
 
   /** For durations. The core's own time would also count a forward step of the machine's clock. */
   monotonicMs(): number {
+    if (this.#schedule === undefined) return performance.now();
     return this.#schedule.runner.monotonicMs?.() ?? this.#schedule.now;
   }
 
@@ -26,7 +27,7 @@ export class Clock {
    */
   sleep(forMs: number): Promise<void> {
     const schedule = this.#schedule;
-    if (schedule.isEnded) return new Promise((resolve) => setTimeout(resolve, forMs));
+    if (schedule === undefined || schedule.isEnded) return new Promise((resolve) => setTimeout(resolve, forMs));
     return new Promise((resolve) => {
       const stopWatching = schedule.whenEnded(resolve);
       schedule.after(forMs, () => {

@@ -1,5 +1,6 @@
 /** Claims jobs for one `Worker`, and lets it sleep until the leader has another one. */
 import type { JobJson, WorkerOptions } from "bullmq";
+import { deferred } from "../api/scheduling/waiting.js";
 import { checkedKey } from "../queue/options.js";
 import type { ClaimTerms } from "../queue/protocol/commands.js";
 import type { Claims, Grant } from "../queue/worker/claims.js";
@@ -41,6 +42,7 @@ export class Fetcher {
   /** Of the last claim. The leader sends a wake-up only after one that has found no job. */
   #emptyAt: number | undefined;
   #isInterrupted = false;
+  readonly #errorPauses = new Set<() => void>();
 
   constructor(connection: Connection, options: Partial<WorkerOptions>, worker: BullWorker | undefined) {
     this.#connection = connection;
@@ -56,13 +58,16 @@ export class Fetcher {
       const { endpoint } = await this.#connection.ready();
       return nextJobOf(await this.claim(endpoint.worker.claims, token));
     } catch (error) {
-      await this.#connection.clock.sleep(errorPauseMs);
+      if (this.#connection.closing === undefined) await this.#pauseAfterError();
       throw error;
     }
   }
 
   async claim(claims: Claims, token: string, followsFinish = false): Promise<Grant> {
-    const grant = await claims.claim(this, this.#termsOf(token, followsFinish), this.#wantsJobs);
+    const claiming = claims.claim(this, this.#termsOf(token, followsFinish), this.#wantsJobs);
+    // A claim can overtake the announcement of its worker. It is then refused, and repeated after a pause.
+    this.#connection.lease.testClock?.skipBackoffs(claiming);
+    const grant = await claiming;
     this.#emptyAt = grant.emptyAt;
     return grant;
   }
@@ -71,8 +76,10 @@ export class Fetcher {
   async wait(timeoutMs: number): Promise<boolean> {
     const emptyAt = this.#emptyAt;
     const claims = this.#claims;
+    // The leader wakes the worker for each job, and its own polls would only make a test slow that skips a day.
+    const limitMs = this.#connection.lease.testClock === undefined ? timeoutMs : Number.POSITIVE_INFINITY;
     if (claims !== undefined && this.#wantsJobs())
-      return claims.changes.until(() => claims.wakeUps !== emptyAt || !this.#wantsJobs(), timeoutMs);
+      return claims.changes.until(() => claims.wakeUps !== emptyAt || !this.#wantsJobs(), limitMs);
     await this.#connection.clock.sleep(this.#isInterrupted ? interruptedPauseMs : errorPauseMs);
     return false;
   }
@@ -82,8 +89,20 @@ export class Fetcher {
     this.#isInterrupted = isInterrupted;
     // A worker that closes calls this just before it sets its own `closing`.
     await undefined;
-    if (!this.#wantsJobs()) this.#claims?.rest(this);
+    if (!this.#wantsJobs()) {
+      this.#claims?.rest(this);
+      for (const end of this.#errorPauses) end();
+    }
     this.#claims?.changes.notify();
+  }
+
+  /** A worker's close waits for this pause, which would never end on a clock that stands still. So a close ends it. */
+  async #pauseAfterError(): Promise<void> {
+    if (this.#worker?.closing) return;
+    const { promise, resolve } = deferred();
+    this.#errorPauses.add(resolve);
+    await Promise.race([promise, this.#connection.clock.sleep(errorPauseMs)]);
+    this.#errorPauses.delete(resolve);
   }
 
   get #claims(): Claims | undefined {

@@ -23,7 +23,7 @@ const listTypes: ReadonlySet<string> = new Set(["wait", "waiting", "active"]);
 
 /** Those methods for one connection. */
 export function reading(connection: Connection): Pick<IQueueBackend, Methods> {
-  const { send, name, clock } = connection;
+  const { send, name } = connection;
 
   async function read(jobId: string): Promise<{ job: JobJson; state: string } | undefined> {
     const { value, records } = await send("get", { job: String(jobId) });
@@ -77,7 +77,7 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> {
       const counts = await count(
         types.map((type) =>
           type === "delayed" && dueBefore !== undefined
-            ? { state: "delayed", dueWithinMs: dueBefore - clock.now() }
+            ? { state: "delayed", dueWithinMs: dueBefore - connection.clock.now() }
             : selections.get(type),
         ),
       );

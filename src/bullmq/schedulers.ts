@@ -108,15 +108,16 @@ function intervalDueAt(
 
 /** If a run has started during the upsert, only its worker can name the next time, and is about to do so. */
 async function readAdvanced(
-  { send, clock }: Connection,
+  connection: Connection,
   name: string,
   begunAt: number,
 ): Promise<StoredScheduler | undefined> {
   for (let polls = 0; ; polls++) {
-    const old = await read(send, name);
-    const hasJustStarted = old?.isPending === false && begunAt <= old.nextAt && old.nextAt <= clock.now();
+    const old = await read(connection.send, name);
+    const hasJustStarted = old?.isPending === false && begunAt <= old.nextAt && old.nextAt <= connection.clock.now();
     if (!hasJustStarted || polls === advancePollsMax) return old;
-    await clock.sleep(advancePollMs);
+    // On a test clock the worker needs no time, and each read gives it a turn.
+    if (connection.lease.testClock === undefined) await connection.clock.sleep(advancePollMs);
   }
 }
 
@@ -134,7 +135,7 @@ function withoutNulls<Value>(value: Value): Value {
 
 /** Those methods for one connection. */
 export function schedulers(connection: Connection): Pick<IQueueBackend, Methods> {
-  const { send, sendForJob, clock } = connection;
+  const { send, sendForJob } = connection;
 
   /** Stores a scheduler with its next run, unless it has changed since `old` was read. */
   async function plan(
@@ -157,7 +158,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
       { name: fields.name, data, opts, timestamp: now, repeatJobKey: name },
       undefined,
       endpoint.group,
-      clock.now(),
+      connection.clock.now(),
     );
     return (
       await (isAdvance ? sendForJob : send)(
@@ -185,12 +186,12 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
         ...(given.every && { every: durationOf("every", given.every, 1) }),
       };
       const { every = 0 } = repeat;
-      const { timestamp: calledAt = clock.now() } = runOptions;
+      const { timestamp: calledAt = connection.clock.now() } = runOptions;
       // BullMQ takes its timestamp after it has computed `byPattern`, which may have passed by then.
       const begunAt = every ? calledAt : Math.min(calledAt, byPattern);
       let old = await readAdvanced(connection, name, begunAt);
       for (let takenSlots = 0; ; ) {
-        const now = clock.now();
+        const now = connection.clock.now();
         const dueAt = every
           ? intervalDueAt(repeat, old, now)
           : patternDueAt(repeat, integerOf("the next time", byPattern), old, calledAt, now);
@@ -209,7 +210,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
     },
 
     async updateJobSchedulerNextMillis(name, byPattern, _data, runOptions, startedId) {
-      const now = clock.now();
+      const now = connection.clock.now();
       const old = await read(sendForJob, name);
       // A retry or a stalled run starts again, and has advanced the scheduler before.
       if (old === undefined || (old.runKey !== startedId && runKeyOf(name, old.nextAt) !== startedId)) return null;

@@ -119,6 +119,16 @@ export function working(
     return Number(refusal === undefined);
   }
 
+  /**
+   * A skipped day has thousands of stalled checks per worker. In a test store all claims are those of this process, so
+   * without any a check only has to read the clock, which may have been set.
+   */
+  function isIdleInTest(): boolean {
+    if (connection.lease.testClock === undefined) return false;
+    connection.clock.now();
+    return connection.queue?.endpoint.worker.claims.size === 0;
+  }
+
   return {
     moveToActive: (token) => fetcher.fetch(token),
     waitForJob: async (seconds) => ((await fetcher.wait(1_000 * seconds)) ? { member: "0", score: 0 } : null),
@@ -184,6 +194,7 @@ export function working(
     },
 
     async moveStalledJobsToWait() {
+      if (isIdleInTest()) return [];
       try {
         return (await connection.sendInBackground("reclaim", {})).value!;
       } catch (error) {

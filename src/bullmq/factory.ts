@@ -1,0 +1,21 @@
+/** The function that BullMQ calls for each of its objects. */
+import type { BackendFactory } from "bullmq";
+import { createBackend } from "./backend.js";
+import { applicationCopy } from "./installed.js";
+import type { Lease } from "./lease.js";
+import { versionError } from "./version.js";
+import { asWorker } from "./working.js";
+
+/**
+ * Makes a factory whose backends each get a lease from `acquire`.
+ *
+ * @param entryPoint - its name in errors
+ */
+export function factoryOf(entryPoint: string, acquire: () => Lease): BackendFactory {
+  // BullMQ calls the factory as a method, which is the only way to learn which worker a drain must close.
+  return function (this: unknown, name, options, { withBlockingConnection = false } = {}) {
+    // In the place of the factory, BullMQ 5 takes a class for its connection to Redis.
+    if (new.target !== undefined) throw versionError(entryPoint, applicationCopy()?.version);
+    return createBackend(acquire(), name, options, withBlockingConnection ? { worker: asWorker(this) } : undefined);
+  };
+}

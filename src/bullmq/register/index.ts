@@ -1,0 +1,40 @@
+/**
+ * `hearsay/bullmq/register`: loading it makes an unchanged BullMQ 6 application keep its jobs in Hearsay.
+ *
+ * ```sh
+ * HEARSAY_DATA_DIR=data node --import hearsay/bullmq/register app.js
+ * ```
+ *
+ * `NODE_OPTIONS` also reaches npm and sandboxed processors, and dotenv may run later. So nothing starts, and no variable
+ * is read, before the first object of BullMQ is made.
+ */
+import * as bullmq from "bullmq";
+import type { Peer } from "../../api/peer.js";
+import type { AnyTopics } from "../../api/topics/topic-types.js";
+import { applicationCopy } from "../installed.js";
+import { versionError } from "../version.js";
+import { entryPoint, processPeer } from "./process-peer.js";
+
+/**
+ * The peer behind BullMQ's objects, for pub/sub or the dashboard. It is started if it does not run. From then on, closing
+ * the last of those objects no longer ends it, and the application must call `peer.drain()`.
+ *
+ * @throws HearsayError as a rejection: `bad-option` if the environment names no directory, peers or seeds; the errors of
+ *   `createPeer`
+ */
+export function getPeer<Topics extends Record<string, AnyTopics> = AnyTopics>(): Promise<Peer<Topics>> {
+  return processPeer().keep() as Promise<Peer<Topics>>;
+}
+
+/** @returns false if that copy of BullMQ has no backends */
+function registerWith(copy: unknown): boolean {
+  const { setDefaultBackendFactory } = copy as Partial<typeof bullmq>;
+  setDefaultBackendFactory?.(processPeer().factory);
+  return setDefaultBackendFactory !== undefined;
+}
+
+// A bundle has the imported copy. In a workspace, or with a linked package, the application may have another one.
+const isImportedRegistered = registerWith(bullmq);
+const own = applicationCopy();
+if (!(own === undefined ? isImportedRegistered : registerWith(own.load())))
+  throw versionError(entryPoint, own?.version);

@@ -1,0 +1,55 @@
+/** The peer that all of a thread's BullMQ objects share. It comes from the environment alone. */
+import type { BackendFactory } from "bullmq";
+import { HearsayError } from "../../api/errors.js";
+import type { Peer } from "../../api/peer.js";
+import { readVariable } from "../../net/platform/read-variable.js";
+import { factoryOf } from "../factory.js";
+import type { Lease } from "../lease.js";
+import { PeerRun } from "./peer-run.js";
+
+/** Its name in errors. */
+export const entryPoint = "hearsay/bullmq/register";
+
+/** In the global registry, because a process may load both the ES module and the CommonJS copy of this file. */
+const instanceKey = Symbol.for("hearsay.bullmq.register");
+
+/** It has one run at a time, and begins the next when a lease is needed after the last one has ended. */
+export class ProcessPeer {
+  readonly factory: BackendFactory = factoryOf(entryPoint, () => this.#acquire());
+  #run: PeerRun | undefined;
+
+  /** Takes a lease for the application, which is never released. */
+  async keep(): Promise<Peer> {
+    const lease = this.#acquire();
+    try {
+      return (await lease.start()).peer;
+    } catch (error) {
+      await lease.release(false);
+      throw error;
+    }
+  }
+
+  #acquire(): Lease {
+    if (this.#run === undefined || this.#run.isOver) {
+      checkEnvironment();
+      this.#run = new PeerRun(this.#run?.ended());
+    }
+    return this.#run.acquire();
+  }
+}
+
+/** The one instance of this thread. */
+export function processPeer(): ProcessPeer {
+  if (!(instanceKey in globalThis)) Object.defineProperty(globalThis, instanceKey, { value: new ProcessPeer() });
+  return Reflect.get(globalThis, instanceKey);
+}
+
+/** A peer without any of these has nowhere to store a job, and each call would time out. */
+function checkEnvironment(): void {
+  if (["HEARSAY_DATA_DIR", "HEARSAY_PEERS", "HEARSAY_SEEDS"].some((name) => readVariable(name)?.trim())) return;
+  throw new HearsayError(
+    "bad-option",
+    `${entryPoint} has nowhere to keep the jobs: set HEARSAY_DATA_DIR to a directory, ` +
+      "or set HEARSAY_PEERS or HEARSAY_SEEDS to use the queues of other processes",
+  );
+}
