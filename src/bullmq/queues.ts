@@ -8,13 +8,16 @@ import type { Endpoint } from "../queue/endpoint.js";
 import { DiskFile } from "../queue/file/disk-file.js";
 import { folderAt, openOnDisk } from "../queue/file-storage.js";
 import type { Queue, QueueOptions } from "../queue/index.js";
-import { registryOf } from "../queue/local-queues.js";
+import { noteWorker, registryOf } from "../queue/local-queues.js";
 import { badOption, replicaSettingsOf } from "../queue/options.js";
 import { DirectoryStorage } from "../queue/storage/directory-storage.js";
 import { storeForFactory } from "../queue/storage/factory-storage.js";
 import type { StoredQueues } from "../queue/storage/stored-queues.js";
 import { Clock } from "./clock.js";
 import type { BackendOptions } from "./options.js";
+
+/** The program of a sandboxed processor. It has no `Worker`, but the files of a directory must not move to it. */
+const sandboxProgram = /[/\\]dist[/\\](?:cjs|esm)[/\\]classes[/\\]main(?:-worker)?\.js$/;
 
 /** A handle, and the engine behind it. */
 export interface OpenQueue {
@@ -48,6 +51,7 @@ export class Queues {
     const usesShared =
       shared !== undefined && store !== false && (dataDir === undefined || resolve(dataDir) === shared);
     this.#handleOptions = usesShared ? limits : { store: false };
+    if (shared !== undefined && sandboxProgram.test(process.argv[1] ?? "")) noteWorker(peer);
     if (store === false) DirectoryStorage.of(peer)?.optOut();
     if (usesShared || !stores || hooks.schedule.isEnded) return;
     const folder = dataDir === undefined ? undefined : folderAt(peer, dataDir, { prefersOlderNames: true });

@@ -6,7 +6,7 @@ import { Client } from "./client/client.js";
 import { Listeners } from "./client/listeners.js";
 import { Group, type GroupListener } from "./group/group.js";
 import { TroubleWatch } from "./health/trouble-watch.js";
-import { registryOf } from "./local-queues.js";
+import { noteWorker, registryOf } from "./local-queues.js";
 import { idOf } from "./model/records.js";
 import type { ReplicaSettings } from "./options.js";
 import { type Reply, type Request, refusal } from "./protocol/messages.js";
@@ -183,11 +183,7 @@ export class Endpoint implements GroupListener {
     if (hasNewLeader) this.worker.leaderChanged();
     this.#replica?.membersChanged(hasNewLeader);
     this.#troubles.changed();
-    const registry = registryOf(this.#peer);
-    if (registry.hasWorked || !this.group.members.some(({ name, worker }) => worker && name === this.group.self))
-      return;
-    registry.hasWorked = true;
-    registry.onFirstWorker?.();
+    if (this.group.members.some(({ name, worker }) => worker && name === this.group.self)) noteWorker(this.#peer);
   }
 
   statusChanged(): void {

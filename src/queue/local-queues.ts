@@ -10,7 +10,7 @@ export interface Registry<Entry> {
   readonly byName: Map<string, Entry>;
   /** Number of entries that were ever made. */
   opened: number;
-  /** Whether any of its queues has ever had a worker in this process. */
+  /** Whether this process has ever run jobs, or offered to. */
   hasWorked: boolean;
   onFirstWorker?: () => void;
 }
@@ -20,6 +20,14 @@ export function registryOf<Entry extends { snapshot(): LocalQueue }>(peer: Peer)
   if (!(registryKey in peer))
     Object.defineProperty(peer, registryKey, { value: { byName: new Map(), opened: 0, hasWorked: false } });
   return Reflect.get(peer, registryKey);
+}
+
+/** Records that this process runs jobs, which may keep it busy. */
+export function noteWorker(peer: Peer): void {
+  const registry = registryOf(peer);
+  if (registry.hasWorked) return;
+  registry.hasWorked = true;
+  registry.onFirstWorker?.();
 }
 
 /** What this process knows of each queue that it has open. It sends nothing, so it suits metrics scrapes. */

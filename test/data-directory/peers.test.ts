@@ -94,6 +94,18 @@ describe("a data directory", () => {
     expect(peer.peers()).toHaveLength(1);
   });
 
+  test("of format 1 opens whole", async () => {
+    const dataDir = tempFolder();
+    writeFileSync(join(dataDir, "hearsay.json"), '{"format":1,"network":"test"}\n');
+    cpSync(new URL("../queue/format-3.queue", import.meta.url), join(dataDir, "mail.queue"));
+    mkdirSync(join(dataDir, "holder"));
+    writeFileSync(join(dataDir, "holder", `0123456789abcdef.${"a".repeat(32)}-myd1q2xs`), "");
+    const { peer, messages } = await start(dataDir, { network: "test" });
+    const mail = await openQueue(peer, "mail");
+    expect((await mail.get("taken"))?.text()).toBe("confirmed");
+    expect([await mail.settings(), messages]).toEqual([{ concurrency: 3, keepCompleted: { count: 5 } }, []]);
+  });
+
   test("opens the files of release 0.6 under both of its names", async () => {
     const dataDir = newPath();
     const long = `bull:${"Ü".repeat(90)}`;

@@ -37,6 +37,8 @@ export class DiskFile implements LockedStorage, StoredFile {
 
   async peek(): Promise<Uint8Array | undefined> {
     const target = this.#target;
+    // The last holder of the directory has ended or been replaced, so a second read would only delay the takeover.
+    if (this.#isHolder !== undefined && isShared(target)) return undefined;
     if (!existsSync(`${target}.lock`) || !statSync(target, { throwIfNoEntry: false })?.isFile()) return undefined;
     return await whenUnlocked(() => readAll(target));
   }
