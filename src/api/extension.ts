@@ -19,15 +19,16 @@ export class ExtensionHooks {
   readonly maxPayloadBytes: number;
   /** Whether the peer was given seeds or peers to join through. */
   readonly hasContacts: boolean;
+  /** How long this peer has declared that it may stall. 0 if it has not. */
+  readonly maxPauseMs: number;
   /** Timers and time slices, which also work in virtual time. */
   readonly schedule: Schedule;
   readonly interceptors: Interceptors;
   readonly #services: PeerServices;
 
-  constructor(
-    services: PeerServices,
-    { maxPayloadBytes, hasContacts = false }: { maxPayloadBytes: number; hasContacts?: boolean },
-  ) {
+  constructor(services: PeerServices, traits: { maxPayloadBytes: number; hasContacts?: boolean; maxPauseMs?: number }) {
+    const { maxPayloadBytes, hasContacts = false, maxPauseMs = 0 } = traits;
+    this.maxPauseMs = maxPauseMs;
     this.hasContacts = hasContacts;
     this.maxPayloadBytes = maxPayloadBytes;
     this.schedule = services.schedule;
