@@ -26,11 +26,14 @@ import {
   memberOf,
   queuePrefix,
   type ReplicaMember,
+  type ReplicaTraits,
   replicasOf,
   reservedBytes,
 } from "./members.js";
+import { StallDetector } from "./stall-detector.js";
+import { isReportedStalled, stalledReplicasOf } from "./stalled-replicas.js";
 
-/** A call ends earlier if its receiver dies. */
+/** A call ends earlier if its receiver dies, or is a leader that is replaced because it stalls. */
 const callTimeoutMs = 30_000;
 const presenceKey = "member";
 
@@ -62,13 +65,21 @@ export class Group {
   /** When a member that listens for events was last declared dead, by `schedule.now`. */
   readonly listenerLostAt: number = Number.NEGATIVE_INFINITY;
   readonly members: readonly Member[] = [];
+  /** In order of succession, without the {@link stalled} ones. */
   readonly replicas: readonly ReplicaMember[] = [];
+  /** The replicas that the queue continues without. They are still members, and keep their running jobs. */
+  readonly stalled: readonly ReplicaMember[] = [];
   readonly #peer: Peer;
   readonly #topic: string;
   readonly #presence: Presence;
   readonly #listener: GroupListener;
   readonly #stop: () => void;
+  readonly #stallDetector: StallDetector;
+  /** The open calls to leaders that may pause. */
+  readonly #leaderCalls = new Set<{ readonly leader: string; giveUp(): void }>();
   #announcement: Announcement | undefined;
+  /** Raised after each stall, so that this replica keeps its new place when it announces its first rank again. */
+  #rankMin = Number.NEGATIVE_INFINITY;
   #greetings = 0;
   #sessions = 0;
   #producers = 0;
@@ -84,6 +95,7 @@ export class Group {
     this.#presence = peer.presence(this.#topic);
     this.#peer = peer;
     this.#listener = listener;
+    this.#stallDetector = new StallDetector(peer, hooks, names.self, () => this.#announceStalls(this.members));
     const stopAnswering = hooks.answer(this.#topic, ({ payload, origin }) => {
       if (isOlderMessage(payload)) return answerOlder(payload, (request) => listener.respond(request, origin));
       const request = decodeMessage<Request>(payload);
@@ -93,6 +105,7 @@ export class Group {
     const updates = this.#presence.changes();
     this.#stop = () => {
       stopAnswering();
+      this.#stallDetector.end();
       void updates.return?.();
     };
     // `ready` rejects only if the peer closes, which ends the queue too.
@@ -160,12 +173,18 @@ export class Group {
     return peer?.epoch === epoch && peer.status === "left";
   }
 
+  /** Whether a member is one of the {@link stalled} replicas. */
+  isStalled(member: string): boolean {
+    return this.stalled.some(({ name }) => name === member);
+  }
+
   /** Changes this process's presence entry. */
   announce(change: Omit<Announcement, "name">): void {
     if (this.changes.isEnded) return;
     this.#announcement = {
       ...this.#announcement,
       ...change,
+      ...(change.replica && { replica: this.#completed(change.replica) }),
       name: this.self,
       format: latestFormat,
       maxPayloadBytes: this.hooks.maxPayloadBytes,
@@ -186,6 +205,7 @@ export class Group {
       return this.changes.isEnded ? refusal : (this.#listener.respond(request, to.id) as Reply<Name>);
     }
     const format = formatOf(to);
+    if (to.replica?.mayPause && to.name === this.leader?.name) return this.#askUnlessStalled(to, request);
     if (format >= latestFormat) return this.#ask(to, request);
     const reply = await askOlder(request, { format, address: to.address, ask: (older) => this.#ask(to, older) });
     return reply as Reply<Name> | undefined;
@@ -232,6 +252,42 @@ export class Group {
     return answer === undefined ? undefined : decodeMessage<Message>(answer);
   }
 
+  /** A stalled leader may still run the request when it resumes, so the outcome is unknown, as if it had died. */
+  #askUnlessStalled<Message extends object>(leader: Member, request: object): Promise<Message | undefined> {
+    return new Promise((resolve, reject) => {
+      const call = { leader: leader.name, giveUp: () => resolve(undefined) };
+      this.#leaderCalls.add(call);
+      void this.#ask<Message>(leader, request)
+        .then(resolve, reject)
+        .finally(() => this.#leaderCalls.delete(call));
+    });
+  }
+
+  #completed(replica: ReplicaTraits): ReplicaTraits {
+    const mayPause = this.hooks.maxPauseMs > 0 || undefined;
+    return { ...replica, rank: Math.max(replica.rank, this.#rankMin), mayPause };
+  }
+
+  /**
+   * Reports the replicas that stall. If this one was reported, it goes to the end of the line: that ends the reports,
+   * and leaves the lead with a replica that has kept running.
+   *
+   * @returns whether it has changed its announcement, which also refreshes the members
+   */
+  #announceStalls(members: readonly Member[]): boolean {
+    const { replica, stalled: reported } = this.#announcement ?? {};
+    if (this.changes.isEnded) return false;
+    if (replica !== undefined && isReportedStalled({ name: this.self, replica }, members)) {
+      this.#rankMin = Math.max(replica.rank, ...replicasOf(members).map((one) => one.replica.rank)) + 1;
+      this.announce({ replica });
+      return true;
+    }
+    const stalled = this.#stallDetector.review(members, reported);
+    if (JSON.stringify(stalled) === JSON.stringify(reported)) return false;
+    this.announce({ stalled });
+    return true;
+  }
+
   /** Full shared maps refuse the entry, and most callers have nobody to throw that to. */
   #track(earlierFailures: number): void {
     const announcement = this.#announcement;
@@ -256,11 +312,15 @@ export class Group {
 
   #refresh(): void {
     if (!this.isReady || this.changes.isEnded) return;
+    const members = this.#presence.list().flatMap((entry) => memberOf(entry) ?? []);
+    if (this.#announceStalls(members)) return;
     const before = this.leader?.name;
     if (this.members.some(({ name, listens }) => listens && this.isDead(name)))
       this.#writable.listenerLostAt = this.schedule.now;
-    this.#writable.members = this.#presence.list().flatMap((entry) => memberOf(entry) ?? []);
-    this.#writable.replicas = replicasOf(this.members);
+    this.#writable.members = members;
+    this.#writable.stalled = stalledReplicasOf(members);
+    this.#writable.replicas = replicasOf(members).filter((one) => !this.isStalled(one.name));
+    for (const { leader, giveUp } of this.#leaderCalls) if (this.isStalled(leader)) giveUp();
     const limits = this.members.flatMap(({ maxPayloadBytes }) => maxPayloadBytes ?? []);
     this.#writable.jobMaxBytes = Math.min(this.hooks.maxPayloadBytes, ...limits) - reservedBytes;
     const hasNewLeader = this.leader?.name !== before;

@@ -16,7 +16,12 @@ export interface ReplicaTraits {
   readonly copies: number;
   readonly hasFile: boolean;
   readonly isDraining: boolean;
+  /** Whether its peer has `maxPauseMs`, and so stays a member while it stalls. */
+  readonly mayPause?: boolean | undefined;
 }
+
+/** The ranks of the replicas that one replica has found stalled, by member name. */
+export type StallReports = Readonly<Record<string, number>>;
 
 /** The value of a presence entry. */
 export interface Announcement {
@@ -31,6 +36,7 @@ export interface Announcement {
   readonly replica?: ReplicaTraits | undefined;
   /** A stopped worker may still have jobs and results. */
   readonly worker?: "active" | "stopped" | undefined;
+  readonly stalled?: StallReports | undefined;
 }
 
 /** A replica or worker, with the id and address of its peer. */
@@ -45,9 +51,10 @@ export type ReplicaMember = Member & { readonly replica: ReplicaTraits };
 /** @returns undefined if the entry is no announcement */
 export function memberOf(entry: Present): Member | undefined {
   try {
-    const { name, maxPayloadBytes, format, listens, replica, worker } = entry.json<Announcement>();
+    const { name, maxPayloadBytes, format, listens, replica, worker, stalled } = entry.json<Announcement>();
     if (typeof name !== "string" || (replica !== undefined && !Number.isFinite(replica.rank))) return undefined;
-    return { name, maxPayloadBytes, format, listens, replica, worker, id: entry.peer.id!, address: entry.peer.address };
+    const { id, address } = entry.peer;
+    return { name, maxPayloadBytes, format, listens, replica, worker, stalled, id: id!, address };
   } catch {
     return undefined;
   }
@@ -80,7 +87,7 @@ export function whyOutdated(member: Member): string | undefined {
   return `the replica at ${member.address} runs release 0.5: upgrade all replicas to 0.6 first, and then to this release`;
 }
 
-/** The replicas in order of succession. The first one leads. */
+/** The replicas in order of succession. The first one leads, unless it is stalled. */
 export function replicasOf(members: readonly Member[]): ReplicaMember[] {
   return members
     .filter((member): member is ReplicaMember => member.replica !== undefined)

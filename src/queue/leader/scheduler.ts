@@ -83,10 +83,16 @@ export class Scheduler implements Work {
   /**
    * Whether all replicas and workers have told what they know. Only a new leader waits for workers. One that joins
    * later may begin to compute at once, and its jobs from an earlier leader are kept for it anyway.
+   *
+   * It does not wait for the worker of a stalled replica either. A leader replicates each start before it runs the job
+   * in its own process, so those jobs are known to be running there.
    */
   get isReconciled(): boolean {
     if (!this.#replication.isReconciled) return false;
-    this.#hasTakenOver ||= ![...this.links.values()].some((link) => link.isAwaited);
+    const { group } = this.#term;
+    this.#hasTakenOver ||= ![...this.links.values()].some(
+      (link) => link.isAwaited && !group.isStalled(link.member.name),
+    );
     return this.#hasTakenOver;
   }
 

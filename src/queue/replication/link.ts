@@ -48,6 +48,11 @@ export abstract class Link<Remote extends Member = Member> {
     this.isGreeted = true;
   }
 
+  /** The queue does not wait for this member at all. Call it before the first session. */
+  exempt(): void {
+    this.#writable.isAwaited = false;
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#cancelTimeout?.();

@@ -111,7 +111,7 @@ export class Log {
    */
   markAt(position: number): QueueRecord {
     const { group, settings } = this.#term;
-    return this.#markOf(position, group.replicas.length >= 2 * settings.copies);
+    return this.#markOf(position, group.replicas.length + group.stalled.length >= 2 * settings.copies);
   }
 
   /** Notes the position in the leader's own copy, so that it shares the next write with the records before it. */

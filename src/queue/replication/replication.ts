@@ -1,7 +1,7 @@
 /** Decides which replicas hold copies, and when a change has enough of them. */
 
 import type { Writable } from "../../core/writable.js";
-import { byPreference } from "../group/members.js";
+import { byPreference, type ReplicaMember } from "../group/members.js";
 import { compareHistories } from "../model/history.js";
 import type { StreamPosition } from "../protocol/messages.js";
 import { type Durability, type Followers, hasQuorum } from "./durability.js";
@@ -36,6 +36,8 @@ export class Replication implements Followers, LinkOwner {
   #hasMergedCopy = false;
   #isMergeWritten = (): boolean => false;
   #cancelFlush: (() => void) | undefined;
+  /** The replicas that were left out as stalled when the members last changed. */
+  #stalled: readonly ReplicaMember[] = [];
 
   constructor(term: Term) {
     this.#term = term;
@@ -136,13 +138,14 @@ export class Replication implements Followers, LinkOwner {
   membersChanged(): void {
     const [self, ...others] = this.#term.group.replicas;
     const links = byPreference(self!, others).map((member) => {
-      const link = this.linkTo(member.name) ?? new ReplicaLink(this.#term, member, this);
+      const link = this.linkTo(member.name) ?? this.#newLink(member);
       link.member = member;
       return link;
     });
     for (const link of this.links) if (!links.includes(link)) link.close();
     const before = this.links;
     this.#writable.links = links;
+    this.#stalled = this.#term.group.stalled;
     this.replicaCount.linksChanged(before, links);
     this.planCopies();
   }
@@ -284,6 +287,16 @@ export class Replication implements Followers, LinkOwner {
     this.log.markConfirmed();
     this.#term.copy.flush();
     for (const link of this.links) link.close();
+  }
+
+  /**
+   * A replica that returns from a stall may begin the next one at once, and would hold up the queue each time. An
+   * elected leader need not wait for it, because it has every confirmed change.
+   */
+  #newLink(member: ReplicaMember): ReplicaLink {
+    const link = new ReplicaLink(this.#term, member, this);
+    if (this.isElected && this.#stalled.some(({ name }) => name === member.name)) link.exempt();
+    return link;
   }
 
   #confirmation(position: number): () => boolean {

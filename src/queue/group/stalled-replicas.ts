@@ -1,0 +1,45 @@
+/**
+ * Decides which stalled replicas the queue continues without.
+ *
+ * A process with `maxPauseMs` stays a member for that long, and the queue would wait for it. But membership only proposes
+ * a leader, and the election makes any proposal safe. So the other replicas report it in their announcements, and every
+ * member then leaves it out of the order of succession. It stays a worker, so its jobs are not repeated.
+ *
+ * All of this follows from the presence list. So a process that joins later agrees with the others, and the stalled one
+ * learns of it when it resumes.
+ */
+import { latestFormat } from "../model/records.js";
+import { formatOf, type Member, type ReplicaMember, replicasOf } from "./members.js";
+
+/** Whether a replica has been reported as stalled, and has not taken a new rank since. */
+export function isReportedStalled(
+  { name, replica }: Pick<ReplicaMember, "name" | "replica">,
+  members: readonly Member[],
+): boolean {
+  return replica.mayPause === true && members.some(({ stalled }) => stalled?.[name] === replica.rank);
+}
+
+/**
+ * Whether the queue can continue without these replicas.
+ *
+ * - They must be fewer than `copies`, or they might be the only ones that have a confirmed change.
+ * - `copies` others must stay. Fewer could confirm nothing, and draining ones would take themselves for the last.
+ * - Every member must know the rule, or it would refuse the requests of the next leader.
+ */
+export function canContinueWithout(absent: readonly ReplicaMember[], members: readonly Member[]): boolean {
+  const replicas = replicasOf(members);
+  const staying = replicas.filter((one) => !one.replica.isDraining && !absent.includes(one));
+  return (
+    replicas.every(({ replica: { copies } }) => absent.length < copies && staying.length >= copies) &&
+    members.every((member) => formatOf(member) >= latestFormat)
+  );
+}
+
+/** The replicas that are left out. If too many are reported, those that are first in line have precedence. */
+export function stalledReplicasOf(members: readonly Member[]): ReplicaMember[] {
+  const stalled: ReplicaMember[] = [];
+  for (const replica of replicasOf(members))
+    if (isReportedStalled(replica, members) && canContinueWithout([...stalled, replica], members))
+      stalled.push(replica);
+  return stalled;
+}
