@@ -133,11 +133,33 @@ describe("a stalled leader", () => {
     }
   });
 
-  test("keeps the lead after a short stall", async () => {
-    const { network, replicas, leaders } = await pausingWorld(3);
+  test.each([1_500, 2_000, 2_500, 2_900])("is replaced as quickly just after a stall of %i ms", async (firstMs) => {
+    const { network, replicas, addMs } = await pausingWorld(3);
     network.freeze(replicas[0]!.peer);
+    await network.advance(firstMs);
+    network.thaw(replicas[0]!.peer);
+    await network.advance(5);
+    network.freeze(replicas[0]!.peer);
+    expect(await addMs()).toBeLessThan(5_000);
+  });
+
+  test("is replaced although nobody calls it, so that a delayed job starts", async () => {
+    const { network, replicas, runs, add } = await pausingWorld(3);
+    replicas[2]!.work(0);
+    await add(["delayed"], { delayMs: 2_000 });
+    await network.advance(500);
+    network.freeze(replicas[0]!.peer);
+    await network.advance(5_500);
+    expect(runs).toEqual(["delayed"]);
+  });
+
+  test("keeps the lead after a short stall", async () => {
+    const { network, client, replicas, leaders } = await pausingWorld(3);
+    network.freeze(replicas[0]!.peer);
+    const added = client.add("waiting", later);
     await network.advance(2_000);
     network.thaw(replicas[0]!.peer);
+    await network.until(added);
     await network.advance(10_000);
     expect(leaders()).toEqual(new Set([replicas[0]!.peer.id]));
   });

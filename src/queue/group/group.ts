@@ -11,10 +11,12 @@ import {
   decodeMessage,
   encodeMessage,
   isOlderMessage,
+  isStallRequest,
   type Op,
   type Reply,
   type Request,
   refusal,
+  type StallRequest,
 } from "../protocol/messages.js";
 import { askOlder } from "../protocol/older-receivers.js";
 import { answerOlder } from "../protocol/older-senders.js";
@@ -95,11 +97,16 @@ export class Group {
     this.#presence = peer.presence(this.#topic);
     this.#peer = peer;
     this.#listener = listener;
-    this.#stallDetector = new StallDetector(peer, hooks, names.self, () => this.#announceStalls(this.members));
+    this.#stallDetector = new StallDetector(peer, {
+      self: names.self,
+      hooks,
+      send: async (to, request) => (await this.#ask(to, request)) !== undefined,
+      onReport: () => this.#refresh(),
+    });
     const stopAnswering = hooks.answer(this.#topic, ({ payload, origin }) => {
       if (isOlderMessage(payload)) return answerOlder(payload, (request) => listener.respond(request, origin));
-      const request = decodeMessage<Request>(payload);
-      const reply = request === undefined ? refusal : listener.respond(request, origin);
+      const request = decodeMessage<Request | StallRequest>(payload);
+      const reply = request === undefined ? refusal : this.#respond(request, origin);
       return reply instanceof Promise ? reply.then(encodeReply) : encodeReply(reply);
     });
     const updates = this.#presence.changes();
@@ -205,7 +212,7 @@ export class Group {
       return this.changes.isEnded ? refusal : (this.#listener.respond(request, to.id) as Reply<Name>);
     }
     const format = formatOf(to);
-    if (to.replica?.mayPause && to.name === this.leader?.name) return this.#askUnlessStalled(to, request);
+    if (to.replica?.mayPause) return this.#askUnlessStalled(to, request);
     if (format >= latestFormat) return this.#ask(to, request);
     const reply = await askOlder(request, { format, address: to.address, ask: (older) => this.#ask(to, older) });
     return reply as Reply<Name> | undefined;
@@ -252,15 +259,31 @@ export class Group {
     return answer === undefined ? undefined : decodeMessage<Message>(answer);
   }
 
-  /** A stalled leader may still run the request when it resumes, so the outcome is unknown, as if it had died. */
-  #askUnlessStalled<Message extends object>(leader: Member, request: object): Promise<Message | undefined> {
+  /**
+   * Asks a replica that may pause. A call to a leader is given up if that is replaced. It may still run the request
+   * when it resumes, so the outcome is unknown, as if it had died.
+   */
+  #askUnlessStalled<Message extends object>(to: Member, request: object): Promise<Message | undefined> {
     return new Promise((resolve, reject) => {
-      const call = { leader: leader.name, giveUp: () => resolve(undefined) };
-      this.#leaderCalls.add(call);
-      void this.#ask<Message>(leader, request)
-        .then(resolve, reject)
-        .finally(() => this.#leaderCalls.delete(call));
+      const stopWatching = this.#stallDetector.watchCall(to);
+      const end = (): void => {
+        stopWatching();
+        this.#leaderCalls.delete(call);
+      };
+      const giveUp = (): void => {
+        end();
+        resolve(undefined);
+      };
+      const call = { leader: to.name, giveUp };
+      if (to.name === this.leader?.name) this.#leaderCalls.add(call);
+      void this.#ask<Message>(to, request).then(resolve, reject).finally(end);
     });
+  }
+
+  #respond(request: Request | StallRequest, from: string): Reply | Promise<Reply> {
+    if (!isStallRequest(request)) return this.#listener.respond(request, from);
+    if (request.op === "check") this.#stallDetector.check();
+    return { ok: true };
   }
 
   #completed(replica: ReplicaTraits): ReplicaTraits {
@@ -276,13 +299,12 @@ export class Group {
    */
   #announceStalls(members: readonly Member[]): boolean {
     const { replica, stalled: reported } = this.#announcement ?? {};
-    if (this.changes.isEnded) return false;
     if (replica !== undefined && isReportedStalled({ name: this.self, replica }, members)) {
       this.#rankMin = Math.max(replica.rank, ...replicasOf(members).map((one) => one.replica.rank)) + 1;
       this.announce({ replica });
       return true;
     }
-    const stalled = this.#stallDetector.review(members, reported);
+    const stalled = this.#stallDetector.review(members);
     if (JSON.stringify(stalled) === JSON.stringify(reported)) return false;
     this.announce({ stalled });
     return true;

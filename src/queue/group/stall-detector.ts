@@ -1,85 +1,156 @@
-/** Finds the replicas that this one should report as stalled. `stalled-replicas.ts` says what follows from a report. */
+/**
+ * Finds the replicas that stall. `stalled-replicas.ts` says what follows from a report.
+ *
+ * The peer's failure detector alone would be too slow: it gives a process that has just been late up to four times as
+ * long, and a busy one is late all the time. So a replica pings the others itself, when a call has waited or a peer is
+ * suspect. An idle queue still sends nothing.
+ */
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
+import type { StallRequest } from "../protocol/messages.js";
 import { type Member, type ReplicaMember, replicasOf, type StallReports } from "./members.js";
 import { canContinueWithout, isReportedStalled } from "./stalled-replicas.js";
 
-/** A peer that is accused by mistake has refuted within this time, and a killed one has been declared dead. */
-const suspectMs = 1_000;
+/** Waits are counted in ticks, so that a stall of this process counts only once, and it reads its replies first. */
+const tickMs = 250;
+/** After each such wait, a call has the replicas checked. */
+const callTicks = 4;
+/** A replica that is silent for this long after a ping is stalled. */
+const pingTicks = 8;
 
-/** One suspicion of a replica that the queue could do without. A new rank shows that it has run since, and so ends the suspicion. */
-interface Suspicion {
-  readonly rank: number;
-  isLasting: boolean;
-  readonly cancel: () => void;
+/** What a detector needs of its group. */
+export interface DetectorOwner {
+  readonly self: string;
+  readonly hooks: ExtensionHooks;
+  /** @returns whether there was a reply */
+  send(to: Member, request: StallRequest): Promise<boolean>;
+  /** {@link StallDetector.review} has another result, although the members are the same. */
+  onReport(): void;
 }
 
-/** The detector of one process. It does nothing unless that is a replica, and another replica may pause. */
+/** One ping to each other replica. They go out together, because replicas on one machine stall together. */
+interface Check {
+  ticks: number;
+  /** The replicas that have yet to reply, by member name, as they were when they were pinged. */
+  readonly silent: Map<string, { readonly rank: number; readonly seenAt: number }>;
+}
+
+/** The detector of one process. It does nothing unless a replica may pause. */
 export class StallDetector {
   readonly #peer: Peer;
-  readonly #hooks: ExtensionHooks;
-  readonly #self: string;
-  readonly #onChange: () => void;
-  /** By member name. */
-  readonly #suspicions = new Map<string, Suspicion>();
-  #unsubscribes: (() => void)[] = [];
+  readonly #owner: DetectorOwner;
+  /** The open calls to replicas that may pause. */
+  readonly #calls = new Set<{ readonly to: string; ticks: number }>();
+  /** The ranks that this process has found stalled, by member name. */
+  readonly #reports = new Map<string, number>();
+  #members: readonly Member[] = [];
+  /** The other replicas that nobody has reported. */
+  #others: readonly ReplicaMember[] = [];
+  #isReplica = false;
+  #check: Check | undefined;
+  #cancelTick: (() => void) | undefined;
+  #unsubscribe: (() => void) | undefined;
 
-  /** @param onChange - is called when {@link review} may have another result, although the members are the same */
-  constructor(peer: Peer, hooks: ExtensionHooks, self: string, onChange: () => void) {
+  constructor(peer: Peer, owner: DetectorOwner) {
     this.#peer = peer;
-    this.#hooks = hooks;
-    this.#self = self;
-    this.#onChange = onChange;
+    this.#owner = owner;
   }
 
   /**
-   * A report stays until its replica has taken a new rank or is gone. If it ended with the suspicion, a leader that runs
-   * long jobs would take the lead back between any two of them.
+   * Takes in the members. A report stays until its replica has taken a new rank or is gone. If it ended with the stall,
+   * a leader that runs long jobs would take the lead back between any two of them.
    *
-   * @param reported - what this process has announced so far
-   * @returns what it should announce, or undefined if that is nothing
+   * @returns the reports that this process should announce, or undefined if there are none
    */
-  review(members: readonly Member[], reported: StallReports | undefined): StallReports | undefined {
+  review(members: readonly Member[]): StallReports | undefined {
     const replicas = replicasOf(members);
-    const others = replicas.filter(({ name }) => name !== this.#self);
-    const isWatching = others.length < replicas.length && others.some(({ replica }) => replica.mayPause);
-    if (!isWatching) {
-      this.end();
-      return undefined;
+    this.#members = members;
+    this.#isReplica = replicas.some(({ name }) => name === this.#owner.self);
+    this.#others = replicas.filter((one) => one.name !== this.#owner.self && !isReportedStalled(one, members));
+    for (const [name, rank] of this.#reports)
+      if (!replicas.some((one) => one.name === name && one.replica.rank === rank)) this.#reports.delete(name);
+    if (this.#isReplica && this.#others.some(({ replica }) => replica.mayPause)) {
+      this.#unsubscribe ??= this.#peer.on("suspect", () => this.#checkSuspects());
+      this.#checkSuspects();
     }
-    if (this.#unsubscribes.length === 0)
-      this.#unsubscribes = [this.#peer.on("suspect", this.#onChange), this.#peer.on("alive", this.#onChange)];
-    const suspects = others.filter(({ id }) => this.#hooks.peer(id)?.status === "suspect");
-    // Replicas on one machine stall and resume together, but the news of each comes at another moment.
-    const absent = others.filter((one) => suspects.includes(one) || isReportedStalled(one, members));
-    this.#track(canContinueWithout(absent, members) ? suspects.filter(({ replica }) => replica.mayPause) : []);
-    const stalled = others.filter(
-      ({ name, replica }) => reported?.[name] === replica.rank || this.#suspicions.get(name)?.isLasting,
-    );
-    if (stalled.length === 0) return undefined;
-    return Object.fromEntries(stalled.map(({ name, replica }) => [name, replica.rank]));
+    return this.#reports.size === 0 ? undefined : Object.fromEntries(this.#reports);
   }
 
-  /** Stops watching, until the next {@link review}. */
+  /** Notes a call to a replica that may pause. @returns a function that notes its end */
+  watchCall(to: Member): () => void {
+    const call = { to: to.name, ticks: 0 };
+    this.#calls.add(call);
+    this.#tickSoon();
+    return () => this.#calls.delete(call);
+  }
+
+  /** Pings the other replicas, unless that is under way, or this process is no replica. */
+  check(): void {
+    if (this.#check !== undefined || !this.#isReplica) return;
+    const check: Check = { ticks: 0, silent: new Map() };
+    this.#check = check;
+    for (const one of this.#others) {
+      check.silent.set(one.name, { rank: one.replica.rank, seenAt: this.#seenAt(one) });
+      void this.#owner.send(one, { op: "ping" }).then((hasReplied) => hasReplied && check.silent.delete(one.name));
+    }
+    this.#tickSoon();
+  }
+
   end(): void {
-    for (const unsubscribe of this.#unsubscribes.splice(0)) unsubscribe();
-    this.#track([]);
+    this.#cancelTick?.();
+    this.#unsubscribe?.();
+    this.#calls.clear();
+    this.#isReplica = false;
   }
 
-  #track(suspects: readonly ReplicaMember[]): void {
-    for (const [name, { rank, cancel }] of this.#suspicions) {
-      if (suspects.some((one) => one.name === name && one.replica.rank === rank)) continue;
-      cancel();
-      this.#suspicions.delete(name);
-    }
-    for (const { name, replica } of suspects) {
-      if (this.#suspicions.has(name)) continue;
-      const cancel = this.#hooks.schedule.after(suspectMs, () => {
-        suspicion.isLasting = true;
-        this.#onChange();
-      });
-      const suspicion: Suspicion = { rank: replica.rank, isLasting: false, cancel };
-      this.#suspicions.set(name, suspicion);
-    }
+  #tickSoon(): void {
+    this.#cancelTick ??= this.#owner.hooks.schedule.after(tickMs, () => {
+      this.#cancelTick = undefined;
+      this.#advanceCheck();
+      this.#advanceCalls();
+      this.#checkSuspects();
+      if (this.#check !== undefined || this.#calls.size > 0) this.#tickSoon();
+    });
+  }
+
+  #advanceCheck(): void {
+    const check = this.#check;
+    if (check === undefined || (check.silent.size > 0 && ++check.ticks < pingTicks)) return;
+    this.#check = undefined;
+    const silent = this.#others.filter(({ name, replica }) => check.silent.get(name)?.rank === replica.rank);
+    // On a slow link, the reply may be queued behind other data.
+    const stalled = silent.filter(
+      (one) => one.replica.mayPause && this.#seenAt(one) <= check.silent.get(one.name)!.seenAt,
+    );
+    if (stalled.length === 0 || !this.#canSpare(silent)) return;
+    for (const { name, replica } of stalled) this.#reports.set(name, replica.rank);
+    this.#owner.onReport();
+  }
+
+  /** Only a replica can announce a report, so any other process asks one to check. */
+  #advanceCalls(): void {
+    const overdue = new Set<string>();
+    for (const call of this.#calls) if (++call.ticks % callTicks === 0) overdue.add(call.to);
+    const late = this.#others.find((one) => overdue.has(one.name) && this.#canSpare([one]));
+    if (late === undefined) return;
+    if (this.#isReplica) this.check();
+    else void this.#owner.send(this.#others.find((one) => one !== late)!, { op: "check" });
+  }
+
+  /** Nobody may be calling a stalled leader, but its delayed jobs must still start. */
+  #checkSuspects(): void {
+    const isSuspect = (one: ReplicaMember): boolean =>
+      one.replica.mayPause === true && this.#canSpare([one]) && this.#owner.hooks.peer(one.id)?.status === "suspect";
+    if (this.#isReplica && this.#check === undefined && this.#others.some(isSuspect)) this.check();
+  }
+
+  #seenAt({ id }: Member): number {
+    return this.#owner.hooks.peer(id)?.seenAt ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** Whether the queue can continue without these replicas, and those that are reported already. */
+  #canSpare(replicas: readonly ReplicaMember[]): boolean {
+    const reported = replicasOf(this.#members).filter((one) => isReportedStalled(one, this.#members));
+    return canContinueWithout([...reported, ...replicas], this.#members);
   }
 }

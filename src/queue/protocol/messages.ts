@@ -177,3 +177,13 @@ export function decodeMessage<Message extends object>(bytes: Buffer): Message | 
     return undefined;
   }
 }
+
+/** A request that belongs to no role, and is answered at once. `check` asks a replica to `ping` the others. */
+export interface StallRequest {
+  readonly op: "ping" | "check";
+}
+
+/** Whether a request is about stalls. */
+export function isStallRequest(request: Request | StallRequest): request is StallRequest {
+  return request.op === "ping" || request.op === "check";
+}
