@@ -21,6 +21,16 @@ test("a scheduler and a claim read the clock of a virtual peer", async () => {
   }
 });
 
+test("the next run of a job scheduler neither delays nor fails the last drain", async () => {
+  const { network, queue } = await virtualBull();
+  const mail = queue();
+  await network.until(mail.upsertJobScheduler("s", { every: 60_000, startDate: network.now + 3_600_000 }));
+  expect(await network.until(mail.getDelayedCount())).toBe(1);
+  const startedAt = network.now;
+  await network.until(network.peers[0]!.drain());
+  expect(network.now - startedAt).toBeLessThan(3_000);
+});
+
 test("a worker that wants no jobs pauses in virtual time", async () => {
   const { network, worker } = await virtualBull();
   const paused = worker(null);

@@ -2,7 +2,8 @@
  * A stranded leader runs jobs in the process that has their last copy. A job that crashed it would take the others along,
  * and no drain would name them. So a job whose worker has crashed before waits until there is nothing else to lose.
  */
-import type { JobIndex, StoredJob } from "../model/job-index.js";
+import type { StoredJob } from "../model/job-index.js";
+import type { LocalCopy } from "../replication/local-copy.js";
 
 /** Whether a worker has crashed while it ran this job. */
 export function hasCrashedWorker({ state }: StoredJob): boolean {
@@ -10,10 +11,12 @@ export function hasCrashedWorker({ state }: StoredJob): boolean {
 }
 
 /** Whether every job that must not be lost is still to run, and has met a crash. */
-export function areOnlyCrashedLeft({ failed, parked, running, ready, delayed }: JobIndex): boolean {
+export function areOnlyCrashedLeft({ store, dispensableRuns }: LocalCopy): boolean {
+  const { failed, parked, running, ready, delayed } = store.index;
+  const mayBeRisked = (job: StoredJob): boolean => hasCrashedWorker(job) || dispensableRuns.has(job);
   return (
     failed.size === 0 &&
     [...running, ...parked].every(hasCrashedWorker) &&
-    [ready, delayed].every(({ blocks }) => blocks.every((block) => block.every(hasCrashedWorker)))
+    [ready, delayed].every(({ blocks }) => blocks.every((block) => block.every(mayBeRisked)))
   );
 }

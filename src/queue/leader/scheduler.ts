@@ -109,7 +109,7 @@ export class Scheduler implements Work {
 
   get hasDueJobs(): boolean {
     const { index, pause } = this.#term.copy.store;
-    const hasSteppedAside = index.nextDueAt <= this.#term.copy.now + stepAsideMs && areOnlyCrashedLeft(index);
+    const hasSteppedAside = index.nextDueAt <= this.#term.copy.now + stepAsideMs && areOnlyCrashedLeft(this.#term.copy);
     const isDue = index.waiting > 0 || hasSteppedAside;
     return index.running.size > 0 || (isDue && !pause.isPaused && this.workers.length > 0);
   }
@@ -273,7 +273,7 @@ export class Scheduler implements Work {
   #endangersLastCopy(job: StoredJob, link: WorkerLink): boolean {
     const { isStranded, settings, group, copy } = this.#term;
     if (!isStranded || settings.copies === 1 || link.member.name !== group.self) return false;
-    return hasCrashedWorker(job) && !areOnlyCrashedLeft(copy.store.index);
+    return hasCrashedWorker(job) && !areOnlyCrashedLeft(copy);
   }
 
   #needsOtherWorker(job: StoredJob, link: WorkerLink): boolean {

@@ -4,7 +4,8 @@
  * - A leader that is about to drain first fills the replicas that stay: {@link Handover.fillSuccessors}.
  * - A leader that stays lets a replica go once it has merged its jobs, and enough others have them.
  * - The last leader, which drains like all others, lets its followers go and keeps the jobs for a successor.
- * - It leaves when the jobs are finished or in a file, or when no successor can come.
+ * - It leaves when the jobs are finished or in a file, or when no successor can come. The next run of a schedule
+ *   does not keep it: see `LocalCopy.dispensableRuns`.
  */
 import { type Reply, refusal } from "../protocol/messages.js";
 import type { Durability } from "./durability.js";
@@ -111,8 +112,11 @@ export class Handover {
       this.#successorWait ??= this.#awaitSuccessor();
       await this.#successorWait;
     }
-    if (await this.#confirm("everywhere", () => this.#mayShutDown(this.#isSaved)))
+    const askedAt = copy.now;
+    if (await this.#confirm("everywhere", () => this.#mayShutDown(this.#isSaved))) {
+      copy.noteRelease(askedAt);
       return { ok: true, isAtRisk: this.isOnDisk && this.#work.hasRunningJobs };
+    }
     const isHopeless = this.#work.isReconciled && !this.#isSaved && !group.mayBeJoined && !this.#work.hasDueJobs;
     return isHopeless && !this.#term.changes.isEnded ? { ok: false, isHopeless } : refusal;
   }
@@ -134,7 +138,8 @@ export class Handover {
   /** Workers that shut down together with the last replicas have nobody else to give their results to. */
   #mayShutDown(areJobsKept: boolean): boolean {
     const work = this.#work;
-    return work.isReconciled && (this.#term.copy.store.uncompleted === 0 || (areJobsKept && !work.awaitsResults));
+    const { store, dispensableRuns } = this.#term.copy;
+    return work.isReconciled && (store.uncompleted === dispensableRuns.size || (areJobsKept && !work.awaitsResults));
   }
 
   /** Whether a condition holds both before and after the changes so far have become durable. */

@@ -34,12 +34,15 @@ export class Holding {
 /** The knowledge of one replica, which outlives its terms and sessions. */
 export class Holdings {
   readonly #store: Store;
+  readonly #dispensable: () => ReadonlySet<StoredJob>;
   /** By member name. */
   readonly #holdings = new Map<string, Holding>();
   /** Replicas that have drained have left the jobs below this order of arrival in their files. */
   #filedBelow = 0;
 
-  constructor(store: Store) {
+  /** @param dispensable - the jobs that no replica needs to keep */
+  constructor(store: Store, dispensable: () => ReadonlySet<StoredJob>) {
+    this.#dispensable = dispensable;
     this.#store = store;
   }
 
@@ -74,8 +77,10 @@ export class Holdings {
     const keepers = [...this.#holdings.values()].filter(
       ({ member, isOnDisk }) => isOnDisk || !member.replica.isDraining || member.name === leader?.name,
     );
+    const dispensable = this.#dispensable();
     return this.#store
       .jobs()
+      .filter((job) => !dispensable.has(job))
       .filter(
         (job) =>
           job.state?.phase !== "completed" && job.order >= this.#filedBelow && !keepers.some((one) => one.has(job)),

@@ -3,6 +3,8 @@
 import { Journal } from "../file/journal.js";
 import type { Group } from "../group/group.js";
 import { type Change, recordsIn } from "../model/backlog.js";
+import type { StoredJob } from "../model/job-index.js";
+import { nextRunsAfter } from "../model/next-runs.js";
 import type { QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
 import { quarantined } from "../model/transitions.js";
@@ -19,11 +21,13 @@ const isEvent = ({ type }: QueueRecord): boolean => type === "event";
 /** The copy of one replica. */
 export class LocalCopy {
   readonly store = new Store();
-  readonly holdings = new Holdings(this.store);
+  readonly holdings = new Holdings(this.store, () => this.dispensableRuns);
   readonly clock: QueueClock;
   readonly journal: Journal | undefined;
   readonly #group: Group;
   #isOpen = false;
+  /** When this replica was first allowed to leave as the last one, by the queue's clock. */
+  #releasedAt = Number.POSITIVE_INFINITY;
 
   /**
    * @param progressed - is called when the journal has written something, or has failed
@@ -69,6 +73,20 @@ export class LocalCopy {
   /** Whether it has lost the lock of its file. Another process may then be running the same jobs. */
   get isDisplaced(): boolean {
     return this.journal !== undefined && this.journal.lock !== "held";
+  }
+
+  /**
+   * The jobs that may end with this replica without counting as lost: the next runs of schedules, unless they are due.
+   * An application that has a file expects its schedules to last, so there they count.
+   */
+  get dispensableRuns(): ReadonlySet<StoredJob> {
+    if (this.journal !== undefined || this.store.index.pendingRuns.size === 0) return new Set();
+    return nextRunsAfter(this.store, Math.min(this.now, this.#releasedAt));
+  }
+
+  /** The rest of a shutdown may take long, and a run that becomes due meanwhile must not fail it after all. */
+  noteRelease(at: number): void {
+    this.#releasedAt = Math.min(this.#releasedAt, at);
   }
 
   /** Reads the file. @throws HearsayError `storage` */

@@ -1,0 +1,19 @@
+/**
+ * A schedule always has a next run, so a drain that waited for it would never end. That run is no accepted work either:
+ * the application sets the schedule again when it starts, which creates the run again.
+ */
+import { dueAtOf, type StoredJob } from "./job-index.js";
+import { idOf, scheduleOf } from "./records.js";
+import type { ScheduleEntry } from "./schedule-entry.js";
+import type { Store } from "./store.js";
+
+/** The next runs of schedules that have never started, and are due after a time on the queue's clock. */
+export function nextRunsAfter({ index, entries }: Store, at: number): Set<StoredJob> {
+  const isNextRun = ({ record, state }: StoredJob): boolean => {
+    const name = scheduleOf(record);
+    const schedule = name === undefined ? undefined : entries.value<ScheduleEntry>("schedule", name);
+    const hasStarted = state !== undefined && state.attempts + state.crashes + (state.extension?.claims ?? 0) > 0;
+    return schedule !== undefined && idOf(schedule.run) === idOf(record) && !hasStarted;
+  };
+  return new Set([...index.pendingRuns].filter((job) => dueAtOf(job) > at && isNextRun(job)));
+}
