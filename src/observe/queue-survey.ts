@@ -3,7 +3,8 @@ import { HearsayError } from "../api/errors.js";
 import type { QueueTroubleCause } from "../api/events/queue-trouble-event.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
-import { shortageOf, type Trouble, troublesOf } from "../queue/health/troubles.js";
+import { memberOf, queuePrefix, replicasOf } from "../queue/group/members.js";
+import { disagreementOf, shortageOf, type Trouble, troublesOf } from "../queue/health/troubles.js";
 import { listQueues, openQueue, type Queue, type QueueListing, type QueueStatus } from "../queue/index.js";
 
 export { usageOf } from "../queue/health/troubles.js";
@@ -74,7 +75,20 @@ async function withHandle<Result>(peer: Peer, name: string, use: (queue: Queue) 
 /** What is wrong with a queue at this moment. It may be a passing state of a rollout: see {@link confirmationMs}. */
 export function surveyedTroubles(peer: Peer, { name, replicas, status, error }: SurveyedQueue): SurveyedTrouble[] {
   const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
-  if (status !== null) return troublesOf(status, () => hooks.hasTopicWorker(name));
+  if (status !== null)
+    return withDisagreement(
+      peer,
+      name,
+      troublesOf(status, () => hooks.hasTopicWorker(name)),
+    );
   const remedy = "check that its replicas are neither frozen nor cut off, and read their logs";
   return [shortageOf(replicas, 1) ?? { cause: "no-answer", text: `does not respond (${error})`, remedy }];
+}
+
+/** A survey has one trouble for each cause, and a queue that lacks copies has the more urgent one. */
+function withDisagreement(peer: Peer, queue: string, troubles: Trouble[]): Trouble[] {
+  const entries = peer.presence(queuePrefix + queue).list();
+  const disagreement = disagreementOf(replicasOf(entries.flatMap((entry) => memberOf(entry) ?? [])));
+  if (disagreement === undefined || troubles.some(({ cause }) => cause === "missing-copies")) return troubles;
+  return [...troubles, { ...disagreement, cause: "missing-copies" }];
 }

@@ -1,6 +1,7 @@
 /** What a queue tells its processes when it needs an operator, and when it stays quiet. */
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { Peer, QueueTroubleEvent } from "../../src/index.js";
+import { knownQueues, surveyedTroubles, surveyQueue } from "../../src/observe/queue-survey.js";
 import { openQueue } from "../../src/queue/index.js";
 import { numbers, queueWorld, TestDisk } from "./world.js";
 
@@ -49,6 +50,51 @@ test("a replica that cannot write is reported as a missing copy", async () => {
   client.add("unsaved").catch(() => {});
   await network.advance(15_000);
   expect(events).toMatchObject([{ cause: "missing-copies", message: expect.stringContaining("full disks") }]);
+});
+
+test("replicas that disagree about copies are reported in every process and in a survey, until they agree", async () => {
+  const { network, replica, watches, expectEverywhere, message } = await watchedWorld();
+  const observer = network.peers[0]!;
+  const survey = async () => {
+    const [listing] = await network.until(knownQueues(observer, 5_000));
+    return surveyedTroubles(observer, await network.until(surveyQueue(observer, listing!, 5_000)));
+  };
+  const odd = await replica({ copies: 1 });
+  const own = troublesOf(odd.peer);
+  await network.advance(15_000);
+  expectEverywhere("missing-copies");
+  expect(own.events).toMatchObject([{ cause: "missing-copies", detail: "differing-copies", isResolved: false }]);
+  expect(message()).toContain(`disagree about copies (1 at ${odd.peer.address}, 2 at `);
+  expect(await survey()).toMatchObject([{ cause: "missing-copies", remedy: expect.stringContaining("same value") }]);
+  await network.until(odd.peer.drain());
+  await network.advance(15_000);
+  expect(watches[0]!.events.slice(1)).toMatchObject([{ detail: "differing-copies", isResolved: true }]);
+  expect(await survey()).toEqual([]);
+});
+
+test("a disagreement about copies does not hide a later shortage", async () => {
+  const { network, replica } = await queueWorld();
+  const { events } = troublesOf(network.peers[0]!);
+  const [, , last] = [await replica({ copies: 3 }), await replica(), await replica()];
+  await network.advance(15_000);
+  network.crash(last.peer);
+  await network.advance(15_000);
+  expect(events.map(({ detail, message }) => detail ?? message)).toEqual([
+    "differing-copies",
+    expect.stringContaining("only 2 of the 3 replicas"),
+  ]);
+});
+
+test("a quick rollout that changes copies is not reported", async () => {
+  const { network, replica } = await queueWorld();
+  const old = await replica({ copies: 1 });
+  const { events } = troublesOf(network.peers[0]!);
+  await replica();
+  await replica();
+  await network.advance(3_000);
+  await network.until(old.peer.drain());
+  await network.advance(20_000);
+  expect(events).toEqual([]);
 });
 
 test("a job without a worker is reported only once it is due", async () => {

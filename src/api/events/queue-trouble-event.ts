@@ -9,6 +9,11 @@ export interface QueueTroubleEvent {
   /** Name of the queue. */
   readonly queue: string;
   readonly cause: QueueTroubleCause;
+  /**
+   * Set for a trouble that begins and ends independently of others with the same cause. `differing-copies`, with the
+   * cause `missing-copies`: the replicas disagree about `copies`, so jobs may get fewer than some of them ask for.
+   */
+  readonly detail?: "differing-copies" | undefined;
   /** False when the trouble is reported, and true when it has ended. */
   readonly isResolved: boolean;
   /** A human-readable description of what is wrong, and what to do. */

@@ -11,14 +11,18 @@ import type { Peer } from "../../api/peer.js";
 import type { Group } from "../group/group.js";
 import type { QueueStatus } from "../types.js";
 import { LastingTroubles } from "./lasting-troubles.js";
-import { shortageOf, type Trouble, troublesOf } from "./troubles.js";
+import { disagreementOf, shortageOf, type Trouble, troublesOf } from "./troubles.js";
 
 /** A process hears of a trouble after at most two of these pauses, the leader's and its own, and the grace period. */
 const samplePauseMs = 2_000;
 const graceMs = 8_000;
 const presenceKey = "troubles";
 
-const resolutions: Readonly<Record<QueueTroubleCause, string>> = {
+/** Programs may switch over all values of `QueueTroubleCause`, so a later cause is a `detail` of an earlier one. */
+type Cause = QueueTroubleCause | "differing-copies";
+
+const resolutions: Readonly<Record<Cause, string>> = {
+  "differing-copies": "no longer has replicas that disagree about copies",
   "missing-copies": "has enough copies again",
   "no-worker": "no longer waits for a worker",
   "nearly-full": "is no longer nearly full",
@@ -31,7 +35,7 @@ export class TroubleWatch {
   readonly #group: Group;
   readonly #presence: Presence;
   readonly #ownStatus: () => QueueStatus | undefined;
-  readonly #lasting = new LastingTroubles<QueueTroubleCause>(graceMs);
+  readonly #lasting = new LastingTroubles<Cause>(graceMs);
   #published = "[]";
   #cancelSample: (() => void) | undefined;
 
@@ -65,10 +69,13 @@ export class TroubleWatch {
     const status = this.#ownStatus();
     const found = status && troublesOf(status, () => hooks.hasTopicWorker(queue));
     this.#publish(found ?? []);
-    for (const { cause, text, remedy } of this.#lasting.update(found ?? this.#heard(), schedule.now)) {
+    const disagreement = disagreementOf([...this.#group.replicas, ...this.#group.stalled]);
+    const troubles = [...(found ?? this.#heard()), ...(disagreement ? [disagreement] : [])];
+    for (const { cause, text, remedy } of this.#lasting.update(troubles, schedule.now)) {
       const isResolved = !this.#lasting.isLasting(cause);
       const message = `the queue ${JSON.stringify(queue)} ${isResolved ? resolutions[cause] : `${text}: ${remedy}`}`;
-      hooks.emit({ type: "queue-trouble", queue, cause, isResolved, message });
+      const kind = cause === "differing-copies" ? ({ cause: "missing-copies", detail: cause } as const) : { cause };
+      hooks.emit({ type: "queue-trouble", queue, ...kind, isResolved, message });
     }
     if (this.#lasting.isUndecided) this.changed();
   }

@@ -1,5 +1,6 @@
 /** Judges the state of a queue. The logger, `hearsay doctor` and the dashboard all use these rules and words. */
 import type { QueueTroubleCause } from "../../api/events/queue-trouble-event.js";
+import type { ReplicaMember } from "../group/members.js";
 import type { QueueStatus } from "../types.js";
 
 /** As in the alert HearsayQueueAlmostFull. */
@@ -54,6 +55,24 @@ export function shortageOf(replicas: number, copies: number): Trouble | undefine
     cause: "missing-copies",
     text: `has ${has}, so no job is added or started`,
     remedy: "start more processes that open it with store: true. For development, pass store: true and copies: 1",
+  };
+}
+
+/**
+ * The trouble of replicas that disagree about `copies`, which any process can tell without a leader. The leader's value
+ * applies, so the guarantee would change silently with each failover. A draining replica's value is about to be gone.
+ */
+export function disagreementOf(replicas: readonly ReplicaMember[]): Trouble<"differing-copies"> | undefined {
+  const staying = replicas.filter(({ replica }) => !replica.isDraining);
+  const values = [...new Set(staying.map(({ replica }) => replica.copies))].sort((one, other) => one - other);
+  if (values.length < 2) return undefined;
+  const examples = values.map(
+    (copies) => `${copies} at ${staying.find(({ replica }) => replica.copies === copies)!.address}`,
+  );
+  return {
+    cause: "differing-copies",
+    text: `has replicas that disagree about copies (${examples.join(", ")}), and only its leader's value applies`,
+    remedy: "open it with the same value of copies in every process that stores it, and restart those that differ",
   };
 }
 
