@@ -21,6 +21,8 @@ export class ExtensionHooks {
   readonly maxPayloadBytes: number;
   /** Whether the peer was given seeds or peers to join through. */
   readonly hasContacts: boolean;
+  /** How long this peer has declared that it may stall. 0 if it has not. */
+  readonly maxPauseMs: number;
   /** Set if the peer has the option `dataDir`. */
   readonly dataDirectory: DataDirectory | undefined;
   /** Timers and time slices, which also work in virtual time. */
@@ -30,9 +32,15 @@ export class ExtensionHooks {
 
   constructor(
     services: PeerServices,
-    traits: { maxPayloadBytes: number; hasContacts?: boolean; dataDirectory?: DataDirectory | undefined },
+    traits: {
+      maxPayloadBytes: number;
+      hasContacts?: boolean;
+      maxPauseMs?: number;
+      dataDirectory?: DataDirectory | undefined;
+    },
   ) {
-    const { maxPayloadBytes, hasContacts = false } = traits;
+    const { maxPayloadBytes, hasContacts = false, maxPauseMs = 0 } = traits;
+    this.maxPauseMs = maxPauseMs;
     this.dataDirectory = traits.dataDirectory;
     this.hasContacts = hasContacts;
     this.maxPayloadBytes = maxPayloadBytes;
