@@ -62,6 +62,17 @@ test('import "hearsay/sim" loads nothing of Node.js, so no sockets and no files,
   expect(packages).toEqual(["@noble/hashes"]);
 });
 
+test.each([
+  ["bullmq", []],
+  ["bullmq/test", []],
+  ["bullmq/register", ["bullmq"]],
+])("hearsay/%s loads no admin endpoint, and has no copy of BullMQ or of another package", (entry, imported) => {
+  const { sources, packages } = loadedBy(`lib/${entry}/index.js`);
+  expect(sources).toContain("src/bullmq/backend.ts");
+  expect(sources.filter(ofEndpoint)).toEqual([]);
+  expect(packages.filter((name) => !name.startsWith("node:"))).toEqual(imported);
+});
+
 test("the command line loads the endpoint only when there is one", () => {
   const { sources, packages } = loadedBy("lib/cli/main.js");
   expect(sources).toContain("src/cli/program.ts");

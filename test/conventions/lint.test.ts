@@ -23,6 +23,8 @@ const refused: readonly Planted[] = [
   ["src/net/lag.ts", "export const { lagMs } = load;", "plugin"],
   ["src/core/maps/owner.ts", 'import "../peer-core.js";', "plugin"],
   ["src/core/maps/out.ts", 'import "../../api/x.js";', "plugin"],
+  ["src/bullmq/up.ts", 'import "../runtime/x.js";', "plugin"],
+  ["src/bullmq/test/up.ts", 'import "../../runtime/x.js";', "plugin"],
   ["src/queue/model/up.ts", 'import "../protocol/x.js";', "plugin"],
   ["src/queue/replication/up.ts", 'import "../leader/x.js";', "plugin"],
   ["src/queue/leader/commands/beside.ts", 'import "../../worker/x.js";', "plugin"],
