@@ -138,7 +138,7 @@ describe("the environment", () => {
       await (await getPeer()).drain();`;
     expect(await run(body, { HEARSAY_PEERS: peer.address, HEARSAY_LISTEN: "127.0.0.1" })).toEqual(["client"]);
     expect((await queue.status()).counts.waiting).toBe(1);
-    await queue.purge();
+    await queue.purge("waiting");
   });
 
   test("that lets no peer start fails the calls and is emitted, and a later call starts one", async () => {

@@ -63,10 +63,10 @@ test('import "hearsay/sim" loads nothing of Node.js, so no sockets and no files,
 });
 
 test.each([
-  ["bullmq", []],
-  ["bullmq/test", []],
-  ["bullmq/register", ["bullmq"]],
-])("hearsay/%s loads no admin endpoint, and has no copy of BullMQ or of another package", (entry, imported) => {
+  ["bullmq", ["croner"]],
+  ["bullmq/test", ["croner"]],
+  ["bullmq/register", ["bullmq", "croner"]],
+])("hearsay/%s loads no admin endpoint, and BullMQ only if it must register with it", (entry, imported) => {
   const { sources, packages } = loadedBy(`lib/${entry}/index.js`);
   expect(sources).toContain("src/bullmq/backend.ts");
   expect(sources.filter(ofEndpoint)).toEqual([]);

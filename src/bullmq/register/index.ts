@@ -10,7 +10,6 @@
  */
 import * as bullmq from "bullmq";
 import type { Peer } from "../../api/peer.js";
-import type { AnyTopics } from "../../api/topics/topic-types.js";
 import { applicationCopy } from "../installed.js";
 import { versionError } from "../version.js";
 import { entryPoint, processPeer } from "./process-peer.js";
@@ -22,8 +21,8 @@ import { entryPoint, processPeer } from "./process-peer.js";
  * @throws HearsayError as a rejection: `bad-option` if the environment names no directory, peers or seeds; the errors of
  *   `createPeer`
  */
-export function getPeer<Topics extends Record<string, AnyTopics> = AnyTopics>(): Promise<Peer<Topics>> {
-  return processPeer().keep() as Promise<Peer<Topics>>;
+export function getPeer(): Promise<Peer> {
+  return processPeer().keep();
 }
 
 /** @returns false if that copy of BullMQ has no backends */
