@@ -34,6 +34,26 @@ function hasSchedule(plan: Plan): boolean {
 export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   ...bullmqBugs,
   ...queueRuleBugs,
+  // A leader that stalls within its pause is waited for.
+  "awaited-stall": {
+    violates: "a stall is not a crash",
+    foundBy: 10,
+    workload: "stalls",
+    edits: [{ file: "src/queue/group/stall-detector.ts", from: "this.#reports.set(name, replica.rank)", to: "void 0" }],
+  },
+  // A replica that is left out for a stall also loses its running jobs.
+  "stalled-worker-dropped": {
+    violates: "no job repeated",
+    foundBy: 6,
+    workload: "stalls",
+    edits: [
+      {
+        file: "src/queue/leader/scheduler.ts",
+        from: "filter(({ worker }) => worker)",
+        to: "filter(({ worker, name }) => worker && !this.#term.group.isStalled(name))",
+      },
+    ],
+  },
   freeze: {
     violates: "host keeps running",
     foundBy: 57,

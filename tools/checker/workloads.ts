@@ -3,19 +3,21 @@ import { Option } from "commander";
 import { drawPlan } from "../../src/sim/checker/draw-plan.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
 import { drawQueuePlan } from "../../src/sim/checker/queues/draw-plan.js";
+import { drawStallPlan } from "../../src/sim/checker/queues/draw-stalls.js";
 import { drawBullPlan } from "./bullmq/draw-plan.js";
 
 /** A value of `--workload`. */
-export type Workload = "peers" | "queues" | "bullmq";
+export type Workload = "peers" | "queues" | "bullmq" | "stalls";
 
 /** The generator of each workload's plans. */
 export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
   peers: drawPlan,
   queues: drawQueuePlan,
   bullmq: drawBullPlan,
+  stalls: drawStallPlan,
 };
 
-/** `--workload` of the soak, which lacks `bullmq`. */
+/** `--workload` of the soak, which lacks `bullmq` and `stalls`. */
 export const workloadOption: Option = new Option("--workload <name>", "the methods of a peer, or a durable queue")
   .choices(["peers", "queues"] satisfies Workload[])
   .default("peers");
@@ -23,7 +25,7 @@ export const workloadOption: Option = new Option("--workload <name>", "the metho
 /** `--workload` in the simulator. */
 export const simulatedWorkloadOption: Option = new Option(
   "--workload <name>",
-  "the methods of a peer, a durable queue, or BullMQ on such a queue",
+  "the methods of a peer, a durable queue, BullMQ on such a queue, or a queue whose replicas stall",
 )
   .choices(Object.keys(workloads))
   .default("peers");

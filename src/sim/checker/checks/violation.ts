@@ -19,6 +19,7 @@ export const guarantees = [
   "poison fails alone",
   "bounded concurrency",
   "no idle worker",
+  "a stall is not a crash",
   "graceful shutdown",
   "alive means alive",
   "failures are noticed",

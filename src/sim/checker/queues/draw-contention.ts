@@ -3,7 +3,7 @@ import { Dice } from "../dice.js";
 import { type Call, isKind, type Plan, type Slot, type Step } from "../plan.js";
 import { farMs } from "./client.js";
 import { Changes } from "./draw-changes.js";
-import { type Cast, evenSplit, failovers, freeze } from "./draw-failovers.js";
+import { type Cast, evenSplit, failovers, freeze, stall } from "./draw-failovers.js";
 
 /** Replicas start one after another, so that their order of succession is known. */
 const staggerMs = 400;
@@ -37,8 +37,12 @@ interface Episode {
   readonly isIdle: boolean;
 }
 
-/** Most plans have three replicas and two copies. Those with four or five and two copies can split. */
-export function drawContentionPlan(randomSeed: number): Plan {
+/**
+ * Most plans have three replicas and two copies. Those with four or five and two copies can split.
+ *
+ * @param isStalling - whether each fault is a stall of the leader, for replicas that will be given `maxPauseMs`
+ */
+export function drawContentionPlan(randomSeed: number, { isStalling = false } = {}): Plan {
   const dice = new Dice(randomSeed * 613 + 41);
   const [count, copies] = dice.oneIn(3)
     ? dice.pick([
@@ -63,10 +67,13 @@ export function drawContentionPlan(randomSeed: number): Plan {
     const forMs = dice.between(13_000, 18_000);
     const isIdle = !backlog && dice.oneIn(5);
     const failover = isIdle && dice.oneIn(2) ? freeze : dice.pick(failovers);
-    const faults = (canSplit && !dice.oneIn(4) ? evenSplit : failover)(dice, cast, forMs);
+    const faults = (isStalling ? stall : canSplit && !dice.oneIn(4) ? evenSplit : failover)(dice, cast, forMs);
     script.steps.push(...faults.map((step) => ({ ...step, atMs: atMs + step.atMs })));
     script.play({ number, atMs, forMs, cast, isIdle });
-    const restarted = faults.filter((step) => "downMs" in step).map(({ slot }) => slot);
+    // A replica that was left out for a stall goes to the end of the line, like one that restarts.
+    const restarted = faults
+      .filter((step) => "downMs" in step || (isStalling && count > copies))
+      .map(({ slot }) => slot);
     cast = { ...cast, replicas: [...cast.replicas.filter((slot) => !restarted.includes(slot)), ...restarted] };
     atMs += forMs + leadMs + dice.pick([3_000, 8_000]);
   }

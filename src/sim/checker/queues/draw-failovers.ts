@@ -34,6 +34,9 @@ export const freeze: Failover = (dice, { replicas }, forMs) => [
   { atMs: 0, slot: replicas[0]!, do: dice.pick(["freeze", "freeze", "suspend"]), forMs },
 ];
 
+/** Unlike a suspended machine, its host still accepts connections, so `maxPauseMs` applies. */
+export const stall: Failover = (_dice, { replicas }, forMs) => [{ atMs: 0, slot: replicas[0]!, do: "freeze", forMs }];
+
 /** The leader keeps its own worker and calls, and sometimes a client. */
 const cutOff: Failover = (dice, cast, forMs) =>
   split([cast.replicas[0]!, ...cast.clients.slice(0, dice.between(0, 1))], cast, forMs);

@@ -13,6 +13,7 @@ import type { WorkloadChecks } from "../run.js";
 import { attemptsCount, failedListIsTrue, noEarlyStart, noJobRepeated } from "./attempts.js";
 import { farMs } from "./client.js";
 import { deduplication, errorsHaveCauses, pauseHolds, resumeHolds, retryAndRemove } from "./commands.js";
+import { pauseRepeatsNoJob, stalledReplicaIsReplaced } from "./declared-pauses.js";
 import { drainFinishes, drainReportsLosses, noJobLost, tallyJobs } from "./durability.js";
 import { fileHasOneOwner, finishedStaysFinished } from "./files.js";
 import { gracefulStopRepeatsNothing, interruptionIsFree } from "./graceful-stops.js";
@@ -51,6 +52,8 @@ const queueSafety: readonly Check[] = [
   finishedStaysFinished,
   fileHasOneOwner,
   dueJobsStart,
+  stalledReplicaIsReplaced,
+  pauseRepeatsNoJob,
   keysFindTheirJobs,
   conflictsHaveOneWinner,
   retentionIsBounded,
