@@ -239,13 +239,19 @@ export class Group {
 
   /** For people: why a call has not succeeded. `reason`: what the leader has said last. */
   explain(reason: string | undefined): string {
-    const advice = "with store: true, or in one with store: true and copies: 1 for development";
+    const directory = this.hooks.dataDirectory?.path;
+    if (this.leader === undefined && directory !== undefined)
+      return `no process has opened its file in ${directory}. Check the storage events, and that store is not false`;
     if (this.leader === undefined)
-      return `it has no replica, so all copies are missing. Open it in two processes ${advice}`;
+      return "it has no replica, so all copies are missing. Open it in two processes with store: true, or give the peer a dataDir";
     const { copies } = this.leader.replica;
     const missing = copies - this.replicas.length;
     if (missing <= 0) return reason ?? "its replicas have not answered";
-    return `it needs ${copies} replicas, and ${missing} ${missing === 1 ? "is" : "are"} missing. Open it in more processes ${advice}`;
+    const remedy =
+      directory === undefined
+        ? "Open it in more processes with store: true, or pass copies: 1 for development"
+        : "Each data directory is one replica: start the other machines, or give this one no seeds and peers";
+    return `it needs ${copies} replicas, and ${missing} ${missing === 1 ? "is" : "are"} missing. ${remedy}`;
   }
 
   end(): void {

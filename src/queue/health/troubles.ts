@@ -40,7 +40,7 @@ export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean): 
   if (troubles.length === 0 && counts.waiting > 0 && workers === 0) {
     const remedy = hasTopicWorker()
       ? "call queue.work() instead of peer.work(), which uses this name but gets only jobs from peer.dispatch()"
-      : "start a process that calls queue.work(), and check that it opens the queue with this name";
+      : "start a process that calls queue.work() or has a Worker of BullMQ, and check that it opens the queue with this name";
     troubles.push({ cause: "no-worker", text: "has due jobs, but no worker", remedy });
   }
   if (usageOf(status) >= nearlyFull) troubles.push(fullness(status));
@@ -54,7 +54,8 @@ export function shortageOf(replicas: number, copies: number): Trouble | undefine
   return {
     cause: "missing-copies",
     text: `has ${has}, so no job is added or started`,
-    remedy: "start more processes that open it with store: true. For development, pass store: true and copies: 1",
+    remedy:
+      "start more processes that open it with store: true, or more machines with a dataDir. On one machine, use a dataDir without seeds or peers",
   };
 }
 
