@@ -1,5 +1,6 @@
 /** A virtual peer with the public API. */
 
+import type { DataDirectory } from "../api/data-directory.js";
 import { Peer } from "../api/peer.js";
 import { PeerServices } from "../api/peer-services.js";
 import type { PeerRunner } from "../api/runner.js";
@@ -37,6 +38,8 @@ export interface VirtualPeerOptions {
   readonly clockMs?: () => number;
   /** The skew of all its clocks, including the core's. Default: 0. */
   readonly clockAheadMs?: number;
+  /** Default: none. */
+  readonly dataDirectory?: DataDirectory | undefined;
   /** An event loop in which handlers take virtual time, and therefore run in slices. Default: they take no time. */
   readonly eventLoop?: Required<Pick<PeerRunner, "monotonicMs" | "nextTurn">>;
 }
@@ -74,6 +77,7 @@ export class VirtualPeer {
       isObserver: isObserver({ tags: self.tags ?? {} }),
       hasContacts: beginning.seeds.length + beginning.peers.length > 0,
       maxPauseMs: maxPauseMsOf({ tags: self.tags ?? {} }),
+      dataDirectory: options.dataDirectory,
     };
     this.peer = new Peer(traits, { ...runnerOf(this.process, network, options), ...options.eventLoop }, this.#services);
     this.process.call((core, now) => core.start(now, beginning));

@@ -4,6 +4,7 @@ import { availableParallelism } from "node:os";
 import { Command, Option } from "commander";
 import { exitFine, exitUsage } from "../../src/cli/exit-codes.js";
 import { countValue } from "../../src/cli/options/values.js";
+import { isDirectoryPlan } from "../../src/sim/checker/directories/plan.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
 import { isBullPlan } from "./bullmq/plan.js";
 import { plantedBugs } from "./planted-bugs.js";
@@ -67,6 +68,7 @@ export function* plansOf({ plan: file, plant, workload, runs, randomSeed, compar
   for (let seed = firstSeed; seed < firstSeed + runs; seed++) {
     const plan = saved ? { ...saved, randomSeed: seed } : workloads[bug?.workload ?? workload](seed);
     if (compare !== undefined && isBullPlan(plan)) refuse("--compare does not support the workload bullmq");
+    if (compare !== undefined && isDirectoryPlan(plan)) refuse("--compare does not support the workload directories");
     if (saved !== undefined || bug?.needs?.(plan) !== false) yield plan;
   }
 }

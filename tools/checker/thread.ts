@@ -1,5 +1,7 @@
 /** The worker thread that simulates plans for `simulator.ts`. */
 import { parentPort, workerData } from "node:worker_threads";
+import { isDirectoryPlan } from "../../src/sim/checker/directories/plan.js";
+import { simulateDirectories } from "../../src/sim/checker/directories/simulate.js";
 import { harmOf } from "../../src/sim/checker/harm.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
 import { simulate } from "../../src/sim/checker/virtual-cluster.js";
@@ -23,14 +25,16 @@ parentPort!.on("message", async ({ plan, trace, library }: Task) => {
   const other = library && { ...(await import(library.url)), release: library.release };
   const { violations, history, jobs, coverage, excusedCalls } = await (isBullPlan(plan)
     ? simulateBullmq(plan)
-    : simulate(plan, other));
+    : isDirectoryPlan(plan)
+      ? simulateDirectories(plan)
+      : simulate(plan, other));
   if (trace !== undefined) writeHistory(trace, history);
   parentPort!.postMessage({
     violations,
     jobs,
     coverage,
     excusedCalls,
-    harm: isBullPlan(plan) ? undefined : harmOf(history),
+    harm: isBullPlan(plan) || isDirectoryPlan(plan) ? undefined : harmOf(history),
     calls: history.calls.size,
     exhausted: [...exhausted],
   } satisfies Outcome);

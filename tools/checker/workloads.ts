@@ -1,5 +1,6 @@
 /** The choice of plans that `npm run checker` and `npm run soak` share. */
 import { Option } from "commander";
+import { drawDirectoryPlan } from "../../src/sim/checker/directories/draw-plan.js";
 import { drawPlan } from "../../src/sim/checker/draw-plan.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
 import { drawQueuePlan } from "../../src/sim/checker/queues/draw-plan.js";
@@ -7,7 +8,7 @@ import { drawStallPlan } from "../../src/sim/checker/queues/draw-stalls.js";
 import { drawBullPlan } from "./bullmq/draw-plan.js";
 
 /** A value of `--workload`. */
-export type Workload = "peers" | "queues" | "bullmq" | "stalls";
+export type Workload = "peers" | "queues" | "bullmq" | "stalls" | "directories";
 
 /** The generator of each workload's plans. */
 export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>> = {
@@ -15,9 +16,10 @@ export const workloads: Readonly<Record<Workload, (randomSeed: number) => Plan>>
   queues: drawQueuePlan,
   bullmq: drawBullPlan,
   stalls: drawStallPlan,
+  directories: drawDirectoryPlan,
 };
 
-/** `--workload` of the soak, which lacks `bullmq` and `stalls`. */
+/** `--workload` of the soak, which lacks the other workloads. */
 export const workloadOption: Option = new Option("--workload <name>", "the methods of a peer, or a durable queue")
   .choices(["peers", "queues"] satisfies Workload[])
   .default("peers");
@@ -25,7 +27,7 @@ export const workloadOption: Option = new Option("--workload <name>", "the metho
 /** `--workload` in the simulator. */
 export const simulatedWorkloadOption: Option = new Option(
   "--workload <name>",
-  "the methods of a peer, a durable queue, BullMQ on such a queue, or a queue whose replicas stall",
+  "the methods of a peer, a durable queue, BullMQ on such a queue, a queue whose replicas stall, or shared data directories",
 )
   .choices(Object.keys(workloads))
   .default("peers");

@@ -159,6 +159,8 @@ export class History {
       case "holds":
         process.holdings.push(line);
         break;
+      case "disk":
+        break;
       case "outage":
         this.outages.push(line);
         break;

@@ -1,5 +1,6 @@
 /** The lines of a history: what applications have called and seen, and what was done to them. */
 import type { JobListState, LocalQueue, QueueSettings } from "../../queue/types.js";
+import type { DiskEvent } from "../data-directory/virtual-volume.js";
 import type { Call, DiskFault, Ending, Outage } from "./plan.js";
 
 /** A process as others see it: its id and its epoch. */
@@ -19,6 +20,8 @@ export interface Snapshot {
   /** Resources that are still in use, by name. */
   readonly inUse: Readonly<Record<string, number>>;
   readonly queue?: LocalQueue | undefined;
+  /** In a plan with several queues. */
+  readonly queues?: readonly LocalQueue[];
 }
 
 /** An entry of a queue's failed list. `call` is the `add` that its payload names. */
@@ -134,6 +137,7 @@ export type Entry =
       readonly deleted: readonly string[];
       readonly receivedBytes: number;
     }
+  | ({ readonly event: "disk" } & DiskEvent)
   /** A bystander has opened the queue with the file of another network. */
   | { readonly event: "adopted" }
   /** `drain` or `close` has settled. */

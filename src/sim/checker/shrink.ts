@@ -15,6 +15,7 @@ const requiredFields: readonly string[] = [
   "store",
   "volume",
   "isForeign",
+  "directory",
 ];
 
 /** Returns the smallest plan that it finds for which `fails` is true, in at most `runsMax` runs. */

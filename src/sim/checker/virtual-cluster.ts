@@ -21,7 +21,7 @@ import { clockAheadMsOf } from "./queues/clocks.js";
 import { queueChecks } from "./queues/phases.js";
 import { VirtualDisk } from "./queues/virtual-disk.js";
 import { type CheckReport, peerChecks, runPlan, type WorkloadChecks } from "./run.js";
-import { VirtualHost } from "./virtual-host.js";
+import { VirtualHost, type VirtualHostOptions } from "./virtual-host.js";
 
 const networkName = "checker";
 const port = 5_000;
@@ -54,9 +54,10 @@ export function simulateApp(plan: Plan, checks: WorkloadChecks, startApp: StartA
 }
 
 /** Starts the application of one process. `nowMs` counts from the start of the history. */
-type StartApp = (peer: Peer, host: VirtualHost, slot: Slot, disk: VirtualDisk, nowMs: number) => Application;
+export type StartApp = (peer: Peer, host: VirtualHost, slot: Slot, disk: VirtualDisk, nowMs: number) => Application;
 
-async function runCluster(cluster: VirtualCluster, checks: WorkloadChecks): Promise<SimulatedReport> {
+/** Runs the plan of a cluster. */
+export async function runCluster(cluster: VirtualCluster, checks: WorkloadChecks): Promise<SimulatedReport> {
   const report = await runPlan(cluster, checks);
   const { traceHash, counters } = cluster.network;
   const total = (name: "delivered" | "duplicates"): number =>
@@ -65,7 +66,8 @@ async function runCluster(cluster: VirtualCluster, checks: WorkloadChecks): Prom
   return { ...report, hash: traceHash.toString(16).padStart(8, "0"), counts };
 }
 
-class VirtualCluster implements Cluster {
+/** The processes of one plan, on a virtual network. */
+export class VirtualCluster implements Cluster {
   readonly history: History;
   readonly network: VirtualNetwork<AnyMessage>;
   readonly hosts: VirtualHost[] = [];
@@ -126,7 +128,7 @@ class VirtualCluster implements Cluster {
     const contacts = Array.from({ length: plan.contacts }, (_none, index) => addressOf(index, port));
     if (isBehindNat) this.network.setUndialable(address, "drop");
     this.record(number, { event: "spawned", slot, release: library.release, volume });
-    const host = new VirtualHost(this.network, {
+    const host = this.createHost({
       library,
       number,
       slot,
@@ -229,6 +231,11 @@ class VirtualCluster implements Cluster {
     } catch (error) {
       this.record(0, { event: "failure", text: `a core has thrown: ${(error as Error).stack}` });
     }
+  }
+
+  /** Starts a process. A subclass may change its options. */
+  protected createHost(options: VirtualHostOptions): VirtualHost {
+    return new VirtualHost(this.network, options);
   }
 
   async #runMicrotasks(): Promise<void> {

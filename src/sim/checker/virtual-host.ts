@@ -15,6 +15,7 @@ const settleStepMs = 10;
 /** What a host gets from its cluster. */
 export interface VirtualHostOptions
   extends Pick<VirtualPeerOptions, "self" | "config" | "makeClassic" | "beginning" | "onActivity" | "clockAheadMs"> {
+  readonly dataDirectory?: VirtualPeerOptions["dataDirectory"];
   readonly library: Library;
   readonly number: number;
   readonly slot: number;
