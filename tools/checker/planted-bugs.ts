@@ -2,6 +2,7 @@
 import type { Guarantee } from "../../src/sim/checker/checks/violation.js";
 import type { Call, Plan } from "../../src/sim/checker/plan.js";
 import { bullmqBugs } from "./bullmq-bugs.js";
+import { directoryBugs } from "./directory-bugs.js";
 import type { Edit } from "./edits.js";
 import { queueRuleBugs } from "./queue-rule-bugs.js";
 import type { Workload } from "./workloads.js";
@@ -33,6 +34,7 @@ function hasSchedule(plan: Plan): boolean {
 /** The bugs, by their names for `--plant`. */
 export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
   ...bullmqBugs,
+  ...directoryBugs,
   ...queueRuleBugs,
   // A leader that stalls within its pause is waited for.
   "awaited-stall": {

@@ -1,5 +1,5 @@
 /** What the faults of a history explain. All of it follows from the faults and the disks, not from the queues' reports. */
-import type { History, LineOf, ProcessRecord } from "../history.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
 import { type DirectoryPlan, defaultMaxPauseMs, directoryOf } from "./plan.js";
 
 /** From one time to another, in milliseconds since the start. */
@@ -19,6 +19,8 @@ export const checkIntervalMs = 2_000;
 const retryMaxMs = 10_000;
 /** After a partition, the replicas have this long to merge, once TCP has recovered. */
 const mergeMs = 10_000;
+/** See `src/core/maps/bootstrap.ts`. */
+const searchMs = 2_000;
 
 const never = Number.POSITIVE_INFINITY;
 
@@ -133,9 +135,31 @@ function shortagesOf(history: History): Span[] {
   });
 }
 
+/**
+ * Processes that start together, with no earlier one to copy the shared maps from, first look for further neighbors.
+ * One that has neither peers nor a running process in its directory has nothing to look for.
+ */
+function searchesOf(history: History): Span[] {
+  const { contacts, growth } = planOf(history);
+  const syncedAt = new Map<ProcessRecord, number>();
+  const spans: Span[] = [];
+  for (const process of history.processes) {
+    const { spawned, started = spawned } = process;
+    const hasPeers = (one: ProcessRecord): boolean => contacts > 0 && one.spawned.at >= (growth?.atMs ?? 0);
+    const others = [...syncedAt].filter(([other]) => isBefore(spawned, other.exited));
+    const hasSource = others.some(
+      ([other, atMs]) => atMs <= spawned.at && isBefore(started, other.ending) && hasPeers(other) === hasPeers(process),
+    );
+    const searches = !hasSource && (hasPeers(process) || others.length > 0);
+    syncedAt.set(process, searches ? started.at + searchMs : spawned.at);
+    if (searches) spans.push([spawned.at, started.at + searchMs]);
+  }
+  return spans;
+}
+
 /** When no call needs to succeed, whichever process makes it. */
 export function disruptionsOf(history: History): Span[] {
-  return [...outagesOf(history, "partition", "full-disk", "delete"), ...growthOf(history), ...shortagesOf(history)];
+  return [...outagesOf(history, "partition", "full-disk", "delete"), ...growthOf(history), ...shortagesOf(history), ...searchesOf(history)];
 }
 
 /** Whether any of the spans touches another. */

@@ -1,0 +1,58 @@
+/** The planted bugs of the workload `directories`: in who holds a directory's files, and in what a takeover does. */
+import type { Guarantee } from "../../src/sim/checker/checks/violation.js";
+import type { Plan } from "../../src/sim/checker/plan.js";
+import type { Edit } from "./edits.js";
+
+const holder = "src/queue/storage/holder.ts";
+const journal = "src/queue/file/journal.ts";
+
+function directoryBug(violates: Guarantee, foundBy: number, ...edits: Edit[]) {
+  return { violates, foundBy, workload: "directories", edits } as const;
+}
+
+function hasLongFreeze({ steps, slots }: Plan): boolean {
+  return steps.some((step) => step.do === "freeze" && step.forMs > (slots[step.slot]!.maxPauseMs ?? 30_000));
+}
+
+/** By their names for `--plant`. `planted-bugs.ts` explains the fields. */
+export const directoryBugs = {
+  // A process that starts takes the lock for a leftover, so it opens the files that another one has open.
+  "two-holders": directoryBug("a file has one owner", 1, {
+    file: holder,
+    from: 'if (maxPauseMs !== undefined) this.#enter("waiting");',
+    to: 'if (this.state === "starting") return true;',
+  }),
+  "unread-file": directoryBug("no job lost", 1, {
+    file: journal,
+    from: "await this.#restore(content, this.#owner.store);",
+    to: "",
+  }),
+  // A holder that was replaced during a stall ignores both the directory's lock and the refusals of its file.
+  "displaced-holder-serves": {
+    ...directoryBug(
+      "a file has one owner",
+      1,
+      { file: holder, from: "if (!this.#keepsLock()) return", to: "if (false) return" },
+      { file: journal, from: "await this.#watchdog.append(bytes);", to: "await this.#watchdog.append(bytes).catch(() => {});" },
+      { file: journal, from: "if (!this.#locked.isHeld()) this.#fail", to: "if (false) this.#fail" },
+    ),
+    needs: hasLongFreeze,
+  },
+  // The simulator's file stands in for `DiskFile`, which checks its lock after each write.
+  "unfenced-write": {
+    ...directoryBug(
+      "a file has one owner",
+      1,
+      {
+        file: "src/sim/data-directory/virtual-folder.ts",
+        from: 'this.#checkLock();\n    if (this.isDeleted()) throw new Error("it was deleted or replaced");',
+        to: "",
+      },
+    ),
+  },
+  "restless-files": directoryBug("files stay", 1, {
+    file: holder,
+    from: "!isAsking && other.hasWorked &&",
+    to: "!isAsking &&",
+  }),
+};
