@@ -98,6 +98,13 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     this.#router.drain(now);
   }
 
+  /** Checks a peer at once, because there is first-hand evidence from outside the network that it has ended. */
+  check(now: number, id: PeerId): void {
+    this.#beginInput(now);
+    this.#components.healthChecker.check(now, id);
+    this.#router.drain(now);
+  }
+
   /** Whether some seeds must still be told after {@link leave}. */
   get isParting(): boolean {
     return this.#components.registration.all.length > 0;
