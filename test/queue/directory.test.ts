@@ -50,6 +50,17 @@ describe("a directory is one copy", () => {
     expect([second.stored(), await second.waiting()]).toEqual([["mail"], ["a", "b", "c"]]);
   });
 
+  test("a process that starts as the holder is killed does not wait for the dead one", async () => {
+    const world = new DirectoryWorld();
+    const [first] = [await producer(world, "a"), await producer(world)];
+    await world.advance(1_000);
+    const killedAt = world.now;
+    first.kill();
+    await world.advance(100);
+    await producer(world, "b");
+    expect(world.now - killedAt).toBeLessThan(1_000);
+  });
+
   test("a stalled holder is replaced only after its pause, and gives way when it wakes", async () => {
     const world = new DirectoryWorld();
     const [first, second] = [await producer(world, "a"), await producer(world)];
@@ -65,6 +76,16 @@ describe("a directory is one copy", () => {
     expect([first.stored(), world.holders().length]).toEqual([[], 2]);
     first.kill();
     expect(await second.waiting()).toEqual(["a", "b", "c"]);
+  });
+
+  test("a holder whose lock was taken since its last check still opens a further queue", async () => {
+    const world = new DirectoryWorld();
+    const [first, second] = [await producer(world), await producer(world)];
+    world.disturb(first, "delete");
+    await world.start();
+    const reports = await first.open("reports");
+    await world.until(reports.add("a"));
+    expect(await world.until(listed(await second.open("reports"), "waiting"))).toEqual(["a"]);
   });
 
   test("the holder writes a deleted directory again, and says so", async () => {
@@ -86,6 +107,17 @@ describe("a directory is one copy", () => {
     await world.advance(10_000);
     first.kill();
     expect((await second.waiting()).sort()).toEqual(["a", "b"]);
+  });
+
+  test("the holder opens the file that a script has left in a deleted directory", async () => {
+    const world = new DirectoryWorld();
+    const first = await producer(world);
+    world.disturb(first, "delete");
+    const script = await world.start();
+    await world.until((await script.open("reports")).add("a"));
+    await world.until(script.peer.drain());
+    await world.advance(5_000);
+    expect(first.stored()).toEqual(["mail", "reports"]);
   });
 });
 

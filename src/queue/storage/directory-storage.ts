@@ -3,6 +3,7 @@ import type { DataDirectory } from "../../api/data-directory.js";
 import { closedError, HearsayError } from "../../api/errors.js";
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
+import type { PeerId } from "../../core/model/identity.js";
 import type { QueueFolder } from "../file/queue-folder.js";
 import { registryOf } from "../local-queues.js";
 import { Holder } from "./holder.js";
@@ -34,6 +35,8 @@ export class DirectoryStorage implements StoragePolicy {
   readonly #isListed = new Map<string, boolean>();
   /** By queue, the holder's error that this process has passed on. */
   readonly #reported = new Map<string, string>();
+  /** The replaced holders that are still members, and that this process has checked. */
+  #checked = new Set<string>();
   #isSettled = false;
   #hasOptedOut = false;
 
@@ -74,6 +77,7 @@ export class DirectoryStorage implements StoragePolicy {
     registryOf(peer).onFirstWorker = publish;
     peer.onDrain(publish);
     requests.onChange(() => this.#passErrorsOn());
+    requests.onChange(() => this.#checkReplacedHolders());
     if (hooks.peer(peer.id)!.isObserver) return;
     hooks.schedule.after(settledMs, () => {
       this.#isSettled = true;
@@ -92,7 +96,9 @@ export class DirectoryStorage implements StoragePolicy {
     const holder = this.#holder;
     if (!(await holder.changes.until(() => holder.state !== "starting"))) throw closedError();
     if (holder.failure !== undefined) throw new HearsayError("storage", holder.failure);
-    if (holder.state === "holding") await this.#queues.store(name);
+    if (holder.state !== "holding") return;
+    // A process that has just lost the lock is a client, and its request stands for whoever has the lock next.
+    await this.#queues.store(name).catch((error) => (holder.hasLock ? Promise.reject(error) : undefined));
   }
 
   /** Waits until each file has a replica, or has failed to get one. @returns false if the peer closes first */
@@ -137,7 +143,22 @@ export class DirectoryStorage implements StoragePolicy {
 
   #traits(): ProcessTraits {
     const { hasWorked } = registryOf(this.#peer);
-    return { hasWorked, isSettled: this.#isSettled, isLeaving: this.#hasOptedOut || this.#hooks.hasDrainBegun };
+    const isLeaving = this.#hasOptedOut || this.#hooks.hasDrainBegun;
+    return { hasWorked, isSettled: this.#isSettled, isLeaving, replaced: this.#holder.replaced };
+  }
+
+  /**
+   * Calls go to a killed holder until their process has declared it dead. One that had no link to it, as the holder's
+   * successor under a supervisor, would take seconds to find out. So each process checks a holder that was replaced.
+   */
+  #checkReplacedHolders(): void {
+    const { processes } = this.#requests;
+    const before = this.#checked;
+    const replaced = new Set(processes.map((one) => one.replaced));
+    const listed = processes.filter(({ id, process }) => id !== this.#peer.id && replaced.has(process));
+    this.#checked = new Set(listed.map(({ process }) => process));
+    for (const { id, process } of listed)
+      if (!before.has(process)) this.#hooks.schedule.runner.call((core, now) => core.check(now, id as PeerId));
   }
 
   #isLocal({ id, process }: Published<object>): boolean {

@@ -54,6 +54,8 @@ export class Holder {
   readonly state: HolderState = "starting";
   /** Why it is `failing`. */
   readonly failure: string | undefined;
+  /** See `ProcessTraits.replaced`. */
+  readonly replaced: string | undefined;
   /** Notified when the state or the requests change, and at each check of the directory. It ends with the peer. */
   readonly changes: Condition;
   readonly #parts: HolderParts;
@@ -81,6 +83,17 @@ export class Holder {
     hooks.schedule.whenEnded(() => this.changes.end());
     // The code that has awaited `createPeer` may be about to opt out, or to open a queue with options.
     void hooks.schedule.runner.nextTurn().then(() => hooks.schedule.runner.isolated(() => void this.#run()));
+  }
+
+  /** Whether the lock names this process now. `state` follows it only at the next check. */
+  get hasLock(): boolean {
+    const { directory } = this.#parts;
+    try {
+      return directory.readLock().holder === directory.self;
+    } catch {
+      // A failing disk says nothing about the lock.
+      return true;
+    }
   }
 
   async #run(): Promise<void> {
@@ -123,12 +136,14 @@ export class Holder {
   }
 
   async #take(lock: DirectoryLock): Promise<void> {
-    const { directory, traits, siblings, isWilling } = this.#parts;
+    const { directory, requests, traits, siblings, isWilling } = this.#parts;
     const own = traits();
     const hasBetter = siblings().some((other) => other.process !== lock.holder && rankOf(other) < rankOf(own));
     // A process that drains has usually finished by then, and need not read the files.
     if (hasBetter || own.isLeaving) await this.#pause(precedenceMs);
-    if (!this.changes.isEnded && isWilling()) directory.passLock(lock, directory.self);
+    if (this.changes.isEnded || !isWilling() || !directory.passLock(lock, directory.self)) return;
+    this.#writable.replaced = lock.holder ?? this.replaced;
+    requests.setTraits(traits());
   }
 
   /** Waits while another process holds the lock. @returns true if that has ended or stalls, false if the lock may have changed */
@@ -202,6 +217,8 @@ export class Holder {
       if (!(await this.changes.until(isDue))) return;
       if (!this.#keepsLock()) return this.#release(undefined);
       queues.checkFiles();
+      // A process that has had the lock since the deletion may have begun files, and may still be writing the first.
+      if (this.#held.generation !== lock.generation) queues.openNewFiles();
       const successor = this.#parts.siblings().find(({ process }) => process === this.#successor);
       this.#successor = undefined;
       if (queues.hasUnsavedJobs) continue;

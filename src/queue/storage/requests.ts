@@ -39,6 +39,8 @@ export interface ProcessTraits {
   readonly isSettled: boolean;
   /** Whether it drains, or stores nothing. */
   readonly isLeaving: boolean;
+  /** The process from which it has last taken the lock, because that had ended or stalled. */
+  readonly replaced?: string | undefined;
 }
 
 /** Who has published a value: the id of its peer, and its name in a data directory. */

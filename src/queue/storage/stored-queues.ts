@@ -32,6 +32,8 @@ export class StoredQueues {
   readonly #kept = new Set<string>();
   /** The queues that are about to be dropped. */
   readonly #leaving = new Set<string>();
+  /** The queues that had a file at the last look. */
+  #listed = new Set<string>();
   #isRunning = false;
   #cancelReview: (() => void) | undefined;
 
@@ -53,8 +55,17 @@ export class StoredQueues {
   /** Opens all files, and the queues that are asked for. */
   start(): void {
     this.#isRunning = true;
-    for (const name of this.#context.folder?.queues() ?? []) if (this.#policy.opensFileOf(name)) this.#kept.add(name);
+    this.#listed = new Set(this.#context.folder?.queues());
+    for (const name of this.#listed) if (this.#policy.opensFileOf(name)) this.#kept.add(name);
     this.#context.hooks.schedule.soon(() => this.#review());
+  }
+
+  /** Opens the files that another process has created since the last look. */
+  openNewFiles(): void {
+    const before = this.#listed;
+    this.#listed = new Set(this.#context.folder?.queues());
+    for (const name of this.#listed) if (!before.has(name) && !this.#leaving.has(name)) this.#kept.add(name);
+    this.#review();
   }
 
   /** Stores a queue for the application. @throws HearsayError as a rejection: see `openQueue` */

@@ -76,7 +76,7 @@ const fullDisk: Episode = (draft, directory, atMs) => {
   return forMs + 11_000;
 };
 
-/** The directory is deleted while its holder lives. A script may start, or a process drain, before it is restored. */
+/** The directory is deleted while its holder lives. A script may start, or a process leave, before it is restored. */
 const deletion: Episode = (draft, directory, atMs) => {
   const { dice, steps } = draft;
   const services = draft.servicesIn(directory);
@@ -85,7 +85,8 @@ const deletion: Episode = (draft, directory, atMs) => {
   steps.push({ atMs: deletedAtMs, slot: services[0]!, do: "delete", forMs: 1 });
   if (dice.oneIn(3)) draft.addScript(directory, soon());
   if (dice.oneIn(3))
-    steps.push({ atMs: soon(), slot: dice.pick(services), do: "drain", downMs: dice.pick([0, 2_000]) });
+    steps.push({ atMs: soon(), slot: dice.pick(services), do: dice.pick(["drain", "close"]), downMs: dice.pick([0, 2_000]) });
+  draft.addCalls(8, deletedAtMs, deletedAtMs + 3_000);
   return 2 * restoredMs;
 };
 

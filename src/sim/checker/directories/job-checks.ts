@@ -60,8 +60,11 @@ export function* repeatsHaveCauses(history: History): Iterable<Violation> {
   ];
   const disturbances = [...disruptionsOf(history), ...outagesOf(history, "freeze"), ...changesOf(history)];
   const hasCause = ({ process, began, ended }: HandlerRun, next: HandlerRun): boolean =>
-    overlaps([...shared, ...failuresOf(history, process)], [began.at - promptMs(history), next.began.at]) &&
-    (ended?.event !== "returned" || longestCalmMs(disturbances, [ended.at, next.began.at]) <= 2 * promptMs(history));
+    [...shared, ...failuresOf(history, process)].some(
+      (failure) =>
+        overlaps([failure], [began.at - promptMs(history), next.began.at]) &&
+        (ended?.event !== "returned" || longestCalmMs(disturbances, [ended.at, failure[0]]) <= promptMs(history)),
+    );
   for (const { name, runs } of jobsOf(history)) {
     for (const [index, run] of runs.slice(1).entries()) {
       const before = runs[index]!;
