@@ -99,6 +99,21 @@ describe("a directory is one copy", () => {
     expect(await second.waiting()).toEqual(["a"]);
   });
 
+  test("a process that notices the deletion first does not serve an empty queue", async () => {
+    const world = new DirectoryWorld();
+    const first = await producer(world, "a");
+    await world.advance(1_000);
+    const second = await producer(world);
+    // The first process has just checked the directory, and the second checks a second before it does so again.
+    await world.advance(1_100);
+    world.disturb(first, "delete");
+    const adding = second.mail.add("b");
+    await world.advance(1_200);
+    expect(await second.waiting()).toContain("a");
+    await world.until(adding);
+    expect(world.holders()).toEqual([first.number, first.number]);
+  });
+
   test("a process that starts in a deleted directory does not replace the holder's jobs", async () => {
     const world = new DirectoryWorld();
     const first = await producer(world, "a");
@@ -134,6 +149,18 @@ describe("a busy worker does not stall the API", () => {
     expect(world.now - frozenAt).toBeLessThan(100);
     await world.advance(20_000);
     expect(world.holders()).toEqual(holders);
+  });
+
+  test("the file also moves to a process that has met the holder while the directory was deleted", async () => {
+    const world = new DirectoryWorld();
+    const first = await worker(world);
+    await world.advance(1_000);
+    await worker(world);
+    await world.advance(1_100);
+    world.disturb(first, "delete");
+    const api = await producer(world);
+    await world.advance(15_000);
+    expect([first.stored(), api.stored()]).toEqual([[], ["mail"]]);
   });
 
   test("the file does not move to a script", async () => {

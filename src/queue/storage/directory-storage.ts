@@ -31,7 +31,7 @@ export class DirectoryStorage implements StoragePolicy {
   readonly #requests: Requests;
   readonly #queues: StoredQueues;
   readonly #holder: Holder;
-  /** Whether each process is listed in the directory. A process is listed before it joins, so this never changes. */
+  /** Whether each process is listed in the directory. A process is listed before it joins, and again after a deletion. */
   readonly #isListed = new Map<string, boolean>();
   /** By queue, the holder's error that this process has passed on. */
   readonly #reported = new Map<string, string>();
@@ -71,6 +71,9 @@ export class DirectoryStorage implements StoragePolicy {
       // A process that drains may have results to store, and be the last one.
       isWilling: () => !this.#hasOptedOut && (!peer.isDraining || requests.hasOpenQueues),
       siblings: () => this.#siblings(),
+    });
+    directory.onCheck(() => {
+      for (const [process, isListed] of this.#isListed) if (!isListed) this.#isListed.delete(process);
     });
     const publish = (): void => requests.setTraits(this.#traits());
     publish();

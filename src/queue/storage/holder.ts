@@ -61,6 +61,8 @@ export class Holder {
   readonly #parts: HolderParts;
   /** The lock as this process has taken it. Set until its files are closed. */
   #held: DirectoryLock | undefined;
+  /** The last lock that it has read, apart from those of a deleted directory whose holder has yet to return. */
+  #known: DirectoryLock | undefined;
   /** The process that has asked for the lock. */
   #successor: string | undefined;
   #checks = 0;
@@ -105,8 +107,10 @@ export class Holder {
         // A connection can also end because this process has too many open files.
         repeats = lock.holder === before ? repeats + 1 : 0;
         before = lock.holder;
+        if (!this.#awaitsRestore(lock)) this.#known = lock;
         if (lock.holder === directory.self) await this.#hold(lock);
         else if (!this.#parts.isWilling()) await this.#abstain(lock);
+        else if (this.#awaitsRestore(lock)) await this.#waitForRestore(lock);
         else if (lock.holder === undefined || (await this.#outlasts(lock.holder))) await this.#take(lock);
         else if (repeats > 0) await this.#pause(repeatDelayMs(repeats - 1));
       } catch (error) {
@@ -133,6 +137,23 @@ export class Holder {
     this.#enter("waiting");
     // A request for the lock may still be answered, and the next check finds that.
     await this.changes.until(() => this.#parts.isWilling() || (lock.holder !== undefined && checks !== this.#checks));
+  }
+
+  /**
+   * A deleted directory has a free lock and no files, so whoever took it would serve empty queues. The jobs are in the
+   * memory of the earlier holder. So the lock is left to that one for as long as gossip shows its replicas.
+   */
+  #awaitsRestore(lock: DirectoryLock): boolean {
+    const { requests, directory } = this.#parts;
+    const { generation, holder } = this.#known ?? lock;
+    if (generation === lock.generation || holder === lock.holder || holder === directory.self) return false;
+    return [...requests.byQueue.values()].flat().some(({ process, stored }) => stored && process === holder);
+  }
+
+  async #waitForRestore(lock: DirectoryLock): Promise<void> {
+    const checks = this.#checks;
+    this.#enter("waiting");
+    await this.changes.until(() => checks !== this.#checks || !this.#awaitsRestore(lock));
   }
 
   async #take(lock: DirectoryLock): Promise<void> {

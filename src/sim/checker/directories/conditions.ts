@@ -68,6 +68,24 @@ export function allTenures(history: History): Tenure[] {
   return planOf(history).directories.flatMap((_syncMs, directory) => tenuresOf(history, directory));
 }
 
+/**
+ * A process that starts in a deleted directory can't know that another has its jobs. It serves empty queues, like a side
+ * of a partition, until the holder has taken the lock back and both have noticed that.
+ */
+export function splitsOf(history: History): Span[] {
+  return planOf(history).directories.flatMap((_syncMs, directory) =>
+    tenuresOf(history, directory).flatMap(({ from, to = history.last }, index, tenures): Span[] => {
+      const deletion = tenures.findLast((one, place) => place < index && one.to?.event === "outage");
+      if (deletion === undefined) return [];
+      const since = tenures.slice(tenures.indexOf(deletion) + 1, index + 1);
+      const areNew = since.every(({ holder }) => isBefore(deletion.to, holder.spawned));
+      // Without a later tenure of that holder, nobody else has had the jobs.
+      const isTakenBack = tenures.slice(index).some(({ holder }) => holder === deletion.holder);
+      return areNew && isTakenBack ? [[from.at, to.at + checkIntervalMs + promptMs(history)]] : [];
+    }),
+  );
+}
+
 /** When a process was frozen. Freezes that touch are joined. */
 export function freezesOf({ outages }: History, { spawned, exited }: ProcessRecord): Span[] {
   const spans: Span[] = [];

@@ -13,6 +13,7 @@ import {
   overstaysOf,
   promptMs,
   type Span,
+  splitsOf,
 } from "./conditions.js";
 
 const absent = "absent";
@@ -54,6 +55,7 @@ function failuresOf(history: History, process: ProcessRecord): Span[] {
 export function* repeatsHaveCauses(history: History): Iterable<Violation> {
   const shared = [
     ...outagesOf(history, "partition"),
+    ...splitsOf(history),
     ...allTenures(history).flatMap(({ holder, from, to = history.last }) =>
       failuresOf(history, holder).filter((span) => overlaps([span], [from.at, to.at])),
     ),
@@ -85,14 +87,16 @@ function operationOf({ name, plan, called, settled }: CallRecord): Operation<str
   return { ...base, isRead: true, apply: (state) => (state === (to?.sighting?.call ?? absent) ? [state] : []) };
 }
 
-/** The calls on each key are linearizable, so a confirmed `add` or `remove` is never undone. */
+/** The calls on each key are linearizable, so a confirmed `add` or `remove` is never undone. See also {@link splitsOf}. */
 export function* keysAreRegisters(history: History): Iterable<Violation> {
   const byKey = new Map<string, CallRecord[]>();
   for (const call of history.calls.values()) {
     const key = `${queueOf(call.plan)} ${call.plan.key}`;
     if (call.plan.key !== undefined) byKey.set(key, [...(byKey.get(key) ?? []), call]);
   }
+  const splits = splitsOf(history);
   for (const [key, calls] of byKey) {
+    if (calls.some(({ called, settled = called }) => overlaps(splits, [called.at, settled.at]))) continue;
     const found = contradictionIn({ initial: [absent] }, calls.map(operationOf));
     if (found === undefined) continue;
     const { operation, state, previous = operation } = found;
