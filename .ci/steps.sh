@@ -65,5 +65,6 @@ check_without_deadlines() {
   step checker npm run -s checker -- --runs 60 --random-seed 1
   step "queue checker" npm run -s checker -- --workload queues --runs 100 --random-seed 1
   step "BullMQ checker" npm run -s checker -- --workload bullmq --runs 30 --random-seed 1
+  step "directory checker" npm run -s checker -- --workload directories --runs 30 --random-seed 1
   wait
 }

@@ -28,9 +28,9 @@ class VirtualQueueFile implements LockedStorage, StoredFile {
     this.#queue = queue;
   }
 
-  async peek(): Promise<Uint8Array | undefined> {
-    const { files, fileLocks } = this.#volume;
-    return fileLocks.has(this.#queue) && files.has(this.#queue) ? await this.#read() : undefined;
+  /** Only holders of the directory lock these files, and their successors need no preview. */
+  async peek(): Promise<undefined> {
+    return undefined;
   }
 
   isHeld(): boolean {

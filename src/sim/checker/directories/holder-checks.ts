@@ -24,6 +24,8 @@ import { directoryOf } from "./plan.js";
 
 /** A process that has run for this long is not a script. */
 const settledMs = 5_000;
+/** A queue with other copies replaces a stalled leader within this time. */
+const stalledLeaderMs = 5_000;
 
 type FileLine = LineOf<"disk"> & { readonly queue: string };
 
@@ -139,10 +141,18 @@ export function* callsResume(history: History): Iterable<Violation> {
   const stalls = allTenures(history).flatMap((tenure) =>
     freezesOf(history, tenure.holder).filter((span) => overlaps([spanOf(tenure, last)], span)),
   );
-  const disturbances = [...disruptionsOf(history), ...changesOf(history)];
+  const hasCopies = planOf(history).directories.length > 1;
+  const disturbances = [
+    ...disruptionsOf(history),
+    ...changesOf(history),
+    ...stalls.flatMap(([fromMs, toMs]): Span[] => [
+      [fromMs, hasCopies ? Math.min(toMs, fromMs + stalledLeaderMs) : toMs],
+      [toMs, toMs + checkIntervalMs],
+    ]),
+  ];
   for (const { name, caller, called, settled = caller.exited ?? last } of history.calls.values()) {
     if (settled.at - called.at <= promptMs(history)) continue;
-    const freezes = [...stalls, ...freezesOf(history, caller)].map(([from, to]): Span => [from, to + checkIntervalMs]);
+    const freezes = freezesOf(history, caller).map(([from, to]): Span => [from, to + checkIntervalMs]);
     const waitedMs = longestCalmMs([...disturbances, ...freezes], [called.at, settled.at]);
     if (waitedMs > promptMs(history))
       yield violation("prompt takeover", `${name} waited ${waitedMs} ms without a cause`, called, settled);
