@@ -30,6 +30,8 @@ export interface DataDirectory {
   connect(process: string, listener: ProcessListener): () => void;
   /** Ends the connections of the other processes, so that they read the lock again. */
   disconnectAll(): void;
+  /** Lists this process again if the directory was deleted, without waiting for the next check. It never rejects. */
+  restore(): Promise<void>;
   /** Calls the listener every few seconds, after the directory has been checked and, if it was deleted, restored. */
   onCheck(listener: () => void): void;
 }

@@ -41,7 +41,7 @@ export class VirtualDirectory implements DataDirectory {
   /** Checks the directory until the process ends. Call it once the process has an event loop. */
   async watch(): Promise<void> {
     for (await this.#user.sleep(checkIntervalMs); !this.#hasEnded; await this.#user.sleep(checkIntervalMs)) {
-      if (!this.#volume.sockets.has(this.self)) this.#list();
+      await this.restore();
       for (const stranger of this.#othersExcept((name, contact) => this.#user.knows(name, contact)))
         this.#user.meet(stranger);
       for (const listener of this.#listeners) listener();
@@ -80,6 +80,10 @@ export class VirtualDirectory implements DataDirectory {
   disconnectAll(): void {
     for (const client of this.#clients) client.close();
     this.#clients.clear();
+  }
+
+  async restore(): Promise<void> {
+    if (!this.#hasEnded && !this.#volume.sockets.has(this.self)) this.#list();
   }
 
   onCheck(listener: () => void): void {

@@ -33,6 +33,7 @@ export class DiskDirectory implements DataDirectory {
   #socket: ProcessSocket | undefined;
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
+  #restoring: Promise<void> | undefined;
   /** The failure of the last check, which is reported once. */
   #failure: string | undefined;
 
@@ -94,6 +95,11 @@ export class DiskDirectory implements DataDirectory {
     this.#socket?.disconnectAll();
   }
 
+  async restore(): Promise<void> {
+    // The next check reports a failure.
+    await this.#stayListed().catch(() => {});
+  }
+
   onCheck(listener: () => void): void {
     this.#listeners.push(listener);
   }
@@ -132,7 +138,7 @@ export class DiskDirectory implements DataDirectory {
   async #check(): Promise<void> {
     const user = this.#user;
     try {
-      if (!this.#isListed) await this.#restore();
+      await this.#stayListed();
       const strangers = await runningOf(
         this.#folder,
         this.#others().filter((name) => !user.knows(name)),
@@ -151,10 +157,22 @@ export class DiskDirectory implements DataDirectory {
     return hasSocket && existsSync(join(this.#folder, `${this.self}.json`));
   }
 
+  async #stayListed(): Promise<void> {
+    if (this.#restoring === undefined && !this.#isClosed && !this.#isListed) {
+      const before = this.#socket;
+      // A process whose connection ends connects again, and would take this one for ended while it has no socket.
+      this.#restoring = this.#restore().finally(() => {
+        before?.disconnectAll();
+        this.#restoring = undefined;
+      });
+    }
+    await this.#restoring;
+  }
+
   /** The jobs are still in the holder's memory, and it needs a directory to write them to. */
   async #restore(): Promise<void> {
     const { network, secret, report } = this.#user;
-    this.#socket?.close();
+    this.#socket?.stopListening();
     removeProcess(this.#folder, this.self);
     await prepareDirectory(this.path, network);
     if (secret !== undefined) await createOnce(layoutOf(this.path).secret, `${secret}\n`);

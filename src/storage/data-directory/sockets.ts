@@ -68,8 +68,13 @@ export class ProcessSocket {
     for (const socket of this.#connections) socket.destroy();
   }
 
-  close(): void {
+  /** Open connections stay. */
+  stopListening(): void {
     this.#server.close();
+  }
+
+  close(): void {
+    this.stopListening();
     this.disconnectAll();
   }
 }
