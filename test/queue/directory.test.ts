@@ -124,6 +124,17 @@ describe("a directory is one copy", () => {
     expect((await second.waiting()).sort()).toEqual(["a", "b"]);
   });
 
+  test("a holder that closes in a deleted directory writes its jobs before a newcomer takes over", async () => {
+    const world = new DirectoryWorld(1, 100);
+    const first = await producer(world, "a");
+    world.disturb(first, "delete");
+    const closing = first.peer.close();
+    await world.advance(50);
+    const second = await producer(world);
+    await world.until(closing);
+    expect(await second.waiting()).toEqual(["a"]);
+  });
+
   test("the holder opens the file that a script has left in a deleted directory", async () => {
     const world = new DirectoryWorld();
     const first = await producer(world);

@@ -259,6 +259,8 @@ export class Holder {
     try {
       const lock = directory.readLock();
       if (lock.generation === this.#held!.generation) return lock.holder === directory.self;
+      // A holder without a socket counts as ended, and would lose the lock again before it has written its jobs.
+      void directory.restore();
       if (directory.passLock(lock, directory.self)) this.#held = { ...lock, holder: directory.self };
     } catch {
       // A failing disk says nothing about the lock, and the files report it.
@@ -288,7 +290,7 @@ export class Holder {
     this.changes.end();
     if (this.#held === undefined) return;
     this.#keepsLock();
-    await this.#parts.queues.close();
+    await Promise.all([this.#parts.directory.restore(), this.#parts.queues.close()]);
     try {
       this.#unlock(undefined);
     } catch {
