@@ -22,7 +22,7 @@ export const directoryBugs = {
     from: 'if (maxPauseMs !== undefined) this.#enter("waiting");',
     to: 'if (this.state === "starting") return true;',
   }),
-  "unread-file": directoryBug("no job lost", 1, {
+  "unread-file": directoryBug("no job lost", 3, {
     file: journal,
     from: "await this.#restore(content, this.#owner.store);",
     to: "",
@@ -31,25 +31,23 @@ export const directoryBugs = {
   "displaced-holder-serves": {
     ...directoryBug(
       "a file has one owner",
-      1,
+      47,
       { file: holder, from: "if (!this.#keepsLock()) return", to: "if (false) return" },
-      { file: journal, from: "await this.#watchdog.append(bytes);", to: "await this.#watchdog.append(bytes).catch(() => {});" },
+      {
+        file: journal,
+        from: "await this.#watchdog.append(bytes);",
+        to: "await this.#watchdog.append(bytes).catch(() => {});",
+      },
       { file: journal, from: "if (!this.#locked.isHeld()) this.#fail", to: "if (false) this.#fail" },
     ),
     needs: hasLongFreeze,
   },
   // The simulator's file stands in for `DiskFile`, which checks its lock after each write.
-  "unfenced-write": {
-    ...directoryBug(
-      "a file has one owner",
-      1,
-      {
-        file: "src/sim/data-directory/virtual-folder.ts",
-        from: 'this.#checkLock();\n    if (this.isDeleted()) throw new Error("it was deleted or replaced");',
-        to: "",
-      },
-    ),
-  },
+  "unfenced-write": directoryBug("a file has one owner", 54, {
+    file: "src/sim/data-directory/virtual-folder.ts",
+    from: 'this.#checkLock();\n    if (this.isDeleted()) throw new Error("it was deleted or replaced");',
+    to: "",
+  }),
   "restless-files": directoryBug("files stay", 1, {
     file: holder,
     from: "!isAsking && other.hasWorked &&",

@@ -177,7 +177,12 @@ function searchesOf(history: History): Span[] {
 
 /** When no call needs to succeed, whichever process makes it. */
 export function disruptionsOf(history: History): Span[] {
-  return [...outagesOf(history, "partition", "full-disk", "delete"), ...growthOf(history), ...shortagesOf(history), ...searchesOf(history)];
+  return [
+    ...outagesOf(history, "partition", "full-disk", "delete"),
+    ...growthOf(history),
+    ...shortagesOf(history),
+    ...searchesOf(history),
+  ];
 }
 
 /** Whether any of the spans touches another. */

@@ -85,7 +85,12 @@ const deletion: Episode = (draft, directory, atMs) => {
   steps.push({ atMs: deletedAtMs, slot: services[0]!, do: "delete", forMs: 1 });
   if (dice.oneIn(3)) draft.addScript(directory, soon());
   if (dice.oneIn(3))
-    steps.push({ atMs: soon(), slot: dice.pick(services), do: dice.pick(["drain", "close"]), downMs: dice.pick([0, 2_000]) });
+    steps.push({
+      atMs: soon(),
+      slot: dice.pick(services),
+      do: dice.pick(["drain", "close"]),
+      downMs: dice.pick([0, 2_000]),
+    });
   draft.addCalls(8, deletedAtMs, deletedAtMs + 3_000);
   return 2 * restoredMs;
 };
