@@ -54,11 +54,15 @@ export class Holder {
   readonly state: HolderState = "starting";
   /** Why it is `failing`. */
   readonly failure: string | undefined;
+  /** See `ProcessTraits.replaced`. */
+  readonly replaced: string | undefined;
   /** Notified when the state or the requests change, and at each check of the directory. It ends with the peer. */
   readonly changes: Condition;
   readonly #parts: HolderParts;
   /** The lock as this process has taken it. Set until its files are closed. */
   #held: DirectoryLock | undefined;
+  /** The last lock that it has read, apart from those of a deleted directory whose holder has yet to return. */
+  #known: DirectoryLock | undefined;
   /** The process that has asked for the lock. */
   #successor: string | undefined;
   #checks = 0;
@@ -83,6 +87,17 @@ export class Holder {
     void hooks.schedule.runner.nextTurn().then(() => hooks.schedule.runner.isolated(() => void this.#run()));
   }
 
+  /** Whether the lock names this process now. `state` follows it only at the next check. */
+  get hasLock(): boolean {
+    const { directory } = this.#parts;
+    try {
+      return directory.readLock().holder === directory.self;
+    } catch {
+      // A failing disk says nothing about the lock.
+      return true;
+    }
+  }
+
   async #run(): Promise<void> {
     const { directory, hooks } = this.#parts;
     let before: string | undefined;
@@ -92,8 +107,10 @@ export class Holder {
         // A connection can also end because this process has too many open files.
         repeats = lock.holder === before ? repeats + 1 : 0;
         before = lock.holder;
+        if (!this.#awaitsRestore(lock)) this.#known = lock;
         if (lock.holder === directory.self) await this.#hold(lock);
         else if (!this.#parts.isWilling()) await this.#abstain(lock);
+        else if (this.#awaitsRestore(lock)) await this.#waitForRestore(lock);
         else if (lock.holder === undefined || (await this.#outlasts(lock.holder))) await this.#take(lock);
         else if (repeats > 0) await this.#pause(repeatDelayMs(repeats - 1));
       } catch (error) {
@@ -122,13 +139,32 @@ export class Holder {
     await this.changes.until(() => this.#parts.isWilling() || (lock.holder !== undefined && checks !== this.#checks));
   }
 
+  /**
+   * A deleted directory has a free lock and no files, so whoever took it would serve empty queues. The jobs are in the
+   * memory of the earlier holder. So the lock is left to that one for as long as gossip shows its replicas.
+   */
+  #awaitsRestore(lock: DirectoryLock): boolean {
+    const { requests, directory } = this.#parts;
+    const { generation, holder } = this.#known ?? lock;
+    if (generation === lock.generation || holder === lock.holder || holder === directory.self) return false;
+    return [...requests.byQueue.values()].flat().some(({ process, stored }) => stored && process === holder);
+  }
+
+  async #waitForRestore(lock: DirectoryLock): Promise<void> {
+    const checks = this.#checks;
+    this.#enter("waiting");
+    await this.changes.until(() => checks !== this.#checks || !this.#awaitsRestore(lock));
+  }
+
   async #take(lock: DirectoryLock): Promise<void> {
-    const { directory, traits, siblings, isWilling } = this.#parts;
+    const { directory, requests, traits, siblings, isWilling } = this.#parts;
     const own = traits();
     const hasBetter = siblings().some((other) => other.process !== lock.holder && rankOf(other) < rankOf(own));
     // A process that drains has usually finished by then, and need not read the files.
     if (hasBetter || own.isLeaving) await this.#pause(precedenceMs);
-    if (!this.changes.isEnded && isWilling()) directory.passLock(lock, directory.self);
+    if (this.changes.isEnded || !isWilling() || !directory.passLock(lock, directory.self)) return;
+    this.#writable.replaced = lock.holder ?? this.replaced;
+    requests.setTraits(traits());
   }
 
   /** Waits while another process holds the lock. @returns true if that has ended or stalls, false if the lock may have changed */
@@ -202,6 +238,8 @@ export class Holder {
       if (!(await this.changes.until(isDue))) return;
       if (!this.#keepsLock()) return this.#release(undefined);
       queues.checkFiles();
+      // A process that has had the lock since the deletion may have begun files, and may still be writing the first.
+      if (this.#held.generation !== lock.generation) queues.openNewFiles();
       const successor = this.#parts.siblings().find(({ process }) => process === this.#successor);
       this.#successor = undefined;
       if (queues.hasUnsavedJobs) continue;
@@ -221,6 +259,8 @@ export class Holder {
     try {
       const lock = directory.readLock();
       if (lock.generation === this.#held!.generation) return lock.holder === directory.self;
+      // A holder without a socket counts as ended, and would lose the lock again before it has written its jobs.
+      void directory.restore();
       if (directory.passLock(lock, directory.self)) this.#held = { ...lock, holder: directory.self };
     } catch {
       // A failing disk says nothing about the lock, and the files report it.
@@ -250,7 +290,7 @@ export class Holder {
     this.changes.end();
     if (this.#held === undefined) return;
     this.#keepsLock();
-    await this.#parts.queues.close();
+    await Promise.all([this.#parts.directory.restore(), this.#parts.queues.close()]);
     try {
       this.#unlock(undefined);
     } catch {
