@@ -21,6 +21,10 @@ export interface DataDirectory {
   readonly path: string;
   /** The name of this process. */
   readonly self: string;
+  /** False while its entry or its socket is deleted. */
+  readonly isListed: boolean;
+  /** How often it has listed itself again. */
+  readonly restores: number;
   readLock(): DirectoryLock;
   /** Changes the holder atomically. @returns false if the lock has changed since it was read */
   passLock(lock: DirectoryLock, to: string | undefined): boolean;

@@ -60,10 +60,12 @@ export class Queues {
 
   /** @throws HearsayError as a rejection: see `openQueue` */
   async open(name: string): Promise<OpenQueue> {
-    const handle = await openOnDisk(this.peer, name, this.#handleOptions, "bullmq");
+    const opening = openOnDisk(this.peer, name, this.#handleOptions, "bullmq");
+    // The registry forgets it if the peer closes meanwhile.
     const endpoint = registryOf<Endpoint>(this.peer).byName.get(name)!;
+    const handle = await opening;
     try {
-      await this.#stored?.store(name);
+      if (this.#stored !== undefined) await endpoint.holdDrain(this.#stored.store(name));
     } catch (error) {
       await handle.close();
       throw error;

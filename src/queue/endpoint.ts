@@ -1,9 +1,11 @@
 /** All that one peer does with one queue. Its handles share the client, the replica and the worker. */
+
 import { HearsayError } from "../api/errors.js";
 import type { ExtensionHooks } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
 import { Client } from "./client/client.js";
 import { Listeners } from "./client/listeners.js";
+import { placeOf } from "./file/locked-storage.js";
 import { Group, type GroupListener } from "./group/group.js";
 import { TroubleWatch } from "./health/trouble-watch.js";
 import { noteWorker, registryOf } from "./local-queues.js";
@@ -40,7 +42,8 @@ export class Endpoint implements GroupListener {
   readonly #troubles: TroubleWatch;
   readonly #cleanUps: (() => void)[];
   #replica: Replica | undefined;
-  #starting: Promise<void> | undefined;
+  /** A replica that reads its file. It is not yet `#replica` if it is about to replace that. */
+  #starting: { readonly replica: Replica; readonly opened: Promise<void> } | undefined;
   #workCall: WorkCall | undefined;
   #handles = 0;
 
@@ -95,7 +98,8 @@ export class Endpoint implements GroupListener {
    * @param onTaken - marks such a replica, and is called when it gives way
    */
   async startReplica(settings: ReplicaSettings, onTaken?: () => void): Promise<Replica> {
-    while (this.onReplicaTaken !== undefined && this.#starting !== undefined) await this.#starting.catch(() => {});
+    while (this.onReplicaTaken !== undefined && this.#starting !== undefined)
+      await this.#starting.opened.catch(() => {});
     const before = this.#replica;
     const giveWay = this.onReplicaTaken;
     if (before !== undefined && giveWay === undefined) {
@@ -106,7 +110,7 @@ export class Endpoint implements GroupListener {
     }
     this.onReplicaTaken = onTaken;
     const { storage } = settings;
-    if (before !== undefined && (storage === undefined || storage.path === before.settings.storage?.path)) {
+    if (before !== undefined && (storage === undefined || placeOf(storage) === placeOf(before.settings.storage))) {
       giveWay!();
       before.configure(settings);
       return before;
@@ -119,8 +123,8 @@ export class Endpoint implements GroupListener {
     };
     this.#replica ??= replica;
     try {
-      this.#starting = replica.open(before && replace);
-      await this.#starting;
+      this.#starting = { replica, opened: replica.open(before && replace) };
+      await this.#starting.opened;
     } catch (error) {
       this.#replica = before;
       this.onReplicaTaken = giveWay;
@@ -132,8 +136,10 @@ export class Endpoint implements GroupListener {
     return replica;
   }
 
-  /** @throws HearsayError `storage` if jobs end with the replica */
-  async endReplica(): Promise<void> {
+  /** Ends a replica, unless another has replaced it. @throws HearsayError `storage` if jobs end with the replica */
+  async endReplica(replica: Replica): Promise<void> {
+    while (this.#starting !== undefined) await this.#starting.opened.catch(() => {});
+    if (this.#replica !== replica) return;
     const ending = this.#replica?.end();
     this.#replica = this.onReplicaTaken = undefined;
     this.group.announce({ replica: undefined });
@@ -157,6 +163,12 @@ export class Endpoint implements GroupListener {
   track<Value>(call: Promise<Value>): Promise<Value> {
     if (this.#peer.isDraining) this.#peer.onDrain(() => Promise.allSettled([call]));
     return call;
+  }
+
+  /** Makes any drain wait while a queue opens, so that the calls that wait for it are still made. */
+  async holdDrain(opening: Promise<void>): Promise<void> {
+    const stop = this.#peer.onDrain(() => Promise.allSettled([opening]));
+    await opening.finally(stop);
   }
 
   respond(request: Request, from: string): Reply | Promise<Reply> {
@@ -266,7 +278,9 @@ export class Endpoint implements GroupListener {
   async #end(): Promise<void> {
     if (this.group.changes.isEnded) return;
     for (const cleanUp of this.#cleanUps) cleanUp();
-    const ending = this.#replica?.end();
+    const successor = this.#starting?.replica === this.#replica ? undefined : this.#starting?.replica;
+    const ending =
+      successor === undefined ? this.#replica?.end() : Promise.all([this.#replica?.end(), successor.end()]);
     this.group.end();
     this.client.abort();
     this.worker.claims.stop();

@@ -285,7 +285,7 @@ export class QueueHandle<Value> implements Queue<Value> {
     // An active worker belongs to another handle by now.
     if (isLate && works && !endpoint.worker.isActive) await endpoint.worker.leave();
     try {
-      if (this.#replica !== undefined) await endpoint.endReplica();
+      if (this.#replica !== undefined) await endpoint.endReplica(this.#replica);
     } finally {
       this.#onClose();
       await endpoint.release();

@@ -54,7 +54,7 @@ export async function openQueue<Value = unknown>(
   const isBullmq = role === "bullmq" || undefined;
   if (role !== "visitor") requests.set(name, owner, { ...asked, use: isDeclined ? "declined" : "wanted", isBullmq });
   try {
-    if (directory !== undefined) await directory.store(name);
+    if (directory !== undefined) await endpoint.holdDrain(directory.store(name));
     const replica =
       directory === undefined && settings !== undefined ? await endpoint.startReplica(settings) : undefined;
     return new QueueHandle<Value>(endpoint, replica, defaults, withdraw);

@@ -73,7 +73,7 @@ export class Replica implements OwnReplica {
   async open(replace?: () => Replica): Promise<void> {
     this.#opening = this.copy.open();
     await this.#opening;
-    const before = replace?.();
+    const before = this.state === "opening" ? replace?.() : undefined;
     if (before !== undefined) {
       before.#enter("ended");
       this.copy.absorb(before.copy.store);

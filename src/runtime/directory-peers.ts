@@ -36,6 +36,7 @@ export class DirectoryPeers {
     this.directory = new DiskDirectory(open.path, processName({ id: contact.id, epoch }), {
       network,
       secret: open.secret,
+      entry: () => this.#entry(),
       knows: (name) => this.#knows(name),
       meet: (strangers) => this.#meet(strangers),
       report: peer.report,
@@ -49,8 +50,7 @@ export class DirectoryPeers {
    * @throws HearsayError `storage`; `bad-option` or `wrong-secret` if it can never reach the others
    */
   enter(): Contact[] {
-    const own = this.#entry();
-    const others = this.directory.enter(own);
+    const others = this.directory.enter();
     for (const other of others) {
       const obstacle = this.#obstacleTo(other);
       if (obstacle === undefined) continue;
@@ -106,7 +106,8 @@ export class DirectoryPeers {
     const agree = isPlain
       ? this.#open.options.insecure || own.credentials.length === other.credentials.length
       : own.credentials.some((credential) => other.credentials.includes(credential));
-    if (agree) return undefined;
+    // After a deletion the directory may have a new secret, which the older processes read within seconds.
+    if (agree || (own.hasGeneratedSecret && other.hasGeneratedSecret)) return undefined;
     return new HearsayError(
       "wrong-secret",
       `${this.#subjectOf(other)} has another secret or certificate than this one, so they can't share its queues: give all its processes the same HEARSAY_SECRET and peers`,

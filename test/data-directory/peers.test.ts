@@ -12,8 +12,10 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { join } from "node:path";
+import { dirname, join, relative } from "node:path";
+import { Queue } from "bullmq";
 import { describe, expect, test } from "vitest";
+import { createBackendFactory } from "../../src/bullmq/index.js";
 import { createPeer, type PeerOptions } from "../../src/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { fileNameOf, olderFileNameOf, queueOfFile } from "../../src/queue/file/file-names.js";
@@ -139,6 +141,44 @@ describe("a data directory", () => {
     expect(readFileSync(older)).toEqual(content);
   });
 
+  test("opens a file that is copied into it while it is in use", async () => {
+    const [dataDir, backup] = [await stored(), await stored(newPath(), "reports")];
+    const { peer } = await start(dataDir);
+    await listQueues(peer);
+    cpSync(join(backup, "reports.queue"), join(dataDir, "reports.queue"));
+    expect((await listQueues(peer)).map(({ name }) => name)).toEqual(["mail", "reports"]);
+  });
+
+  test("shares its replica with a handle that names the same file by another path", async () => {
+    const dataDir = await stored();
+    const { peer } = await start(dataDir);
+    await listQueues(peer);
+    const mail = await openQueue(peer, "mail", { file: relative(".", join(dataDir, "mail.queue")), copies: 1 });
+    expect(await listed(mail, "waiting")).toEqual(["kept"]);
+  });
+
+  test.each(["stays open", "closes"])(
+    "gives up an empty replica for a handle with its own file, while the peer %s",
+    async (how) => {
+      const { peer } = await start(newPath());
+      await (await openQueue(peer, "mail")).close();
+      const file = join(tempFolder(), "own.queue");
+      const opening = openQueue(peer, "mail", { file, copies: 1 });
+      if (how === "stays open") await (await opening).add("own");
+      await Promise.all([peer.close(), opening]);
+      expect(readdirSync(dirname(file))).toEqual(["own.queue"]);
+    },
+  );
+
+  test("stores a job of BullMQ that is added while its file is read, and the peer drains", async () => {
+    const dataDir = await stored(newPath(), "bull:mail");
+    const { peer } = await start(dataDir);
+    const queue = new Queue("mail", { connection: {} }, createBackendFactory(peer));
+    await Promise.all([queue.add("job", "late"), peer.drain()]);
+    await queue.close();
+    expect(await waitingIn(dataDir, "bull:mail")).toEqual(['"late"', "kept"]);
+  });
+
   test("gives the jobs of a queue to a handle with a file of its own", async () => {
     const [dataDir, file] = [await stored(), join(tempFolder(), "own.queue")];
     const { peer } = await start(dataDir);
@@ -151,6 +191,27 @@ describe("a data directory", () => {
 });
 
 describe("a data directory that is deleted while in use", () => {
+  test("keeps its jobs if only the lock is left, and a new process takes that", async () => {
+    const dataDir = await stored();
+    const first = await start(dataDir);
+    await listQueues(first.peer);
+    for (const name of ["processes", "mail.queue"]) rmSync(join(dataDir, name), { recursive: true });
+    const second = await start(dataDir);
+    await (await openQueue(second.peer, "mail")).add("between");
+    await until(() => localQueues(second.peer)[0]!.role === "client", "the first process has the lock again");
+    await Promise.all([first.peer.drain(), second.peer.drain()]);
+    expect(await waitingIn(dataDir)).toEqual(["between", "kept"]);
+  });
+
+  test("admits further processes after it has got a new secret", async () => {
+    const dataDir = await stored();
+    const first = await start(dataDir);
+    await listQueues(first.peer);
+    rmSync(dataDir, { recursive: true });
+    await (await start(dataDir)).peer.ready({ atLeast: 2 });
+    expect(await (await start(dataDir)).peer.ready({ atLeast: 3 })).toHaveLength(3);
+  });
+
   test.each(["the directory", "its queue's file"])("gets its jobs back at the close, if that was %s", async (what) => {
     const dataDir = await stored();
     const { peer } = await start(dataDir);

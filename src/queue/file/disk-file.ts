@@ -20,7 +20,7 @@ const syncFlag =
 export class DiskFile implements LockedStorage, StoredFile {
   readonly path: string;
   wasEmpty = false;
-  readonly #target: string;
+  readonly target: string;
   readonly #watch: LockWatch;
   readonly #isHolder: (() => boolean) | undefined;
   #lock: FileLock | undefined;
@@ -31,12 +31,12 @@ export class DiskFile implements LockedStorage, StoredFile {
   constructor(path: string, isHolder?: () => boolean) {
     this.#isHolder = isHolder;
     this.path = path;
-    this.#target = targetOf(path);
-    this.#watch = new LockWatch(this.#target);
+    this.target = targetOf(path);
+    this.#watch = new LockWatch(this.target);
   }
 
   async peek(): Promise<Uint8Array | undefined> {
-    const target = this.#target;
+    const target = this.target;
     // The last holder of the directory has ended or been replaced, so a second read would only delay the takeover.
     if (this.#isHolder !== undefined && isShared(target)) return undefined;
     if (!existsSync(`${target}.lock`) || !statSync(target, { throwIfNoEntry: false })?.isFile()) return undefined;
@@ -54,7 +54,7 @@ export class DiskFile implements LockedStorage, StoredFile {
 
   isFree(): boolean {
     if (this.#isHolder === undefined) return this.#watch.isFree();
-    return this.#isHolder() && (isShared(this.#target) || this.#watch.isFree());
+    return this.#isHolder() && (isShared(this.target) || this.#watch.isFree());
   }
 
   /** Only in a data directory. Elsewhere the application owns the file, and may delete it before it closes the peer. */
@@ -67,7 +67,7 @@ export class DiskFile implements LockedStorage, StoredFile {
   }
 
   async open(): Promise<Uint8Array> {
-    const target = this.#target;
+    const target = this.target;
     // A device or a pipe must be neither read nor replaced.
     if (statSync(target, { throwIfNoEntry: false })?.isFile() === false) throw new Error("it is not a regular file");
     await this.close();
@@ -101,20 +101,20 @@ export class DiskFile implements LockedStorage, StoredFile {
     const fill = async (draft: FileHandle): Promise<void> => {
       for await (const chunk of chunks) await writeAll(draft, chunk);
     };
-    await writeWhole(this.#target, fill, async (draft) => {
+    await writeWhole(this.target, fill, async (draft) => {
       // Windows can't replace an open file.
       await this.#closeFile();
       this.#lock!.check();
-      await rename(draft, this.#target);
+      await rename(draft, this.target);
     });
-    this.#file = await open(this.#target, constants.O_WRONLY | constants.O_APPEND | syncFlag);
+    this.#file = await open(this.target, constants.O_WRONLY | constants.O_APPEND | syncFlag);
   }
 
   /** The file keeps its name too, so a crash before `replace` loses none of the recovered jobs. */
   async setAside(): Promise<string> {
-    let aside = `${this.#target}.damaged`;
-    for (let number = 2; existsSync(aside); number++) aside = `${this.#target}.damaged.${number}`;
-    await link(this.#target, aside).catch(() => copyFile(this.#target, aside));
+    let aside = `${this.target}.damaged`;
+    for (let number = 2; existsSync(aside); number++) aside = `${this.target}.damaged.${number}`;
+    await link(this.target, aside).catch(() => copyFile(this.target, aside));
     return aside;
   }
 
@@ -122,7 +122,7 @@ export class DiskFile implements LockedStorage, StoredFile {
     if (this.#deletesOnClose && this.#lock?.isHeld) {
       // Windows can't delete an open file.
       await this.#closeFile();
-      if (this.#lock.isHeld) rmSync(this.#target, { force: true });
+      if (this.#lock.isHeld) rmSync(this.target, { force: true });
     }
     this.#lock?.release();
     this.#lock = undefined;

@@ -3,6 +3,8 @@ import type { QueueStorage } from "../types.js";
 
 /** What a real file adds to {@link QueueStorage}. Its `open` may be called again after the lock was lost. */
 export interface LockedStorage extends QueueStorage {
+  /** The path behind all links, which is equal for all paths that lead to the file. */
+  readonly target?: string;
   /** Reads the file without taking it. @returns undefined if `open` would take it from nobody */
   peek(): Promise<Uint8Array | undefined>;
   /** Whether this process has the lock. */
@@ -17,6 +19,11 @@ export interface LockedStorage extends QueueStorage {
 
 /** Why a write was refused. */
 export const lockLostMessage = "another process has taken it over, or its lock file was deleted";
+
+/** What tells one file from another. */
+export function placeOf(storage: QueueStorage | undefined): string | undefined {
+  return storage && (asLocked(storage)?.target ?? storage.path);
+}
 
 /** @returns undefined if nobody can take this storage away */
 export function asLocked(storage: QueueStorage): LockedStorage | undefined {

@@ -7,18 +7,13 @@ import type { PeerId } from "../../core/model/identity.js";
 import type { QueueFolder } from "../file/queue-folder.js";
 import { registryOf } from "../local-queues.js";
 import { Holder } from "./holder.js";
-import {
-  mergedOptions,
-  type ProcessTraits,
-  type Published,
-  type QueueRequest,
-  type ReplicaOptions,
-  Requests,
-} from "./requests.js";
-import { needsReplicas, type StoragePolicy, StoredQueues } from "./stored-queues.js";
+import { mergedOptions, type ProcessTraits, type Published, type ReplicaOptions, Requests } from "./requests.js";
+import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy, StoredQueues } from "./stored-queues.js";
 
 /** A process that has run for this long is not a script. */
 const settledMs = 5_000;
+/** The holder may be stalled, or have another secret. After this time, a listing has the queues that are known. */
+const openMaxMs = 30_000;
 /** In the global registry, like the open queues. */
 const storageKey = Symbol.for("hearsay.queues.directory");
 
@@ -73,7 +68,9 @@ export class DirectoryStorage implements StoragePolicy {
       siblings: () => this.#siblings(),
     });
     directory.onCheck(() => {
-      for (const [process, isListed] of this.#isListed) if (!isListed) this.#isListed.delete(process);
+      const running = new Set(requests.processes.map(({ process }) => process));
+      for (const [process, isListed] of this.#isListed)
+        if (!isListed || !running.has(process)) this.#isListed.delete(process);
     });
     const publish = (): void => requests.setTraits(this.#traits());
     publish();
@@ -105,14 +102,16 @@ export class DirectoryStorage implements StoragePolicy {
   }
 
   /** Waits until each file has a replica, or has failed to get one. @returns false if the peer closes first */
-  whenOpen(): Promise<boolean> {
+  async whenOpen(): Promise<boolean> {
     const holder = this.#holder;
     const isOpen = (queue: string): boolean =>
       this.#requests.byQueue.get(queue)?.some(({ stored, error, use }) => stored || error || use === "declined") ??
       false;
-    return holder.changes.until(
+    await holder.changes.until(
       () => this.#hasOptedOut || holder.state === "failing" || this.#folder.queues().every(isOpen),
+      openMaxMs,
     );
+    return !holder.changes.isEnded;
   }
 
   /** Why the holder can't store a queue. */
@@ -121,7 +120,7 @@ export class DirectoryStorage implements StoragePolicy {
     return this.#holder.failure ?? requests.find((request) => request.error && this.#isLocal(request))?.error;
   }
 
-  interestIn(_queue: string, requests: readonly Published<QueueRequest>[]): "wanted" | "declined" | "none" {
+  interestIn({ requests }: QueueFacts): Interest {
     const uses = requests.filter((request) => this.#isLocal(request)).map(({ use }) => use);
     if (uses.includes("wanted")) return "wanted";
     if (uses.includes("declined")) return "declined";
@@ -129,7 +128,7 @@ export class DirectoryStorage implements StoragePolicy {
   }
 
   /** An option stays when the process that has asked for it ends, or each run of a script would change the limits. */
-  optionsOf(requests: readonly Published<QueueRequest>[], before: ReplicaOptions): ReplicaOptions {
+  optionsOf({ requests, options: before }: QueueFacts): ReplicaOptions {
     const local = mergedOptions(requests.filter((request) => this.#isLocal(request)));
     const all = mergedOptions(requests);
     return {
@@ -166,7 +165,6 @@ export class DirectoryStorage implements StoragePolicy {
 
   #isLocal({ id, process }: Published<object>): boolean {
     if (id === this.#peer.id) return true;
-    if (this.#isListed.size > 2 * this.#requests.processes.length) this.#isListed.clear();
     if (!this.#isListed.has(process)) this.#isListed.set(process, this.#directory.maxPauseMsOf(process) !== undefined);
     return this.#isListed.get(process)!;
   }

@@ -66,6 +66,8 @@ export class Holder {
   /** The process that has asked for the lock. */
   #successor: string | undefined;
   #checks = 0;
+  /** `DataDirectory.restores` when it has last made sure of its lock. */
+  #restores = 0;
 
   constructor(parts: HolderParts) {
     const { hooks, requests, directory } = parts;
@@ -227,6 +229,7 @@ export class Holder {
   async #hold(lock: DirectoryLock): Promise<void> {
     const { queues, isWilling } = this.#parts;
     this.#held = lock;
+    this.#restores = this.#parts.directory.restores;
     this.#successor = undefined;
     // The lock that it had asked for may come when it is already leaving.
     if (!isWilling()) return this.#unlock(undefined);
@@ -238,8 +241,7 @@ export class Holder {
       if (!(await this.changes.until(isDue))) return;
       if (!this.#keepsLock()) return this.#release(undefined);
       queues.checkFiles();
-      // A process that has had the lock since the deletion may have begun files, and may still be writing the first.
-      if (this.#held.generation !== lock.generation) queues.openNewFiles();
+      queues.openNewFiles();
       const successor = this.#parts.siblings().find(({ process }) => process === this.#successor);
       this.#successor = undefined;
       if (queues.hasUnsavedJobs) continue;
@@ -258,10 +260,14 @@ export class Holder {
     const { directory } = this.#parts;
     try {
       const lock = directory.readLock();
-      if (lock.generation === this.#held!.generation) return lock.holder === directory.self;
+      // If only the sockets were deleted with the files, the lock is the old one, and this process was taken for ended.
+      const wasListed = directory.isListed && directory.restores === this.#restores;
+      this.#restores = directory.restores;
+      if (lock.generation === this.#held!.generation && wasListed) return lock.holder === directory.self;
       // A holder without a socket counts as ended, and would lose the lock again before it has written its jobs.
       void directory.restore();
-      if (directory.passLock(lock, directory.self)) this.#held = { ...lock, holder: directory.self };
+      if (lock.holder === directory.self || directory.passLock(lock, directory.self))
+        this.#held = { ...lock, holder: directory.self };
     } catch {
       // A failing disk says nothing about the lock, and the files report it.
     }

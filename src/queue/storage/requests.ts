@@ -27,6 +27,8 @@ export interface QueueRequest extends ReplicaOptions {
   readonly isBullmq?: boolean | undefined;
   /** Set if the process stores the queue by itself. `erased`: it has been obliterated, and is still empty. */
   readonly stored?: "serving" | "erased" | undefined;
+  /** Whether a factory stores it only because other processes use it. */
+  readonly isVolunteer?: boolean | undefined;
   /** Why it can't store the queue. */
   readonly error?: string | undefined;
 }
@@ -122,6 +124,7 @@ export class Requests {
       use,
       isBullmq: first("isBullmq"),
       stored: first("stored"),
+      isVolunteer: first("isVolunteer"),
       error: first("error"),
     };
   }

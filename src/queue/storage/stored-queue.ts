@@ -28,6 +28,8 @@ export interface StorageContext {
 /** One such queue. Its steps run one after the other, so a file is never opened while it is being closed. */
 export class StoredQueue {
   readonly name: string;
+  /** See `QueueFacts.isOwn`. */
+  isOwn = false;
   readonly #context: StorageContext;
   #running:
     | { readonly endpoint: Endpoint; readonly replica: Replica; readonly file: StoredFile | undefined }
@@ -108,7 +110,7 @@ export class StoredQueue {
       this.#running = this.#failure = undefined;
       this.publish();
       // A replica that ends with unsaved jobs has reported them.
-      await running?.endpoint.endReplica().catch(() => {});
+      await running?.endpoint.endReplica(running.replica).catch(() => {});
       await running?.endpoint.release().catch(() => {});
     });
   }
@@ -123,7 +125,9 @@ export class StoredQueue {
     const { requests, isBullmq } = this.#context;
     const stored = this.#running && (this.isErased ? "erased" : "serving");
     const error = this.#failure?.message;
-    requests.set(this.name, this, stored || error ? { stored, error, isBullmq: isBullmq || undefined } : undefined);
+    // The replica of a factory has no handle, whose request would have its options.
+    const ofFactory = isBullmq && { ...this.#options, isBullmq, isVolunteer: !this.isOwn || undefined };
+    requests.set(this.name, this, stored || error ? { ...ofFactory, stored, error } : undefined);
   }
 
   #step(run: () => Promise<void>): Promise<void> {

@@ -8,12 +8,23 @@ const settleMs = 1_000;
 /** As for a drain. */
 const handoverTimeoutMs = 25_000;
 
+/** What a policy knows of one queue. */
+export interface QueueFacts {
+  readonly name: string;
+  readonly requests: readonly Published<QueueRequest>[];
+  /** Whether the application of this process has asked for it, or it had a file at the start. */
+  readonly isOwn: boolean;
+  /** The options that its replica has now, or had last. */
+  readonly options: ReplicaOptions;
+}
+
+/** `declined`: the queue is left to other replicas, if it has enough of them. */
+export type Interest = "wanted" | "declined" | "none";
+
 /** Decides which queues are stored, and how. */
 export interface StoragePolicy {
-  /** `declined`: its processes have opted out, so the queue is left to other replicas if it has enough of them. */
-  interestIn(queue: string, requests: readonly Published<QueueRequest>[]): "wanted" | "declined" | "none";
-  /** @param before - the options that the replica has now */
-  optionsOf(requests: readonly Published<QueueRequest>[], before: ReplicaOptions): ReplicaOptions;
+  interestIn(queue: QueueFacts): Interest;
+  optionsOf(queue: QueueFacts): ReplicaOptions;
   /** Whether the file of a queue is opened although no process has asked for it. */
   opensFileOf(queue: string): boolean;
 }
@@ -32,19 +43,22 @@ export class StoredQueues {
   readonly #kept = new Set<string>();
   /** The queues that are about to be dropped. */
   readonly #leaving = new Set<string>();
-  /** The queues that had a file at the last look. */
-  #listed = new Set<string>();
+  /** See `QueueFacts.isOwn`. */
+  readonly #own = new Set<string>();
   #isRunning = false;
   #cancelReview: (() => void) | undefined;
 
   constructor(context: StorageContext, policy: StoragePolicy) {
     this.#context = context;
     this.#policy = policy;
-    context.requests.onChange(() => {
-      this.#review();
-      this.#reviewLater();
-    });
+    context.requests.onChange(() => this.changed());
     context.hooks.onClose(() => this.close());
+  }
+
+  /** Something has changed that the policy reads. */
+  changed(): void {
+    this.#review();
+    this.#reviewLater();
   }
 
   /** Whether a file lacks what its replica has in memory. */
@@ -55,17 +69,21 @@ export class StoredQueues {
   /** Opens all files, and the queues that are asked for. */
   start(): void {
     this.#isRunning = true;
-    this.#listed = new Set(this.#context.folder?.queues());
-    for (const name of this.#listed) if (this.#policy.opensFileOf(name)) this.#kept.add(name);
+    for (const name of this.#context.folder?.queues() ?? []) {
+      if (!this.#policy.opensFileOf(name)) continue;
+      this.#kept.add(name);
+      this.#own.add(name);
+    }
     this.#context.hooks.schedule.soon(() => this.#review());
   }
 
-  /** Opens the files that another process has created since the last look. */
+  /** Opens the files that have appeared since the start: from a backup, or from a holder of a deleted directory. */
   openNewFiles(): void {
-    const before = this.#listed;
-    this.#listed = new Set(this.#context.folder?.queues());
-    for (const name of this.#listed) if (!before.has(name) && !this.#leaving.has(name)) this.#kept.add(name);
-    this.#review();
+    const isNew = (name: string): boolean =>
+      !this.#kept.has(name) && !this.#leaving.has(name) && this.#policy.interestIn(this.#factsOf(name)) !== "declined";
+    const names = this.#context.folder?.queues().filter(isNew) ?? [];
+    for (const name of names) this.#kept.add(name);
+    if (names.length > 0) this.#review();
   }
 
   /** Stores a queue for the application. @throws HearsayError as a rejection: see `openQueue` */
@@ -75,7 +93,8 @@ export class StoredQueues {
     const queue = this.#queueOf(name);
     const others = (requests.byQueue.get(name) ?? []).filter(({ id }) => id !== peer.id);
     const own = { ...requests.own(name), id: peer.id, process: this.#context.hooks.dataDirectory?.self ?? "" };
-    await queue.start(this.#policy.optionsOf([own, ...others], queue.options), true);
+    this.#own.add(name);
+    await this.#start(queue, this.#policy.optionsOf({ ...this.#factsOf(name), requests: [own, ...others] }), true);
     if (queue.replica !== undefined) this.#kept.add(name);
   }
 
@@ -102,6 +121,16 @@ export class StoredQueues {
     await Promise.all([...this.#queues.values()].map((queue) => queue.whenClosed()));
   }
 
+  #start(queue: StoredQueue, options: ReplicaOptions, isAsked = false): Promise<void> {
+    queue.isOwn = this.#own.has(queue.name);
+    return queue.start(options, isAsked);
+  }
+
+  #factsOf(name: string): QueueFacts {
+    const requests = this.#context.requests.byQueue.get(name) ?? [];
+    return { name, requests, isOwn: this.#own.has(name), options: this.#queues.get(name)?.options ?? {} };
+  }
+
   #queueOf(name: string): StoredQueue {
     if (!this.#queues.has(name)) this.#queues.set(name, new StoredQueue(name, this.#context));
     return this.#queues.get(name)!;
@@ -124,29 +153,30 @@ export class StoredQueues {
         this.#reviewLater();
         continue;
       }
-      const asked = requests.byQueue.get(name) ?? [];
-      const interest = this.#policy.interestIn(name, asked);
-      if (known?.replica !== undefined) this.#reviewRunning(known, asked, interest);
+      const facts = this.#factsOf(name);
+      const interest = this.#policy.interestIn(facts);
+      if (known?.replica !== undefined) this.#reviewRunning(known, facts, interest);
       else if (interest === "wanted" || this.#kept.has(name)) {
         const queue = this.#queueOf(name);
-        const options = this.#policy.optionsOf(asked, queue.options);
+        const options = this.#policy.optionsOf(facts);
         const isDue = (queue.retryAt ?? 0) <= hooks.schedule.now || !areEqual(options, queue.options);
         if (!isDue) this.#reviewLater();
-        else void queue.start(options, false).then(() => queue.retryAt !== undefined && this.#reviewLater());
+        else void this.#start(queue, options).then(() => queue.retryAt !== undefined && this.#reviewLater());
       } else if (known?.retryAt !== undefined) void known.stop();
       else this.#queues.delete(name);
     }
   }
 
-  #reviewRunning(queue: StoredQueue, asked: readonly Published<QueueRequest>[], interest: string): void {
+  #reviewRunning(queue: StoredQueue, facts: QueueFacts, interest: Interest): void {
+    const asked = facts.requests;
     const { settings, copy } = queue.replica!;
-    const options = this.#policy.optionsOf(asked, queue.options);
+    const options = this.#policy.optionsOf(facts);
     this.#kept.add(queue.name);
     queue.publish();
     if (queue.isErased && !asked.some(({ use }) => use !== undefined)) void this.#dropErased(queue, asked);
     else if (interest === "declined" && (queue.otherReplicas >= settings.copies || copy.store.isBlank))
       void this.#leave(queue);
-    else if (!areEqual(options, queue.options)) void queue.start(options, false);
+    else if (!areEqual(options, queue.options)) void this.#start(queue, options);
   }
 
   /**
@@ -154,11 +184,11 @@ export class StoredQueues {
    * until all replicas have said that they know.
    */
   async #dropErased(queue: StoredQueue, asked: readonly QueueRequest[]): Promise<void> {
-    const { requests, hooks } = this.#context;
+    const { requests } = this.#context;
     const others = Math.max(queue.otherReplicas, queue.replica!.copy.store.replicaCount - 1);
     if (others > 0 && asked.filter(({ stored }) => stored === "erased").length <= others) return;
     this.#leaving.add(queue.name);
-    if (others > 0) await new Promise<void>((resolve) => hooks.schedule.after(settleMs, resolve));
+    if (others > 0) await this.#pause();
     const isUnused = (): boolean => queue.isErased && !requests.byQueue.get(queue.name)?.some(({ use }) => use);
     if (this.#isRunning && isUnused()) await this.#drop(queue, isUnused);
     this.#leaving.delete(queue.name);
@@ -168,6 +198,11 @@ export class StoredQueues {
     const { store } = queue.replica!.copy;
     this.#leaving.add(queue.name);
     if (!store.isBlank) await this.#handOver(queue, true);
+    // The others may have gone meanwhile, and jobs in memory would end with this replica.
+    while (this.#isRunning && queue.replica?.copy.isOnDisk === false && store.size > 0 && queue.otherReplicas === 0) {
+      await this.#pause();
+      await this.#handOver(queue, true);
+    }
     // A file that still has jobs stays. It is merged at the next start, like that of any replica that returns.
     const hasHeirs = queue.otherReplicas > 0;
     if (this.#isRunning) await this.#drop(queue, () => store.isBlank && hasHeirs);
@@ -178,6 +213,10 @@ export class StoredQueues {
     this.#kept.delete(queue.name);
     await queue.stop(deletesFile);
     this.#reviewLater();
+  }
+
+  #pause(): Promise<void> {
+    return new Promise((resolve) => this.#context.hooks.schedule.after(settleMs, resolve));
   }
 
   #handOver({ replica }: StoredQueue, isForced = false): Promise<void> {

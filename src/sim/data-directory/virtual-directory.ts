@@ -22,6 +22,7 @@ export class VirtualDirectory implements DataDirectory {
   readonly #listeners: (() => void)[] = [];
   readonly #clients = new Set<SocketClient>();
   #hasEnded = false;
+  restores = 0;
 
   constructor(volume: VirtualVolume, self: string, entry: ListedProcess, user: VirtualDirectoryUser) {
     this.path = volume.path;
@@ -46,6 +47,10 @@ export class VirtualDirectory implements DataDirectory {
         this.#user.meet(stranger);
       for (const listener of this.#listeners) listener();
     }
+  }
+
+  get isListed(): boolean {
+    return this.#volume.sockets.has(this.self);
   }
 
   readLock(): DirectoryLock {
@@ -83,7 +88,9 @@ export class VirtualDirectory implements DataDirectory {
   }
 
   async restore(): Promise<void> {
-    if (!this.#hasEnded && !this.#volume.sockets.has(this.self)) this.#list();
+    if (this.#hasEnded || this.isListed) return;
+    this.#list();
+    this.restores++;
   }
 
   onCheck(listener: () => void): void {

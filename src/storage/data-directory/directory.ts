@@ -15,6 +15,8 @@ export interface DirectoryUser {
   readonly network: string;
   /** The generated secret, if the peer uses it. */
   readonly secret: string | undefined;
+  /** The peer's entry. Its address and its secrets may change while it runs. */
+  entry(): ProcessEntry;
   /** Whether the peer knows a process as a member of its network. */
   knows(process: string): boolean;
   /** Gets the running processes that the peer does not know, after each check. */
@@ -29,7 +31,9 @@ export class DiskDirectory implements DataDirectory {
   readonly #folder: string;
   readonly #user: DirectoryUser;
   readonly #listeners: (() => void)[] = [];
-  #entry: ProcessEntry | undefined;
+  restores = 0;
+  /** The entry as it was last written, in JSON. */
+  #written = "";
   #socket: ProcessSocket | undefined;
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
@@ -64,10 +68,9 @@ export class DiskDirectory implements DataDirectory {
    * @returns the other processes
    * @throws HearsayError `storage`
    */
-  enter(entry: ProcessEntry): ProcessEntry[] {
+  enter(): ProcessEntry[] {
     try {
-      writeEntry(this.#folder, entry);
-      this.#entry = entry;
+      this.#writeEntry();
       this.#checkLater();
       return this.#others().flatMap((name) => readEntry(this.#folder, name) ?? []);
     } catch (error) {
@@ -121,6 +124,12 @@ export class DiskDirectory implements DataDirectory {
     }
   }
 
+  #writeEntry(): void {
+    const entry = this.#user.entry();
+    writeEntry(this.#folder, entry);
+    this.#written = JSON.stringify(entry);
+  }
+
   #others(): string[] {
     return listProcesses(this.#folder).filter((name) => name !== this.self);
   }
@@ -139,6 +148,7 @@ export class DiskDirectory implements DataDirectory {
     const user = this.#user;
     try {
       await this.#stayListed();
+      if (!this.#isClosed && JSON.stringify(user.entry()) !== this.#written) this.#writeEntry();
       const strangers = await runningOf(
         this.#folder,
         this.#others().filter((name) => !user.knows(name)),
@@ -152,13 +162,13 @@ export class DiskDirectory implements DataDirectory {
     }
   }
 
-  get #isListed(): boolean {
+  get isListed(): boolean {
     const hasSocket = process.platform === "win32" || existsSync(join(this.#folder, socketNameOf(this.self)));
     return hasSocket && existsSync(join(this.#folder, `${this.self}.json`));
   }
 
   async #stayListed(): Promise<void> {
-    if (this.#restoring === undefined && !this.#isClosed && !this.#isListed) {
+    if (this.#restoring === undefined && !this.#isClosed && !this.isListed) {
       const before = this.#socket;
       // A process whose connection ends connects again, and would take this one for ended while it has no socket.
       this.#restoring = this.#restore().finally(() => {
@@ -177,7 +187,8 @@ export class DiskDirectory implements DataDirectory {
     await prepareDirectory(this.path, network);
     if (secret !== undefined) await createOnce(layoutOf(this.path).secret, `${secret}\n`);
     await this.listen();
-    writeEntry(this.#folder, this.#entry!);
+    this.#writeEntry();
+    this.restores++;
     report(`the data directory ${this.path} was deleted while in use, or a part of it. It has been created again`);
   }
 }

@@ -1,0 +1,65 @@
+/** Factories with `store: true` also store the queues that only other processes use. */
+import { expect, test } from "vitest";
+import { type BackendOptions, createBackendFactory } from "../../src/bullmq/index.js";
+import { localQueues, openQueue } from "../../src/queue/index.js";
+import { createTestNetwork } from "../../src/sim/test-network.js";
+import { closedAtEnd } from "../support/cleanup.js";
+import { bullOn } from "./world.js";
+
+async function world() {
+  const network = closedAtEnd(await createTestNetwork({ peers: 1, seeds: 1, latencyMs: [1, 5] }));
+  const client = await openQueue(network.peers[0]!, "bull:mail");
+  async function start(options: BackendOptions = { store: true }) {
+    const peer = network.addPeer();
+    const { queue } = bullOn(createBackendFactory(peer, options));
+    await network.advance(3_000);
+    const stores = () => localQueues(peer).some(({ role }) => role !== "client");
+    return { peer, queue, stores };
+  }
+  return { network, start, status: () => network.until(client.status()) };
+}
+
+test("they fill the places of a queue that one process opens, with that process's limits, and no more", async () => {
+  const { network, start, status } = await world();
+  const volunteers = [];
+  for (let i = 0; i < 4; i++) volunteers.push(await start({ store: true, maxJobs: 5 }));
+  const owner = await start({ store: true, maxJobs: 50 });
+  await network.until(owner.queue().add("job", {}));
+  await network.advance(10_000);
+  expect(volunteers.filter(({ stores }) => stores())).toHaveLength(2);
+  network.crash(owner.peer);
+  await network.advance(10_000);
+  expect(volunteers.filter(({ stores }) => stores())).toHaveLength(3);
+  expect(await status()).toMatchObject({ maxJobs: 50, copies: 2, counts: { waiting: 1 } });
+});
+
+test("they keep a queue that nobody has open any more through a deployment", async () => {
+  const { network, start, status } = await world();
+  const old = [await start(), await start(), await start()];
+  const mail = old[0]!.queue();
+  await network.until(mail.add("job", {}));
+  await network.until(mail.close());
+  for (let i = 0; i < 3; i++) await start();
+  await network.until(Promise.all(old.map(({ peer }) => peer.drain())));
+  await network.advance(3_000);
+  expect(await status()).toMatchObject({ missingCopies: 0, counts: { waiting: 1 } });
+});
+
+test("one without files stays out of a queue that has a file, also while that replica restarts", async () => {
+  const { network, start } = await world();
+  const replica = network.addPeer();
+  await network.until(openQueue(replica, "bull:mail", { file: "mail.queue", copies: 1 }));
+  const [volunteer, producer] = [await start({ store: true, copies: 1 }), await start({})];
+  await network.until(producer.queue().add("job", {}));
+  await network.until(replica.drain());
+  await network.advance(5_000);
+  expect(volunteer.stores()).toBe(false);
+});
+
+test("they leave native queues alone", async () => {
+  const { network, start } = await world();
+  const [volunteer, other] = [await start(), await start()];
+  await network.until(openQueue(other.peer, "reports", { store: true }));
+  await network.advance(3_000);
+  expect(volunteer.stores()).toBe(false);
+});
