@@ -76,8 +76,11 @@ export class Lane {
     this.#isSending = true;
     // The caller's loop may push more.
     await undefined;
+    let tried: { readonly leader: string | undefined; readonly afterFailures: number } | undefined;
     for (let failures = 0; this.#pending.size > 0; ) {
       const { leader } = group;
+      // A new leader may refuse a call until it has heard of the caller. That must not cost the backoff of the wait for it.
+      if (failures === 0 || leader?.name !== tried?.leader) tried = { leader: leader?.name, afterFailures: failures };
       const batch = this.#nextBatch(failures > 0);
       if (batch.length === 0) break;
       const [commands, records] = pack(batch.map(({ command }) => command));
@@ -97,7 +100,7 @@ export class Lane {
       else this.#fail(batch, reply === undefined || reply.isApplied === true);
       if (reply?.ok) failures = 0;
       // In that turn, the callers that have just been resumed fill the next batch.
-      await (reply?.ok ? group.schedule.runner.nextTurn() : group.backOff(leader, failures++));
+      await (reply?.ok ? group.schedule.runner.nextTurn() : group.backOff(leader, failures++ - tried!.afterFailures));
     }
     this.#isSending = false;
   }
