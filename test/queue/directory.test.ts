@@ -174,6 +174,21 @@ describe("a busy worker does not stall the API", () => {
     expect([first.stored(), api.stored()]).toEqual([[], ["mail"]]);
   });
 
+  test("a process that has started during a leader's stall does not wait for it once the others have declared it dead", async () => {
+    const { world, processes } = await threeMachines();
+    const mail = await processes[1].open();
+    await world.until(mail.add("a"));
+    const { leader } = await world.until(mail.status());
+    const index = processes.findIndex(({ peer }) => peer.id === leader);
+    world.disturb(processes[index]!, "freeze");
+    await world.advance(25_000);
+    const late = await (await world.start((index + 1) % 3)).open();
+    await world.advance(12_000);
+    const calledAt = world.now;
+    await world.until(late.add("b"));
+    expect(world.now - calledAt).toBeLessThan(1_000);
+  });
+
   test("the file does not move to a script", async () => {
     const world = new DirectoryWorld();
     const first = await worker(world);

@@ -7,6 +7,7 @@
  */
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
+import { processOf } from "../model/records.js";
 import type { StallRequest } from "../protocol/messages.js";
 import { type Member, type ReplicaMember, replicasOf, type StallReports } from "./members.js";
 import { canContinueWithout, isReportedStalled } from "./stalled-replicas.js";
@@ -57,7 +58,7 @@ export class StallDetector {
   }
 
   /**
-   * Takes in the members. A report stays until its replica has taken a new rank or is gone. If it ended with the stall,
+   * Takes in the members. A report stays until its replica has taken a new rank, has left or is forgotten. If it ended with the stall,
    * a leader that runs long jobs would take the lead back between any two of them.
    *
    * @returns the reports that this process should announce, or undefined if there are none
@@ -67,8 +68,12 @@ export class StallDetector {
     this.#members = members;
     this.#isReplica = replicas.some(({ name }) => name === this.#owner.self);
     this.#others = replicas.filter((one) => one.name !== this.#owner.self && !isReportedStalled(one, members));
-    for (const [name, rank] of this.#reports)
-      if (!replicas.some((one) => one.name === name && one.replica.rank === rank)) this.#reports.delete(name);
+    for (const [name, rank] of this.#reports) {
+      const member = members.find((one) => one.name === name);
+      // A process that has joined during the stall counts the pause from then, and needs the report until it is over.
+      const isDead = member === undefined && this.#owner.hooks.peer(processOf(name).id)?.status === "dead";
+      if (member?.replica?.rank !== rank && !isDead) this.#reports.delete(name);
+    }
     if (this.#isReplica && this.#others.some(({ replica }) => replica.mayPause)) {
       this.#unsubscribe ??= this.#peer.on("suspect", () => this.#checkSuspects());
       this.#checkSuspects();
