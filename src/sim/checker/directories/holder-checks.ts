@@ -150,10 +150,19 @@ export function* callsResume(history: History): Iterable<Violation> {
       [toMs, toMs + checkIntervalMs],
     ]),
   ];
-  for (const { name, caller, called, settled = caller.exited ?? last } of history.calls.values()) {
+  // A new leader takes only `add` until each worker has told it which jobs it runs.
+  const takeovers = allTenures(history).map(({ from }) => from.at);
+  const awaitedWorkers = history.processes
+    .filter(({ slot }) => slot.concurrency > 0)
+    .flatMap((worker) => freezesOf(history, worker))
+    .flatMap(([fromMs, toMs]) =>
+      takeovers.flatMap((atMs): Span[] => (atMs >= fromMs - promptMs(history) && atMs <= toMs ? [[atMs, toMs]] : [])),
+    );
+  for (const { name, plan, caller, called, settled = caller.exited ?? last } of history.calls.values()) {
     if (settled.at - called.at <= promptMs(history)) continue;
     const freezes = freezesOf(history, caller).map(([from, to]): Span => [from, to + checkIntervalMs]);
-    const waitedMs = longestCalmMs([...disturbances, ...freezes], [called.at, settled.at]);
+    const workers = plan.kind === "add" ? [] : awaitedWorkers;
+    const waitedMs = longestCalmMs([...disturbances, ...freezes, ...workers], [called.at, settled.at]);
     if (waitedMs > promptMs(history))
       yield violation("prompt takeover", `${name} waited ${waitedMs} ms without a cause`, called, settled);
   }
