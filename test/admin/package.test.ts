@@ -6,7 +6,7 @@ const program = `
   const peer = await createPeer({ listen: { host: "127.0.0.1" } });
   const { url } = await serveAdmin(peer);
   const text = async (path) => (await fetch(url + path)).text();
-  console.log((await text("")).includes("<script"), (await text("metrics")).includes("hearsay_ready 0"));
+  console.log((await text("")).includes("<script"), (await text("metrics")).includes("hearsay_ready 1"));
   await peer.close();`;
 
 function output(type: string, code: string): string {

@@ -9,14 +9,18 @@ import { TestAuthority } from "../net/security/test-authority.js";
 import { linkedPeers, startTestPeer } from "../support/api/loopback.js";
 import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { patienceMs, until } from "../support/patience.js";
+import { freePorts } from "../support/ports.js";
 
 const token = "correct-horse-battery-staple";
 const get = (url: string, path: string, headers: Record<string, string> = {}) =>
   fetch(`${url}${path}`, { headers: { Connection: "close", ...headers } });
 
 describe("serveAdmin", () => {
-  test("serves a peer of createPeer, which is ready once it has found another peer", async () => {
-    const peer = await startTestPeer({ listen: { host: "127.0.0.1" } });
+  test("serves a peer of createPeer, which is ready once it has found another peer, if it has any to look for", async () => {
+    const lone = await serveAdmin(await startTestPeer({ listen: { host: "127.0.0.1" } }));
+    expect((await get(lone.url, "readyz")).status).toBe(200);
+    const [unused] = await freePorts(1);
+    const peer = await startTestPeer({ listen: { host: "127.0.0.1" }, peers: [`127.0.0.1:${unused}`] });
     const { url } = await serveAdmin(peer);
     expect(url).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/$/);
     expect(await (await get(url, "readyz")).json()).toEqual({

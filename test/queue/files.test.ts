@@ -39,6 +39,23 @@ test.each([
   await expect(network.until(all[1]!.queue.add("more", { waitMs: 5_000 }))).rejects.toThrow("the disk is full");
 });
 
+test("a write that fails while the replica closes is tried once more", async () => {
+  const { network, replica, add, counts } = await queueWorld();
+  const file = new TestDisk();
+  const first = await replica({ copies: 1, file });
+  await add(["a"]);
+  file.append = async () => {
+    await sleep(network.peers[0]!, 100);
+    file.content = Buffer.alloc(0);
+    throw new Error("it was deleted or replaced");
+  };
+  void first.queue.pause().catch(() => {});
+  await network.advance(10);
+  await network.until(first.peer.close());
+  await replica({ copies: 1, file: diskWith(file.content) });
+  expect(await counts()).toEqual({ ...empty, waiting: 1 });
+});
+
 test("a graceful restart of everything runs no job twice", async () => {
   const { network, replica, start, add, runs } = await queueWorld();
   const startAll = async () => [await replica({ file: "a" }), await replica({ file: "b" }), await start()];

@@ -126,7 +126,7 @@ test.each([{ maxJobs: 2 }, { maxBytes: 2 }])("with %o, a third job is refused at
 
 test("add names the missing replicas, and succeeds once they come", async () => {
   const { network, client, add, replica, counts } = await queueWorld();
-  await expect(add(["a"])).rejects.toThrow(/no replica.*copies: 1/);
+  await expect(add(["a"])).rejects.toThrow(/no replica.*dataDir/);
   await replica();
   await expect(add(["a"])).rejects.toThrow(/1 is missing.*copies: 1/);
   expect(await network.until(client.status())).toMatchObject({ missingCopies: 1 });

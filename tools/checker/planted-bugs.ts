@@ -231,8 +231,8 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     "drain reports losses",
     1,
     "replica",
-    "async handOver(deadline: number): Promise<void> {",
-    "async handOver(deadline: number): Promise<void> { return;",
+    "async handOver(deadline: number, isForced = false): Promise<void> {",
+    "async handOver(deadline: number, isForced = false): Promise<void> { return;",
   ),
   "leader-overwrites": queueBug(
     "no job lost",
@@ -251,7 +251,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
       const { length } = this.#group.replicas;
       this.most = Math.max(this.most ?? 0, length);
       if (this.#group.replicas.some(({ replica }) => replica.isDraining)) this.most = 0;
-      if (length === 1 && this.most > this.#settings.copies) this.most = +!this.copy.apply({ type: "clear" });`,
+      if (length === 1 && this.most > this.settings.copies) this.most = +!this.copy.apply({ type: "clear" });`,
   ),
   "counted-interruption": {
     ...queueBug(

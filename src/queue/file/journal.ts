@@ -124,9 +124,11 @@ export class Journal {
   /** Writes what is left, with a last try after a failure, unless the process counts as killed. */
   async close(): Promise<void> {
     if (this.#state === "closed") return;
+    if (this.#state === "current") this.flush();
+    // Only the end of that write may show that the file is gone.
+    if (this.#writing !== undefined) await this.#writing;
     this.checkFile();
     if (this.#state === "waiting") this.#retry();
-    else if (this.#state === "current") this.flush();
     if (this.#writing !== undefined) await this.#writing;
     this.#state = "closed";
     this.#cancelRetry?.();
