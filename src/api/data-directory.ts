@@ -36,6 +36,8 @@ export interface DataDirectory {
   disconnectAll(): void;
   /** Lists this process again if the directory was deleted, without waiting for the next check. It never rejects. */
   restore(): Promise<void>;
+  /** What the next job of this process must wait for, if anything, so that new processes can join it. */
+  pauseBeforeJob?(): Promise<void> | undefined;
   /** Calls the listener every few seconds, after the directory has been checked and, if it was deleted, restored. */
   onCheck(listener: () => void): void;
 }

@@ -50,7 +50,8 @@ export class Queues {
     const shared = hooks.dataDirectory?.path;
     const usesShared =
       shared !== undefined && store !== false && (dataDir === undefined || resolve(dataDir) === shared);
-    this.#handleOptions = usesShared ? limits : { store: false };
+    // A process that stores nothing still needs the other processes of its directory to store its queues.
+    this.#handleOptions = usesShared || (shared !== undefined && store === false) ? limits : { store: false };
     if (shared !== undefined && sandboxProgram.test(process.argv[1] ?? "")) noteWorker(peer);
     if (store === false) DirectoryStorage.of(peer)?.optOut();
     if (usesShared || !stores || hooks.schedule.isEnded) return;

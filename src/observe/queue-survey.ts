@@ -61,8 +61,11 @@ export async function withQueue<Result>(
 ): Promise<Result> {
   const listing = (await knownQueues(peer, waitMs)).find((known) => known.name === name);
   if (!listing?.replicas) {
-    const error = DirectoryStorage.of(peer)?.errorOf(name);
+    const directory = DirectoryStorage.of(peer);
+    const error = directory?.errorOf(name);
     if (error !== undefined) throw new HearsayError("storage", error);
+    // Its holder is changing.
+    if (directory?.hasFile(name)) return withHandle(peer, name, use);
     throw new HearsayError("no-responder", `no replica of the queue ${JSON.stringify(name)} is running`);
   }
   return withHandle(peer, name, use);

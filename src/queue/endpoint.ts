@@ -6,6 +6,7 @@ import type { Peer } from "../api/peer.js";
 import { Client } from "./client/client.js";
 import { Listeners } from "./client/listeners.js";
 import { placeOf } from "./file/locked-storage.js";
+import type { StoredFile } from "./file/queue-folder.js";
 import { Group, type GroupListener } from "./group/group.js";
 import { TroubleWatch } from "./health/trouble-watch.js";
 import { noteWorker, registryOf } from "./local-queues.js";
@@ -56,11 +57,11 @@ export class Endpoint implements GroupListener {
     return endpoint;
   }
 
-  static #starterOf(peer: Peer, { schedule }: ExtensionHooks): JobStarter {
+  static #starterOf(peer: Peer, { schedule, dataDirectory }: ExtensionHooks): JobStarter {
     const { byName } = registryOf<Endpoint>(peer);
     const replicas = (): LocalReplica[] =>
       [...byName.values()].flatMap((one) => (one.#replica ? (one.#replica.copy.journal ?? { isWriting: false }) : []));
-    if (!starters.has(peer)) starters.set(peer, new JobStarter(schedule, replicas));
+    if (!starters.has(peer)) starters.set(peer, new JobStarter(schedule, replicas, dataDirectory));
     return starters.get(peer)!;
   }
 
@@ -112,6 +113,7 @@ export class Endpoint implements GroupListener {
     const { storage } = settings;
     if (before !== undefined && (storage === undefined || placeOf(storage) === placeOf(before.settings.storage))) {
       giveWay!();
+      (before.settings.storage as StoredFile | undefined)?.setSpare?.(false);
       before.configure(settings);
       return before;
     }

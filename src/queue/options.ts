@@ -19,6 +19,9 @@ const attemptsMax = 1_000_000;
 const jobsMax = 5_000_000;
 const bytesMax = 1_073_741_824;
 
+/** The limits of a queue whose replicas name none. */
+export const defaultLimits = { maxJobs: 100_000, maxBytes: 67_108_864 } as const;
+
 /** The options of a replica. */
 export interface ReplicaSettings {
   readonly copies: number;
@@ -119,7 +122,8 @@ export function replicaSettingsOf(
   fileAt: (path: string) => QueueStorage,
 ): ReplicaSettings | undefined {
   checkNames(options, optionsOf.open);
-  const { file, adoptFrom, store = file !== undefined, copies = 2, maxJobs = 100_000, maxBytes = 67_108_864 } = options;
+  const { file, adoptFrom, store = file !== undefined, copies = 2 } = options;
+  const { maxJobs = defaultLimits.maxJobs, maxBytes = defaultLimits.maxBytes } = options;
   checkedCount("copies", copies);
   integer("maxJobs", maxJobs, 1, jobsMax);
   integer("maxBytes", maxBytes, 1, bytesMax);

@@ -1,6 +1,8 @@
 /** A process that stores a queue. It follows the leader or leads, and hands its jobs over before it leaves. */
+
 import { HearsayError } from "../api/errors.js";
 import type { Writable } from "../core/writable.js";
+import type { StoredFile } from "./file/queue-folder.js";
 import type { Group } from "./group/group.js";
 import { Leader } from "./leader/leader.js";
 import type { StoredJob } from "./model/job-index.js";
@@ -74,12 +76,7 @@ export class Replica implements OwnReplica {
     this.#opening = this.copy.open();
     await this.#opening;
     const before = this.state === "opening" ? replace?.() : undefined;
-    if (before !== undefined) {
-      before.#enter("ended");
-      this.copy.absorb(before.copy.store);
-      this.copy.journal?.rewriteSoon();
-      void before.copy.close().then(before.#markClosed);
-    }
+    if (before !== undefined) await this.#absorb(before);
     this.follower.opened();
     if (this.state === "opening") void this.#join();
   }
@@ -146,6 +143,17 @@ export class Replica implements OwnReplica {
     const lost = { map: queue, keys: unsaved.map(({ record }) => idOf(record)) };
     hooks.emit({ type: "storage", path: this.settings.storage?.path ?? "", message, lost });
     throw new HearsayError("storage", message);
+  }
+
+  /** The other file is deleted once this one has its jobs. It would otherwise bring them back at the next start. */
+  async #absorb(before: Replica): Promise<void> {
+    before.#enter("ended");
+    this.#group.announce({ replica: undefined });
+    this.copy.absorb(before.copy.store);
+    await this.copy.journal?.rewrite();
+    if (this.copy.isOnDisk) (before.settings.storage as StoredFile | undefined)?.deleteOnClose();
+    await before.copy.close();
+    before.#markClosed();
   }
 
   #enter(state: ReplicaState): void {

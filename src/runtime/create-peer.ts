@@ -116,6 +116,7 @@ export async function startPeer(given: PeerOptions = {}, watching: WatchOptions 
   const joining = new Joining(others, security !== undefined);
   const guessedIp = options.advertise === undefined && isEverywhere(host) ? likelyIp() : undefined;
   let setupBegunAt = 0;
+  let onStall: ((forMs: number) => void) | undefined;
   const driver = await Driver.start<PeerCore, PeerEvent>(
     {
       port: listenPort,
@@ -144,6 +145,7 @@ export async function startPeer(given: PeerOptions = {}, watching: WatchOptions 
       },
       late(forMs) {
         reporter.late(identity.id, forMs);
+        onStall?.(forMs);
         // A peer with `wires` is frozen deliberately by fault injection, so its stalls need no warning.
         if (watching.wires === undefined && driver.core.present > 1) warnOfPause(forMs);
       },
@@ -196,6 +198,7 @@ export async function startPeer(given: PeerOptions = {}, watching: WatchOptions 
       report: (message) => services.emitLoss({ type: "storage", path: open.path, message }),
     });
   const dataDirectory = directoryPeers?.directory;
+  if (dataDirectory !== undefined) onStall = (forMs) => dataDirectory.newcomers.noteStall(forMs);
   const runner: PeerRunner = {
     get address() {
       return driver.core.self.contact.address;

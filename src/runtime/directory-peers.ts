@@ -38,7 +38,9 @@ export class DirectoryPeers {
       secret: open.secret,
       entry: () => this.#entry(),
       knows: (name) => this.#knows(name),
+      isLinkedTo: (name) => peer.core.isLinkedTo(idOf(name)),
       meet: (strangers) => this.#meet(strangers),
+      connect: (other) => this.#connect(other),
       report: peer.report,
     });
   }
@@ -77,7 +79,7 @@ export class DirectoryPeers {
   }
 
   #knows(name: string): boolean {
-    const peer = this.#peer.core.peer(name.split("-")[0] as Contact["id"]);
+    const peer = this.#peer.core.peer(idOf(name));
     return (peer?.status === "alive" || peer?.status === "suspect") && processName(peer) === name;
   }
 
@@ -85,12 +87,15 @@ export class DirectoryPeers {
   #meet(strangers: readonly ProcessEntry[]): void {
     this.#strangers = new Map(strangers.map(({ name }) => [name, (this.#strangers.get(name) ?? 0) + 1]));
     for (const other of strangers) {
-      const obstacle = this.#obstacleTo(other);
-      if (obstacle === undefined) this.#peer.call((core, now) => core.connect(now, other));
+      this.#connect(other);
       if (this.#strangers.get(other.name) !== reportAtCheck) continue;
       const advice = `does not answer at ${other.address}. Unless it is stalled, check HEARSAY_LISTEN and HEARSAY_ADVERTISE`;
-      this.#peer.report(obstacle?.message ?? `${this.#subjectOf(other)} ${advice}`);
+      this.#peer.report(this.#obstacleTo(other)?.message ?? `${this.#subjectOf(other)} ${advice}`);
     }
+  }
+
+  #connect(other: ProcessEntry): void {
+    if (this.#obstacleTo(other) === undefined) this.#peer.call((core, now) => core.connect(now, other));
   }
 
   #obstacleTo(other: ProcessEntry): HearsayError | undefined {
@@ -117,6 +122,10 @@ export class DirectoryPeers {
   #subjectOf({ pid }: ProcessEntry): string {
     return `process ${pid}, which also uses the data directory ${this.#open.path},`;
   }
+}
+
+function idOf(process: string): Contact["id"] {
+  return process.split("-")[0] as Contact["id"];
 }
 
 function networkNamespace(): string {

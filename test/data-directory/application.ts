@@ -14,6 +14,8 @@ export const memberProgram = fileURLToPath(new URL("member.mjs", import.meta.url
 export interface Role {
   readonly adds?: boolean;
   readonly works?: boolean;
+  /** It adds a backlog, and each of its jobs blocks the event loop for this long. */
+  readonly blockMs?: number;
   readonly options?: object;
   /** It runs there, in a PID namespace of its own. */
   readonly container?: Machine;
@@ -30,8 +32,15 @@ export class Application {
     writeFileSync(this.#log, "");
   }
 
-  setupOf({ adds, works, options }: Role) {
-    return { name: `p${++this.#count}`, log: this.#log, adds, works, options: { dataDir: this.dataDir, ...options } };
+  setupOf({ adds, works, blockMs, options }: Role) {
+    return {
+      name: `p${++this.#count}`,
+      log: this.#log,
+      adds,
+      works,
+      blockMs,
+      options: { dataDir: this.dataDir, ...options },
+    };
   }
 
   start(role: Role) {

@@ -5,7 +5,7 @@ import { isMainThread, workerData } from "node:worker_threads";
 import { createPeer } from "hearsay";
 import { openQueue } from "hearsay/queue";
 
-const { name, log, options, adds, works } = isMainThread ? JSON.parse(process.argv[2]) : workerData;
+const { name, log, options, adds, works, blockMs } = isMainThread ? JSON.parse(process.argv[2]) : workerData;
 const write = (what, value = "") => appendFileSync(log, `${what} ${name} ${value}\n`);
 const peer = await createPeer(options).catch((error) => {
   write("failed", `${error.code}: ${error.message}`);
@@ -13,7 +13,12 @@ const peer = await createPeer(options).catch((error) => {
 });
 for (const type of ["storage", "queue-trouble"]) peer.on(type, ({ message }) => write(type, message));
 const mail = await openQueue(peer, "mail", { defaults: { maxCrashes: 1_000 } });
-if (works) mail.work((job) => write("ran", job.text()), { concurrency: 4 });
+if (blockMs) await Promise.all(Array.from({ length: 100 }, (_, number) => mail.add(`backlog-${number}`)));
+function run(job) {
+  write("ran", job.text());
+  if (blockMs) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, blockMs);
+}
+if (works) mail.work(run, { concurrency: blockMs ? 1 : 4 });
 process.once("SIGTERM", () => peer.drain({ timeoutMs: 60_000 }));
 write("started", peer.id);
 for (let number = 0; adds && !peer.isDraining; number++) {

@@ -36,6 +36,17 @@ test("the files move from a worker to the API, and both are deployed without a r
   expect([readdirSync(join(app.dataDir, "processes")), app.holder()]).toEqual([[], "free"]);
 });
 
+test("an API joins a holder whose jobs block it for longer than a dial waits, and gets the files", async () => {
+  const app = new Application();
+  await app.start({ works: true, blockMs: 4_000 }).started();
+  const api = app.start({ adds: true });
+  const apiId = await api.started();
+  await until(() => app.holder() === apiId, "the API holds the files");
+  await api.goesOn("added");
+  const runs = app.lines("ran").map(({ value }) => value);
+  expect(runs).toEqual([...new Set(runs)]);
+});
+
 test("a holder that stalls beyond its pause is replaced, and continues as a client", async () => {
   const app = new Application();
   const stalled = app.start({ adds: true, options: { maxPauseMs: 1_000 } });

@@ -4,9 +4,9 @@ import { copyFile, type FileHandle, link, open, rename } from "node:fs/promises"
 import { dirname } from "node:path";
 import { whenUnlocked } from "../../net/platform/file-locks.js";
 import { createFolder, removeDrafts, targetOf, writeWhole } from "../../storage/whole-file.js";
-import { FileLock, isShared, LockWatch } from "./lock.js";
+import { FileLock, hasOwnerEnded, type LockKind, LockWatch, lockKindOf } from "./lock.js";
 import { type LockedStorage, lockLostMessage } from "./locked-storage.js";
-import type { StoredFile } from "./queue-folder.js";
+import { inUseMessage, type StoredFile } from "./queue-folder.js";
 
 const readMaxBytes = 67_108_864;
 /**
@@ -24,12 +24,14 @@ export class DiskFile implements LockedStorage, StoredFile {
   readonly #watch: LockWatch;
   readonly #isHolder: (() => boolean) | undefined;
   #lock: FileLock | undefined;
+  #kind: LockKind | undefined;
   #deletesOnClose = false;
   #file: FileHandle | undefined;
 
   /** @param isHolder - for a file in a data directory: whether this process holds that directory */
   constructor(path: string, isHolder?: () => boolean) {
     this.#isHolder = isHolder;
+    this.#kind = isHolder && "shared";
     this.path = path;
     this.target = targetOf(path);
     this.#watch = new LockWatch(this.target);
@@ -37,8 +39,9 @@ export class DiskFile implements LockedStorage, StoredFile {
 
   async peek(): Promise<Uint8Array | undefined> {
     const target = this.target;
+    if (this.#isSpareInUse) return undefined;
     // The last holder of the directory has ended or been replaced, so a second read would only delay the takeover.
-    if (this.#isHolder !== undefined && isShared(target)) return undefined;
+    if (this.#isHolder !== undefined && lockKindOf(target) === "shared") return undefined;
     if (!existsSync(`${target}.lock`) || !statSync(target, { throwIfNoEntry: false })?.isFile()) return undefined;
     return await whenUnlocked(() => readAll(target));
   }
@@ -53,8 +56,10 @@ export class DiskFile implements LockedStorage, StoredFile {
   }
 
   isFree(): boolean {
-    if (this.#isHolder === undefined) return this.#watch.isFree();
-    return this.#isHolder() && (isShared(this.target) || this.#watch.isFree());
+    // The other process has worked on the jobs, so the copy of a spare replica is of no more use.
+    if (this.#kind === "spare" || this.#isHolder?.() === false) return false;
+    const kind = lockKindOf(this.target);
+    return kind === "spare" || (kind === "shared" && this.#kind === "shared") || this.#watch.isFree();
   }
 
   /** Only in a data directory. Elsewhere the application owns the file, and may delete it before it closes the peer. */
@@ -66,6 +71,21 @@ export class DiskFile implements LockedStorage, StoredFile {
     this.#deletesOnClose = true;
   }
 
+  setSpare(isSpare: boolean): void {
+    if (this.#kind === "shared" || isSpare === (this.#kind === "spare")) return;
+    this.#kind = isSpare ? "spare" : undefined;
+    this.#lock?.setKind(this.#kind);
+  }
+
+  delete(): void {
+    this.#lock!.check();
+    rmSync(this.target);
+  }
+
+  get #isSpareInUse(): boolean {
+    return this.#kind === "spare" && !this.#watch.isFree() && !hasOwnerEnded(this.target);
+  }
+
   async open(): Promise<Uint8Array> {
     const target = this.target;
     // A device or a pipe must be neither read nor replaced.
@@ -74,7 +94,8 @@ export class DiskFile implements LockedStorage, StoredFile {
     await createFolder(dirname(target));
     this.wasEmpty = false;
     if (this.#isHolder?.() === false) throw new Error(lockLostMessage);
-    this.#lock = new FileLock(target, this.#isHolder !== undefined);
+    if (this.#isSpareInUse) throw new Error(inUseMessage);
+    this.#lock = new FileLock(target, this.#kind);
     try {
       await removeDrafts(target);
       const content = await whenUnlocked(() => readAll(target));

@@ -52,8 +52,8 @@ export class Journal {
   readonly #marker = newMarker();
   #pending = new Backlog();
   #fileBytes = 0;
-  /** `stale`: the file must be rewritten. `waiting`: the same, but only after a backoff. */
-  #state: "current" | "stale" | "waiting" | "closed" = "stale";
+  /** `stale`: the file must be rewritten. `waiting`: the same, but only after a backoff. `deleted`: at the next change. */
+  #state: "current" | "stale" | "waiting" | "deleted" | "closed" = "stale";
   #writing: Promise<void> | undefined;
   #failures = 0;
   /** Set until a damaged file is set aside, which a full disk can delay: the jobs that were read from it. */
@@ -90,8 +90,11 @@ export class Journal {
   /** Queues a change that the store has applied. A group shares one block, whose checksum makes it atomic. */
   append(change: Change, bytes?: number): void {
     if (!("type" in change) && change.length === 0) return;
+    const isClock = "type" in change && change.type === "clock";
+    if (isClock) this.#writable.skewMs = change.skewMs;
+    if (isClock && this.#state === "deleted") return;
+    if (this.#state === "deleted") this.#state = "stale";
     this.#writable.appended += "type" in change ? 1 : change.length;
-    if ("type" in change && change.type === "clock") this.#writable.skewMs = change.skewMs;
     if (this.#state !== "waiting") this.#pending.push(change, bytes);
     if (this.error !== undefined) this.#writable.position = this.appended;
   }
@@ -116,15 +119,27 @@ export class Journal {
       this.#fail(new Error("it was deleted or replaced"));
   }
 
-  /** Writes the whole state before any further change, because the store has changed without `append`. */
-  rewriteSoon(): void {
+  /** Deletes the file of a queue that has nothing to keep, unless it is being written. */
+  deleteFile(): void {
+    if (this.#state !== "current" || this.#writing !== undefined || this.#pending.size > 0) return;
+    try {
+      this.#locked?.delete?.();
+      this.#state = "deleted";
+    } catch {
+      // Windows can't delete an open file, and a write reports any other cause.
+    }
+  }
+
+  /** Writes the whole state, because the store has changed without `append`. A failure sets {@link error}. */
+  async rewrite(): Promise<void> {
     if (this.#state === "current") this.#retry();
+    await this.#writing;
   }
 
   /** Writes what is left, with a last try after a failure, unless the process counts as killed. */
   async close(): Promise<void> {
     if (this.#state === "closed") return;
-    if (this.#state === "current") this.flush();
+    this.flush();
     // Only the end of that write may show that the file is gone.
     if (this.#writing !== undefined) await this.#writing;
     this.checkFile();

@@ -37,13 +37,30 @@ function isHeldByThread(path: string, descriptor: unknown): boolean {
     : Date.now() - Number(mtimeMs) <= abandonedMs;
 }
 
-/** Whether the lock of a file was taken by a holder of its data directory. The next holder need not wait for that one. */
-export function isShared(file: string): boolean {
+/**
+ * Which lock a process has taken, if not an ordinary one:
+ *
+ * - `shared`: it holds the file's data directory, so the next holder need not wait for it.
+ * - `spare`: nothing in that process has asked for the file, so anybody may take it.
+ */
+export type LockKind = "shared" | "spare";
+
+function contentOf(file: string): { readonly kind?: LockKind; readonly host?: string } | undefined {
   try {
-    return JSON.parse(readFileSync(`${file}.lock`, "utf8")).isShared === true;
+    return JSON.parse(readFileSync(`${file}.lock`, "utf8"));
   } catch {
-    return false;
+    return undefined;
   }
+}
+
+/** The kind of a file's lock. Undefined for an ordinary one, or none. */
+export function lockKindOf(file: string): LockKind | undefined {
+  return contentOf(file)?.kind;
+}
+
+/** Whether the owner of a file's lock was on this host, and no longer runs. */
+export function hasOwnerEnded(file: string): boolean {
+  return contentOf(file)?.host === hostname() && runningOwnerOf(`${file}.lock`) === undefined;
 }
 
 function runningOwnerOf(path: string): number | undefined {
@@ -94,35 +111,32 @@ export class FileLock {
   readonly #inode: bigint;
   #renewal: NodeJS.Timeout | undefined;
 
-  /**
-   * @param isOfHolder - whether this process holds the file's data directory
-   * @throws Error if a running process has the file; the errors of Node.js
-   */
-  constructor(file: string, isOfHolder = false) {
+  /** @throws Error if a running process has the file; the errors of Node.js */
+  constructor(file: string, kind?: LockKind) {
     this.#path = `${file}.lock`;
-    const owner = isOfHolder && isShared(file) ? undefined : runningOwnerOf(this.#path);
+    const before = lockKindOf(file);
+    const owner =
+      before === "spare" || (before === "shared" && kind === "shared") ? undefined : runningOwnerOf(this.#path);
     if (owner !== undefined)
       throw new Error(
         `process ${owner} already uses it, according to ${this.#path}; give each replica of each queue its own file`,
       );
     rmSync(this.#path, { force: true });
     this.#descriptor = openSync(this.#path, "wx", 0o600);
-    const content = JSON.stringify({
-      pid: process.pid,
-      host: hostname(),
-      start: startOf(process.pid),
-      lockedAt: Date.now(),
-      isRenewed: true,
-      descriptor: this.#descriptor,
-      isShared: isOfHolder || undefined,
-    });
     this.#inode = fstatSync(this.#descriptor, { bigint: true }).ino;
+    this.setKind(kind);
+    this.#renewLater();
+  }
+
+  setKind(kind: LockKind | undefined): void {
+    const owner = { pid: process.pid, host: hostname(), start: startOf(process.pid), descriptor: this.#descriptor };
+    const content = JSON.stringify({ ...owner, lockedAt: Date.now(), isRenewed: true, kind });
     try {
-      writeSync(this.#descriptor, content);
+      // Others must never read it empty, so spaces overwrite the end of a longer content.
+      writeSync(this.#descriptor, content.padEnd(fstatSync(this.#descriptor).size), 0);
     } catch {
       // On a full disk, an empty lock still shows a takeover.
     }
-    this.#renewLater();
   }
 
   /** @throws Error if the lock was lost */

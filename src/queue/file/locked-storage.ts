@@ -11,6 +11,8 @@ export interface LockedStorage extends QueueStorage {
   isHeld(): boolean;
   /** Whether the process that took the lock has released it or died. That may show only after repeated calls. */
   isFree(): boolean;
+  /** Deletes the file, and keeps its lock. Only `replace` may follow. */
+  delete?(): void;
   /** Whether the file has been deleted since its last write. */
   isDeleted?(): boolean;
   /** Whether `open` has found a file without any bytes, as opposed to no file. */

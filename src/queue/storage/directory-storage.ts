@@ -1,4 +1,5 @@
 /** The queues of a peer's data directory: which ones it stores, with which options, and who holds their files. */
+
 import type { DataDirectory } from "../../api/data-directory.js";
 import { closedError, HearsayError } from "../../api/errors.js";
 import type { ExtensionHooks } from "../../api/extension.js";
@@ -6,6 +7,7 @@ import type { Peer } from "../../api/peer.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { QueueFolder } from "../file/queue-folder.js";
 import { registryOf } from "../local-queues.js";
+import { defaultLimits } from "../options.js";
 import { Holder } from "./holder.js";
 import { mergedOptions, type ProcessTraits, type Published, type ReplicaOptions, Requests } from "./requests.js";
 import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy, StoredQueues } from "./stored-queues.js";
@@ -76,7 +78,7 @@ export class DirectoryStorage implements StoragePolicy {
     publish();
     registryOf(peer).onFirstWorker = publish;
     peer.onDrain(publish);
-    requests.onChange(() => this.#passErrorsOn());
+    requests.onChange((queues) => this.#passErrorsOn(queues));
     requests.onChange(() => this.#checkReplacedHolders());
     if (hooks.peer(peer.id)!.isObserver) return;
     hooks.schedule.after(settledMs, () => {
@@ -114,6 +116,10 @@ export class DirectoryStorage implements StoragePolicy {
     return !holder.changes.isEnded;
   }
 
+  hasFile(queue: string): boolean {
+    return this.#folder.queues().includes(queue);
+  }
+
   /** Why the holder can't store a queue. */
   errorOf(queue: string): string | undefined {
     const requests = this.#requests.byQueue.get(queue) ?? [];
@@ -127,14 +133,19 @@ export class DirectoryStorage implements StoragePolicy {
     return requests.some(needsReplicas) ? "wanted" : "none";
   }
 
-  /** An option stays when the process that has asked for it ends, or each run of a script would change the limits. */
+  /**
+   * The process that has asked for an option may only be restarting, so a raised limit stays, and so does the number of
+   * copies among several machines. Any other option ends with its process, or one script could block the application.
+   */
   optionsOf({ requests, options: before }: QueueFacts): ReplicaOptions {
     const local = mergedOptions(requests.filter((request) => this.#isLocal(request)));
     const all = mergedOptions(requests);
+    const limit = (name: "maxJobs" | "maxBytes"): number | undefined =>
+      local[name] ?? all[name] ?? ((before[name] ?? 0) > defaultLimits[name] ? before[name] : undefined);
     return {
-      copies: local.copies ?? all.copies ?? before.copies ?? (this.#hooks.hasContacts ? 2 : 1),
-      maxJobs: local.maxJobs ?? all.maxJobs ?? before.maxJobs,
-      maxBytes: local.maxBytes ?? all.maxBytes ?? before.maxBytes,
+      copies: local.copies ?? all.copies ?? (this.#hooks.hasContacts ? (before.copies ?? 2) : 1),
+      maxJobs: limit("maxJobs"),
+      maxBytes: limit("maxBytes"),
       adoptFrom: local.adoptFrom ?? all.adoptFrom ?? before.adoptFrom,
     };
   }
@@ -185,10 +196,10 @@ export class DirectoryStorage implements StoragePolicy {
   }
 
   /** The holder's log may be the one that nobody reads. */
-  #passErrorsOn(): void {
-    if (this.#holder.state !== "waiting") return;
+  #passErrorsOn(queues: ReadonlySet<string>): void {
+    if (this.#holder.state === "holding" || this.#holder.state === "failing") return;
     for (const queue of this.#reported.keys()) if (this.errorOf(queue) === undefined) this.#reported.delete(queue);
-    for (const queue of this.#requests.byQueue.keys()) {
+    for (const queue of queues) {
       const error = this.errorOf(queue);
       if (error === undefined || error === this.#reported.get(queue) || this.#requests.own(queue).use === undefined)
         continue;

@@ -26,9 +26,17 @@ export function storeForFactory(
   const queues = new StoredQueues(context, new FactoryPolicy(peer, options, folder !== undefined));
   queues.start();
   // A replica that begins to drain leaves a place, and says so only to the members of its queue.
-  const changed = hooks.schedule.once(() => peer.isDraining || queues.changed());
+  const changed = new Set<string>();
+  const reviewSoon = hooks.schedule.once(() => {
+    const names = [...changed];
+    changed.clear();
+    if (!peer.isDraining) queues.changed(names);
+  });
   void (async () => {
-    for await (const _ of peer.presence(`${queuePrefix}*`).changes()) changed();
+    for await (const { map } of peer.presence(`${queuePrefix}*`).changes()) {
+      changed.add(map.slice(queuePrefix.length));
+      reviewSoon();
+    }
   })();
   return queues;
 }

@@ -194,7 +194,9 @@ export class Holder {
             stopProbe = undefined;
             if (!hasAnswered) finish(true);
           });
-        } else if (!isAsking && other.hasWorked && rankOf(this.#parts.traits()) === 0) {
+        }
+        // A busy worker is suspect most of the time.
+        if (!isAsking && other?.hasWorked && rankOf(this.#parts.traits()) === 0) {
           isAsking = true;
           void hooks.ask(other.id, moveTopic, Buffer.from(directory.self), moveTimeoutMs).then(() => {
             isAsking = false;

@@ -4,6 +4,7 @@
  */
 import { processName } from "../../api/data-directory.js";
 import type { ExtensionHooks } from "../../api/extension.js";
+import type { Change } from "../../api/maps/changes.js";
 import type { Presence, Present } from "../../api/maps/shared-maps.js";
 import { json } from "../../api/messages/payload.js";
 import type { Peer } from "../../api/peer.js";
@@ -61,17 +62,25 @@ export class Requests {
   readonly #writable: Writable<Requests> = this;
   /** Whether the requests from before this peer's start are known. */
   readonly isReady: boolean = false;
-  /** By queue, including this peer's. */
-  readonly byQueue: ReadonlyMap<string, readonly Published<QueueRequest>[]> = new Map();
   readonly processes: readonly Published<ProcessTraits>[] = [];
+  readonly #byQueue = new Map<string, readonly Published<QueueRequest>[]>();
+  /** By queue, including this peer's. */
+  readonly byQueue: ReadonlyMap<string, readonly Published<QueueRequest>[]> = this.#byQueue;
   readonly #hooks: ExtensionHooks;
   readonly #presence: Presence;
+  readonly #self: Published<object>;
   /** By queue, the part of each handle and of each stored replica. */
   readonly #own = new Map<string, Map<object, QueueRequest>>();
+  /** By key, this peer's entries in JSON. */
   readonly #published = new Map<string, string>();
-  readonly #listeners: (() => void)[] = [];
+  /** The keys of this peer's entries that may be outdated. */
+  readonly #unpublished = new Set<string>();
+  /** The queues whose requests have changed since the listeners were called. A process may have thousands of others. */
+  #changed = new Set<string>();
+  readonly #listeners: ((queues: ReadonlySet<string>) => void)[] = [];
   readonly #refreshSoon: () => void;
   #traits: ProcessTraits | undefined;
+  #hasDirectories = false;
   #failures = 0;
 
   static of(peer: Peer, hooks: ExtensionHooks): Requests {
@@ -81,6 +90,7 @@ export class Requests {
 
   private constructor(peer: Peer, hooks: ExtensionHooks) {
     this.#hooks = hooks;
+    this.#self = { id: peer.id, process: processName(hooks.peer(peer.id)!) };
     this.#presence = peer.presence(listName);
     this.#refreshSoon = hooks.schedule.once(() => hooks.schedule.runner.isolated(() => this.#refresh()));
     const updates = this.#presence.changes();
@@ -91,8 +101,8 @@ export class Requests {
     );
   }
 
-  /** Calls the listener after each change. */
-  onChange(listener: () => void): void {
+  /** Calls the listener after each change, with the queues that it concerns. */
+  onChange(listener: (queues: ReadonlySet<string>) => void): void {
     this.#listeners.push(listener);
   }
 
@@ -104,12 +114,14 @@ export class Requests {
     else parts.set(owner, part);
     if (parts.size === 0) this.#own.delete(queue);
     else this.#own.set(queue, parts);
+    this.#unpublished.add(queueKeyPrefix + queue);
     this.#refreshSoon();
   }
 
   setTraits(traits: ProcessTraits): void {
     if (JSON.stringify(traits) === JSON.stringify(this.#traits)) return;
     this.#traits = traits;
+    this.#unpublished.add(processKey);
     this.#refreshSoon();
   }
 
@@ -134,61 +146,78 @@ export class Requests {
     return [...this.#own.keys()].some((queue) => this.own(queue).use !== undefined);
   }
 
-  async #watch(updates: AsyncIterable<unknown>): Promise<void> {
+  async #watch(updates: AsyncIterable<Change<Present>>): Promise<void> {
+    for (const entry of this.#presence.list()) this.#take(entry, valueIn(entry));
     this.#writable.isReady = true;
     this.#refreshSoon();
-    for await (const _ of updates) this.#refreshSoon();
+    for await (const { value, before } of updates) {
+      const entry = value ?? before;
+      if (entry !== undefined) this.#take(entry, value && valueIn(value));
+    }
+  }
+
+  /** This peer's own entries count from the moment when it publishes them. */
+  #take({ key, peer }: Present, value: object | undefined): void {
+    const process = processName(peer);
+    if (process === this.#self.process) return;
+    this.#apply(key, { id: peer.id!, process }, value);
+    this.#refreshSoon();
+  }
+
+  #apply(key: string, publisher: Published<object>, value: object | undefined): void {
+    const replace = <Value>(all: readonly Published<Value>[]): Published<Value>[] => [
+      ...all.filter(({ process }) => process !== publisher.process),
+      ...(value === undefined ? [] : [{ ...value, ...publisher } as Published<Value>]),
+    ];
+    if (key === processKey) this.#writable.processes = replace(this.processes);
+    if (!key.startsWith(queueKeyPrefix)) return;
+    const queue = key.slice(queueKeyPrefix.length);
+    const requests = replace(this.#byQueue.get(queue) ?? []);
+    if (requests.length === 0) this.#byQueue.delete(queue);
+    else this.#byQueue.set(queue, requests);
+    this.#changed.add(queue);
   }
 
   #refresh(): void {
-    const processes = this.#presence.list().filter(({ key }) => key === processKey);
-    // Only a data directory stores native queues by itself, so a network without one is spared their requests.
-    this.#publish(this.#traits !== undefined || processes.length > 0);
-    if (!this.isReady) return;
-    const entries = this.#presence.list();
-    const byQueue = new Map<string, Published<QueueRequest>[]>();
-    for (const entry of entries) {
-      if (!entry.key.startsWith(queueKeyPrefix)) continue;
-      const queue = entry.key.slice(queueKeyPrefix.length);
-      byQueue.set(queue, [...(byQueue.get(queue) ?? []), ...valuesOf<QueueRequest>(entry)]);
-    }
-    this.#writable.byQueue = byQueue;
-    this.#writable.processes = entries.flatMap((entry) =>
-      entry.key === processKey ? valuesOf<ProcessTraits>(entry) : [],
-    );
-    for (const listener of this.#listeners) listener();
-  }
-
-  #publish(hasDirectories: boolean): void {
-    const wanted = new Map<string, object>(this.#traits && [[processKey, this.#traits]]);
-    for (const queue of this.#own.keys()) {
-      const request = this.own(queue);
-      if (hasDirectories || request.isBullmq) wanted.set(queueKeyPrefix + queue, request);
+    // Only a data directory stores native queues by itself, so a network that has had none is spared their requests.
+    if (!this.#hasDirectories && (this.#traits !== undefined || this.processes.length > 0)) {
+      this.#hasDirectories = true;
+      for (const queue of this.#own.keys()) this.#unpublished.add(queueKeyPrefix + queue);
     }
     try {
-      for (const key of this.#published.keys()) {
-        if (wanted.has(key)) continue;
-        this.#presence.untrack(key);
-        this.#published.delete(key);
-      }
-      for (const [key, value] of wanted) {
-        const text = JSON.stringify(value);
-        if (text !== this.#published.get(key)) this.#presence.track(key, json(value));
-        this.#published.set(key, text);
-      }
+      for (const key of this.#unpublished) this.#publish(key);
       this.#failures = 0;
     } catch {
       // Full shared maps refuse the entry. The queues' own entries report that.
       this.#hooks.schedule.after(repeatDelayMs(this.#failures++), this.#refreshSoon);
     }
+    const changed = this.#changed;
+    this.#changed = new Set();
+    if (this.isReady) for (const listener of this.#listeners) listener(changed);
+    else this.#changed = changed;
+  }
+
+  #publish(key: string): void {
+    const queue = key.slice(queueKeyPrefix.length);
+    const request = key !== processKey && this.#own.has(queue) ? this.own(queue) : undefined;
+    const value = key === processKey ? this.#traits : this.#hasDirectories || request?.isBullmq ? request : undefined;
+    const text = JSON.stringify(value);
+    if (text !== this.#published.get(key)) {
+      if (value === undefined) this.#presence.untrack(key);
+      else this.#presence.track(key, json(value));
+      if (value === undefined) this.#published.delete(key);
+      else this.#published.set(key, text);
+      this.#apply(key, this.#self, value);
+    }
+    this.#unpublished.delete(key);
   }
 }
 
-/** The value of an entry, or none if a later release has written another format. */
-function valuesOf<Value>(entry: Present): Published<Value>[] {
+/** The value of an entry. Undefined if a later release has written another format. */
+function valueIn(entry: Present): object | undefined {
   try {
-    return [{ ...entry.json<Value>(), id: entry.peer.id!, process: processName(entry.peer) }];
+    return Object(entry.json<object>());
   } catch {
-    return [];
+    return undefined;
   }
 }

@@ -3,7 +3,7 @@ import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import { backoffMs } from "../../core/timing/backoff.js";
 import { Endpoint } from "../endpoint.js";
-import type { QueueFolder, StoredFile } from "../file/queue-folder.js";
+import { inUseMessage, type QueueFolder, type StoredFile } from "../file/queue-folder.js";
 import { erasedLabel } from "../model/entries.js";
 import { checkName, type ReplicaSettings, replicaSettingsOf } from "../options.js";
 import type { Replica } from "../replica.js";
@@ -35,6 +35,8 @@ export class StoredQueue {
     | { readonly endpoint: Endpoint; readonly replica: Replica; readonly file: StoredFile | undefined }
     | undefined;
   #options: ReplicaOptions = {};
+  #isAskedFor = false;
+  #unopened: StoredFile | undefined;
   #steps: Promise<unknown> = Promise.resolve();
   #pendingSteps = 0;
   #failure: { readonly message: string; readonly count: number; readonly retryAt: number } | undefined;
@@ -50,6 +52,19 @@ export class StoredQueue {
 
   get options(): ReplicaOptions {
     return this.#options;
+  }
+
+  /**
+   * Whether the application has used the queue through this factory. The replica is then as binding as one of
+   * `openQueue`. Any other gives way to a handle or factory that wants the queue or the file.
+   */
+  get isAskedFor(): boolean {
+    return this.#isAskedFor;
+  }
+
+  /** Whether a process whose application uses the queue has taken the file. */
+  get hasYielded(): boolean {
+    return this.#context.isBullmq && !this.#isAskedFor && this.replica?.state === "displaced";
   }
 
   get isBusy(): boolean {
@@ -104,15 +119,7 @@ export class StoredQueue {
    * @param deletesFile - is asked at the moment when the replica ends
    */
   stop(deletesFile: () => boolean = () => false): Promise<void> {
-    return this.#step(async () => {
-      const running = this.#running;
-      if (running !== undefined && deletesFile()) running.file?.deleteOnClose();
-      this.#running = this.#failure = undefined;
-      this.publish();
-      // A replica that ends with unsaved jobs has reported them.
-      await running?.endpoint.endReplica(running.replica).catch(() => {});
-      await running?.endpoint.release().catch(() => {});
-    });
+    return this.#step(() => this.#stop(deletesFile()));
   }
 
   /** Resolves when the end of the peer has closed the file. */
@@ -139,28 +146,45 @@ export class StoredQueue {
 
   async #start(isAsked: boolean): Promise<void> {
     const { peer, hooks, folder } = this.#context;
+    const isBinding = isAsked && this.#context.isBullmq;
+    if (isBinding && !this.#isAskedFor) {
+      this.replica?.copy.journal?.checkLock();
+      if (this.hasYielded) await this.#stop();
+      this.#isAskedFor = true;
+    }
     if (this.#running !== undefined) {
       this.#running.replica.configure(this.#settings(this.#running.file));
-      if (isAsked && this.#context.isBullmq) this.#running.endpoint.onReplicaTaken = undefined;
-      return;
+      if (!isBinding) return;
+      this.#running.endpoint.onReplicaTaken = undefined;
+      return this.#running.file?.setSpare?.(false);
     }
     checkName(this.name);
     const endpoint = Endpoint.acquire(peer, hooks, this.name);
     try {
-      const mayTake = isAsked && this.#context.isBullmq && endpoint.onReplicaTaken !== undefined;
+      const mayTake = this.#isAskedFor && endpoint.onReplicaTaken !== undefined;
       if (endpoint.hasReplica && !mayTake) return await endpoint.release();
-      const file = folder?.fileOf(this.name);
+      // It is kept between tries, because only repeated looks show that a lock of another host was abandoned.
+      const file = this.#unopened ?? folder?.fileOf(this.name);
+      this.#unopened = file;
+      file?.setSpare?.(this.#context.isBullmq && !this.#isAskedFor);
       const onTaken = (): void => void this.#giveWay();
-      // The options of a factory that the application has used for this queue are as binding as those of `openQueue`.
-      const replica = await endpoint.startReplica(
-        this.#settings(file),
-        isAsked && this.#context.isBullmq ? undefined : onTaken,
-      );
+      const replica = await endpoint.startReplica(this.#settings(file), this.#isAskedFor ? undefined : onTaken);
+      this.#unopened = undefined;
       this.#running = { endpoint, replica, file: replica.settings.storage as StoredFile | undefined };
     } catch (error) {
       await endpoint.release();
       throw error;
     }
+  }
+
+  async #stop(deletesFile = false): Promise<void> {
+    const running = this.#running;
+    if (deletesFile) running?.file?.deleteOnClose();
+    this.#running = this.#failure = undefined;
+    this.publish();
+    // A replica that ends with unsaved jobs has reported them.
+    await running?.endpoint.endReplica(running.replica).catch(() => {});
+    await running?.endpoint.release().catch(() => {});
   }
 
   #giveWay(): Promise<void> {
@@ -186,7 +210,8 @@ export class StoredQueue {
       this.#failure = { message, count, retryAt: hooks.schedule.now + backoffMs(count - 1, retryFirstMs, retryMaxMs) };
     }
     if (isAsked) throw error;
-    if (message === before?.message || peer.isDraining) return;
+    // Two processes may give their factories one directory, as long as they use different queues.
+    if (message === before?.message || peer.isDraining || message.endsWith(inUseMessage)) return;
     hooks.emit({
       type: "storage",
       path: "",

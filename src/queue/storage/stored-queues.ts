@@ -51,13 +51,18 @@ export class StoredQueues {
   constructor(context: StorageContext, policy: StoragePolicy) {
     this.#context = context;
     this.#policy = policy;
-    context.requests.onChange(() => this.changed());
+    let isFirst = true;
+    context.requests.onChange((queues) => {
+      // The files may have been listed before the requests were known.
+      this.changed(isFirst ? this.#names() : queues);
+      isFirst = false;
+    });
     context.hooks.onClose(() => this.close());
   }
 
-  /** Something has changed that the policy reads. */
-  changed(): void {
-    this.#review();
+  /** Something has changed that the policy reads for these queues. */
+  changed(queues: Iterable<string>): void {
+    this.#review(queues);
     this.#reviewLater();
   }
 
@@ -74,7 +79,7 @@ export class StoredQueues {
       this.#kept.add(name);
       this.#own.add(name);
     }
-    this.#context.hooks.schedule.soon(() => this.#review());
+    this.#context.hooks.schedule.soon(() => this.changed(this.#names()));
   }
 
   /** Opens the files that have appeared since the start: from a backup, or from a holder of a deleted directory. */
@@ -83,7 +88,7 @@ export class StoredQueues {
       !this.#kept.has(name) && !this.#leaving.has(name) && this.#policy.interestIn(this.#factsOf(name)) !== "declined";
     const names = this.#context.folder?.queues().filter(isNew) ?? [];
     for (const name of names) this.#kept.add(name);
-    if (names.length > 0) this.#review();
+    this.#review(names);
   }
 
   /** Stores a queue for the application. @throws HearsayError as a rejection: see `openQueue` */
@@ -144,10 +149,14 @@ export class StoredQueues {
     });
   }
 
-  #review(): void {
+  #names(): Set<string> {
+    return new Set([...this.#context.requests.byQueue.keys(), ...this.#kept, ...this.#queues.keys()]);
+  }
+
+  #review(names?: Iterable<string>): void {
     const { requests, hooks } = this.#context;
     if (!this.#isRunning || !requests.isReady) return;
-    for (const name of new Set([...requests.byQueue.keys(), ...this.#kept, ...this.#queues.keys()])) {
+    for (const name of names ?? this.#names()) {
       const known = this.#queues.get(name);
       if (known?.isBusy || this.#leaving.has(name)) {
         this.#reviewLater();
@@ -173,7 +182,8 @@ export class StoredQueues {
     const options = this.#policy.optionsOf(facts);
     this.#kept.add(queue.name);
     queue.publish();
-    if (queue.isErased && !asked.some(({ use }) => use !== undefined)) void this.#dropErased(queue, asked);
+    if (queue.hasYielded) void this.#drop(queue, () => false);
+    else if (queue.isErased && !asked.some(({ use }) => use !== undefined)) void this.#dropErased(queue, asked);
     else if (interest === "declined" && (queue.otherReplicas >= settings.copies || copy.store.isBlank))
       void this.#leave(queue);
     else if (!areEqual(options, queue.options)) void this.#start(queue, options);
@@ -190,7 +200,9 @@ export class StoredQueues {
     this.#leaving.add(queue.name);
     if (others > 0) await this.#pause();
     const isUnused = (): boolean => queue.isErased && !requests.byQueue.get(queue.name)?.some(({ use }) => use);
-    if (this.#isRunning && isUnused()) await this.#drop(queue, isUnused);
+    // Clients of a factory may have published no request, as those of release 0.6, and still need the replica.
+    if (this.#isRunning && isUnused() && queue.isAskedFor) queue.replica!.copy.journal?.deleteFile();
+    else if (this.#isRunning && isUnused()) await this.#drop(queue, isUnused);
     this.#leaving.delete(queue.name);
   }
 
@@ -211,6 +223,7 @@ export class StoredQueues {
 
   async #drop(queue: StoredQueue, deletesFile: () => boolean): Promise<void> {
     this.#kept.delete(queue.name);
+    if (!queue.isAskedFor) this.#own.delete(queue.name);
     await queue.stop(deletesFile);
     this.#reviewLater();
   }

@@ -98,6 +98,9 @@ export class Claims {
   async claim(claimer: object, terms: ClaimTerms, isWanted: () => boolean): Promise<Grant> {
     const isOver = (): boolean => this.#isStopped || this.#closed.has(claimer) || !isWanted();
     for (let failures = 0; !isOver(); failures++) {
+      const pause = this.#group.hooks.dataDirectory?.pauseBeforeJob?.();
+      if (pause !== undefined) await pause;
+      if (isOver()) break;
       if (!this.#claimers.has(claimer) && this.#claimers.add(claimer).size === 1) this.#host.announce();
       const session = this.#host.session();
       const grant = session === undefined ? undefined : await this.#ask(claimer, session, terms);

@@ -5,6 +5,7 @@
  * before each of these turns, an `add` would take seconds. So only the next handler waits for a time slice, which lets
  * requests pass the rest of the batch, and a long handler is followed by a break in which the replicas can write.
  */
+import type { DataDirectory } from "../../api/data-directory.js";
 import type { Schedule } from "../../api/scheduling/schedule.js";
 import { Queue } from "../../core/collections/queue.js";
 
@@ -25,11 +26,13 @@ export interface LocalReplica {
 export class JobStarter {
   readonly #schedule: Schedule;
   readonly #replicas: () => readonly LocalReplica[];
+  readonly #directory: DataDirectory | undefined;
   readonly #starts = new Queue<() => void>();
   readonly #waits: (() => void)[] = [];
   #state: "idle" | "starting" | "resting" = "idle";
 
-  constructor(schedule: Schedule, replicas: () => readonly LocalReplica[]) {
+  constructor(schedule: Schedule, replicas: () => readonly LocalReplica[], directory?: DataDirectory) {
+    this.#directory = directory;
     this.#schedule = schedule;
     this.#replicas = replicas;
   }
@@ -52,6 +55,12 @@ export class JobStarter {
 
   readonly #step = (): void => {
     const { slices, runner } = this.#schedule;
+    const pause = this.#starts.size > 0 ? this.#directory?.pauseBeforeJob?.() : undefined;
+    if (pause !== undefined) {
+      this.#stop("resting");
+      void pause.then(() => this.#schedule.isEnded || this.#resume());
+      return;
+    }
     const start = this.#starts.shift();
     if (start === undefined) {
       this.#stop("idle");

@@ -1,9 +1,11 @@
 /** A data directory on a real disk, from the start of a peer to its end. */
+
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { DataDirectory, DirectoryLock, ProcessListener } from "../../api/data-directory.js";
 import { createOnce, directoryError, layoutOf, prepareDirectory } from "./layout.js";
 import { passLock, readLock } from "./lock.js";
+import { Newcomers } from "./newcomers.js";
 import { listProcesses, type ProcessEntry, readEntry, removeProcess, runningOf, writeEntry } from "./processes.js";
 import { connectTo, ProcessSocket, socketNameOf } from "./sockets.js";
 
@@ -19,8 +21,10 @@ export interface DirectoryUser {
   entry(): ProcessEntry;
   /** Whether the peer knows a process as a member of its network. */
   knows(process: string): boolean;
+  isLinkedTo(process: string): boolean;
   /** Gets the running processes that the peer does not know, after each check. */
   meet(strangers: readonly ProcessEntry[]): void;
+  connect(process: ProcessEntry): void;
   report(message: string): void;
 }
 
@@ -28,6 +32,7 @@ export interface DirectoryUser {
 export class DiskDirectory implements DataDirectory {
   readonly path: string;
   readonly self: string;
+  readonly newcomers: Newcomers;
   readonly #folder: string;
   readonly #user: DirectoryUser;
   readonly #listeners: (() => void)[] = [];
@@ -46,6 +51,12 @@ export class DiskDirectory implements DataDirectory {
     this.self = self;
     this.#folder = layoutOf(path).processes;
     this.#user = user;
+    this.newcomers = new Newcomers(this.#folder, {
+      knows: (name) => name === self || user.knows(name),
+      isLinkedTo: (name) => name === self || user.isLinkedTo(name),
+      isHolder: () => this.#isHolder(),
+      connect: (entry) => this.#isClosed || user.connect(entry),
+    });
   }
 
   /** Creates the socket of this process. @throws HearsayError `storage` as a rejection */
@@ -101,6 +112,10 @@ export class DiskDirectory implements DataDirectory {
   async restore(): Promise<void> {
     // The next check reports a failure.
     await this.#stayListed().catch(() => {});
+  }
+
+  pauseBeforeJob(): Promise<void> | undefined {
+    return this.newcomers.pause();
   }
 
   onCheck(listener: () => void): void {

@@ -31,7 +31,8 @@ export function withObserverQueue(
     `stopped before ${unfinished}`,
     async (peer, output) => {
       try {
-        if (creates && DirectoryStorage.of(peer) !== undefined) await createQueue(peer, name, options.timeout, output);
+        if (creates && DirectoryStorage.of(peer)?.hasFile(name) === false)
+          await createQueue(peer, name, options.timeout, output);
         const working = withQueue(peer, name, options.timeout, (queue) => work(queue, output, peer));
         return await (longWork === undefined ? withProgress(output, "waiting for the queue", working) : working);
       } catch (error) {

@@ -1,0 +1,100 @@
+/**
+ * Lets processes join one whose jobs block its event loop.
+ *
+ * Joining takes a dozen round trips, and such a process has one turn between two jobs. With jobs of a few seconds, a new
+ * API or a script would never reach it, although it may hold the files. So it starts no job for a moment when it finds
+ * an unknown process in the directory, or one whose link its stall has broken. A process that does not stall never pauses.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { listProcesses, type ProcessEntry, runningOf } from "./processes.js";
+
+/** A process counts as busy for this long after a stall. */
+const busyMs = 10_000;
+/** Listing the directory before each of many short jobs would slow them. */
+const lookIntervalMs = 100;
+/** Other peers keep their links through a shorter stall. */
+const unlinkingMs = 1_000;
+const joinMaxMs = 2_000;
+/** The time for a newcomer's first calls, which are all that a script makes. */
+const firstCallsMs = 500;
+const pollMs = 10;
+/** A process that can't be reached must not keep pausing the jobs. */
+const pausesMax = 3;
+
+/** What the pauses need of their peer. */
+export interface Host {
+  /** Whether a process is this one, or a member of its network. */
+  knows(process: string): boolean;
+  /** Whether it is this one, or its messages arrive without a handshake. */
+  isLinkedTo(process: string): boolean;
+  /** Any other process gets no jobs while it has no link to the holder, and so pauses by itself. */
+  isHolder(): boolean;
+  connect(process: ProcessEntry): void;
+}
+
+/** The pauses of one process. */
+export class Newcomers {
+  readonly #folder: string;
+  readonly #host: Host;
+  #stalledAt = Number.NEGATIVE_INFINITY;
+  #lookedAt = Number.NEGATIVE_INFINITY;
+  /** For each listed process, the pauses in a row in which it has not joined. */
+  #pauses = new Map<string, number>();
+  /** Set from a stall that may have broken links until the next look. */
+  #mayBeUnlinked = false;
+  #pause: Promise<void> | undefined;
+
+  constructor(folder: string, host: Host) {
+    this.#folder = folder;
+    this.#host = host;
+  }
+
+  noteStall(forMs: number): void {
+    this.#mayBeUnlinked ||= forMs >= unlinkingMs;
+    this.#stalledAt = performance.now();
+  }
+
+  /** @returns what the next job must wait for, if anything. It never rejects */
+  pause(): Promise<void> | undefined {
+    const now = performance.now();
+    if (this.#pause !== undefined || now > this.#stalledAt + busyMs || now < this.#lookedAt + lookIntervalMs)
+      return this.#pause;
+    this.#lookedAt = now;
+    const names = this.#newcomers();
+    if (names.length === 0) return undefined;
+    this.#pause = this.#admit(names).finally(() => {
+      this.#pause = undefined;
+    });
+    return this.#pause;
+  }
+
+  #newcomers(): string[] {
+    try {
+      const listed = listProcesses(this.#folder);
+      const host = this.#host;
+      this.#mayBeUnlinked &&= host.isHolder();
+      const isNew = (name: string): boolean => !host.knows(name) || (this.#mayBeUnlinked && !host.isLinkedTo(name));
+      const names = listed.filter((name) => isNew(name) && (this.#pauses.get(name) ?? 0) < pausesMax);
+      this.#mayBeUnlinked = false;
+      this.#pauses = new Map(
+        listed.map((name) => [name, (this.#pauses.get(name) ?? 0) + Number(names.includes(name))]),
+      );
+      return names;
+    } catch {
+      // The next check of the directory reports it.
+      return [];
+    }
+  }
+
+  async #admit(names: readonly string[]): Promise<void> {
+    const running = await runningOf(this.#folder, names);
+    if (running.length === 0) return;
+    // Their own dials may have timed out, and be backing off.
+    for (const entry of running) this.#host.connect(entry);
+    const hasJoined = ({ name }: ProcessEntry): boolean => this.#host.knows(name) && this.#host.isLinkedTo(name);
+    const endsAt = performance.now() + joinMaxMs;
+    while (performance.now() < endsAt && !running.every(hasJoined)) await sleep(pollMs);
+    for (const { name } of running.filter(hasJoined)) this.#pauses.delete(name);
+    await sleep(firstCallsMs);
+  }
+}

@@ -1,0 +1,73 @@
+/** The files of factories: those in a `dataDir` of their own, and those in the directory of their peer. */
+import { readdirSync } from "node:fs";
+import { expect, test } from "vitest";
+import { type BackendOptions, createBackendFactory } from "../../src/bullmq/index.js";
+import { createPeer, type Peer, type PeerOptions } from "../../src/index.js";
+import { localQueues, openQueue } from "../../src/queue/index.js";
+import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { until } from "../support/patience.js";
+import { bullOn } from "./world.js";
+
+const filesIn = (folder: string) => readdirSync(folder).filter((file) => file.endsWith(".queue"));
+const bullOf = (peer: Peer, options?: BackendOptions) => bullOn(createBackendFactory(peer, options));
+const stores = (peer: Peer) => localQueues(peer).some(({ role }) => role === "leader");
+
+async function startPeer(options?: PeerOptions) {
+  const peer = closedAtEnd(await createPeer(options));
+  peer.on("storage", () => {});
+  return peer;
+}
+
+test("a factory opens its files at the start, and gives one up to a process that uses its queue", async () => {
+  const options = { dataDir: tempFolder(), copies: 1 };
+  const before = await startPeer();
+  await bullOf(before, options).queue().add("job", 1);
+  await before.drain();
+  const other = await startPeer();
+  const { queue } = bullOf(other, options);
+  await until(() => stores(other), "the file is opened");
+
+  const user = await startPeer();
+  await bullOf(user, options).queue().add("job", 2);
+  await expect(queue().add("job", 3)).rejects.toThrow("already uses it");
+  await user.drain();
+  expect(await queue().getWaitingCount()).toBe(2);
+});
+
+test("a queue that another factory of the peer has stored moves to the one that uses it, with its file", async () => {
+  const [first, second] = [tempFolder(), tempFolder()];
+  const peer = await startPeer();
+  bullOf(peer, { dataDir: first, copies: 1 });
+  await bullOf(await startPeer({ peers: [peer.address] }))
+    .queue()
+    .add("job", 1);
+  expect(await bullOf(peer, { dataDir: second, copies: 1 }).queue().getWaitingCount()).toBe(1);
+  expect([filesIn(first), filesIn(second)]).toEqual([[], ["bull%3amail.queue"]]);
+});
+
+test("the file of an obliterated queue is deleted, and written again for a client that the factory can't see", async () => {
+  const dataDir = tempFolder();
+  const peer = await startPeer();
+  const mail = bullOf(peer, { dataDir, copies: 1 }).queue();
+  await mail.add("job", 1);
+  const client = await openQueue(await startPeer({ peers: [peer.address] }), "bull:mail");
+  await mail.obliterate();
+  await mail.close();
+  await until(() => filesIn(dataDir).length === 0, "the file is deleted");
+  await client.add("2");
+  await peer.close();
+  expect(
+    await bullOf(await startPeer(), { dataDir, copies: 1 })
+      .queue()
+      .getWaitingCount(),
+  ).toBe(1);
+});
+
+test("with store: false, the other processes of the peer's directory store its queues", async () => {
+  const dataDir = tempFolder();
+  const producer = await startPeer({ dataDir });
+  const { queue } = bullOf(producer, { store: false });
+  const holder = await startPeer({ dataDir });
+  await queue().add("job", 1);
+  expect([stores(producer), stores(holder)]).toEqual([false, true]);
+});
