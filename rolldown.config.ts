@@ -70,7 +70,7 @@ export default [
     external: ["bullmq"],
     // Otherwise an unused import of `node:module` stays among the bundler's helpers, and every entry loads them.
     treeshake: { moduleSideEffects: "no-external" },
-    input: { ...entries, "cli/main": "src/cli/main.ts" },
+    input: { ...entries, "cli/main": "src/cli/main.ts", "queue/hearsay-storage": "src/queue/hearsay-storage.ts" },
     // Entries are files beside the chunks that hold their sources. A test sees to it that they export the same.
     preserveEntrySignatures: "allow-extension",
     plugins: [

@@ -32,6 +32,11 @@ export interface DataDirectory {
   maxPauseMsOf(process: string): number | undefined;
   /** Connects to another process, which keeps the connection while it holds the lock. @returns a function that ends it */
   connect(process: string, listener: ProcessListener): () => void;
+  /** Asks the holder for the lock, which takes it a single turn to hear. @returns a function that withdraws the request */
+  askForLock(holder: string): () => void;
+  /** The processes that ask this one for the lock now. */
+  readonly askers: readonly string[];
+  onAsk(listener: () => void): void;
   /** Ends the connections of the other processes, so that they read the lock again. */
   disconnectAll(): void;
   /** Lists this process again if the directory was deleted, without waiting for the next check. It never rejects. */
@@ -41,6 +46,12 @@ export interface DataDirectory {
   /** Calls the listener every few seconds, after the directory has been checked and, if it was deleted, restored. */
   onCheck(listener: () => void): void;
 }
+
+/**
+ * How a peer begins to hold its directory. The queues set it when they are loaded, because `import "hearsay"` does not
+ * include them.
+ */
+export const queueStorage: { start?: (peer: object) => void } = {};
 
 /** The name of a process in a data directory. */
 export function processName({ id, epoch }: { readonly id?: string | undefined; readonly epoch: number }): string {

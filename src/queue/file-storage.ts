@@ -1,6 +1,7 @@
-/** Connects the queues with the real disk. `createPeer` loads this file for a peer with a data directory. */
+/** Connects the queues with the real disk. */
 
 import { getHeapStatistics } from "node:v8";
+import { queueStorage } from "../api/data-directory.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
 import { heapBudget } from "./client/heap-budget.js";
@@ -39,3 +40,5 @@ export function storeDirectory(peer: Peer): void {
   const isHolder = (): boolean => directory.readLock().holder === directory.self;
   DirectoryStorage.start(peer, hooks!, folderAt(peer, directory.path, { isHolder }));
 }
+
+queueStorage.start = (peer) => storeDirectory(peer as Peer);

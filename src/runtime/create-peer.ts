@@ -2,6 +2,7 @@
 
 import { createHash } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
+import { queueStorage } from "../api/data-directory.js";
 import { HearsayError } from "../api/errors.js";
 import { Emitter } from "../api/events/emitter.js";
 import type { PeerEventMap } from "../api/events/peer-events.js";
@@ -40,6 +41,7 @@ import { bugWarning } from "./bug-warning.js";
 import { openDirectory } from "./directory-options.js";
 import { DirectoryPeers } from "./directory-peers.js";
 import { Joining } from "./joining.js";
+import { loadQueues } from "./load-queues.js";
 import { pauseWarning } from "./pause-warning.js";
 import { advertised, type PeerOptions, settingsOf, withEnvironment } from "./peer-options.js";
 
@@ -95,8 +97,9 @@ export interface StartedPeer {
 export async function startPeer(given: PeerOptions = {}, watching: WatchOptions = {}): Promise<StartedPeer> {
   const open = given.dataDir === undefined ? undefined : await openDirectory(given.dataDir, given);
   const options = open?.options ?? given;
-  // The queues of a directory must run although the application has not opened them. Tools open them when they need them.
-  const queues = open === undefined || options.observer ? undefined : await import("../queue/file-storage.js");
+  // Tools open the queues when they need them.
+  const holdsQueues = open !== undefined && !options.observer;
+  if (holdsQueues) await loadQueues();
   const { listenPort, lastPort, host, seeds, peers, network, config, tags, joinTimeoutMs, signal } =
     settingsOf(options);
   warnOfFakeTimers();
@@ -253,7 +256,7 @@ export async function startPeer(given: PeerOptions = {}, watching: WatchOptions 
       driver.call((core, at) => core.start(at, { seeds, peers, isOverloaded, ...contacts }));
       await outcome;
       driver.callLater((core, at) => core.topics.release(at));
-      queues?.storeDirectory(peer);
+      if (holdsQueues) queueStorage.start?.(peer);
     } catch (error) {
       await peer.close();
       throw error;

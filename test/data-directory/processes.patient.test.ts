@@ -1,3 +1,4 @@
+import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
@@ -6,7 +7,7 @@ import { expect, test } from "vitest";
 import { createPeer } from "../../src/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { openQueue } from "../../src/queue/index.js";
-import { atEnd, closedAtEnd } from "../support/cleanup.js";
+import { atEnd, closedAtEnd, killedAtEnd } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
 import { freePorts } from "../support/ports.js";
 import { Application, memberProgram } from "./application.js";
@@ -61,6 +62,17 @@ test("a holder that stalls beyond its pause is replaced, and continues as a clie
   await stalled.goesOn("added");
   await stalled.stop();
   await app.expectAllRun();
+});
+
+test("a program that imports only the peer serves the files of its directory", async () => {
+  const app = new Application();
+  const producer = app.start({ adds: true });
+  await producer.goesOn("added");
+  await producer.stop();
+  const code = `import { createPeer } from "hearsay"; await createPeer({ dataDir: ${JSON.stringify(app.dataDir)} });`;
+  killedAtEnd(spawn(process.execPath, ["--input-type=module", "--eval", code], { stdio: "inherit" }));
+  await until(() => readdirSync(app.dataDir).includes("mail.queue.lock"), "the file is opened");
+  expect(app.holder()).not.toBe("free");
 });
 
 test("a thread that is terminated leaves the files to the next one", async () => {

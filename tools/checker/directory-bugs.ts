@@ -50,7 +50,7 @@ export const directoryBugs = {
   }),
   "restless-files": directoryBug("files stay", 1, {
     file: holder,
-    from: "!isAsking && other?.hasWorked &&",
-    to: "!isAsking && other &&",
+    from: "holderNow()?.hasWorked === true",
+    to: "holderNow() !== undefined",
   }),
 };

@@ -55,6 +55,7 @@ export class Journal {
   /** `stale`: the file must be rewritten. `waiting`: the same, but only after a backoff. `deleted`: at the next change. */
   #state: "current" | "stale" | "waiting" | "deleted" | "closed" = "stale";
   #writing: Promise<void> | undefined;
+  #wasRead = false;
   #failures = 0;
   /** Set until a damaged file is set aside, which a full disk can delay: the jobs that were read from it. */
   #recoveredJobs: number | undefined;
@@ -77,6 +78,7 @@ export class Journal {
         if (error?.code !== "ENOSPC" && error?.code !== "EDQUOT") throw error;
         this.#fail(error);
       });
+      this.#wasRead = true;
     } catch (error) {
       await this.close();
       throw this.#failure("open", error as Error);
@@ -139,7 +141,8 @@ export class Journal {
   /** Writes what is left, with a last try after a failure, unless the process counts as killed. */
   async close(): Promise<void> {
     if (this.#state === "closed") return;
-    this.flush();
+    // A file that was refused must stay as it is.
+    if (this.#wasRead) this.flush();
     // Only the end of that write may show that the file is gone.
     if (this.#writing !== undefined) await this.#writing;
     this.checkFile();

@@ -1,6 +1,6 @@
 /**
  * Decides which process of a data directory holds its files. The directory's lock is the only authority: gossip merely
- * says who should try first, and whom to ask for the lock.
+ * says who should try first, and whether to ask for the lock.
  *
  * Specification: docs/internals/protocol/data-directory.md.
  */
@@ -13,12 +13,10 @@ import { Condition, repeatDelayMs } from "../group/condition.js";
 import type { ProcessTraits, Published, Requests } from "./requests.js";
 import type { StoredQueues } from "./stored-queues.js";
 
-const moveTopic = "\u0001hearsay/storage/move";
 /** How long a process leaves a free lock to a better one, which may be stalled. */
 const precedenceMs = 250;
 /** A holder that has declared a shorter pause still gets this long, because a takeover reads all files. */
 const pauseMinMs = 5_000;
-const moveTimeoutMs = 30_000;
 
 /**
  * - `starting`: it has not read the lock yet, or is about to take it.
@@ -63,8 +61,6 @@ export class Holder {
   #held: DirectoryLock | undefined;
   /** The last lock that it has read, apart from those of a deleted directory whose holder has yet to return. */
   #known: DirectoryLock | undefined;
-  /** The process that has asked for the lock. */
-  #successor: string | undefined;
   #checks = 0;
   /** `DataDirectory.restores` when it has last made sure of its lock. */
   #restores = 0;
@@ -78,11 +74,7 @@ export class Holder {
       this.#checks++;
       this.changes.notify();
     });
-    hooks.answer(moveTopic, (request) => {
-      this.#successor = request.text();
-      this.changes.notify();
-      return "";
-    });
+    directory.onAsk(() => this.changes.notify());
     hooks.onClose(() => this.#close());
     hooks.schedule.whenEnded(() => this.changes.end());
     // The code that has awaited `createPeer` may be about to opt out, or to open a queue with options.
@@ -181,30 +173,31 @@ export class Holder {
     };
     const disconnect = directory.connect(holder, { onClose: finish });
     let stopProbe: (() => void) | undefined;
-    let isAsking = false;
+    let withdraw: (() => void) | undefined;
+    const holderNow = (): Published<ProcessTraits> | undefined =>
+      this.#parts.siblings().find(({ process }) => process === holder);
+    const shouldAsk = (): boolean => rankOf(this.#parts.traits()) === 0 && holderNow()?.hasWorked === true;
     try {
       for (let checks = this.#checks; ; checks = this.#checks) {
-        const isOpen = await this.changes.until(() => outcome !== undefined || checks !== this.#checks);
+        if (!shouldAsk()) withdraw?.();
+        withdraw = shouldAsk() ? (withdraw ?? directory.askForLock(holder)) : undefined;
+        const isOpen = await this.changes.until(
+          () => outcome !== undefined || checks !== this.#checks || shouldAsk() !== (withdraw !== undefined),
+        );
         if (!isOpen || outcome !== undefined) return isOpen && outcome!;
         if (directory.readLock().holder !== holder) return false;
         this.#enter("waiting");
-        const other = this.#parts.siblings().find(({ process }) => process === holder);
+        const other = holderNow();
         if (other === undefined || hooks.peer(other.id)?.status !== "alive") {
           stopProbe ??= this.#probe(holder, Math.max(pauseMinMs, maxPauseMs ?? 0), (hasAnswered) => {
             stopProbe = undefined;
             if (!hasAnswered) finish(true);
           });
         }
-        // A busy worker is suspect most of the time.
-        if (!isAsking && other?.hasWorked && rankOf(this.#parts.traits()) === 0) {
-          isAsking = true;
-          void hooks.ask(other.id, moveTopic, Buffer.from(directory.self), moveTimeoutMs).then(() => {
-            isAsking = false;
-          });
-        }
       }
     } finally {
       stopProbe?.();
+      withdraw?.();
       disconnect();
     }
   }
@@ -229,25 +222,22 @@ export class Holder {
   }
 
   async #hold(lock: DirectoryLock): Promise<void> {
-    const { queues, isWilling } = this.#parts;
+    const { directory, queues, isWilling } = this.#parts;
     this.#held = lock;
     this.#restores = this.#parts.directory.restores;
-    this.#successor = undefined;
     // The lock that it had asked for may come when it is already leaving.
     if (!isWilling()) return this.#unlock(undefined);
     queues.start();
     this.#enter("holding");
     for (let checks = this.#checks; ; checks = this.#checks) {
       const hasOptedOut = (): boolean => !isWilling() && !this.#parts.peer.isDraining && !queues.hasUnsavedJobs;
-      const isDue = (): boolean => checks !== this.#checks || this.#successor !== undefined || hasOptedOut();
+      const isAsked = (): boolean => directory.askers.length > 0 && !queues.hasUnsavedJobs;
+      const isDue = (): boolean => checks !== this.#checks || isAsked() || hasOptedOut();
       if (!(await this.changes.until(isDue))) return;
       if (!this.#keepsLock()) return this.#release(undefined);
       queues.checkFiles();
       queues.openNewFiles();
-      const successor = this.#parts.siblings().find(({ process }) => process === this.#successor);
-      this.#successor = undefined;
-      if (queues.hasUnsavedJobs) continue;
-      if (successor !== undefined && rankOf(successor) === 0) return this.#release(successor.process);
+      if (isAsked()) return this.#release(directory.askers[0]);
       if (!hasOptedOut()) continue;
       await queues.handOver();
       return this.#release(undefined);

@@ -21,6 +21,7 @@ export class VirtualDirectory implements DataDirectory {
   readonly #user: VirtualDirectoryUser;
   readonly #listeners: (() => void)[] = [];
   readonly #clients = new Set<SocketClient>();
+  #onAsk: (() => void) | undefined;
   #hasEnded = false;
   restores = 0;
 
@@ -82,6 +83,23 @@ export class VirtualDirectory implements DataDirectory {
     };
   }
 
+  askForLock(holder: string): () => void {
+    let isWanted = true;
+    const asker = (): string | undefined => (isWanted && !this.#hasEnded ? this.self : undefined);
+    this.#volume.sockets.get(holder)?.accept({ answer() {}, close() {}, asker });
+    return () => {
+      isWanted = false;
+    };
+  }
+
+  get askers(): readonly string[] {
+    return [...this.#clients].flatMap((client) => client.asker?.() ?? []);
+  }
+
+  onAsk(listener: () => void): void {
+    this.#onAsk = listener;
+  }
+
   disconnectAll(): void {
     for (const client of this.#clients) client.close();
     this.#clients.clear();
@@ -122,6 +140,7 @@ export class VirtualDirectory implements DataDirectory {
     await this.#user.sleep(1);
     if (!this.#clients.has(client)) return;
     client.answer();
+    if (client.asker !== undefined) this.#onAsk?.();
     if (this.readLock().holder === this.self) return;
     this.#clients.delete(client);
     client.close();

@@ -28,6 +28,8 @@ export interface ListedProcess {
 
 /** One side of a connection to the socket of a process. */
 export interface SocketClient {
+  /** The process that asks for the lock over this connection, unless it has withdrawn that. */
+  asker?(): string | undefined;
   answer(): void;
   close(): void;
 }

@@ -41,6 +41,7 @@ export class DiskDirectory implements DataDirectory {
   #written = "";
   #socket: ProcessSocket | undefined;
   #timer: NodeJS.Timeout | undefined;
+  #onAsk: (() => void) | undefined;
   #isClosed = false;
   #restoring: Promise<void> | undefined;
   /** The failure of the last check, which is reported once. */
@@ -62,7 +63,10 @@ export class DiskDirectory implements DataDirectory {
   /** Creates the socket of this process. @throws HearsayError `storage` as a rejection */
   async listen(): Promise<void> {
     try {
-      this.#socket = await ProcessSocket.listen(this.#folder, this.self, () => this.#isHolder());
+      this.#socket = await ProcessSocket.listen(this.#folder, this.self, {
+        isHolder: () => this.#isHolder(),
+        onAsk: () => this.#onAsk?.(),
+      });
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       const isUnsupported = code === "ENOTSUP" || code === "EOPNOTSUPP" || code === "EINVAL";
@@ -103,6 +107,18 @@ export class DiskDirectory implements DataDirectory {
 
   connect(process: string, listener: ProcessListener): () => void {
     return connectTo(this.#folder, process, listener);
+  }
+
+  askForLock(holder: string): () => void {
+    return connectTo(this.#folder, holder, { asker: this.self, onClose() {} });
+  }
+
+  get askers(): readonly string[] {
+    return this.#socket?.askers ?? [];
+  }
+
+  onAsk(listener: () => void): void {
+    this.#onAsk = listener;
   }
 
   disconnectAll(): void {

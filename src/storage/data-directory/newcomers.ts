@@ -60,9 +60,7 @@ export class Newcomers {
     if (this.#pause !== undefined || now > this.#stalledAt + busyMs || now < this.#lookedAt + lookIntervalMs)
       return this.#pause;
     this.#lookedAt = now;
-    const names = this.#newcomers();
-    if (names.length === 0) return undefined;
-    this.#pause = this.#admit(names).finally(() => {
+    this.#pause = this.#admit().finally(() => {
       this.#pause = undefined;
     });
     return this.#pause;
@@ -86,8 +84,11 @@ export class Newcomers {
     }
   }
 
-  async #admit(names: readonly string[]): Promise<void> {
-    const running = await runningOf(this.#folder, names);
+  async #admit(): Promise<void> {
+    // The peer has yet to notice the last job's stall, and to read which links have ended meanwhile.
+    await sleep(0);
+    await sleep(0);
+    const running = await runningOf(this.#folder, this.#newcomers());
     if (running.length === 0) return;
     // Their own dials may have timed out, and be backing off.
     for (const entry of running) this.#host.connect(entry);

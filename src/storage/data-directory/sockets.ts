@@ -13,6 +13,7 @@ import type { ProcessListener } from "../../api/data-directory.js";
 
 /** The path of a socket has at most 103 bytes on macOS, and a longer one is cut off without an error. */
 const pathMaxBytes = 100;
+const nameMax = 100;
 const isWindows = process.platform === "win32";
 
 const hashOf = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 16);
@@ -37,23 +38,34 @@ function pathOf(folder: string, name: string): { readonly path: string; release(
   return { path: join(link, file), release: () => rmSync(link, { force: true }) };
 }
 
+/** What a socket needs of its process. */
+export interface SocketOwner {
+  isHolder(): boolean;
+  onAsk(): void;
+}
+
 /** The socket of this process. It never keeps the process running. */
 export class ProcessSocket {
   readonly #server: Server;
-  readonly #connections = new Set<Socket>();
+  /** With what each has sent, which is the name of a process that asks for the lock, and a line break. */
+  readonly #connections = new Map<Socket, string>();
 
-  private constructor(isHolder: () => boolean) {
+  private constructor({ isHolder, onAsk }: SocketOwner) {
     this.#server = createServer((socket) => {
-      this.#connections.add(socket);
+      this.#connections.set(socket, "");
       socket.on("error", () => {}).on("close", () => this.#connections.delete(socket));
-      socket.unref().resume().write("\n");
+      socket.on("data", (bytes) => {
+        this.#connections.set(socket, `${this.#connections.get(socket)}${bytes}`.slice(0, nameMax));
+        onAsk();
+      });
+      socket.unref().write("\n");
       if (!isHolder()) socket.end();
     });
   }
 
   /** @throws the errors of Node.js as a rejection */
-  static async listen(folder: string, name: string, isHolder: () => boolean): Promise<ProcessSocket> {
-    const socket = new ProcessSocket(isHolder);
+  static async listen(folder: string, name: string, owner: SocketOwner): Promise<ProcessSocket> {
+    const socket = new ProcessSocket(owner);
     const server = socket.#server;
     const { path, release } = pathOf(folder, name);
     // In a cluster, as under pm2, the primary would otherwise own the socket, and keep it after this process has ended.
@@ -64,8 +76,14 @@ export class ProcessSocket {
     return socket;
   }
 
+  /** The processes that ask for the lock. */
+  get askers(): string[] {
+    return [...this.#connections.values()].flatMap((text) => (text.endsWith("\n") ? text.trim() : []));
+  }
+
   disconnectAll(): void {
-    for (const socket of this.#connections) socket.destroy();
+    for (const socket of this.#connections.keys()) socket.destroy();
+    this.#connections.clear();
   }
 
   /** Open connections stay. */
@@ -83,7 +101,7 @@ export class ProcessSocket {
 export function connectTo(
   folder: string,
   name: string,
-  listener: ProcessListener & { onConnect?(): void },
+  listener: ProcessListener & { onConnect?(): void; readonly asker?: string },
 ): () => void {
   let isWanted = true;
   let hasEnded = false;
@@ -98,6 +116,7 @@ export function connectTo(
     socket.once("connect", () => {
       socket!.off("close", release).unref();
       release();
+      if (listener.asker !== undefined) socket!.write(`${listener.asker}\n`);
       listener.onConnect?.();
     });
     socket.on("data", () => listener.onAnswer?.());
