@@ -42,7 +42,7 @@ describe("--http", () => {
     const asked = await fetch(`${url}api/v1/self`, { headers: { Authorization: `Bearer ${token}` } });
     expect(await asked.json()).toMatchObject({
       kind: "peer",
-      isReady: false,
+      isReady: true,
       actions: ["publish", "ask", "set", "delete"],
     });
     expect((await fetch(`${url}healthz`)).status).toBe(200);
