@@ -53,6 +53,7 @@ const gate = under(
   // Accepted jobs and messages, and running handlers.
   "queue/replication",
   "bullmq/processes",
+  "data-directory/processes",
   "core/fanout/backpressure",
   "api/shutdown/",
   "adapters/suite-shutdown",

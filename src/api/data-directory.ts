@@ -41,6 +41,8 @@ export interface DataDirectory {
   disconnectAll(): void;
   /** Lists this process again if the directory was deleted, without waiting for the next check. It never rejects. */
   restore(): Promise<void>;
+  /** Whether processes from before this one still run that it can't reach, because they have another secret. */
+  readonly hasUnreachableElders?: boolean;
   /** What the next job of this process must wait for, if anything, so that new processes can join it. */
   pauseBeforeJob?(): Promise<void> | undefined;
   /** Calls the listener every few seconds, after the directory has been checked and, if it was deleted, restored. */

@@ -60,6 +60,7 @@ export class DirectoryPeers {
       if (obstacle.code === "bad-option" || this.#open.isLocal) throw obstacle;
       this.#peer.report(obstacle.message);
       this.#strangers.set(other.name, reportAtCheck);
+      this.directory.unreachable.push(other.name);
     }
     return others.filter(({ name }) => !this.#strangers.has(name)).map(({ id, address }) => ({ id, address }));
   }

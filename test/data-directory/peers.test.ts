@@ -141,6 +141,19 @@ describe("a data directory", () => {
     expect(readFileSync(older)).toEqual(content);
   });
 
+  test("stays with its old processes while a rolling restart adds a secret", async () => {
+    const dataDir = await stored();
+    const first = await start(dataDir);
+    await listQueues(first.peer);
+    const second = await start(dataDir);
+    const restarted = await start(dataDir, { secret: createSecret(), listen: { host: "127.0.0.1" } });
+    const [newMail, oldMail] = [await openQueue(restarted.peer, "mail"), await openQueue(second.peer, "mail")];
+    // A process that drains would otherwise let any other take the lock first.
+    second.peer.onDrain(() => first.peer.drain().then(() => oldMail.add("before")));
+    await second.peer.drain({ timeoutMs: 60_000 });
+    expect(await listed(newMail, "waiting")).toEqual(["kept", "before"]);
+  });
+
   test("opens a file that is copied into it while it is in use", async () => {
     const [dataDir, backup] = [await stored(), await stored(newPath(), "reports")];
     const { peer } = await start(dataDir);

@@ -16,7 +16,7 @@ export const bullmqBugs = {
     from: "?.renew(idOf(job.record), now + leaseMs);",
     to: ";",
   }),
-  "unfenced-token": bullBug("one token finishes", 1, { file: claims, from: "stored === token", to: "true" }),
+  "unfenced-token": bullBug("one token finishes", 13, { file: claims, from: "stored === token", to: "true" }),
   "upsert-restarts-interval": bullBug("no run doubled", 1, {
     file: schedulers,
     from: "old.isPending ? old.nextAt :",

@@ -17,5 +17,5 @@ export const queueRuleBugs = {
   // A leader acts on its own only while it knows that it leads. Here its lease never ends.
   "endless-lease": ruleBug(30, "replication/lease", "now < sentAt + leaseMs", "true"),
   // A resend returns the first result. Here it runs again.
-  "forgotten-result": ruleBug(16, "leader/commands/executor", "copy.store.calls.get(sender)", "undefined"),
+  "forgotten-result": ruleBug(86, "leader/commands/executor", "copy.store.calls.get(sender)", "undefined"),
 };

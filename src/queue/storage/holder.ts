@@ -156,6 +156,9 @@ export class Holder {
     const hasBetter = siblings().some((other) => other.process !== lock.holder && rankOf(other) < rankOf(own));
     // A process that drains has usually finished by then, and need not read the files.
     if (hasBetter || own.isLeaving) await this.#pause(precedenceMs);
+    // In a rolling restart that changes the secret, the old processes have no other way to their queues.
+    for (let waitedMs = 0; directory.hasUnreachableElders && waitedMs < pauseMinMs; waitedMs += precedenceMs)
+      await this.#pause(precedenceMs);
     if (this.changes.isEnded || !isWilling() || !directory.passLock(lock, directory.self)) return;
     this.#writable.replaced = lock.holder ?? this.replaced;
     requests.setTraits(traits());

@@ -37,6 +37,8 @@ export class DiskDirectory implements DataDirectory {
   readonly #user: DirectoryUser;
   readonly #listeners: (() => void)[] = [];
   restores = 0;
+  /** The processes that this one has found at its start, and can't reach. */
+  readonly unreachable: string[] = [];
   /** The entry as it was last written, in JSON. */
   #written = "";
   #socket: ProcessSocket | undefined;
@@ -128,6 +130,10 @@ export class DiskDirectory implements DataDirectory {
   async restore(): Promise<void> {
     // The next check reports a failure.
     await this.#stayListed().catch(() => {});
+  }
+
+  get hasUnreachableElders(): boolean {
+    return this.unreachable.some((name) => this.maxPauseMsOf(name) !== undefined);
   }
 
   pauseBeforeJob(): Promise<void> | undefined {
