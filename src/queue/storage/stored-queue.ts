@@ -1,8 +1,10 @@
 /** A replica that no handle owns: this process runs it for a data directory, or for a factory of BullMQ. */
+
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import { backoffMs } from "../../core/timing/backoff.js";
 import { Endpoint } from "../endpoint.js";
+import { asLocked } from "../file/locked-storage.js";
 import { inUseMessage, type QueueFolder, type StoredFile } from "../file/queue-folder.js";
 import { erasedLabel } from "../model/entries.js";
 import { checkName, type ReplicaSettings, replicaSettingsOf } from "../options.js";
@@ -148,8 +150,9 @@ export class StoredQueue {
     const { peer, hooks, folder } = this.#context;
     const isBinding = isAsked && this.#context.isBullmq;
     if (isBinding && !this.#isAskedFor) {
-      this.replica?.copy.journal?.checkLock();
-      if (this.hasYielded) await this.#stop();
+      // The replica notices a lost lock only at its next write.
+      const file = this.#running?.file;
+      if (file !== undefined && asLocked(file)?.isHeld() === false) await this.#stop();
       this.#isAskedFor = true;
     }
     if (this.#running !== undefined) {
