@@ -37,10 +37,7 @@ describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
     `one of ${scene.peers} peers reads nothing for ${scene.sleepMs} ms: the others do not feel it, and it gets all`,
     async () => {
       const { rate, sleepMs, phaseMs } = scene;
-      // Evicted messages stay for up to 15 s while a neighbor may ask for them, within half of `retainedMaxBytes`. With
-      // the default, that buffer alone would grow by more than this test allows for a leak.
-      const history = { retainedPerOriginMax: scene.retained, retainedMaxBytes: 8 * 2 ** 20 };
-      const options = { peer: { config: { history } } };
+      const options = { peer: { config: { history: { retainedPerOriginMax: scene.retained } } } };
       const [source, ...others] = (await started(actors, scene.peers - 1, options)) as [Played, ...Played[]];
       // A process is put to sleep as a whole, so this one has its own in both ways.
       const sleeper = await sleepers.start([source.address], options);
