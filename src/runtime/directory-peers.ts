@@ -53,11 +53,14 @@ export class DirectoryPeers {
    */
   enter(): Contact[] {
     const others = this.directory.enter();
+    const { isLocal, options } = this.#open;
+    // A tool without seeds or peers has nobody else to ask, and would only time out.
+    const mustReachThem = isLocal || (options.observer === true && !options.seeds?.length && !options.peers?.length);
     for (const other of others) {
       const obstacle = this.#obstacleTo(other);
       if (obstacle === undefined) continue;
       // A rolling restart that adds a secret or peers has old and new processes side by side for a while.
-      if (obstacle.code === "bad-option" || this.#open.isLocal) throw obstacle;
+      if (obstacle.code === "bad-option" || mustReachThem) throw obstacle;
       this.#peer.report(obstacle.message);
       this.#strangers.set(other.name, reportAtCheck);
       this.directory.unreachable.push(other.name);

@@ -262,6 +262,8 @@ describe("a peer is refused", () => {
     const dataDir = newPath();
     await start(dataDir, { secret: createSecret(), listen: { host: "127.0.0.1" } });
     await expect(createPeer({ dataDir })).rejects.toMatchObject({ code: "wrong-secret" });
+    const tool = { dataDir, observer: true, secret: createSecret(), listen: { host: "127.0.0.1" } };
+    await expect(createPeer(tool)).rejects.toMatchObject({ code: "wrong-secret" });
     expect(readdirSync(join(dataDir, "processes")).filter((file) => file.endsWith(".json"))).toHaveLength(1);
   });
 

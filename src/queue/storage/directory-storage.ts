@@ -116,6 +116,7 @@ export class DirectoryStorage implements StoragePolicy {
     return !holder.changes.isEnded;
   }
 
+  /** Whether the directory has a file for a queue, even if no process has it open now. */
   hasFile(queue: string): boolean {
     return this.#folder.queues().includes(queue);
   }

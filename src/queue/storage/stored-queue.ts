@@ -185,7 +185,7 @@ export class StoredQueue {
     if (deletesFile) running?.file?.deleteOnClose();
     this.#running = this.#failure = undefined;
     this.publish();
-    // A replica that ends with unsaved jobs has reported them.
+    // No caller could take an error. Both calls emit `storage` for unsaved jobs or results before they throw.
     await running?.endpoint.endReplica(running.replica).catch(() => {});
     await running?.endpoint.release().catch(() => {});
   }
