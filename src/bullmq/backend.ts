@@ -1,4 +1,5 @@
 /** Assembles the backend for one object of BullMQ, and ties its life to that of the peer. */
+
 import { EventEmitter } from "node:events";
 import type { IQueueBackend, QueueEventsOptions, StreamReadRaw, WorkerOptions } from "bullmq";
 import { HearsayError } from "../api/errors.js";
@@ -8,6 +9,7 @@ import { EventStream, emitEvent } from "./events.js";
 import type { BullWorker } from "./fetcher.js";
 import { flows } from "./flows.js";
 import type { Lease } from "./lease.js";
+import { failFastOf } from "./outage.js";
 import type { Queues } from "./queues.js";
 import { reading } from "./reading.js";
 import { schedulers } from "./schedulers.js";
@@ -102,7 +104,9 @@ class BackendBase extends EventEmitter {
     const clients = await this.#connection.clients();
     return [
       clients
-        .map(({ id, address, client }) => `id=${id} addr=${address} name=${client.replace(/\s/g, "_")}`)
+        .map(
+          ({ id, address, client, ageS }) => `id=${id} addr=${address} name=${client.replace(/\s/g, "_")} age=${ageS}`,
+        )
         .join("\n"),
     ];
   }
@@ -136,7 +140,7 @@ function assemble(
   work: Work | undefined,
 ): { backend: IQueueBackend & EventEmitter; connection: Connection } {
   const { prefix = "bull" } = options;
-  const connection = new Connection(lease, `${prefix}:${name}`);
+  const connection = new Connection(lease, `${prefix}:${name}`, work === undefined ? failFastOf(options) : "never");
   const backend = Object.assign(new BackendBase(connection, prefix, name), {
     ...reading(connection),
     ...changing(connection, work !== undefined),

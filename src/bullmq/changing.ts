@@ -30,9 +30,6 @@ type Methods =
   | "removeDeduplicationKey"
   | "deleteDeduplicationKey";
 
-/** A bulk is added in parts of this many jobs, because the number of pending calls is limited. */
-const bulkPartJobs = 5_000;
-
 /** Those methods for one connection. */
 export function changing(connection: Connection, isWorker: boolean): Pick<IQueueBackend, Methods> {
   const { send } = connection;
@@ -46,24 +43,18 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
 
   const methods: Pick<IQueueBackend, Methods> = {
     addJob: (job: JobJson, jobId) =>
-      connection.use(({ endpoint: { client, group } }) =>
-        client.add(connection, recordOf(job, jobId, group, connection.clock.now()), {}, "name"),
+      connection.change(({ endpoint: { client, group } }, owner) =>
+        client.add(owner, recordOf(job, jobId, group, connection.clock.now()), {}, "name"),
       ),
 
     addJobs: (entries, onJobAdded) =>
-      connection.use(async ({ endpoint: { client, group } }) => {
-        // One invalid job refuses the whole bulk.
-        const records = entries.map(({ job, jobId }) => recordOf(job, jobId, group, connection.clock.now()));
-        const ids: string[] = [];
-        for (let start = 0; start < records.length; start += bulkPartJobs) {
-          const adds = records.slice(start, start + bulkPartJobs).map(async (record, index) => {
-            const id = await client.add(connection, record, {}, "name");
-            onJobAdded?.(start + index, id);
-            return id;
-          });
-          await Promise.allSettled(adds);
-          ids.push(...(await Promise.all(adds)));
-        }
+      connection.change(async ({ endpoint: { client, group } }, owner) => {
+        const now = connection.clock.now();
+        const ids = await client.addBulk(
+          owner,
+          entries.map(({ job, jobId }) => recordOf(job, jobId, group, now)),
+        );
+        for (const [index, id] of ids.entries()) onJobAdded?.(index, id);
         return ids;
       }),
 
@@ -89,7 +80,8 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
         attributeRecords({ line: String(line) }),
       );
       mustSucceed(refusal, jobId, "addLog");
-      return value!;
+      // Later lines have displaced this one before it was stored.
+      return value ?? 0;
     },
 
     async clearLogs(jobId, keepLogs) {

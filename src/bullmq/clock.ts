@@ -20,6 +20,12 @@ export class Clock {
     return this.#schedule.runner.monotonicMs?.() ?? this.#schedule.now;
   }
 
+  /** Sets a timer that ends with the peer. @returns a function that cancels it */
+  after(delayMs: number, code: () => void): () => void {
+    const schedule = this.#schedule;
+    return schedule === undefined || schedule.isEnded ? () => {} : schedule.after(delayMs, code);
+  }
+
   /**
    * A worker of BullMQ may outlive its peer, whose timers end with it. A pause that never ended would hang that worker's
    * close, and pauses that took no time would starve the event loop. So the end of the peer cuts the current pause short,

@@ -1,12 +1,16 @@
 /** What one object of BullMQ has instead of a connection to Redis: an open queue, and its calls in progress. */
+
+import { HearsayError } from "../api/errors.js";
 import { json } from "../api/messages/payload.js";
 import type { Peer } from "../api/peer.js";
-import type { CommandOptions } from "../queue/client/client.js";
 import type { Send } from "../queue/client/paging.js";
 import { queuePrefix } from "../queue/group/members.js";
+import { lanes } from "../queue/protocol/commands.js";
 import { Clock } from "./clock.js";
+import { CloseDeadline } from "./close-deadline.js";
 import { connectionClosedError } from "./errors.js";
 import type { Lease } from "./lease.js";
+import { type FailFast, needs, Outage } from "./outage.js";
 import type { OpenQueue, Queues } from "./queues.js";
 
 const presencePrefix = "client/";
@@ -21,15 +25,26 @@ export class Connection {
   readonly name: string;
   readonly lease: Lease;
   /** For calls of the application, with the usual timeout. */
-  readonly send: Send = this.#sender({});
+  readonly send: Send = (name, args, records) =>
+    this.#call(lanes[name] === "read" ? this.#reads : this.#changes, ({ endpoint }, owner) =>
+      endpoint.client.command(owner, name, args, { records }),
+    );
   /** For calls of a running job. A timeout would fail the job, or end its schedule. */
-  readonly sendForJob: Send = this.#sender({ waitMs: forever, lane: "work" });
+  readonly sendForJob: Send = (name, args, records) =>
+    this.use(({ endpoint }) => endpoint.client.command(this, name, args, { records, waitMs: forever, lane: "work" }));
   /** For calls that BullMQ makes by itself. They wait for a leader, but must not hold up a close or a drain. */
   readonly sendInBackground: Send = (name, args, records) =>
     this.use(({ endpoint }) =>
       endpoint.client.command(this, name, args, { records, waitMs: forever, signal: this.#background.signal }),
     );
   readonly #background = new AbortController();
+  readonly #failFast: FailFast;
+  readonly #reads = new Outage(needs.read);
+  readonly #changes = new Outage(needs.change);
+  readonly #deadline = new CloseDeadline(
+    () => this.clock,
+    () => this.#unansweredError(),
+  );
   readonly #cleanUps: (() => void)[] = [];
   /** What waits for the start of the peer. */
   readonly #startListeners: ((queues: Queues) => void)[] = [];
@@ -42,7 +57,8 @@ export class Connection {
   #onIdle: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(lease: Lease, name: string) {
+  constructor(lease: Lease, name: string, failFast: FailFast) {
+    this.#failFast = failFast;
     this.lease = lease;
     this.name = name;
     if (lease.queues !== undefined) this.#attach(lease.queues);
@@ -73,6 +89,9 @@ export class Connection {
       (open) => {
         this.#open = open;
         this.onClose(this.#queues!.peer.onDrain(() => this.#background.abort()));
+        if (this.#failFast !== "never" && !this.#isEnded)
+          for (const outage of [this.#reads, this.#changes])
+            void outage.watch(open.endpoint, this.#failFast !== "always");
         return open;
       },
       (error) => {
@@ -91,10 +110,20 @@ export class Connection {
       // Always awaited, so that no call overtakes one from before the queue was open.
       const queue = await this.ready();
       if (queue.endpoint.group.changes.isEnded) throw connectionClosedError();
-      return await queue.endpoint.track(call(queue));
+      return await queue.endpoint.track(this.#deadline.watch(call(queue)));
     } finally {
       if (--this.#calls === 0) this.#onIdle?.();
     }
+  }
+
+  /** Like {@link use}, for a change that the application makes. `owner` is the one for the queue's client. */
+  change<Value>(call: (queue: OpenQueue, owner: object) => Promise<Value>): Promise<Value> {
+    return this.#call(this.#changes, call);
+  }
+
+  /** A worker waits for its jobs before it closes its connection, and their calls must not make that wait endless. */
+  expectClose(): void {
+    this.#deadline.begin();
   }
 
   /** Calls back once the peer runs, which may be at once. A connection that has closed by then never does. */
@@ -113,25 +142,27 @@ export class Connection {
     this.onStart(({ peer, hooks }) => {
       if (this.isEnding) return;
       const presence = peer.presence(queuePrefix + this.name);
-      presence.track(this.#presenceKey, json({ client }));
+      presence.track(this.#presenceKey, json({ client, since: this.clock.now() }));
       this.onClose(() => hooks.schedule.isEnded || presence.untrack(this.#presenceKey));
     });
   }
 
   /** The announced connections to this queue. */
-  async clients(): Promise<{ id: string; address: string; client: string }[]> {
+  async clients(): Promise<{ id: string; address: string; client: string; ageS: number }[]> {
     const entries = await this.use(async () => {
       const presence = this.#queues!.peer.presence(queuePrefix + this.name);
       await presence.ready();
       return presence.list();
     });
+    const now = this.clock.now();
     return entries
       .filter(({ key }) => key.startsWith(presencePrefix))
-      .map((entry) => ({
-        id: `${entry.peer.id}/${entry.key}`,
-        address: entry.peer.address,
-        client: entry.json<{ client: string }>().client,
-      }));
+      .map((entry) => {
+        // Release 0.6 does not say since when.
+        const { client, since = now } = entry.json<{ client: string; since?: number }>();
+        const ageS = Math.max(0, Math.floor((now - since) / 1_000));
+        return { id: `${entry.peer.id}/${entry.key}`, address: entry.peer.address, client, ageS };
+      });
   }
 
   /** @param isForced - whether the calls in progress are given up */
@@ -142,6 +173,7 @@ export class Connection {
 
   async #close(isForced: boolean): Promise<void> {
     this.#background.abort();
+    this.#deadline.begin();
     for (const cleanUp of this.#cleanUps.splice(0)) cleanUp();
     // The calls have already got the error of a queue that could not be opened. A start is awaited only for their sake.
     if (this.#queues !== undefined) await Promise.allSettled([this.#opening]);
@@ -150,8 +182,12 @@ export class Connection {
         this.#onIdle = resolve;
       });
     this.#isEnded = true;
-    this.#open?.endpoint.client.abort(this);
-    await this.#open?.handle.close();
+    if (this.#open === undefined) return;
+    const { endpoint, handle } = this.#open;
+    endpoint.client.abort(this);
+    this.#reads.end(endpoint);
+    this.#changes.end(endpoint);
+    await handle.close();
   }
 
   async #startAndOpen(): Promise<OpenQueue> {
@@ -173,8 +209,15 @@ export class Connection {
     for (const listener of this.#startListeners.splice(0)) listener(queues);
   }
 
-  #sender(options: CommandOptions): Send {
-    return (name, args, records) =>
-      this.use(({ endpoint }) => endpoint.client.command(this, name, args, { ...options, records }));
+  #call<Value>(outage: Outage, call: (queue: OpenQueue, owner: object) => Promise<Value>): Promise<Value> {
+    return this.use((queue) => {
+      outage.check();
+      return call(queue, outage);
+    });
+  }
+
+  #unansweredError(): HearsayError {
+    const what = `a call on the queue ${JSON.stringify(this.name)} was given up, so that the close can end`;
+    return new HearsayError("timeout", `${what}: ${this.#open!.endpoint.client.explain()}`);
   }
 }

@@ -61,11 +61,16 @@ function fieldsOf({ head, data }: EventRecord): Fields[] {
   }
 }
 
-function entriesOf(event: EventRecord): Entry[] {
-  return fieldsOf(event).map((fields) => [
-    streamIdOf(event.id),
-    Object.entries(fields).flatMap(([name, value]) => (value === undefined ? [] : [name, String(value)])),
-  ]);
+/** @param after - the ID of the last entry that the reader has */
+function entriesOf(event: EventRecord, after: number): Entry[] {
+  return fieldsOf(event).flatMap((fields, index, { length }): Entry[] => {
+    // A leader of release 0.6 leaves no ID free for the first of two entries.
+    const id = Math.max(event.id - (length - 1 - index), event.previousId + 1);
+    const strings = Object.entries(fields).flatMap(([name, value]) =>
+      value === undefined ? [] : [name, String(value)],
+    );
+    return id > after ? [[streamIdOf(id), strings]] : [];
+  });
 }
 
 /** Sends an event that the queue itself does not know. @returns its ID */
@@ -123,7 +128,7 @@ export class EventStream {
             ),
           );
         expectsGap = false;
-        this.#entries.push(...events.flatMap(entriesOf));
+        this.#entries.push(...events.flatMap((event) => entriesOf(event, after ?? 0)));
         if (this.#entries.length > 0) this.#wake?.();
       });
       connection.onClose(stop);

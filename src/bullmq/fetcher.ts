@@ -89,6 +89,7 @@ export class Fetcher {
     this.#isInterrupted = isInterrupted;
     // A worker that closes calls this just before it sets its own `closing`.
     await undefined;
+    if (this.#worker === undefined ? isInterrupted : this.#worker.closing) this.#connection.expectClose();
     if (!this.#wantsJobs()) {
       this.#claims?.rest(this);
       for (const end of this.#errorPauses) end();

@@ -2,7 +2,7 @@
 import type { BackendFactory } from "bullmq";
 import type { Peer } from "../api/peer.js";
 import { factoryOf } from "./factory.js";
-import { leaseOn } from "./lease.js";
+import { leasesOn } from "./lease.js";
 import type { BackendOptions } from "./options.js";
 import { Queues } from "./queues.js";
 import { checkVersion } from "./version.js";
@@ -22,6 +22,5 @@ const entryPoint = "hearsay/bullmq";
  */
 export function createBackendFactory(peer: Peer, options: BackendOptions = {}): BackendFactory {
   checkVersion(entryPoint);
-  const lease = leaseOn(new Queues(peer, options));
-  return factoryOf(entryPoint, () => lease);
+  return factoryOf(entryPoint, leasesOn(new Queues(peer, options)));
 }

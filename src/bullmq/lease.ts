@@ -22,3 +22,15 @@ export interface Lease {
 export function leaseOn(queues: Queues): Lease {
   return { queues, start: async () => queues, release: async () => {} };
 }
+
+/** Makes leases on the application's own peer. The process may end as soon as the last one is released. */
+export function leasesOn(queues: Queues): () => Lease {
+  let leases = 0;
+  const release = async (isForced: boolean): Promise<void> => {
+    if (--leases === 0) await queues.secure(isForced);
+  };
+  return () => {
+    leases++;
+    return { ...leaseOn(queues), release };
+  };
+}

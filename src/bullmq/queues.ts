@@ -6,7 +6,7 @@ import { checkNames } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
 import type { Endpoint } from "../queue/endpoint.js";
 import { DiskFile } from "../queue/file/disk-file.js";
-import { folderAt, openOnDisk } from "../queue/file-storage.js";
+import { folderAt, measureHeap, openOnDisk } from "../queue/file-storage.js";
 import type { Queue, QueueOptions } from "../queue/index.js";
 import { noteWorker, registryOf } from "../queue/local-queues.js";
 import { badOption, replicaSettingsOf } from "../queue/options.js";
@@ -56,6 +56,7 @@ export class Queues {
     if (store === false) DirectoryStorage.of(peer)?.optOut();
     if (usesShared || !stores || hooks.schedule.isEnded) return;
     const folder = dataDir === undefined ? undefined : folderAt(peer, dataDir, { prefersOlderNames: true });
+    measureHeap(peer);
     this.#stored = storeForFactory(peer, hooks, folder, limits);
   }
 
@@ -72,5 +73,16 @@ export class Queues {
       throw error;
     }
     return { handle, endpoint };
+  }
+
+  /**
+   * The last of BullMQ's objects has closed, and NestJS then kills the process without waiting for a drain. The replicas
+   * stay, because another object may follow.
+   *
+   * @param isForced - whether the caller wants to wait for nothing
+   */
+  async secure(isForced: boolean): Promise<void> {
+    const stored = this.#stored ?? DirectoryStorage.of(this.peer)?.queues;
+    if (!this.hooks.schedule.isEnded) await Promise.all(stored?.replicas.map((one) => one.secure(isForced)) ?? []);
   }
 }

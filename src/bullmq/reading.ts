@@ -1,6 +1,6 @@
 /** The methods with which BullMQ reads jobs. */
 import type { IQueueBackend, JobJson, JobState } from "bullmq";
-import { readLog, readNames, readSchedules } from "../queue/client/paging.js";
+import { countSchedules, readLog, readNames } from "../queue/client/paging.js";
 import { viewsOf } from "../queue/model/views.js";
 import type { Selection } from "../queue/protocol/commands.js";
 import type { Connection } from "./connection.js";
@@ -81,9 +81,7 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> {
             : selections.get(type),
         ),
       );
-      return types.includes("repeat")
-        ? counts.with(types.indexOf("repeat"), (await readSchedules(send)).length)
-        : counts;
+      return types.includes("repeat") ? counts.with(types.indexOf("repeat"), await countSchedules(send)) : counts;
     },
 
     getCountsPerPriority: async (priorities) =>

@@ -2,16 +2,18 @@
  * BullMQ's job schedulers, as schedules of the queue. BullMQ lets applications replace the rule for due times, so the
  * worker that starts a run names the time of the next one, and the leader only stores it.
  */
+
 import type { IQueueBackend, JobsOptions, RepeatableOptions } from "bullmq";
-import { readSchedules, type Send } from "../queue/client/paging.js";
+import { countSchedules, readScheduleRange, type Send } from "../queue/client/paging.js";
 import { type EntryRecord, idOf, runKeyOf } from "../queue/model/records.js";
 import type { ScheduleEntry } from "../queue/model/schedule-entry.js";
 import { nextDueAt } from "../queue/model/timing.js";
 import type { ResultOf } from "../queue/protocol/commands.js";
 import { checkedScheduleName } from "../queue/stored-options.js";
+import { CallOrder } from "./call-order.js";
 import type { Connection } from "./connection.js";
 import { codedError, flowError } from "./errors.js";
-import { durationOf, integerOf, recordOf, sliced } from "./translate.js";
+import { durationOf, integerOf, rangeOf, recordOf } from "./translate.js";
 
 type Methods =
   | "addJobScheduler"
@@ -176,7 +178,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
     ).value;
   }
 
-  return {
+  const methods: Pick<IQueueBackend, Methods> = {
     async addJobScheduler(id, byPattern, data, templateOptions, given, runOptions) {
       const name = checkedScheduleName(String(id));
       if (templateOptions.parent) throw flowError();
@@ -229,7 +231,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
 
     removeJobScheduler: async (name) => ((await send("removeSchedule", { name })).value ? 0 : 1),
     isJobScheduler: async (name) => (await read(send, name)) !== undefined,
-    getJobSchedulersCount: async () => (await readSchedules(send)).length,
+    getJobSchedulersCount: () => countSchedules(send),
 
     async getJobScheduler(name) {
       const scheduler = await read(send, name);
@@ -244,11 +246,15 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
     },
 
     async getJobSchedulersRange(start, end, isAscending) {
-      const all = (await readSchedules(send)).sort((one, other) => one.nextAt - other.nextAt);
-      return sliced(isAscending ? all : all.reverse(), start, end).flatMap(({ name, nextAt }) => [
-        name,
-        String(nextAt),
-      ]);
+      const { items } = await readScheduleRange(send, rangeOf(start, end, !isAscending));
+      return items.flatMap(({ name, nextAt }) => [name, String(nextAt)]);
     },
+  };
+
+  const order = new CallOrder(connection);
+  return {
+    ...methods,
+    addJobScheduler: order.of("add", methods.addJobScheduler),
+    removeJobScheduler: order.of("remove", methods.removeJobScheduler),
   };
 }

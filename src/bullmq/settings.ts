@@ -75,7 +75,7 @@ export function settings(connection: Connection): Pick<IQueueBackend, Methods> {
     setQueueMeta: async (values) => Object.keys(values).length - (await change(values)),
     removeQueueMetaFields: (fields) => change(Object.fromEntries(fields.map((field) => [field, null]))),
     isMaxed: async () => (await send("settings", {})).value!.isSaturated,
-    pause: (isPaused) => connection.use(({ handle }) => (isPaused ? handle.pause() : handle.resume())),
+    pause: async (isPaused) => void (await send(isPaused ? "pause" : "resume", {})),
 
     async obliterate({ force }) {
       const { value: hasMore, refusal } = await send("erase", { evenRunning: force });

@@ -1,6 +1,13 @@
 /** Converts jobs, states and numbers between BullMQ and the queue. */
 import type { JobJson, JobState, JobsOptions } from "bullmq";
-import { type DedupeMode, durationMaxMs, type JobRecord, nameOf, settingsOf } from "../queue/model/records.js";
+import {
+  type DedupeMode,
+  durationMaxMs,
+  isOfBullmq,
+  type JobRecord,
+  nameOf,
+  settingsOf,
+} from "../queue/model/records.js";
 import { extensionOf } from "../queue/model/transitions.js";
 import type { JobView } from "../queue/model/views.js";
 import { badOption, jobOf } from "../queue/options.js";
@@ -105,6 +112,17 @@ export function recordOf(
   });
 }
 
+/** BullMQ would throw outside of the processor for a job that is not JSON, and never finish it. So it gets a string. */
+function dataOf(record: JobRecord): string {
+  const text = Buffer.from(record.payload, "latin1").toString();
+  try {
+    if (!isOfBullmq(record)) JSON.parse(text);
+    return text;
+  } catch {
+    return JSON.stringify(text);
+  }
+}
+
 /** A stored job as BullMQ reads it. */
 export function jobJsonOf(view: JobView, listState: JobListState): JobJson {
   const { record, state, attributes } = view;
@@ -115,7 +133,7 @@ export function jobJsonOf(view: JobView, listState: JobListState): JobJson {
   const fields: { [Name in keyof JobJson]: JobJson[Name] | undefined } = {
     id: nameOf(record),
     name: label,
-    data: Buffer.from(record.payload, "latin1").toString(),
+    data: dataOf(record),
     opts,
     timestamp: createdAt,
     priority,

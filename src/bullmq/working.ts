@@ -1,7 +1,11 @@
 /** The methods with which BullMQ takes jobs, and says where each goes afterwards. */
+
 import type { IQueueBackend, KeepJobs, WorkerOptions } from "bullmq";
+import { HearsayError } from "../api/errors.js";
+import type { Endpoint } from "../queue/endpoint.js";
+import type { Group } from "../queue/group/group.js";
 import type { AttributeValues } from "../queue/model/attributes.js";
-import { idOf } from "../queue/model/records.js";
+import { idOf, processOf } from "../queue/model/records.js";
 import type { Destination } from "../queue/protocol/commands.js";
 import type { Connection } from "./connection.js";
 import { connectionClosedError, mustSucceed } from "./errors.js";
@@ -68,7 +72,12 @@ function failureAttributes(
   return { error: String(failedReason ?? "").slice(0, charactersMax), trace };
 }
 
-/** Those methods for one connection. */
+function reportDroppedResult({ hooks, queue, self }: Group, jobId: string, error: Error): void {
+  const message = `the job ${JSON.stringify(jobId)} of the queue ${JSON.stringify(queue)} is completed without its result: ${error.message}`;
+  hooks.emit({ type: "handler-error", kind: "work", topic: queue, origin: processOf(self).id, error, message });
+}
+
+/** The methods of one connection's worker. */
 export function working(
   connection: Connection,
   options: Partial<WorkerOptions>,
@@ -76,27 +85,42 @@ export function working(
 ): Pick<IQueueBackend, Methods> {
   const fetcher = new Fetcher(connection, options, worker);
 
-  function move(
-    jobId: string,
-    token: string,
-    { operation, destination, result, failure, fetchesNext }: Move,
-  ): Promise<NextJob | []> {
-    return connection.use(async ({ endpoint }) => {
-      const { claims } = endpoint.worker;
-      const attributes = failure === undefined ? { result } : failureAttributes(failure, endpoint.group.jobMaxBytes);
-      // Both travel in one request.
-      const [finished, claimed] = await Promise.allSettled([
-        claims.finish(String(jobId), token === anyToken ? undefined : String(token), destination, attributes),
-        fetchesNext ? fetcher.claim(claims, token, true) : undefined,
-      ]);
-      // A failed claim must not fail the finished job. The worker's next claim gets the same error.
-      const grant = claimed.status === "fulfilled" ? claimed.value : undefined;
-      const hasFailed = finished.status === "rejected" || finished.value !== undefined;
-      if (hasFailed && grant?.job !== undefined) claims.handBack(idOf(grant.job.record));
-      if (finished.status === "rejected") throw finished.reason;
-      mustSucceed(finished.value, jobId, operation);
-      return grant?.job === undefined && !grant?.limitedMs ? [] : nextJobOf(grant);
-    });
+  /** The claims whose end a close has stopped waiting for. A replica may still take it, so no other end may follow. */
+  const unanswered = new Map<string, unknown>();
+
+  async function move(jobId: string, token: string, how: Move): Promise<NextJob | []> {
+    const claim = `${token} ${jobId}`;
+    if (unanswered.has(claim)) throw unanswered.get(claim);
+    try {
+      return await connection.use(({ endpoint }) => finish(endpoint, String(jobId), token, how));
+    } catch (error) {
+      if (error instanceof HearsayError && error.code === "timeout") unanswered.set(claim, error);
+      throw error;
+    }
+  }
+
+  async function finish(endpoint: Endpoint, jobId: string, token: string, how: Move): Promise<NextJob | []> {
+    const { operation, destination, result, failure, fetchesNext } = how;
+    const { claims } = endpoint.worker;
+    const attributes = failure === undefined ? { result } : failureAttributes(failure, endpoint.group.jobMaxBytes);
+    // Both travel in one request.
+    const [finished, claimed] = await Promise.allSettled([
+      claims.finish(jobId, token === anyToken ? undefined : String(token), destination, attributes),
+      fetchesNext ? fetcher.claim(claims, token, true) : undefined,
+    ]);
+    // A failed claim must not fail the finished job. The worker's next claim gets the same error.
+    const grant = claimed.status === "fulfilled" ? claimed.value : undefined;
+    const hasFailed = finished.status === "rejected" || finished.value !== undefined;
+    if (hasFailed && grant?.job !== undefined) claims.handBack(idOf(grant.job.record));
+    if (finished.status === "fulfilled") mustSucceed(finished.value, jobId, operation);
+    else if (result === undefined || finished.reason?.code !== "too-large") throw finished.reason;
+    else {
+      // The work is done, and BullMQ would take an error for a failure of the job.
+      await finish(endpoint, jobId, token, { operation, destination });
+      reportDroppedResult(endpoint.group, jobId, finished.reason);
+      return [];
+    }
+    return grant?.job === undefined && !grant?.limitedMs ? [] : nextJobOf(grant);
   }
 
   function finished(to: Finished["to"], removal: Removal, attempts?: number): Finished {

@@ -19,7 +19,7 @@ const leaderGauges: readonly (readonly [name: string, help: string, read: (statu
     "How long the oldest waiting job has been due.",
     (status) => status.oldestWaitingMs / 1_000,
   ],
-  ["usage_ratio", "The used share of maxJobs or maxBytes, whichever is larger.", usageOf],
+  ["usage_ratio", "The share of the capacity that no eviction can free.", usageOf],
   // As a state of `jobs`, they would count as backlog in existing sums.
   ["completed_jobs", "Completed jobs that are retained.", ({ completedJobs = 0 }) => completedJobs],
   ["paused", "1 if the queue is paused, else 0.", ({ isPaused }) => Number(isPaused)],
@@ -93,5 +93,18 @@ export function queueMetrics(read: () => readonly LocalQueue[]): Map<string, Met
     });
     metrics.set(name, metric);
   }
-  return metrics;
+  const evictedName = "hearsay_queue_jobs_evicted_total";
+  const evicted = new Counter({
+    name: evictedName,
+    help: "Completed and failed jobs that were deleted because the queue was full, while this process led it.",
+    labelNames: ["queue", "state"],
+    registers: [],
+    collect() {
+      this.reset();
+      for (const { name: queue, role, evicted: counts = {} } of queues())
+        if (role !== "client")
+          for (const [state, count] of Object.entries(counts)) this.inc({ queue, state }, count as number);
+    },
+  });
+  return metrics.set(evictedName, evicted);
 }

@@ -39,7 +39,7 @@ export class Endpoint implements GroupListener {
   onReplicaTaken: (() => void) | undefined;
   readonly #peer: Peer;
   readonly #isObserver: boolean;
-  readonly #totals: Totals = { added: 0, completed: 0, retried: 0, failed: 0 };
+  readonly #totals: Totals = { added: 0, completed: 0, retried: 0, failed: 0, evicted: { completed: 0, failed: 0 } };
   readonly #troubles: TroubleWatch;
   readonly #cleanUps: (() => void)[];
   #replica: Replica | undefined;
@@ -211,13 +211,15 @@ export class Endpoint implements GroupListener {
 
   snapshot(): LocalQueue {
     const replica = this.#replica;
+    const { evicted, ...totals } = this.#totals;
     return {
       name: this.group.queue,
       role: replica?.role ?? "client",
       leader: this.group.leader?.id,
       storedJobs: replica?.copy.store.size ?? 0,
       runningJobs: this.worker.running,
-      totals: { ...this.#totals },
+      totals,
+      evicted: { ...evicted },
       fileError: replica?.copy.journal?.error?.message,
       status: replica?.leader?.status(),
     };

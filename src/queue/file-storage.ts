@@ -1,9 +1,10 @@
 /** Connects the queues with the real disk. */
 
-import { getHeapStatistics } from "node:v8";
 import { queueStorage } from "../api/data-directory.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
+import { heapLimitBytes } from "./capacity/heap-limit.js";
+import { HeapShare } from "./capacity/heap-share.js";
 import { heapBudget } from "./client/heap-budget.js";
 import { DiskFile } from "./file/disk-file.js";
 import { DiskFolder, type FolderOptions } from "./file/disk-folder.js";
@@ -18,9 +19,18 @@ export function openOnDisk<Value>(
   options: QueueOptions,
   role?: OpenOptions["role"],
 ): Promise<Queue<Value>> {
-  heapBudget.setHeapLimit(getHeapStatistics().heap_size_limit);
+  measureHeap(peer);
   if (role !== "visitor" && options?.store !== false) storeDirectory(peer);
   return openQueue(peer, name, options, { diskFile: (path) => new DiskFile(path), role });
+}
+
+/** Tells the queues of a real peer the size of its heap. It does nothing for any other value. */
+export function measureHeap(peer: Peer): void {
+  const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
+  if (hooks === undefined || hooks.schedule.runner.virtualLogs !== undefined) return;
+  const heap = HeapShare.of(hooks.schedule);
+  heap.heapBytes = heapLimitBytes();
+  heapBudget.setHeap(heap);
 }
 
 /** The queues' files in a directory. Its troubles become `storage` events of the peer. */
@@ -38,6 +48,7 @@ export function storeDirectory(peer: Peer): void {
   const directory = hooks?.dataDirectory;
   if (directory === undefined || hooks!.schedule.isEnded || DirectoryStorage.of(peer) !== undefined) return;
   const isHolder = (): boolean => directory.readLock().holder === directory.self;
+  measureHeap(peer);
   DirectoryStorage.start(peer, hooks!, folderAt(peer, directory.path, { isHolder }));
 }
 

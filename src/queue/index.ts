@@ -7,6 +7,7 @@ export { localQueues } from "./local-queues.js";
 export { listQueues } from "./open-queue.js";
 export type {
   AddOptions,
+  EvictedJobs,
   FailedJob,
   FailedOptions,
   Job,

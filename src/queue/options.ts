@@ -19,14 +19,18 @@ const attemptsMax = 1_000_000;
 const jobsMax = 5_000_000;
 const bytesMax = 1_073_741_824;
 
-/** The limits of a queue whose replicas name none. */
+/** The limits of a replica that `store` or `file` has made, unless it names its own. */
 export const defaultLimits = { maxJobs: 100_000, maxBytes: 67_108_864 } as const;
+/** What a job takes of the heap at most, apart from the bytes that count toward `maxBytes`. */
+const jobOverheadBytes = 1_024;
 
 /** The options of a replica. */
 export interface ReplicaSettings {
   readonly copies: number;
   readonly maxJobs: number;
   readonly maxBytes: number;
+  /** Whether its capacity is also limited by the share of the heap that all queues have in common. */
+  readonly sharesHeap: boolean;
   readonly storage: QueueStorage | undefined;
   readonly adoptFrom: string | undefined;
   /** Whether it must hand its jobs over before it leaves, which it need not if its file stays in use. Default: it must. */
@@ -132,9 +136,31 @@ export function replicaSettingsOf(
   if (adoptFrom !== undefined && (typeof adoptFrom !== "string" || adoptFrom === ""))
     throw badOption("adoptFrom", "the name of a network", adoptFrom);
   if (choice("store", store, [true, false]))
-    return { copies, maxJobs, maxBytes, adoptFrom, storage: typeof file === "string" ? fileAt(file) : file };
+    return {
+      copies,
+      maxJobs,
+      maxBytes,
+      sharesHeap: false,
+      adoptFrom,
+      storage: typeof file === "string" ? fileAt(file) : file,
+    };
   if (file !== undefined) throw new HearsayError("bad-option", "only a replica has a file: pass store: true");
   return undefined;
+}
+
+/**
+ * The limits of a replica in a data directory or for BullMQ. The heap must not refuse what a given `maxBytes` allows, so
+ * it then limits only the number of jobs.
+ *
+ * @param shareBytes - see `HeapShare.maxBytes`
+ */
+export function sharedLimitsOf(
+  { maxJobs, maxBytes }: Pick<QueueOptions, "maxJobs" | "maxBytes">,
+  shareBytes: number,
+): Pick<ReplicaSettings, "maxJobs" | "maxBytes" | "sharesHeap"> {
+  if (maxBytes === undefined) return { maxJobs: maxJobs ?? jobsMax, maxBytes: bytesMax, sharesHeap: true };
+  const fitting = Math.min(jobsMax, Math.max(defaultLimits.maxJobs, Math.floor(shareBytes / jobOverheadBytes)));
+  return { maxJobs: maxJobs ?? fitting, maxBytes, sharesHeap: false };
 }
 
 function settingsTextOf(options: AddOptions, more: JobSettings | undefined): string {

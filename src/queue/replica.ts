@@ -2,11 +2,13 @@
 
 import { HearsayError } from "../api/errors.js";
 import type { Writable } from "../core/writable.js";
+import { type Allowance, HeapShare, type Tenant } from "./capacity/heap-share.js";
 import type { StoredFile } from "./file/queue-folder.js";
 import type { Group } from "./group/group.js";
 import { Leader } from "./leader/leader.js";
 import type { StoredJob } from "./model/job-index.js";
 import { idOf } from "./model/records.js";
+import type { Store } from "./model/store.js";
 import { termAfter } from "./model/versions.js";
 import type { ReplicaSettings } from "./options.js";
 import { type ReplicaOp, type Reply, type Request, refusal } from "./protocol/messages.js";
@@ -16,8 +18,15 @@ import { isMember, type ReplicaState, transition } from "./replication/replica-l
 import type { OwnReplica, Totals } from "./replication/term.js";
 import type { ReplicaRole } from "./types.js";
 
+/** A server may close its last object of BullMQ after each request. */
+const warningIntervalMs = 60_000;
+
+function jobsIn(count: number, queue: string): string {
+  return `${count} ${count === 1 ? "job" : "jobs"} of the queue ${JSON.stringify(queue)}`;
+}
+
 /** The replica of one queue in one process. */
-export class Replica implements OwnReplica {
+export class Replica implements OwnReplica, Tenant {
   readonly #writable: Writable<Replica> = this;
   readonly state: ReplicaState = "opening";
   readonly copy: LocalCopy;
@@ -27,14 +36,19 @@ export class Replica implements OwnReplica {
   readonly settings: ReplicaSettings;
   /** Resolves when it has ended, and its file is closed. */
   readonly closed: Promise<void>;
+  readonly allowanceChanged: () => void;
   #markClosed!: () => void;
   readonly #group: Group;
   readonly #totals: Totals;
+  readonly #heap: HeapShare;
   #rank = 0;
   #opening: Promise<void> | undefined;
   /** The highest term that it has proposed, or has been refused for. It rises with each candidacy. */
   #lastTerm = 0;
   #wasOnDisk = true;
+  #warnedAt = Number.NEGATIVE_INFINITY;
+  /** The last report of lost jobs. */
+  #loss: string | undefined;
   /** Set once it is asked to leave: when half of its timeout is over. */
   #halfTimeAt: number | undefined;
   #handingOver: Promise<void> | undefined;
@@ -54,7 +68,24 @@ export class Replica implements OwnReplica {
       () => this.#fileProgressed(),
       () => this.leader?.clockStepped(),
     );
-    this.follower = new Follower(group, this.copy);
+    this.follower = new Follower(group, this.copy, () => this.allowance);
+    this.#heap = HeapShare.of(group.schedule);
+    this.allowanceChanged = group.schedule.once(() => {
+      if (this.leader !== undefined) this.leader.changed();
+      else if (this.follower.isFollowing) void group.greet();
+    });
+  }
+
+  get store(): Store {
+    return this.copy.store;
+  }
+
+  get sharesHeap(): boolean {
+    return this.settings.sharesHeap;
+  }
+
+  get allowance(): Allowance | undefined {
+    return this.#heap.update(this);
   }
 
   get role(): ReplicaRole {
@@ -78,14 +109,19 @@ export class Replica implements OwnReplica {
     const before = this.state === "opening" ? replace?.() : undefined;
     if (before !== undefined) await this.#absorb(before);
     this.follower.opened();
-    if (this.state === "opening") void this.#join();
+    if (this.state !== "opening") return;
+    this.#heap.enter(this);
+    this.#heap.update(this);
+    void this.#join();
   }
 
   /** Changes the limits and the number of copies. A leader begins a new term, because its quorum may have changed. */
-  configure({ copies, maxJobs, maxBytes, needsHandover }: ReplicaSettings): void {
+  configure({ copies, maxJobs, maxBytes, sharesHeap, needsHandover }: ReplicaSettings): void {
     const before = this.settings;
-    this.#writable.settings = { ...before, copies, maxJobs, maxBytes, needsHandover };
-    if (copies === before.copies && maxJobs === before.maxJobs && maxBytes === before.maxBytes) return;
+    this.#writable.settings = { ...before, copies, maxJobs, maxBytes, sharesHeap, needsHandover };
+    const hasSameLimits =
+      maxJobs === before.maxJobs && maxBytes === before.maxBytes && sharesHeap === before.sharesHeap;
+    if (copies === before.copies && hasSameLimits) return;
     this.#resign();
     if (isMember(this.state)) this.#announce();
   }
@@ -126,23 +162,52 @@ export class Replica implements OwnReplica {
     await this.#handingOver;
   }
 
+  /** The process may be killed next. Waits until the jobs would survive that, and reports those that would not. */
+  async secure(isForced: boolean): Promise<void> {
+    const { hooks, schedule, changes } = this.#group;
+    if (!isForced && hooks.hasDrainBegun) await Promise.race([this.handOver(hooks.drainDeadline), this.closed]);
+    else if (!isForced) await this.leader?.handover.spread();
+    if (!isForced) await changes.until(this.copy.flush());
+    if (this.state === "ended") return isForced ? undefined : this.closed;
+    if (this.copy.isOnDisk || !isMember(this.state)) return;
+    if (hooks.hasDrainBegun && !isForced) return void this.#reportLoss(this.#soleJobs());
+    if (this.leader === undefined || schedule.now < this.#warnedAt + warningIntervalMs) return;
+    const count = this.copy.holdings.unsaved(this.#group.leader).length;
+    if (count === 0) return;
+    this.#warnedAt = schedule.now;
+    const message = `${jobsIn(count, this.#group.queue)} will be lost if this process ends now: no other replica has a copy, and ${this.#whyNoFile}`;
+    hooks.emit({ type: "storage", path: this.settings.storage?.path ?? "", message });
+  }
+
   /** Stops serving, and closes the file. @throws HearsayError `storage` if jobs end with this replica */
   async end(): Promise<void> {
     const { state, copy } = this;
     if (state === "ended") return;
-    const { queue, hooks, schedule } = this.#group;
+    const { schedule } = this.#group;
     const unsaved = this.#soleJobs();
     this.#enter("ended");
     // The caller of `open` gets its error.
     if (state === "opening") await this.#opening?.catch(() => {});
     await copy.close();
     this.#markClosed();
-    if (unsaved.length === 0 || copy.isOnDisk || copy.journal?.lock === "taken" || schedule.isEnded) return;
-    const why = copy.journal?.error?.message ?? "this replica has no file";
-    const message = `${unsaved.length} ${unsaved.length === 1 ? "job" : "jobs"} of the queue ${JSON.stringify(queue)} could not be saved: no other replica has taken over, and ${why}`;
+    if (copy.isOnDisk || copy.journal?.lock === "taken" || schedule.isEnded) return;
+    const message = this.#reportLoss(unsaved);
+    if (message !== undefined) throw new HearsayError("storage", message);
+  }
+
+  get #whyNoFile(): string {
+    return this.copy.journal?.error?.message ?? "this replica has no file";
+  }
+
+  /** @returns the message, unless there are no such jobs */
+  #reportLoss(unsaved: readonly StoredJob[]): string | undefined {
+    const { queue, hooks } = this.#group;
+    if (unsaved.length === 0) return undefined;
+    const message = `${jobsIn(unsaved.length, queue)} could not be saved: no other replica has taken over, and ${this.#whyNoFile}`;
     const lost = { map: queue, keys: unsaved.map(({ record }) => idOf(record)) };
-    hooks.emit({ type: "storage", path: this.settings.storage?.path ?? "", message, lost });
-    throw new HearsayError("storage", message);
+    if (message !== this.#loss) hooks.emit({ type: "storage", path: this.settings.storage?.path ?? "", message, lost });
+    this.#loss = message;
+    return message;
   }
 
   /** The other file is deleted once this one has its jobs. It would otherwise bring them back at the next start. */
@@ -160,6 +225,7 @@ export class Replica implements OwnReplica {
     const before = this.state;
     this.#writable.state = transition(before, state);
     if (!isMember(state)) this.#resign();
+    if (state === "ended") this.#heap.leave(this);
     if (state === "displaced") {
       this.follower.endSession();
       this.#release = undefined;

@@ -17,9 +17,9 @@ export interface QueueOptions {
   readonly file?: string | QueueStorage | undefined;
   /** Accepts a file that was written in the network of this name, after a rename. Default: only this network's. */
   readonly adoptFrom?: string | undefined;
-  /** Limit for stored jobs, including failed and completed ones. Default: 100,000. */
+  /** Limit for stored jobs, including failed and completed ones. Default: a share of the heap in a `dataDir`, else 100,000. */
   readonly maxJobs?: number | undefined;
-  /** Limit for their payloads, headers, keys and errors, in bytes. Default: 64 MiB. */
+  /** Limit for their payloads, headers, keys and errors, in bytes. Default: a share of the heap in a `dataDir`, else 64 MiB. */
   readonly maxBytes?: number | undefined;
   /** For the jobs that this handle adds or schedules. */
   readonly defaults?: JobDefaults | undefined;
@@ -227,6 +227,13 @@ export interface QueueTotals {
   readonly failed: number;
 }
 
+/** The jobs that a full queue has deleted to make space for new ones. */
+export interface EvictedJobs {
+  readonly completed: number;
+  /** Only jobs of BullMQ, and runs of schedules. */
+  readonly failed: number;
+}
+
 /** A `follower` holds a copy of the leader's jobs. A `standby` gets one when a follower is lost. */
 export type ReplicaRole = "leader" | "follower" | "standby";
 
@@ -260,10 +267,17 @@ export interface QueueStatus {
   readonly oldestWaitingMs: number;
   /** What the leader's process has counted while it led. Another leader has other totals. */
   readonly totals: QueueTotals;
+  /** Counted like `totals`. Undefined if the leader runs an earlier release. */
+  readonly evicted?: EvictedJobs | undefined;
   /** What counts toward `maxBytes`. */
   readonly bytes: number;
+  /** If `sharesHeap`, these two say about how much fits at present. */
   readonly maxJobs: number;
   readonly maxBytes: number;
+  /** Whether its capacity is a share of the heap. */
+  readonly sharesHeap?: boolean | undefined;
+  /** The share of its capacity that no eviction can free. At 1, `add` rejects. Undefined if the leader runs an earlier release. */
+  readonly usage?: number | undefined;
   readonly copies: number;
   /** Above 0, `add` waits. */
   readonly missingCopies: number;
@@ -291,6 +305,8 @@ export interface LocalQueue {
   readonly runningJobs: number;
   /** What this process has counted while it led. The sum over all processes is the queue's total. */
   readonly totals: QueueTotals;
+  /** Counted like `totals`. */
+  readonly evicted?: EvictedJobs | undefined;
   /** Why the file can't be written. Undefined if it can, or if there is none. */
   readonly fileError: string | undefined;
   /** Only at the leader. */

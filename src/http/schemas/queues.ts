@@ -31,7 +31,7 @@ export const queueStatusSchema = z
     retriedPerS: perS.describe("failed attempts of jobs that had attempts left"),
     failedPerS: perS.describe("jobs whose last attempt failed"),
     bytes: count,
-    usage: z.number().min(0).describe("the used share of maxJobs or maxBytes, whichever is larger"),
+    usage: z.number().min(0).describe("the share of the capacity that no eviction can free"),
     copies: count.describe("replicas that must have a job before it is accepted"),
     missingCopies: count.describe("above 0, the queue accepts no jobs"),
     workers: count.describe("processes that can be given jobs"),

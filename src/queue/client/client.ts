@@ -1,14 +1,17 @@
 /** The open calls of one process to one queue, with their timeouts. */
+
 import { HearsayError } from "../../api/errors.js";
 import { abortable, type Wait } from "../../api/scheduling/waiting.js";
 import type { Group } from "../group/group.js";
-import type { JobRecord, QueueRecord } from "../model/records.js";
+import { type JobRecord, type QueueRecord, recordBytes } from "../model/records.js";
 import { waitMsOf } from "../options.js";
+import type { OfJob } from "../protocol/commands.js";
 import { type ArgsOf, type CommandName, type LaneName, lanes, type ResultOf } from "../protocol/commands.js";
 import type { StreamPosition } from "../protocol/messages.js";
 import type { QueueCallOptions } from "../types.js";
 import { errorOf, queueClosedError } from "./errors.js";
 import { Lane } from "./lane.js";
+import { PendingNotes } from "./pending-notes.js";
 import { Producer, type ResolvesWith } from "./producer.js";
 
 /** What applications call the commands whose own names would mean nothing to them in an error. */
@@ -40,6 +43,7 @@ export class Client {
   /** The functions that reject open calls, with the handles that have made them. */
   readonly #calls = new Map<(error: unknown) => void, object>();
   readonly #producer: Producer;
+  readonly #notes = new PendingNotes();
   readonly #notifySoon: () => void;
   /** Why the leader has refused the last request. */
   #reason: string | undefined;
@@ -69,16 +73,34 @@ export class Client {
   }
 
   /** Rejects the open calls of a handle. Default: of all handles. */
-  abort(owner?: object): void {
-    const error = queueClosedError(this.#group.queue);
+  abort(owner?: object, error: Error = queueClosedError(this.#group.queue)): void {
     for (const [reject, one] of this.#calls) if (owner === undefined || one === owner) reject(error);
     if (owner === undefined) for (const lane of Object.values(this.lanes)) lane.end();
   }
 
   /** @throws HearsayError `busy` if too many jobs wait. As a rejection, the same as {@link command} */
   add(owner: object, job: JobRecord, options: QueueCallOptions, resolvesWith: ResolvesWith = "id"): Promise<string> {
-    const bytes = this.#producer.mustFit(job);
+    const bytes = recordBytes(job);
+    this.#producer.mustFit(bytes);
     return this.wait(owner, "add", options, (wait) => this.#producer.push({ job, bytes, wait, resolvesWith }));
+  }
+
+  /**
+   * Adds all jobs or none. Its timeout begins again with each page.
+   *
+   * @returns the key or ID of each job, or of its duplicate
+   * @throws HearsayError like {@link add}
+   */
+  addBulk(owner: object, jobs: readonly JobRecord[]): Promise<string[]> {
+    if (jobs.length === 0) return Promise.resolve([]);
+    const bytes = jobs.reduce((sum, job) => sum + recordBytes(job), 0);
+    this.#producer.mustFit(bytes);
+    return this.wait(owner, "addBulk", {}, (wait, restart) => this.#producer.pushBulk(jobs, bytes, wait, restart));
+  }
+
+  /** For people: why calls do not succeed. */
+  explain(): string {
+    return this.#group.explain(this.#reason);
   }
 
   /** @throws HearsayError as a rejection: see {@link errorOf}; `timeout`, `aborted`, `closed` */
@@ -90,35 +112,55 @@ export class Client {
   ): Promise<ResultOf<Name>> {
     const { queue, changes } = this.#group;
     if (changes.isEnded) return Promise.reject(queueClosedError(queue));
-    return this.wait(owner, options.callName ?? callNames[name] ?? name, options, ({ resolve, reject }) =>
-      this.lanes[options.lane ?? lanes[name]].push(name, args, options.records, {
+    const { records } = options;
+    return this.wait(owner, options.callName ?? callNames[name] ?? name, options, ({ resolve, reject }) => {
+      const isNote = (name === "annotate" || name === "log") && records?.length === 1;
+      const bytes = isNote ? recordBytes(records[0]!) : 0;
+      const endNote =
+        isNote && bytes < this.#group.jobMaxBytes
+          ? this.#notes.add(name, (args as OfJob).job, { bytes, supersede: () => resolve({}) })
+          : undefined;
+      const giveUp = this.lanes[options.lane ?? lanes[name]].push(name, args, records, {
         onResult(result) {
           const error = errorOf(queue, result);
           if (error === undefined) resolve(result as ResultOf<Name>);
           else reject(error);
         },
-      }),
-    );
+      });
+      return () => {
+        giveUp();
+        endNote?.();
+      };
+    });
   }
 
-  /** Gives a call its timeout and signal. @param start - begins it, and returns the function that ends it */
+  /**
+   * Gives a call its timeout and signal.
+   *
+   * @param start - begins it, and returns the function that ends it. `restart` begins the timeout again
+   */
   wait<Value>(
     owner: object,
     op: string,
     options: QueueCallOptions,
-    start: (wait: Wait<Value>) => () => void,
+    start: (wait: Wait<Value>, restart: () => void) => () => void,
   ): Promise<Value> {
     const group = this.#group;
     const waitMs = waitMsOf(options);
     return abortable(options.signal, (wait) => {
-      const cancelTimeout = group.schedule.after(waitMs, () => {
-        const what = `${op} on the queue ${JSON.stringify(group.queue)} timed out after ${waitMs} ms`;
-        wait.reject(new HearsayError("timeout", `${what}: ${group.explain(this.#reason)}`));
-      });
+      let cancelTimeout: (() => void) | undefined;
+      const restart = (): void => {
+        cancelTimeout?.();
+        cancelTimeout = group.schedule.after(waitMs, () => {
+          const what = `${op} on the queue ${JSON.stringify(group.queue)} timed out after ${waitMs} ms`;
+          wait.reject(new HearsayError("timeout", `${what}: ${this.explain()}`));
+        });
+      };
+      const stop = start(wait, restart);
+      restart();
       this.#calls.set(wait.reject, owner);
-      const stop = start(wait);
       return () => {
-        cancelTimeout();
+        cancelTimeout!();
         stop();
         this.#calls.delete(wait.reject);
         this.#notifySoon();

@@ -1,30 +1,36 @@
 /**
- * Bounds the heap that pending calls of `add` take. A limit per queue can't do that: a process may have many queues,
- * and its heap may be small.
+ * Bounds the heap that pending calls take. A limit per queue can't do that: a process may have many queues, and its heap
+ * may be small.
  */
+import type { HeapShare } from "../capacity/heap-share.js";
 
 /** The promises, closures and timer of one call, as measured on Node.js 20. */
 const callBytes = 2_560;
 /** The caller or an interceptor often holds on to the original payload until the call settles. */
 const payloadCopies = 2;
 /** The rest is left for the application, and for the jobs that the process stores as a replica. */
-const heapShare = 0.5;
+const callsShare = 0.5;
+/** The same, together with those jobs. */
+const jointShare = 0.7;
 
 const costOf = (jobBytes: number): number => callBytes + payloadCopies * jobBytes;
 
 /** The budget of all queues that share a heap. */
 export class HeapBudget {
-  #maxBytes = Number.POSITIVE_INFINITY;
+  #heap: Pick<HeapShare, "heapBytes" | "usedBytes" | "maxBytes"> | undefined;
   #usedBytes = 0;
 
   /** Until this is called, there is no bound. */
-  setHeapLimit(heapBytes: number): void {
-    this.#maxBytes = heapShare * heapBytes;
+  setHeap(heap: Pick<HeapShare, "heapBytes" | "usedBytes" | "maxBytes">): void {
+    this.#heap = heap;
   }
 
-  /** Whether one more job fits. The first one always does, because waiting could never help it. */
+  /** Whether one more call fits. The first one always does, because waiting could never help it. */
   fits(jobBytes: number): boolean {
-    return this.#usedBytes === 0 || this.#usedBytes + costOf(jobBytes) <= this.#maxBytes;
+    if (this.#usedBytes === 0 || this.#heap === undefined) return true;
+    const { heapBytes, usedBytes, maxBytes } = this.#heap;
+    const budget = Math.min(callsShare * heapBytes, jointShare * heapBytes - Math.min(usedBytes, maxBytes));
+    return this.#usedBytes + costOf(jobBytes) <= budget;
   }
 
   take(jobBytes: number): void {

@@ -1,8 +1,10 @@
 /** The only way to the leader's commands: in order, one batch at a time, and repeated until a leader answers. */
+
 import type { Group } from "../group/group.js";
 import type { QueueRecord } from "../model/records.js";
 import { itemBytes, pack, unpack } from "../protocol/batch.js";
 import type { Command, CommandName, CommandResult, LaneName } from "../protocol/commands.js";
+import { lanes } from "../protocol/commands.js";
 import type { Answer, Reply, StreamPosition } from "../protocol/messages.js";
 
 /** Who waits for a command. */
@@ -32,7 +34,7 @@ interface Pending {
 }
 
 /** Their senders have fitted the jobs to the limit, which leaves space for the rest of a message. */
-const carriesPages = (name: CommandName): boolean => name === "add" || name === "import";
+const carriesPages = (name: CommandName): boolean => lanes[name] === "add" || name === "import";
 
 /** One lane of one process. */
 export class Lane {

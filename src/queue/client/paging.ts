@@ -1,7 +1,8 @@
 /** The caller's side of the commands that take several pages. */
+
 import type { AttributeRecord, EntryRecord, QueueRecord } from "../model/records.js";
 import type { ScheduleEntry } from "../model/schedule-entry.js";
-import type { ArgsOf, CommandName, OfJob, Range, ResultOf, Selection } from "../protocol/commands.js";
+import type { ArgsOf, CommandName, OfJob, Range, RangePage, ResultOf, Selection } from "../protocol/commands.js";
 
 /** Sends one command to the leader. */
 export type Send = <Name extends CommandName>(
@@ -10,44 +11,79 @@ export type Send = <Name extends CommandName>(
   records?: readonly QueueRecord[],
 ) => Promise<ResultOf<Name>>;
 
+/** The items of a range, as they were at one moment. If the leader changes in between, it begins again. */
+async function readRange<Item>(
+  wanted: Range,
+  read: (range: Range) => Promise<[page: RangePage, items: readonly Item[]]>,
+): Promise<{ items: Item[]; total: number }> {
+  let items: Item[] = [];
+  for (let range = wanted; ; ) {
+    const [{ rest, total, hasShifted }, more] = await read(range);
+    if (hasShifted) items = [];
+    else items.push(...more);
+    if (!hasShifted && rest === undefined) return { items, total };
+    range = hasShifted ? wanted : rest!;
+  }
+}
+
 /** Some lines of a job's log, and the number of all. */
 export async function readLog(
   send: Send,
   job: string | OfJob,
   wanted: Range,
 ): Promise<{ lines: string[]; total: number }> {
-  const lines: string[] = [];
-  for (let range = wanted; ; ) {
+  const { items, total } = await readRange(wanted, async (range) => {
     const { value, records = [] } = await send("logs", { ...(typeof job === "string" ? { job } : job), range });
-    for (const line of records as AttributeRecord[]) lines.push(line.value);
-    if (value!.rest === undefined) return { lines, total: value!.total };
-    range = value!.rest;
-  }
+    return [value!, (records as AttributeRecord[]).map((line) => line.value)];
+  });
+  return { lines: items, total };
 }
 
 /** The keys or IDs of some jobs of a selection. */
 export async function readNames(send: Send, selection: Selection, wanted: Range): Promise<string[]> {
-  const names: string[] = [];
-  for (let range = wanted; ; ) {
+  const { items } = await readRange(wanted, async (range) => {
     const { value } = await send("names", { selection, range });
-    names.push(...value!.names);
-    if (value!.rest === undefined) return names;
-    range = value!.rest;
+    return [value!, value!.names];
+  });
+  return items;
+}
+
+/** A schedule, with `nextAt` in milliseconds since 1970. */
+export type NamedSchedule = ScheduleEntry & { name: string };
+
+function schedulesIn({ value, records = [] }: ResultOf<"schedules">): NamedSchedule[] {
+  return (records as EntryRecord[]).map((entry) => {
+    const schedule: ScheduleEntry = JSON.parse(entry.value);
+    const skewMs = schedule.timing !== undefined && "everyMs" in schedule.timing ? value!.skewMs : 0;
+    return { ...schedule, name: entry.name.slice(entry.name.indexOf(":") + 1), nextAt: schedule.nextAt - skewMs };
+  });
+}
+
+/** All schedules in order of their names. */
+export async function readSchedules(send: Send): Promise<NamedSchedule[]> {
+  const all: NamedSchedule[] = [];
+  for (;;) {
+    const result = await send("schedules", { after: all.at(-1)?.name });
+    all.push(...schedulesIn(result));
+    if (!result.value!.hasMore) return all;
   }
 }
 
-/** All schedules in order of their names, with `nextAt` in milliseconds since 1970. */
-export async function readSchedules(send: Send): Promise<(ScheduleEntry & { name: string })[]> {
-  const all: (ScheduleEntry & { name: string })[] = [];
-  for (;;) {
-    const { value, records = [] } = await send("schedules", { after: all.at(-1)?.name });
-    for (const entry of records as EntryRecord[]) {
-      const schedule: ScheduleEntry = JSON.parse(entry.value);
-      const skewMs = schedule.timing !== undefined && "everyMs" in schedule.timing ? value!.skewMs : 0;
-      all.push({ ...schedule, name: entry.name.slice(entry.name.indexOf(":") + 1), nextAt: schedule.nextAt - skewMs });
-    }
-    if (!value!.hasMore) return all;
-  }
+/** Some schedules in the order of their next runs, and the number of all. */
+export function readScheduleRange(send: Send, wanted: Range): Promise<{ items: NamedSchedule[]; total: number }> {
+  return readRange(wanted, async (range) => {
+    const result = await send("schedules", { byTime: range });
+    if (result.value!.page !== undefined) return [result.value!.page, schedulesIn(result)];
+    // A leader of release 0.6 can only list all of them.
+    const all = (await readSchedules(send)).sort((one, other) => one.nextAt - other.nextAt);
+    const items = (range.isReversed ? all.reverse() : all).slice(range.start, range.end + 1 || undefined);
+    return [{ total: all.length, rest: undefined, hasShifted: range !== wanted }, items];
+  });
+}
+
+/** The number of schedules. */
+export async function countSchedules(send: Send): Promise<number> {
+  return (await readScheduleRange(send, { start: 1, end: 0, isReversed: false })).total;
 }
 
 /** Acts on the jobs of a selection, and yields their keys or IDs page by page. */

@@ -1,11 +1,14 @@
 /** Collects the jobs that a process adds into commands, in the order of the calls, and gives each its number. */
+
 import { HearsayError } from "../../api/errors.js";
 import type { Wait } from "../../api/scheduling/waiting.js";
 import type { Group } from "../group/group.js";
-import { idOf, type JobRecord, nameOf, recordBytes } from "../model/records.js";
+import { idOf, type JobRecord, nameOf } from "../model/records.js";
 import type { AddVerdicts } from "../protocol/commands.js";
+import { Bulk } from "./bulk.js";
 import { errorOf } from "./errors.js";
 import { heapBudget } from "./heap-budget.js";
+import { JobNumbers } from "./job-numbers.js";
 import type { Lane } from "./lane.js";
 
 /** Limits for the jobs of one queue and process that wait for the leader. See also {@link heapBudget}. */
@@ -23,16 +26,20 @@ interface PendingJob {
   readonly resolvesWith: ResolvesWith;
 }
 
+interface PendingBulk {
+  readonly bulk: Bulk;
+  readonly bytes: number;
+  readonly wait: Wait<string[]>;
+}
+
 /** The producer of one process. It has one command under way at a time. */
 export class Producer {
   readonly #group: Group;
   readonly #lanes: { readonly add: Lane; readonly change: Lane };
   /** In the order of the calls. Those that have been sent have a number. */
-  readonly #pending = new Set<PendingJob>();
-  /** Numbers that no replica has stored. They are used again, or each would leave a hole in the completion records. */
-  readonly #unused: number[] = [];
+  readonly #pending = new Set<PendingJob | PendingBulk>();
+  readonly #numbers = new JobNumbers();
   #pendingBytes = 0;
-  #lastSeq = 0;
   #isSending = false;
 
   constructor(group: Group, lanes: { readonly add: Lane; readonly change: Lane }) {
@@ -40,18 +47,29 @@ export class Producer {
     this.#lanes = lanes;
   }
 
-  /** @returns the size of the job. @throws HearsayError `busy` if too many jobs wait */
-  mustFit(job: JobRecord): number {
-    const bytes = recordBytes(job);
-    if (this.#pending.size >= pendingMax || this.#pendingBytes + bytes > pendingMaxBytes)
+  /** The first call always fits, because waiting could never help it. @throws HearsayError `busy` if too many jobs wait */
+  mustFit(bytes: number): void {
+    if (this.#pending.size >= pendingMax || (this.#pending.size > 0 && this.#pendingBytes + bytes > pendingMaxBytes))
       throw new HearsayError("busy", `${this.#pending.size} jobs are already waiting to be added: await some first`);
     if (!heapBudget.fits(bytes))
-      throw new HearsayError("busy", "the jobs that are waiting to be added fill half of the heap: await some first");
-    return bytes;
+      throw new HearsayError(
+        "busy",
+        "the jobs that are waiting to be added fill their share of the heap: await some first",
+      );
+  }
+
+  /** @param progressed - is called for each page that the leader has taken. @returns a function that ends the call */
+  pushBulk(jobs: readonly JobRecord[], bytes: number, wait: Wait<string[]>, progressed: () => void): () => void {
+    const bulk = new Bulk({ group: this.#group, lanes: this.#lanes, numbers: this.#numbers, progressed }, jobs);
+    const stop = this.push({ bulk, bytes, wait });
+    return () => {
+      stop();
+      bulk.end();
+    };
   }
 
   /** @returns a function that ends the call */
-  push(pending: PendingJob): () => void {
+  push(pending: PendingJob | PendingBulk): () => void {
     const { bytes } = pending;
     this.#pending.add(pending);
     this.#pendingBytes += bytes;
@@ -74,23 +92,26 @@ export class Producer {
       if (group.leader === undefined)
         await group.changes.until(() => group.leader !== undefined || this.#pending.size === 0);
       const batch = group.changes.isEnded ? [] : this.#nextBatch();
-      if (batch.length === 0) break;
-      await this.#send(batch);
+      if (!Array.isArray(batch))
+        await batch.bulk.send().then((names) => names && batch.wait.resolve(names), batch.wait.reject);
+      else if (batch.length > 0) await this.#send(batch);
+      else break;
       // In that turn, the callers that have just been resumed fill the next batch.
       await group.schedule.runner.nextTurn();
     }
     this.#isSending = false;
   }
 
-  #nextBatch(): PendingJob[] {
+  #nextBatch(): PendingJob[] | PendingBulk {
     const batch: PendingJob[] = [];
     let bytes = 0;
     for (const pending of this.#pending) {
+      if ("bulk" in pending) return batch.length === 0 ? pending : batch;
       // It waits for its withdrawal.
       if (pending.job.seq > 0) continue;
       bytes += pending.bytes;
       if (bytes > this.#group.pageBytes && batch.length > 0) break;
-      pending.job = { ...pending.job, seq: this.#unused.pop() ?? ++this.#lastSeq };
+      pending.job = { ...pending.job, seq: this.#numbers.next() };
       batch.push(pending);
     }
     return batch;
@@ -111,7 +132,7 @@ export class Producer {
           },
           // A job must not be added long after its call has timed out.
           recordsToResend: (isInDoubt) => {
-            if (!isInDoubt) for (const one of batch) if (!this.#pending.has(one)) this.#unused.push(one.job.seq);
+            if (!isInDoubt) for (const one of batch) if (!this.#pending.has(one)) this.#numbers.giveBack(one.job.seq);
             batch = batch.filter((one) => this.#pending.has(one));
             if (batch.length === 0) resolve();
             return batch.map(({ job }) => job);
@@ -131,7 +152,7 @@ export class Producer {
       const isRefused = verdicts?.refused[pending.job.seq] !== undefined;
       if (isRefused && isResent) withdrawn.push(pending);
       else this.#tell(pending, verdicts);
-      if (isRefused && !isResent) this.#unused.push(pending.job.seq);
+      if (isRefused && !isResent) this.#numbers.giveBack(pending.job.seq);
     }
     if (withdrawn.length === 0) return;
     this.#lanes.change.push("withdraw", { seqs: withdrawn.map(({ job }) => job.seq) }, undefined, {

@@ -19,8 +19,9 @@ export function storedJobsOf({ counts, doubtfulJobs = 0 }: QueueStatus): number 
   return counts.waiting + counts.delayed + counts.running + counts.failed + doubtfulJobs;
 }
 
-/** The used share of `maxJobs` or `maxBytes`, whichever is larger. At 1, `add` rejects with `busy`. */
+/** The share of the capacity that no eviction can free. At 1, `add` rejects with `busy`. */
 export function usageOf(status: QueueStatus): number {
+  if (status.usage !== undefined) return status.usage;
   return Math.max(
     storedJobsOf(status) / status.maxJobs,
     (status.bytes - (status.completedBytes ?? 0)) / status.maxBytes,
@@ -37,7 +38,7 @@ export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean): 
     troubles.push({ cause: "paused", text: "is paused, so no job starts", remedy });
   }
   // While something else holds the jobs back, a worker would not help.
-  if (troubles.length === 0 && counts.waiting > 0 && workers === 0) {
+  if (troubles.length === 0 && (counts.waiting > 0 || status.oldestWaitingMs > 0) && workers === 0) {
     const remedy = hasTopicWorker()
       ? "call queue.work() instead of peer.work(), which uses this name but gets only jobs from peer.dispatch()"
       : "start a process that calls queue.work() or has a Worker of BullMQ, and check that it opens the queue with this name";
@@ -86,15 +87,17 @@ function unsynced({ copies, missingCopies }: QueueStatus): Trouble {
 }
 
 function fullness(status: QueueStatus): Trouble {
-  const { name, counts, maxJobs, maxBytes } = status;
+  const { name, counts, maxJobs, maxBytes, sharesHeap } = status;
   const tenths = Math.floor(10 * usageOf(status));
-  const limits = `(maxJobs is ${maxJobs}, and maxBytes is ${maxBytes})`;
+  const limits = sharesHeap
+    ? "(its capacity is a share of the heap, or maxJobs if that is set)"
+    : `(maxJobs is ${maxJobs}, and maxBytes is ${maxBytes})`;
   const failed =
     counts.failed === 0 ? "" : `retry or remove its failed jobs (hearsay queue failed ${shellWord(name)}), `;
   return {
     cause: "nearly-full",
     text: tenths >= 10 ? `is full ${limits}, so add rejects with busy` : `is at least ${10 * tenths}% full ${limits}`,
-    remedy: `${failed}add workers, or raise the limits on all replicas`,
+    remedy: `${failed}add workers, or raise ${sharesHeap ? "--max-old-space-size or maxJobs" : "the limits"} on all replicas`,
   };
 }
 

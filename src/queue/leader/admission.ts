@@ -1,9 +1,9 @@
 /** Decides what becomes of each job that a producer sends: its key or `dedupeKey` may be taken, or the queue full. */
 
 import type { DedupeWindow } from "../model/entries.js";
+import { addTo, type Footprint, footprintOf, noFootprint } from "../model/footprint.js";
 import type { StoredJob } from "../model/job-index.js";
 import {
-  contentBytes,
   type DedupeMode,
   idOf,
   isDoubtful,
@@ -14,11 +14,10 @@ import {
   type QueueRecord,
   settingsOf,
 } from "../model/records.js";
-import { bytesOf } from "../model/store.js";
 import { requeued } from "../model/transitions.js";
-import type { AddVerdicts } from "../protocol/commands.js";
+import type { AddVerdicts, BulkVerdicts } from "../protocol/commands.js";
+import type { Capacity } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
-import type { Retainer } from "./retention.js";
 
 /** Who has a key. With a window, that job may be gone. */
 interface Holder extends DedupeWindow {
@@ -28,6 +27,8 @@ interface Holder extends DedupeWindow {
 
 type Verdict = "added" | "full" | { readonly duplicateOf: Holder; readonly isParked?: boolean };
 
+/** A bulk is added at once, so no listener reads in between. The events of more jobs would displace all that are unread. */
+const bulkEventsMax = 20_000;
 const noSettings: JobSettings = {};
 const plainMode: DedupeMode = {};
 
@@ -36,11 +37,11 @@ const asHolder = (job: StoredJob): Holder => ({ job, id: idOf(job.record), name:
 /** The admission of one term. */
 export class Admission {
   readonly #writer: JobWriter;
-  readonly #retainer: Retainer;
+  readonly #capacity: Capacity;
 
-  constructor(writer: JobWriter, retainer: Retainer) {
+  constructor(writer: JobWriter, capacity: Capacity) {
     this.#writer = writer;
-    this.#retainer = retainer;
+    this.#capacity = capacity;
   }
 
   /**
@@ -48,31 +49,55 @@ export class Admission {
    * @returns undefined if all of them are stored
    */
   add(records: readonly QueueRecord[], isResent: boolean): AddVerdicts | undefined {
-    const { term } = this.#writer;
-    const { store, now } = term.copy;
     let verdicts: AddVerdicts | undefined;
-    for (const record of records) {
-      // A merge sets a job aside if it comes from a superseded copy, and its key is taken. Its call decides about that.
-      if (record.type !== "job" || (store.knows(record) && !(isResent && isDoubtful(store.get(record)?.state))))
-        continue;
-      const settings = record.key === undefined ? noSettings : settingsOf(record);
-      const dueAt =
-        settings.dueAt === undefined ? now + record.dueAt : Math.max(now, settings.dueAt + this.#writer.skewMs);
-      const verdict = this.#admit({ ...record, addedAt: now, dueAt }, settings, isResent);
+    // `busy` promises that the job will not run, and an unreachable replica may have a resent one. So that always fits.
+    for (const record of this.#unknown(records, isResent)) {
+      const verdict = this.#admit(record, { mustFit: isResent, hasEvents: true });
       if (verdict === "added") continue;
       verdicts ??= { refused: {}, duplicates: {}, reasons: {} };
       if (verdict === "full") {
         verdicts.refused[record.seq] = { error: "busy" };
-        verdicts.reasons.busy ??= this.#retainer.whyFull;
+        verdicts.reasons.busy ??= this.#capacity.whyFull;
       } else {
         const { id, name } = verdict.duplicateOf;
         if (!verdict.isParked) verdicts.refused[record.seq] = { id };
         if (record.key !== undefined && name !== record.key) verdicts.duplicates[record.seq] = name;
       }
     }
-    // Only new jobs make the completion records grow, so no timer is needed.
-    for (const record of store.expirations(now)) term.write(record);
     return verdicts;
+  }
+
+  /** Adds the jobs of a bulk, whether or not they fit. @returns the duplicates */
+  addAll(records: readonly JobRecord[], isResent: boolean): BulkVerdicts["duplicates"] {
+    const duplicates: [number, string, boolean][] = [];
+    let left = records.length;
+    for (const record of this.#unknown(records, isResent)) {
+      const verdict = this.#admit(record, { mustFit: true, hasEvents: left-- <= bulkEventsMax });
+      if (typeof verdict === "object")
+        duplicates.push([record.seq, verdict.duplicateOf.name, verdict.isParked === true]);
+    }
+    return duplicates;
+  }
+
+  /**
+   * What these jobs would take at most.
+   *
+   * @param seen - the keys of the earlier jobs of their bulk. It adds theirs
+   */
+  demandOf(records: readonly JobRecord[], seen: Set<string>): Footprint {
+    const { store } = this.#writer.term.copy;
+    const demand = noFootprint();
+    for (const record of records) {
+      const { key, dedupeKey } = record;
+      if (key && (store.find(key) !== undefined || seen.has(key))) continue;
+      const { replaces, follows } = dedupeKey === "" ? plainMode : (settingsOf(record).dedupe ?? plainMode);
+      const isTaken = dedupeKey !== "" && (seen.has(`\0${dedupeKey}`) || this.holderOf(dedupeKey) !== undefined);
+      if (isTaken && !replaces && !follows) continue;
+      if (key) seen.add(key);
+      if (dedupeKey !== "") seen.add(`\0${dedupeKey}`);
+      addTo(demand, footprintOf({ record }));
+    }
+    return demand;
   }
 
   holderOf(dedupeKey: string): Holder | undefined {
@@ -98,27 +123,45 @@ export class Admission {
     return true;
   }
 
-  #admit(record: JobRecord, settings: JobSettings, isResent: boolean): Verdict {
+  /** The jobs that have yet to be admitted, read lazily. */
+  *#unknown(records: readonly QueueRecord[], isResent: boolean): Iterable<JobRecord> {
+    const { term } = this.#writer;
+    const { store, now } = term.copy;
+    for (const record of records) {
+      if (record.type !== "job") continue;
+      // A merge sets a job aside if it comes from a superseded copy, and its key is taken. Its call decides about that.
+      if (!store.knows(record) || (isResent && isDoubtful(store.get(record)?.state))) yield { ...record, addedAt: now };
+    }
+    // Only new jobs make the completion records grow, so no timer is needed.
+    for (const record of store.expirations(now)) term.write(record);
+  }
+
+  /** @param record - a copy whose `dueAt` is still its delay */
+  #admit(record: JobRecord, { mustFit, hasEvents }: { mustFit: boolean; hasEvents: boolean }): Verdict {
     const writer = this.#writer;
     const { store } = writer.term.copy;
+    const settings = record.key === undefined ? noSettings : settingsOf(record);
+    const { addedAt: now, dueAt: delayMs } = record;
+    const dueAt = settings.dueAt === undefined ? now + delayMs : Math.max(now, settings.dueAt + writer.skewMs);
+    Object.assign(record, { dueAt });
     const { replace, isFirst, dedupe = plainMode } = settings;
     // BullMQ has one name for each job, so there a custom ID can be the duplicate of a generated one.
     let replaced = record.key ? store.find(record.key, settings.adapter === undefined ? "key" : undefined) : undefined;
     if (replaced !== undefined && !replace) {
-      writer.events.emit({ type: "duplicated" }, replaced.record);
+      if (hasEvents) writer.events.emit({ type: "duplicated" }, replaced.record);
       return { duplicateOf: asHolder(replaced) };
     }
     const holder = record.dedupeKey === "" ? undefined : this.holderOf(record.dedupeKey);
     if (holder !== undefined && (replaced === undefined || holder.job !== replaced)) {
-      if (!dedupe.replaces || holder.job?.list !== store.index.delayed)
-        return this.#deduplicate(record, dedupe, holder, isResent);
+      if (!dedupe.replaces || !store.index.isDelayed(holder.job))
+        return this.#deduplicate(record, dedupe, holder, mustFit);
       replaced = holder.job;
     }
-    if (!this.#fits(record, replaced, isResent)) return "full";
+    if (!this.#fits(record, replaced, mustFit)) return "full";
     // Making space may have evicted it.
     if (replaced?.list !== undefined) writer.remove(replaced);
     if (holder !== undefined && dedupe.replaces) this.#emitDuplicate(record.dedupeKey, nameOf(record), holder.name);
-    writer.add(record, isFirst);
+    writer.add(record, isFirst, hasEvents);
     if (dedupe.windowMs !== undefined) {
       const job = store.get(record)!;
       this.#setWindow(
@@ -130,13 +173,13 @@ export class Admission {
     return "added";
   }
 
-  #deduplicate(record: JobRecord, mode: DedupeMode, holder: Holder, isResent: boolean): Verdict {
+  #deduplicate(record: JobRecord, mode: DedupeMode, holder: Holder, mustFit: boolean): Verdict {
     const { index } = this.#writer.term.copy.store;
     const { dedupeKey, addedAt: now, dueAt } = record;
     const { job } = holder;
     const isParked = mode.follows === true && job?.list === index.running;
     if (isParked) {
-      if (!this.#fits(record, index.parkedByDedupeKey.first(dedupeKey), isResent)) return "full";
+      if (!this.#fits(record, index.parkedByDedupeKey.first(dedupeKey), mustFit)) return "full";
       // The parked job must wait for this one, even if its window closes first.
       if (holder.expiresAt !== undefined) {
         this.#writer.amend(job, { dedupeRole: "holder" });
@@ -146,15 +189,15 @@ export class Admission {
     } else if (mode.replaces) return { duplicateOf: holder };
     this.#emitDuplicate(dedupeKey, holder.name, nameOf(record));
     if (mode.extends && mode.windowMs !== undefined) this.#setWindow(dedupeKey, holder, now + mode.windowMs);
-    if (mode.reschedules && job?.list === index.delayed)
+    if (mode.reschedules && job !== undefined && index.isDelayed(job))
       this.#writer.requeue(job, requeued(job, now, dueAt - now), now);
     return { duplicateOf: holder, isParked };
   }
 
-  /** `busy` promises that the job will not run, and an unreachable replica may have a resent one. So that always fits. */
-  #fits(record: JobRecord, replaced: StoredJob | undefined, isResent: boolean): boolean {
-    const bytes = contentBytes(record) - (replaced === undefined ? 0 : bytesOf(replaced));
-    return this.#retainer.makeSpace(replaced === undefined ? 1 : 0, bytes) || isResent;
+  #fits(record: JobRecord, replaced: StoredJob | undefined, mustFit: boolean): boolean {
+    const more = footprintOf({ record });
+    if (replaced !== undefined) addTo(more, footprintOf(replaced), -1);
+    return this.#capacity.makeSpace(more) || mustFit;
   }
 
   /** From now on the window holds the key, and the job does not. */

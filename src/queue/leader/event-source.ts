@@ -62,7 +62,8 @@ export class EventSource {
   log(head: EventHead, data: string): number {
     const { store, now } = this.#term.copy;
     const previousId = store.events.lastId;
-    const id = Math.max(previousId + 1, now * idsPerMs);
+    // BullMQ reads the failure of a last attempt as two events, and each needs an ID.
+    const id = Math.max(previousId + (head.attempts === undefined ? 1 : 2), now * idsPerMs);
     this.#term.write({ type: "event", id, previousId, head: JSON.stringify(head), data });
     return id;
   }

@@ -7,8 +7,9 @@
 
 import { broken } from "../../core/invariant.js";
 import type { DedupeWindow, EntryKind } from "../model/entries.js";
+import { askedLabel } from "../model/entries.js";
 import type { EventHead } from "../model/event-log.js";
-import { priorityOf, type StoredJob } from "../model/job-index.js";
+import { dueAtOf, priorityOf, type StoredJob, waitsForClaim } from "../model/job-index.js";
 import { idOf, type JobRecord, type StateRecord, settingsOf } from "../model/records.js";
 import { amended, done, extensionOf, next, removal, requeued, versionOf } from "../model/transitions.js";
 import { versionAfter } from "../model/versions.js";
@@ -73,8 +74,8 @@ export class JobWriter {
   }
 
   /** Stores a job that the queue does not know, or has only set aside. */
-  add(record: JobRecord, isFirst = false): void {
-    if (this.events.isOn) {
+  add(record: JobRecord, isFirst = false, hasEvents = true): void {
+    if (hasEvents && this.events.isOn) {
       this.#emitAdded(record);
       this.events.emit(this.#headOfWait(record.dueAt, record.addedAt, undefined), record);
     }
@@ -123,8 +124,12 @@ export class JobWriter {
 
   /** Like {@link requeue}, without an event. */
   reorder(job: StoredJob, state: StateRecord, now: number = this.term.copy.now): void {
+    const { index } = this.term.copy.store;
+    const wasDelayed = index.isDelayed(job);
     this.change(state);
-    if (state.at <= now) this.term.copy.store.index.markDue(job);
+    if (state.at > now) return;
+    if (wasDelayed && waitsForClaim(job)) index.markOverdue(job);
+    else index.markDue(job);
   }
 
   amend(job: StoredJob, change: Parameters<typeof amended>[1]): void {
@@ -133,7 +138,21 @@ export class JobWriter {
 
   /** Makes the delayed jobs that are due wait for a worker. */
   promote(now: number): void {
-    this.term.copy.store.index.promote(now, this.#emitDue);
+    this.term.copy.store.index.promote(now, this.#askedAt, this.#emitDue);
+  }
+
+  /** Whether {@link promote} has more to do. */
+  isPromoting(now: number): boolean {
+    return this.term.copy.store.index.isPromoting(now, this.#askedAt);
+  }
+
+  /** A worker asks for a job, which ends the delay of all that are due. */
+  ask(now: number): void {
+    this.promote(now);
+    const { overdue } = this.term.copy.store.index;
+    if (overdue.size === 0 || dueAtOf(overdue.last!) <= this.#askedAt) return;
+    this.deleteEntry("label", askedLabel);
+    this.promote(now);
   }
 
   finish(job: StoredJob, { type, state, data, attempts }: Ending, now: number): void {
@@ -195,6 +214,10 @@ export class JobWriter {
   /** The tombstone is needed only for as long as the value would have lasted. */
   deleteEntry(kind: EntryKind, name: string): void {
     this.setEntry(kind, name, undefined, this.term.copy.store.entries.record(kind, name)?.expiresAt);
+  }
+
+  get #askedAt(): number {
+    return this.term.copy.store.entries.record("label", askedLabel)?.at ?? Number.NEGATIVE_INFINITY;
   }
 
   readonly #emitDue = ({ record }: StoredJob): void => this.events.emit({ type: "waiting", from: "delayed" }, record);

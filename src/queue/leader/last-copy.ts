@@ -12,11 +12,11 @@ export function hasCrashedWorker({ state }: StoredJob): boolean {
 
 /** Whether every job that must not be lost is still to run, and has met a crash. */
 export function areOnlyCrashedLeft({ store, dispensableRuns }: LocalCopy): boolean {
-  const { failed, parked, running, ready, delayed } = store.index;
+  const { failed, parked, running, ready, overdue, delayed } = store.index;
   const mayBeRisked = (job: StoredJob): boolean => hasCrashedWorker(job) || dispensableRuns.has(job);
   return (
     failed.size === 0 &&
     [...running, ...parked].every(hasCrashedWorker) &&
-    [ready, delayed].every(({ blocks }) => blocks.every((block) => block.every(mayBeRisked)))
+    [ready, overdue, delayed].every(({ blocks }) => blocks.every((block) => block.every(mayBeRisked)))
   );
 }

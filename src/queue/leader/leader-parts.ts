@@ -2,10 +2,11 @@
 
 import type { Term } from "../replication/term.js";
 import type { Admission } from "./admission.js";
+import type { Capacity } from "./capacity.js";
 import type { LeaderClaims } from "./commands/leader-claims.js";
+import type { Ranges } from "./commands/ranges.js";
 import type { JobWriter } from "./job-writer.js";
 import type { Limits } from "./limits.js";
-import type { Retainer } from "./retention.js";
 import type { Schedules } from "./schedules.js";
 
 /** The job semantics of one term. */
@@ -13,8 +14,9 @@ export interface LeaderParts {
   readonly term: Term;
   readonly writer: JobWriter;
   readonly admission: Admission;
-  readonly retainer: Retainer;
+  readonly capacity: Capacity;
   readonly limits: Limits;
   readonly schedules: Schedules;
   readonly claims: LeaderClaims;
+  readonly ranges: Ranges;
 }

@@ -12,6 +12,8 @@ import { Replication } from "../replication/replication.js";
 import type { OwnReplica, Term, Totals } from "../replication/term.js";
 import type { QueueStatus, ReplicaStatus } from "../types.js";
 import { Admission } from "./admission.js";
+import { Capacity } from "./capacity.js";
+import { Bulks } from "./commands/bulks.js";
 import { CommandRequests } from "./commands/command-requests.js";
 import { Executor } from "./commands/executor.js";
 import { ExportPages } from "./commands/export-pages.js";
@@ -20,6 +22,7 @@ import { jobChanges } from "./commands/job-changes.js";
 import { jobReads } from "./commands/job-reads.js";
 import { LeaderClaims } from "./commands/leader-claims.js";
 import { queueCommands } from "./commands/queue-commands.js";
+import { Ranges } from "./commands/ranges.js";
 import { EventSource } from "./event-source.js";
 import { JobWriter } from "./job-writer.js";
 import { resolveKeyConflicts } from "./key-conflicts.js";
@@ -42,6 +45,9 @@ export class Leader implements Term {
   readonly #replication: Replication;
   readonly #scheduler: Scheduler;
   readonly #commands: CommandRequests;
+  readonly #capacity: Capacity;
+  readonly #bulks: Bulks;
+  readonly #ranges = new Ranges(this);
   readonly #events = new EventSource(this);
   readonly #exports = new ExportPages(this);
 
@@ -62,11 +68,13 @@ export class Leader implements Term {
       onKeyedJobTaken: (job) => schedules.onTaken(job),
     });
     const retainer = new Retainer(writer);
+    const capacity = new Capacity(writer, () => this.#replication.links.filter((link) => link.hasCopy));
     const limits = new Limits(writer);
-    const schedules: Schedules = new Schedules(writer, retainer);
+    const schedules: Schedules = new Schedules(writer, capacity);
     this.#scheduler = new Scheduler({
       writer,
       retainer,
+      capacity,
       limits,
       replication: this.#replication,
       isWindingDown: () => this.handover.state === "saving",
@@ -77,15 +85,18 @@ export class Leader implements Term {
         resolveKeyConflicts(writer);
       },
     });
-    const admission = new Admission(writer, retainer);
-    const claims = new LeaderClaims(writer, this.#scheduler, limits, retainer);
-    const parts = { term: this, writer, retainer, limits, schedules, claims, admission };
+    const admission = new Admission(writer, capacity);
+    const claims = new LeaderClaims(writer, this.#scheduler, limits, retainer, capacity);
+    const parts = { term: this, writer, capacity, limits, schedules, claims, admission, ranges: this.#ranges };
+    this.#capacity = capacity;
+    this.#bulks = new Bulks(parts);
     const importer = new Importer(parts);
     const executor = new Executor(this, this.#replication.log, {
       ...jobReads(parts),
       ...jobChanges(parts),
       ...queueCommands(parts),
       ...claims.handlers,
+      ...this.#bulks.handlers,
       status: () => ({ value: { status: this.status(), now: copy.now } }),
       export: ({ after }) => this.#exports.page(after),
       import: (_args, { records }) => importer.page(records),
@@ -148,6 +159,8 @@ export class Leader implements Term {
     this.#replication.end();
     this.#scheduler.end();
     this.#exports.end();
+    this.#ranges.end();
+    this.#bulks.end();
     this.#events.end();
     this.changes.end();
   }
@@ -177,7 +190,8 @@ export class Leader implements Term {
 
   status(): QueueStatus {
     const { store, now, journal } = this.copy;
-    const { copies, maxJobs, maxBytes } = this.settings;
+    const { copies } = this.settings;
+    const { evicted, ...totals } = this.totals;
     const replicas = this.group.replicas.map(({ name, id, address, replica }): ReplicaStatus => {
       const link = this.#replication.linkTo(name);
       const { hasFile } = replica;
@@ -193,12 +207,12 @@ export class Leader implements Term {
       counts: store.index.counts,
       doubtfulJobs: store.index.doubtful.size,
       completedJobs: store.index.completed.size,
-      completedBytes: store.completedBytes,
+      completedBytes: store.footprint("completed").bytes,
       oldestWaitingMs: Math.max(0, now - store.index.oldestDueAt),
-      totals: { ...this.totals },
+      totals,
+      evicted: { ...evicted },
       bytes: store.bytes,
-      maxJobs,
-      maxBytes,
+      ...this.#capacity.status,
       copies,
       missingCopies: this.#replication.missingCopies,
       replicas,

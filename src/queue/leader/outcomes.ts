@@ -1,7 +1,9 @@
 /** Decides what follows an attempt that a worker has reported, or has lost. */
+
 import { HearsayError } from "../../api/errors.js";
 import { type Random, seededRandom } from "../../core/random.js";
 import { failureEventOf } from "../model/failure-event.js";
+import { footprintOfText } from "../model/footprint.js";
 import type { StoredJob } from "../model/job-index.js";
 import {
   closedWorkerError,
@@ -26,23 +28,31 @@ import {
   versionOf,
   workerOf,
 } from "../model/transitions.js";
+import type { Capacity } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
-import type { Retainer } from "./retention.js";
 
 /** Nobody may ever ask for the names of stalled jobs. */
 const stalledNamesMax = 1_000;
 
+/** What is left of an error in a queue that has used up its reserve. */
+const shortErrorCharacters = 64;
+
+/** The beginning of a string. A slice would keep all of it in memory. */
+function flat(text: string, characters: number): string {
+  return Buffer.from(text.slice(0, characters)).toString();
+}
+
 /** The outcomes of one term. */
 export class Outcomes {
   readonly #writer: JobWriter;
-  readonly #retainer: Retainer;
+  readonly #capacity: Capacity;
   readonly #random: Random;
   readonly #stalled: string[] = [];
 
-  constructor(writer: JobWriter, retainer: Retainer) {
+  constructor(writer: JobWriter, capacity: Capacity) {
     const { group, copy } = writer.term;
     this.#writer = writer;
-    this.#retainer = retainer;
+    this.#capacity = capacity;
     this.#random = seededRandom(Number.parseInt(group.self.slice(0, 8), 16) ^ copy.now);
   }
 
@@ -84,7 +94,7 @@ export class Outcomes {
     }
     const { copy, group, totals } = this.#writer.term;
     const { now } = copy;
-    const state = attemptFailed(job, failure, now, this.#random);
+    const state = attemptFailed(job, { ...failure, error: this.storable(failure.error) }, now, this.#random);
     const isLast = state.phase === "failed";
     if (isLast) this.#writer.finish(job, { type: "failed", state, data: failure.error }, now);
     else {
@@ -95,6 +105,14 @@ export class Outcomes {
     if (failure.kind !== "crash") return;
     const attempt = { queue: group.queue, jobId: idOf(state), attempt: state.attempts, isLast };
     group.hooks.emit(failureEventOf({ ...attempt, error: new HearsayError("gone", failure.error) }, failure.error));
+  }
+
+  /** A failure must always be stored. If all jobs of a full queue failed, their errors could multiply its size. */
+  storable(error: string): string {
+    const isShort = error.length <= shortErrorCharacters;
+    return isShort || this.#capacity.hasReserve(footprintOfText(error.length))
+      ? error
+      : flat(error, shortErrorCharacters);
   }
 
   /** A waiting job must not start. */
@@ -120,6 +138,6 @@ export class Outcomes {
     const isKept = store.entries.settings.keepCompleted !== undefined;
     if (isKept && result !== "") this.#writer.annotate(job, "result", result);
     this.#writer.finish(job, { type: "completed", state: isKept ? completed(job, now) : undefined, data: result }, now);
-    if (isKept) this.#retainer.evict();
+    if (isKept) this.#capacity.evict();
   }
 }

@@ -1,6 +1,8 @@
-/** Deletes finished jobs: by age, by count, and when the queue needs their space. */
+/** Deletes the finished jobs that the queue is not meant to keep: by age, by count, or because retention has ended. */
 
 import type { StoredJob } from "../model/job-index.js";
+import type { EntryRecord } from "../model/records.js";
+import { isClaimed } from "../model/transitions.js";
 import type { Retention } from "../types.js";
 import type { JobWriter } from "./job-writer.js";
 
@@ -10,24 +12,23 @@ const deletionsMax = 8_192;
 /** The retention of one term. */
 export class Retainer {
   readonly #writer: JobWriter;
-  #hasWarned = false;
+  /** The tombstone of `keepCompleted` for which no retained job is left. */
+  #clearedFor: EntryRecord | undefined;
 
   constructor(writer: JobWriter) {
     this.#writer = writer;
   }
 
-  /** For people: why {@link makeSpace} has failed. */
-  get whyFull(): string {
-    const { copy, settings } = this.#writer.term;
-    const { size, bytes, index } = copy.store;
-    return `it has ${size} jobs (${index.failed.size} failed) and ${bytes} bytes; maxJobs is ${settings.maxJobs}, and maxBytes is ${settings.maxBytes}`;
+  /** A merge may have brought retained jobs. */
+  merged(): void {
+    this.#clearedFor = undefined;
   }
 
   /** Applies the queue's settings. @returns when it must be called again */
   run(now: number): number {
     const { keepCompleted, keepFailed } = this.#writer.term.copy.store.entries.settings;
     return Math.min(
-      keepCompleted ? this.trim("completed", keepCompleted, now) : Number.POSITIVE_INFINITY,
+      keepCompleted ? this.trim("completed", keepCompleted, now) : this.#endRetention(now),
       keepFailed ? this.trim("failed", keepFailed, now) : Number.POSITIVE_INFINITY,
     );
   }
@@ -57,32 +58,16 @@ export class Retainer {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Evicts the oldest completed jobs until this much more fits. @returns false, and evicts none, if it can't fit */
-  makeSpace(jobs: number, bytes: number): boolean {
-    const { copy, settings } = this.#writer.term;
-    const { store } = copy;
-    const [jobsMax, bytesMax] = [settings.maxJobs - jobs, settings.maxBytes - bytes];
-    if (store.size <= jobsMax && store.bytes <= bytesMax) return true;
-    store.entries.expire(copy.now);
-    if ((jobs > 0 && store.uncompleted > jobsMax) || store.bytes - store.completedBytes > bytesMax) return false;
-    this.evict(jobsMax, bytesMax);
-    return true;
-  }
-
-  /** Evicts the oldest completed jobs while the queue exceeds these limits. Default: its own. */
-  evict(
-    jobsMax: number = this.#writer.term.settings.maxJobs,
-    bytesMax: number = this.#writer.term.settings.maxBytes,
-  ): void {
-    const { copy, group, changes } = this.#writer.term;
-    const { store } = copy;
-    const { completed } = store.index;
-    while (completed.size > 0 && (store.size > jobsMax || store.bytes > bytesMax) && !changes.isEnded) {
-      this.#writer.discard(completed.first!);
-      if (this.#hasWarned) continue;
-      this.#hasWarned = true;
-      const message = `the queue ${JSON.stringify(group.queue)} is full, so its oldest completed jobs are deleted: keep fewer (keepCompleted, or removeOnComplete in BullMQ), or raise maxJobs and maxBytes`;
-      group.schedule.soon(() => group.hooks.emit({ type: "storage", path: "", message }));
-    }
+  /** Without this, the jobs of an earlier `keepCompleted` would hold their keys for ever. BullMQ's workers keep their own. */
+  #endRetention(now: number): number {
+    const { entries, index } = this.#writer.term.copy.store;
+    const tombstone = entries.record("setting", "keepCompleted");
+    if (tombstone === undefined || tombstone === this.#clearedFor) return Number.POSITIVE_INFINITY;
+    const retained: StoredJob[] = [];
+    for (const job of index.completed) if (!isClaimed(job) && retained.push(job) === deletionsMax) break;
+    for (const job of retained) this.#writer.discard(job);
+    if (retained.length === deletionsMax) return now;
+    this.#clearedFor = tombstone;
+    return Number.POSITIVE_INFINITY;
   }
 }

@@ -8,6 +8,7 @@ import { adopted, detached, type Failure, isClaimed, requeued, started, workerOf
 import { currentRecordOf } from "../model/views.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term, Work } from "../replication/term.js";
+import type { Capacity } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
 import { areOnlyCrashedLeft, hasCrashedWorker } from "./last-copy.js";
 import type { Limits } from "./limits.js";
@@ -45,6 +46,7 @@ export interface SchedulerParts {
   readonly replication: Replication;
   readonly limits: Limits;
   readonly retainer: Retainer;
+  readonly capacity: Capacity;
   /** Whether all replicas are shutting down, and will leave the jobs in their files. */
   isWindingDown(): boolean;
   /** Restores the rules that a merge may have broken, before any further job starts. */
@@ -77,7 +79,7 @@ export class Scheduler implements Work {
     this.#parts = parts;
     this.#term = parts.writer.term;
     this.#replication = parts.replication;
-    this.outcomes = new Outcomes(parts.writer, parts.retainer);
+    this.outcomes = new Outcomes(parts.writer, parts.capacity);
   }
 
   /**
@@ -110,7 +112,7 @@ export class Scheduler implements Work {
   get hasDueJobs(): boolean {
     const { index, pause } = this.#term.copy.store;
     const hasSteppedAside = index.nextDueAt <= this.#term.copy.now + stepAsideMs && areOnlyCrashedLeft(this.#term.copy);
-    const isDue = index.waiting > 0 || hasSteppedAside;
+    const isDue = index.waiting + index.overdue.size > 0 || hasSteppedAside;
     return index.running.size > 0 || (isDue && !pause.isPaused && this.workers.length > 0);
   }
 
@@ -142,6 +144,7 @@ export class Scheduler implements Work {
   merged(): void {
     this.#auditAt = Number.NEGATIVE_INFINITY;
     this.#leads = undefined;
+    this.#parts.retainer.merged();
     this.#areJobsDetached = false;
     this.#wakeAt(Number.POSITIVE_INFINITY, 0);
   }
@@ -155,17 +158,19 @@ export class Scheduler implements Work {
     if (isReplicated && this.#auditAt <= now && this.#knowsThatItLeads()) this.#audit(now);
     const isAudited = isReplicated && this.#auditAt > now;
     if (isAudited) this.#parts.followClock();
-    const { writer, retainer, limits, isWindingDown } = this.#parts;
+    const { writer, retainer, capacity, limits, isWindingDown } = this.#parts;
     writer.promote(now);
+    if (isReplicated && store.index.overdue.size > 0) this.#offerOverdue(now);
     // A job that started now could finish when no replica is left to take its result.
     if (isWindingDown()) this.#detachJobs();
     else if (this.#mayStart(now)) this.#startJobs(now);
     // One round of confirmations serves one run.
     if (this.#leads?.()) this.#leads = undefined;
     const limitedMs = store.index.waiting > 0 ? limits.waitMs(now) : 0;
+    const mayDelete = isReplicated || this.#replication.isOnlySide;
     const workAt = Math.min(
-      store.index.nextDueAt,
-      isReplicated || this.#replication.isOnlySide ? retainer.run(now) : Number.POSITIVE_INFINITY,
+      (mayDelete && capacity.evictForHeap()) || writer.isPromoting(now) ? now : store.index.nextDueAt,
+      mayDelete ? retainer.run(now) : Number.POSITIVE_INFINITY,
       limitedMs > 0 ? now + limitedMs : Number.POSITIVE_INFINITY,
     );
     this.#wakeAt(isAudited ? Math.min(this.#auditAt, workAt) : workAt, now);
@@ -174,7 +179,6 @@ export class Scheduler implements Work {
   /** The job that a worker may claim now. */
   nextFor(link: WorkerLink, now: number): StoredJob | undefined {
     const { index } = this.#term.copy.store;
-    this.#parts.writer.promote(now);
     if (!this.#mayStart(now) || this.#parts.isWindingDown() || link.member.name === this.#replication.reserved)
       return undefined;
     while (this.#isWithinLimits(now)) {
@@ -195,6 +199,13 @@ export class Scheduler implements Work {
     for (const link of this.links.values()) link.close();
   }
 
+  /** A worker with a free slot is always asking. One that claims its jobs must be woken to ask. */
+  #offerOverdue(now: number): void {
+    const { workers } = this;
+    if (workers.some((link) => link.hasFreeSlot)) this.#parts.writer.ask(now);
+    else for (const link of workers) if (link.awaitsJob) link.wake();
+  }
+
   /** A start advances a schedule and counts an attempt, even if it is never sent. Otherwise this asks the followers. */
   #knowsThatItLeads(): boolean {
     const { lease } = this.#replication;
@@ -208,7 +219,7 @@ export class Scheduler implements Work {
     const { index, pause } = this.#term.copy.store;
     return (
       index.waiting > 0 &&
-      index.nextDueAt > now &&
+      !this.#parts.writer.isPromoting(now) &&
       !pause.isPaused &&
       this.#replication.isReplicated &&
       this.#auditAt > now

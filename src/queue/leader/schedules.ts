@@ -11,6 +11,7 @@
 
 import type { Group } from "../group/group.js";
 import { type Plan, planAfterRun, planForClock, planForNewRun } from "../model/cron-plan.js";
+import { footprintOfText } from "../model/footprint.js";
 import { dueAtOf, type StoredJob } from "../model/job-index.js";
 import { stateOf } from "../model/job-life-cycle.js";
 import {
@@ -28,9 +29,9 @@ import { isAsPlanned, isMissedRun, isRetimedAhead, isUnused, retimed } from "../
 import { nextDueAt, type Timing } from "../model/timing.js";
 import { versionOf } from "../model/transitions.js";
 import type { ArgsOf, ResultOf } from "../protocol/commands.js";
+import type { Capacity } from "./capacity.js";
 import { ClockWatch } from "./clock-watch.js";
 import type { JobWriter } from "./job-writer.js";
-import type { Retainer } from "./retention.js";
 
 /** The clocks of two leaders always differ a little. A run that is off by less is moved only if it would be early. */
 const driftMaxMs = 500;
@@ -47,12 +48,12 @@ function whyNotComputable(timing: Timing | undefined, error: unknown): string {
 /** The schedules of one term. */
 export class Schedules {
   readonly #writer: JobWriter;
-  readonly #retainer: Retainer;
+  readonly #capacity: Capacity;
   readonly #watch: ClockWatch;
 
-  constructor(writer: JobWriter, retainer: Retainer) {
+  constructor(writer: JobWriter, capacity: Capacity) {
     this.#writer = writer;
-    this.#retainer = retainer;
+    this.#capacity = capacity;
     this.#watch = new ClockWatch(writer);
   }
 
@@ -129,13 +130,13 @@ export class Schedules {
     return { value: "planned" };
   }
 
-  /** A run that is already due still happens. @returns false if there is no such schedule */
+  /** A run that already waits for a worker still happens. @returns false if there is no such schedule */
   remove(name: string): boolean {
     const old = this.get(name);
     if (old === undefined) return false;
     const pending = this.pendingRunOf(old);
     this.#writer.deleteEntry("schedule", name);
-    if (pending?.list === this.#writer.term.copy.store.index.delayed) this.#writer.remove(pending);
+    if (this.#writer.term.copy.store.index.isDelayed(pending)) this.#writer.remove(pending!);
     warnings.get(this.#writer.term.group)?.delete(name);
     return true;
   }
@@ -187,7 +188,7 @@ export class Schedules {
     const schedule = this.get(name);
     const now = this.#machineNow;
     if (schedule?.run.producer === job.record.producer || !isUnused(job, schedule, now)) return false;
-    if (schedule === undefined) return job.list === index.delayed;
+    if (schedule === undefined) return index.isDelayed(job);
     const queue = { now: this.#writer.term.copy.now, definedAt: entry.at };
     // A leader that can't tell leaves the run alone.
     return this.#compute(name, schedule, () => isMissedRun(job, schedule, now, queue)) === false;
@@ -238,8 +239,8 @@ export class Schedules {
         reason: `the schedule takes ${bytes} bytes, and the limit is ${term.group.pageBytes}`,
       };
     // The payload is stored in the entry and in the run.
-    if (old === undefined && !this.#retainer.makeSpace(1, 2 * bytes))
-      return { refusal: "busy", reason: this.#retainer.whyFull };
+    if (old === undefined && !this.#capacity.makeSpace({ ...footprintOfText(2 * bytes), jobs: 1 }))
+      return { refusal: "busy", reason: this.#capacity.whyFull };
     const pending = this.pendingRunOf(old);
     term.write(entry);
     if (pending !== undefined) this.#writer.purge(pending);
@@ -316,7 +317,7 @@ export class Schedules {
       key: runKeyOf(name, nextAt),
     };
     this.#writer.add(record, settingsOf(record).isFirst);
-    this.#retainer.evict();
+    this.#capacity.evict();
     for (const expiration of store.expirations(now)) term.write(expiration);
   }
 

@@ -18,9 +18,14 @@ export const logFloor = "logFloor";
 
 /** Even an empty attribute takes memory, so it must count toward `maxBytes`. */
 const overheadBytes = 32;
+/** Limit for the lines of one job's log, as {@link Attributes.bytes} counts them. The oldest ones are dropped. */
+export const logMaxBytes = 2_097_152;
 const noLines: readonly AttributeRecord[] = [];
 
-const bytesOf = (record: AttributeRecord): number => overheadBytes + contentBytes(record);
+/** What an attribute counts toward `maxBytes`. */
+export function attributeBytes(record: AttributeRecord): number {
+  return overheadBytes + contentBytes(record);
+}
 
 /** Attributes for a command. The leader fills in the job and the version. */
 export function attributeRecords(values: Readonly<Record<string, string | undefined>>): AttributeRecord[] {
@@ -42,6 +47,11 @@ export class Attributes {
   /** What counts toward `maxBytes`. */
   get bytes(): number {
     return this.#bytes;
+  }
+
+  /** The part of {@link bytes} that the log takes. */
+  get logBytes(): number {
+    return this.#named.reduce((rest, one) => rest - attributeBytes(one), this.#bytes);
   }
 
   /** All but the log lines. */
@@ -74,10 +84,10 @@ export class Attributes {
     if (old && (old.version === record.version ? old.value >= record.value : old.version > record.version))
       return false;
     this.#named = this.#named.filter((one) => one !== old).concat(record);
-    this.#bytes += bytesOf(record) - (old === undefined ? 0 : bytesOf(old));
+    this.#bytes += attributeBytes(record) - (old === undefined ? 0 : attributeBytes(old));
     if (record.name === logFloor) {
       const dropped = firstReaching(this.lines, ({ version }) => version > record.version);
-      for (const line of this.#lines?.splice(0, dropped) ?? []) this.#bytes -= bytesOf(line);
+      for (const line of this.#lines?.splice(0, dropped) ?? []) this.#bytes -= attributeBytes(line);
     }
     return true;
   }
@@ -90,7 +100,7 @@ export class Attributes {
     );
     if (this.#lines[place]?.name === line.name) return false;
     this.#lines.splice(place, 0, line);
-    this.#bytes += bytesOf(line);
+    this.#bytes += attributeBytes(line);
     return true;
   }
 }

@@ -13,6 +13,12 @@ export type EntryKind = "setting" | "label" | "schedule" | "dedupe" | "rate" | "
 /** Obliterating a queue leaves the tombstone of this label. It tells such a queue from one that has merely run empty. */
 export const erasedLabel = "hearsay.erased";
 
+/**
+ * The tombstone of this label has the time at which a worker last asked for overdue jobs. Without it, those that wait
+ * since then would be delayed again under the next leader.
+ */
+export const askedLabel = "hearsay.asked";
+
 /** The value of a `dedupe` entry: the job that has opened the window. It may be gone. */
 export interface DedupeWindow {
   readonly id: string;
@@ -45,6 +51,14 @@ function isNewer(one: EntryRecord, other: EntryRecord): boolean {
   return lead === 0 ? one.value > other.value : lead > 0;
 }
 
+/** A schedule's entry, with the time of its next run. */
+export interface TimedSchedule {
+  readonly entry: EntryRecord;
+  readonly nextAt: number;
+}
+
+const timed = (entry: EntryRecord): TimedSchedule => ({ entry, nextAt: JSON.parse(entry.value).nextAt });
+
 /** The entries of one replica. */
 export class Entries {
   readonly #byName = new Map<string, EntryRecord>();
@@ -57,6 +71,7 @@ export class Entries {
   #bytes = 0;
   #tombstoneBytes = 0;
   #settings: QueueSettings | undefined;
+  #schedulesByTime: SortedList<TimedSchedule> | undefined;
 
   /** What counts toward `maxBytes`. */
   get bytes(): number {
@@ -71,6 +86,16 @@ export class Entries {
   get settings(): QueueSettings {
     this.#settings ??= Object.fromEntries(this.values("setting"));
     return this.#settings;
+  }
+
+  /** Keeping this order parses each change of a schedule, so that begins only when it is first needed. */
+  get schedulesByTime(): SortedList<TimedSchedule> {
+    if (this.#schedulesByTime !== undefined) return this.#schedulesByTime;
+    this.#schedulesByTime = new SortedList(
+      (one, other) => one.nextAt - other.nextAt || compareNames(one.entry, other.entry),
+    );
+    for (const entry of this.ofKind("schedule")) this.#schedulesByTime.add(timed(entry));
+    return this.#schedulesByTime;
   }
 
   /** It may be a tombstone, or have expired. */
@@ -149,6 +174,8 @@ export class Entries {
     if (this.#listOf(entry) === this.#tombstones) this.#tombstoneBytes += sign * recordBytes(entry);
     else this.#bytes += sign * recordBytes(entry);
     if (entry.name.startsWith("setting:")) this.#settings = undefined;
+    else if (entry.name.startsWith("schedule:") && entry.value !== "")
+      this.#schedulesByTime?.[sign === 1 ? "add" : "delete"](timed(entry));
   }
 
   #listOf({ expiresAt, value }: EntryRecord): SortedList<EntryRecord> {

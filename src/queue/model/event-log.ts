@@ -49,6 +49,10 @@ export class EventLog {
   #bytes = 0;
   #lastId = 0;
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   /** 0 before the first event. */
   get lastId(): number {
     return this.#lastId;
@@ -75,8 +79,13 @@ export class EventLog {
     else if (id <= (this.#events.first?.id ?? id) || this.get(id) !== undefined) return false;
     this.#events.add(event);
     this.#bytes += recordBytes(event);
-    while (this.#bytes > logMaxBytes && this.#events.size > 1) this.#dropFirst();
+    this.shrink(logMaxBytes);
     return true;
+  }
+
+  /** Drops the oldest events until the rest has this size. The latest one stays, so that a listener notices the gap. */
+  shrink(maxBytes: number): void {
+    while (this.#bytes > maxBytes && this.#events.size > 1) this.#dropFirst();
   }
 
   /** Keeps this many events. @returns how many it has dropped */

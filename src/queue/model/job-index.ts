@@ -6,11 +6,13 @@ import { stateOf } from "./job-life-cycle.js";
 import { MultiMap } from "./multi-map.js";
 import {
   isFinished,
+  isOfBullmq,
   type JobKey,
   type JobRecord,
   type RemovalRecord,
   runKeyPrefix,
   type StateRecord,
+  scheduleOf,
 } from "./records.js";
 import { SortedList } from "./sorted-list.js";
 
@@ -71,17 +73,41 @@ export function compareFailures(one: JobKey & { at: number }, other: JobKey & { 
   );
 }
 
+function compareDueTimes(one: StoredJob, other: StoredJob): number {
+  return dueAtOf(one) - dueAtOf(other) || one.turn - other.turn;
+}
+
+/**
+ * Whether a failed job gives way when its queue is full. BullMQ keeps all failed jobs by default, and a schedule adds
+ * runs whether or not the queue has space. Either would otherwise fill the queue for good.
+ */
+export function isEvictableFailure({ record, state }: StoredJob): boolean {
+  return state?.phase === "failed" && (isOfBullmq(record) || scheduleOf(record) !== undefined);
+}
+
+/**
+ * Whether a due job stays delayed until a worker asks for a job, as on Redis. Until then, BullMQ's applications can
+ * still replace or postpone it.
+ */
+export function waitsForClaim({ record, state }: StoredJob): boolean {
+  return (state?.extension?.delayMs ?? record.dueAt - record.addedAt) > 0 && isOfBullmq(record);
+}
+
 /** The index of one replica. A job must be removed while its state changes. */
 export class JobIndex {
   readonly running = new Set<StoredJob>();
   /** Oldest failure first. */
   readonly failed = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
+  /** The failed jobs that give way to new ones. */
+  readonly evictable = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
   readonly doubtful = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
   readonly completed = new SortedList<StoredJob>((one, other) => compareFailures(one.state!, other.state!));
   /** Due jobs, apart from the suspects. */
   readonly ready = new SortedList(compareStarts);
   readonly suspects = new SortedList(compareStarts);
-  readonly delayed = new SortedList<StoredJob>((one, other) => dueAtOf(one) - dueAtOf(other) || one.turn - other.turn);
+  readonly delayed = new SortedList(compareDueTimes);
+  /** Due jobs that still count as delayed: see {@link waitsForClaim}. */
+  readonly overdue = new SortedList(compareDueTimes);
   readonly parked = new Set<StoredJob>();
   /** The waiting and delayed jobs whose key is that of a schedule's run. */
   readonly pendingRuns = new Set<StoredJob>();
@@ -96,7 +122,7 @@ export class JobIndex {
 
   get counts(): QueueCounts {
     const { waiting, running, failed } = this;
-    return { waiting, delayed: this.delayed.size, running: running.size, failed: failed.size };
+    return { waiting, delayed: this.delayed.size + this.overdue.size, running: running.size, failed: failed.size };
   }
 
   /** When the next delayed job is due. Infinity if there is none. */
@@ -105,9 +131,9 @@ export class JobIndex {
     return job === undefined ? Number.POSITIVE_INFINITY : dueAtOf(job);
   }
 
-  /** When the oldest waiting job became due. Infinity if there is none. */
+  /** When the oldest waiting or overdue job became due. Infinity if there is none. */
   get oldestDueAt(): number {
-    let oldest = Number.POSITIVE_INFINITY;
+    let oldest = this.overdue.size === 0 ? Number.POSITIVE_INFINITY : dueAtOf(this.overdue.first!);
     for (const block of [...this.ready.blocks, ...this.suspects.blocks]) {
       // Each `counts` and `status` reads this, so it must not visit every job. Within a priority, the first is the oldest.
       const isByTime = priorityOf(block[0]!) === priorityOf(block.at(-1)!) && block[0]!.turn > 0;
@@ -123,6 +149,7 @@ export class JobIndex {
     // No clock is read, so clock skew can't hold back a job without a delay.
     else job.list = dueAtOf(job) > addedAt ? this.delayed : this.#dueListOf(job);
     job.list.add(job);
+    if (isEvictableFailure(job)) this.evictable.add(job);
     if (dedupeKey !== "") this.#dedupeMapOf(job)?.add(dedupeKey, job);
     if (!key || state === "doubtful" || state === "parked") return;
     this.byKey.add(key, job);
@@ -133,6 +160,7 @@ export class JobIndex {
     const { dedupeKey, key } = job.record;
     job.list!.delete(job);
     job.list = undefined;
+    if (isEvictableFailure(job)) this.evictable.delete(job);
     if (dedupeKey !== "") this.#dedupeMapOf(job)?.delete(dedupeKey, job);
     if (!key) return;
     this.byKey.delete(key, job);
@@ -142,24 +170,41 @@ export class JobIndex {
   /** The state in which applications see a job. */
   listStateOf(job: StoredJob): JobListState {
     const state = stateOf(job);
-    return job.list === this.delayed || state === "parked" ? "delayed" : state === "detached" ? "running" : state;
+    return this.isDelayed(job) || state === "parked" ? "delayed" : state === "detached" ? "running" : state;
   }
 
-  /** Makes delayed jobs wait for a worker if they are due. It may need several calls: see {@link nextDueAt}. */
-  promote(now: number, onDue?: (job: StoredJob) => void): void {
-    for (let count = 0; count < promotionsMax && this.nextDueAt <= now; count++) {
-      const job = this.delayed.first!;
-      this.markDue(job);
-      onDue?.(job);
+  isDelayed(job: StoredJob | undefined): boolean {
+    return job?.list === this.delayed || job?.list === this.overdue;
+  }
+
+  /**
+   * Makes delayed jobs wait for a worker if they are due. It may need several calls: see {@link isPromoting}.
+   *
+   * @param askedAt - when a worker has last asked for a job
+   */
+  promote(now: number, askedAt: number, onDue: (job: StoredJob) => void): void {
+    for (let count = 0; count < promotionsMax && this.isPromoting(now, askedAt); count++) {
+      const job = this.#hasAskedFor(askedAt) ? this.overdue.first! : this.delayed.first!;
+      if (dueAtOf(job) > askedAt && waitsForClaim(job)) this.markOverdue(job);
+      else {
+        this.markDue(job);
+        onDue(job);
+      }
     }
+  }
+
+  /** Whether {@link promote} has more to do. */
+  isPromoting(now: number, askedAt: number): boolean {
+    return this.nextDueAt <= now || this.#hasAskedFor(askedAt);
   }
 
   /** Makes one job wait for a worker, if it is delayed. */
   markDue(job: StoredJob): void {
-    if (job.list !== this.delayed) return;
-    this.delayed.delete(job);
-    job.list = this.#dueListOf(job);
-    job.list.add(job);
+    if (this.isDelayed(job)) this.#move(job, this.#dueListOf(job));
+  }
+
+  markOverdue(job: StoredJob): void {
+    if (job.list === this.delayed) this.#move(job, this.overdue);
   }
 
   /** The job to start next. */
@@ -167,6 +212,16 @@ export class JobIndex {
     const ready = this.ready.first;
     const suspect = allowsSuspect ? this.suspects.first : undefined;
     return suspect !== undefined && (ready === undefined || compareStarts(suspect, ready) < 0) ? suspect : ready;
+  }
+
+  #hasAskedFor(askedAt: number): boolean {
+    return this.overdue.size > 0 && dueAtOf(this.overdue.first!) <= askedAt;
+  }
+
+  #move(job: StoredJob, list: SortedList<StoredJob>): void {
+    job.list!.delete(job);
+    job.list = list;
+    list.add(job);
   }
 
   #dedupeMapOf({ state }: StoredJob): MultiMap<StoredJob> | undefined {

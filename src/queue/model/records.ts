@@ -367,6 +367,11 @@ export function settingsOf({ settings }: JobRecord): JobSettings {
   return settings === "" ? {} : JSON.parse(settings);
 }
 
+/** Whether BullMQ has made a job. No other settings contain this string, because the values of headers are strings. */
+export function isOfBullmq({ settings }: JobRecord): boolean {
+  return settings.includes('"adapter":{');
+}
+
 /** The process of a producer or member, whose name begins with the id and epoch of its peer. */
 export function processOf(name: string): { id: PeerId; epoch: number } {
   const [id, epoch] = name.split("-") as [PeerId, string];

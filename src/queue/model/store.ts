@@ -5,12 +5,12 @@ import { Attributes } from "./attributes.js";
 import { CallResults } from "./call-results.js";
 import { Entries } from "./entries.js";
 import { EventLog } from "./event-log.js";
+import { addTo, type Footprint, footprintOf, footprintOfText, noFootprint, type Tier, tierOf } from "./footprint.js";
 import type { History } from "./history.js";
 import { JobIndex, type StoredJob } from "./job-index.js";
 import { RangeSet } from "./range-set.js";
 import {
   type AttributeRecord,
-  contentBytes,
   type DoneRecord,
   type JobKey,
   type JobRecord,
@@ -28,6 +28,9 @@ const completionsMaxAgeMs = 86_400_000;
 const idleProducersMax = 10_000;
 /** Upper bound for an encoded completion record. */
 const rangeBytes = 25;
+/** What a completion record and a producer take of the heap. */
+const rangeHeapBytes = 64;
+const producerHeapBytes = 640;
 const neverForgotten = -1;
 const neverPaused: PauseRecord = { type: "pause", version: 0, isPaused: false };
 
@@ -51,13 +54,6 @@ export function recordsOf(job: StoredJob): QueueRecord[] {
   return [job.record, ...changesOf(job)];
 }
 
-/** What a job counts toward `maxBytes`. */
-export function bytesOf({ record, state, attributes }: StoredJob): number {
-  // The name of a worker is no data of the application. An extension can outweigh a small job, so it must count.
-  const isCounted = state !== undefined && (state.phase === "failed" || state.extension !== undefined);
-  return contentBytes(record) + (isCounted ? contentBytes(state) : 0) + (attributes?.bytes ?? 0);
-}
-
 /** Roughly the size of a job. Every finished job needs that twice, so it counts no bytes of UTF-8. */
 function largePartsOf({ record, state, attributes }: StoredJob): number {
   const { payload, settings, dedupeKey, key = "" } = record;
@@ -66,6 +62,10 @@ function largePartsOf({ record, state, attributes }: StoredJob): number {
     3 * (settings.length + dedupeKey.length + key.length + (state?.detail.length ?? 0)) +
     (attributes?.bytes ?? 0)
   );
+}
+
+function emptyTiers(): Record<Tier, Footprint> {
+  return { pinned: noFootprint(), failed: noFootprint(), completed: noFootprint() };
 }
 
 /** The state of one replica. */
@@ -79,8 +79,6 @@ export class Store {
   readonly entries = new Entries();
   readonly events = new EventLog();
   readonly calls: CallResults = new CallResults();
-  /** The part of {@link bytes} that completed jobs take. */
-  readonly completedBytes: number = 0;
   readonly pause: PauseRecord = neverPaused;
   readonly history: History = [];
   readonly vote: VoteRecord = { type: "vote", term: 0, leader: "" };
@@ -96,13 +94,23 @@ export class Store {
   /** Producers without stored jobs, least recently active first. */
   readonly #idle = new Set<ProducerJobs>();
   #ranges = 0;
-  #jobBytes = 0;
+  #tiers = emptyTiers();
   #removedBytes = 0;
   #turns = 0;
 
   /** What counts toward `maxBytes`. */
   get bytes(): number {
-    return this.#jobBytes + this.entries.bytes;
+    const { pinned, failed, completed } = this.#tiers;
+    return pinned.bytes + failed.bytes + completed.bytes + this.entries.bytes;
+  }
+
+  /** What a tier takes. All that is not a job is pinned. The result is a copy. */
+  footprint(tier: Tier): Footprint {
+    if (tier !== "pinned") return { ...this.#tiers[tier] };
+    const { bytes, tombstoneBytes } = this.entries;
+    const rest = footprintOfText(bytes, 0);
+    rest.heapBytes += 2 * tombstoneBytes + rangeHeapBytes * this.#ranges + producerHeapBytes * this.#producers.size;
+    return addTo(rest, this.#tiers.pinned);
   }
 
   /** The jobs that must not be lost. Completed ones are kept only while that costs nothing else. */
@@ -335,10 +343,10 @@ export class Store {
   #annotate(attribute: AttributeRecord): boolean {
     const job = this.get(attribute);
     if (job === undefined) return false;
+    this.#count(job, -1);
     job.attributes ??= new Attributes();
-    const before = job.attributes.bytes;
     const isNew = job.attributes.apply(attribute);
-    this.#count(job, job.attributes.bytes - before);
+    this.#count(job, 1);
     job.revision++;
     return isNew;
   }
@@ -416,7 +424,8 @@ export class Store {
     }
     this.#writable.isCleared = true;
     this.#writable.index = new JobIndex();
-    this.#writable.size = this.#jobBytes = this.#writable.completedBytes = 0;
+    this.#writable.size = 0;
+    this.#tiers = emptyTiers();
     this.removed.clear();
     this.#removedBytes = 0;
     this.events.trim(0);
@@ -426,20 +435,19 @@ export class Store {
   #enter(job: StoredJob): void {
     this.#writable.size++;
     job.revision++;
-    this.#count(job, bytesOf(job));
+    this.#count(job, 1);
     this.index.add(job);
   }
 
   #withdraw(job: StoredJob): void {
     this.#writable.size--;
     job.revision++;
-    this.#count(job, -bytesOf(job));
+    this.#count(job, -1);
     this.index.remove(job);
   }
 
-  #count({ state }: StoredJob, bytes: number): void {
-    this.#jobBytes += bytes;
-    if (state?.phase === "completed") this.#writable.completedBytes += bytes;
+  #count(job: StoredJob, sign: 1 | -1): void {
+    addTo(this.#tiers[tierOf(job)], footprintOf(job), sign);
   }
 
   #producerOf(name: string): ProducerJobs {

@@ -29,12 +29,16 @@ export interface Range {
   readonly start: number;
   readonly end: number;
   readonly isReversed: boolean;
+  /** Only in {@link RangePage.rest}: names the leader's copy of the whole range. */
+  readonly copy?: string | undefined;
 }
 
 /** One page of a {@link Range}. */
 export interface RangePage {
   readonly total: number;
   readonly rest: Range | undefined;
+  /** The leader does not have the copy, so this page may not continue the earlier ones. */
+  readonly hasShifted?: boolean | undefined;
 }
 
 /** A worker's request for a job. */
@@ -122,6 +126,23 @@ export interface AddVerdicts {
   readonly reasons: { busy?: string | undefined; failed?: string | undefined };
 }
 
+/** Where the jobs of a command belong. */
+export interface BulkPage {
+  /** Tells a sender's bulks apart. It has one under way at a time. */
+  readonly bulk: number;
+  /** The index of the first job. */
+  readonly from: number;
+  /** Whether an earlier leader may have added the bulk. */
+  readonly isInDoubt: boolean;
+}
+
+/** A page of the duplicates among the jobs of a bulk. */
+export interface BulkVerdicts {
+  /** Each one's number, the name of the job that stays, and whether it is parked behind that one. */
+  readonly duplicates: readonly (readonly [seq: number, name: string, isParked: boolean])[];
+  readonly hasMore: boolean;
+}
+
 /** Names a job. Without `by`, it is the job with that ID, or else with that key. */
 export type OfJob = { readonly job: string; readonly by?: "id" | "key" | undefined };
 type Named = { readonly name: string };
@@ -130,6 +151,11 @@ type Named = { readonly name: string };
 interface Signatures {
   /** Carries jobs. It has no value if all of them have been added. */
   add: [object, AddVerdicts];
+  /** Carries a page of a bulk that is not the last. The leader only holds it in memory. */
+  stage: [BulkPage, never];
+  /** Carries the last page, and adds all jobs of the bulk or none. `missing`: the leader lacks the earlier pages. */
+  addBulk: [BulkPage, BulkVerdicts];
+  bulkVerdicts: [{ bulk: number; from: number }, BulkVerdicts];
   /** The sender has been told that these jobs of its own were not added. An earlier leader's copy may still have them. */
   withdraw: [{ seqs: readonly number[] }, never];
 
@@ -159,7 +185,8 @@ interface Signatures {
   ];
   /** Both reply with entries. */
   schedule: [Named, { isPending: boolean; runKey: string | undefined }];
-  schedules: [{ after: string | undefined }, { hasMore: boolean; skewMs: number }];
+  /** `byTime`: a range in the order of their next runs. Release 0.6 ignores it, and sends no `page`. */
+  schedules: [{ after?: string | undefined; byTime?: Range }, { hasMore: boolean; skewMs: number; page?: RangePage }];
   dedupeHolder: [{ dedupeKey: string }, string];
   /** `minutes` begins with the latest full one. */
   history: [{ state: "completed" | "failed" }, History & { minutes: number[] }];
@@ -312,6 +339,9 @@ export type LaneName = "status" | "read" | "add" | "change" | "work";
 /** The usual lane of each command. */
 export const lanes: Readonly<Record<CommandName, LaneName>> = {
   add: "add",
+  stage: "add",
+  addBulk: "add",
+  bulkVerdicts: "add",
   status: "status",
   failed: "read",
   export: "read",

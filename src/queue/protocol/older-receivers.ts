@@ -1,7 +1,9 @@
 /** Asks a process of release 0.5 or 0.6, by translating today's request into what it knows. */
+
 import { isDoubtful, type JobRecord, keyOf, type StateRecord } from "../model/records.js";
 import { pack, unpack } from "./batch.js";
 import type { AddVerdicts, ArgsOf, Command, CommandResult, OfJob } from "./commands.js";
+import { lanes } from "./commands.js";
 import type { Reply, Request } from "./messages.js";
 import { isOlderOp, type OlderReply, type OlderRequest, whyTooOldForCall } from "./older-messages.js";
 
@@ -25,6 +27,8 @@ export async function askOlder(request: Request, to: OlderReceiver): Promise<Rep
   const first = commands[0]!;
   if (to.format === 1 && (!isOlderOp(first.name) || first.name === "export" || first.name === "import"))
     return answerOf({ refusal: "failed", reason: whyTooOldForCall(to.address) });
+  // It knows no bulks, so the sender must begin again with plain adds.
+  if (first.name !== "add" && lanes[first.name] === "add") return answerOf({ refusal: "missing" });
   if (isOlderOp(first.name)) return askAlone(first.name, first, request.mayConfirm === true, to);
   const end = commands.findIndex(({ name }) => isOlderOp(name));
   const [heads, records] = pack(end < 0 ? commands : commands.slice(0, end));

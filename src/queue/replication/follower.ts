@@ -1,4 +1,5 @@
 /** A replica's side of its sessions with the leader: it votes, lists its copy, and then takes the leader's changes. */
+import type { Allowance } from "../capacity/heap-share.js";
 import type { Group } from "../group/group.js";
 import { fits, isSentTo, whyOutdated, whyTooLarge } from "../group/members.js";
 import type { StoredJob } from "../model/job-index.js";
@@ -56,13 +57,15 @@ function summaryOf(job: StoredJob): QueueRecord[] {
 export class Follower {
   readonly #group: Group;
   readonly #copy: LocalCopy;
+  readonly #allowance: () => Allowance | undefined;
   #session: Session | undefined;
   /** When it has last granted a lease, by holder. */
   readonly #grants = new Map<string, number>();
   /** The last leader that was reported as unable to take over. */
   #reportedLeader: string | undefined;
 
-  constructor(group: Group, copy: LocalCopy) {
+  constructor(group: Group, copy: LocalCopy, allowance: () => Allowance | undefined) {
+    this.#allowance = allowance;
     this.#group = group;
     this.#copy = copy;
   }
@@ -180,7 +183,7 @@ export class Follower {
       const reason = copy.journal?.error?.message;
       if (!isPartial) session.position = isOpen && reason === undefined ? position : -1;
       changes.notify();
-      return isOpen ? { ok: true, reason, claimedNow: copy.clock.claimed } : refusal;
+      return isOpen ? { ok: true, reason, claimedNow: copy.clock.claimed, heap: this.#allowance() } : refusal;
     };
     return copy.journal === undefined ? confirm(true) : changes.until(copy.flush()).then(confirm);
   }

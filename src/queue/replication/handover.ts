@@ -17,6 +17,8 @@ import { holdMs, type Term, type Work } from "./term.js";
 const handoverHoldMs = 20_000;
 /** A new replica counts as ready before its announcement has spread, so the last one waits this long for it. */
 const successorMs = 2_000;
+/** A process that is not shutting down must not wait long for a replica that it does not need. */
+const spreadMs = 5_000;
 /** Replicas that are stopped together announce that within this time of each other. */
 const togetherMs = 250;
 
@@ -75,6 +77,16 @@ export class Handover {
     await changes.until(() => replication.links.every(isFilled), replica.waitLeftMs);
     // The next leader would get the rest no faster by fetching it, and all replicas would list their jobs first.
     await changes.until(() => replication.links.every((link) => link.member !== group.replicas[1] || isFilled(link)));
+  }
+
+  /** The leader stays, but may be killed next. Waits until the replicas that hold copies have all its changes. */
+  async spread(): Promise<void> {
+    const replication = this.#replication;
+    const { position } = replication.log;
+    const isBehind = (link: ReplicaLink): boolean =>
+      link.copyPlan === "hold" && link.state !== "unfit" && link.position < position;
+    replication.flush(replication.links);
+    await this.#term.changes.until(() => !replication.links.some(isBehind), spreadMs);
   }
 
   /** Confirms that a draining replica may leave. A refusal makes it ask again. */

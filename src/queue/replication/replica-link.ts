@@ -1,6 +1,8 @@
 /** The leader's side of its sessions with another replica: it gets its vote, merges its copy, and then keeps it up to date. */
+
 import { broken } from "../../core/invariant.js";
 import type { Writable } from "../../core/writable.js";
+import type { Allowance } from "../capacity/heap-share.js";
 import { fits, isSentTo, type ReplicaMember, whyOutdated, whyTooLarge } from "../group/members.js";
 import { Backlog, type Change, recordsIn } from "../model/backlog.js";
 import { isForStandbys } from "../model/entries.js";
@@ -71,6 +73,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
   readonly grant: Grant = { sentAt: Number.NEGATIVE_INFINITY, round: 0 };
   /** Why it can't write its file. */
   readonly fileError: string | undefined;
+  /** What its heap allowed at its last reply. Undefined if it has limits of its own, or runs release 0.6. */
+  readonly allowance: Allowance | undefined;
   /** Set while it is `unfit`. */
   readonly unfitError: string | undefined;
   /** Whether its store is not blank, as far as the leader has seen. */
@@ -409,6 +413,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
       this.#compareClocks(reply);
       this.#writable.grant = grant;
       this.#writable.fileError = reply.reason;
+      this.#writable.allowance = reply.heap;
       this.#holding.isOnDisk = member.replica.hasFile && reply.reason === undefined;
     });
   }

@@ -1,10 +1,11 @@
 /** What the parts of a leader share, from its candidacy until it resigns. */
 
+import type { Allowance } from "../capacity/heap-share.js";
 import type { Condition } from "../group/condition.js";
 import type { Group } from "../group/group.js";
 import type { QueueRecord } from "../model/records.js";
 import type { ReplicaSettings } from "../options.js";
-import type { QueueTotals } from "../types.js";
+import type { EvictedJobs, QueueTotals } from "../types.js";
 import type { Follower } from "./follower.js";
 import type { LocalCopy } from "./local-copy.js";
 import type { ReplicaState } from "./replica-life-cycle.js";
@@ -13,7 +14,9 @@ import type { ReplicaState } from "./replica-life-cycle.js";
 export const holdMs = 1_000;
 
 /** The counters of a process, which outlive its terms. */
-export type Totals = { -readonly [Name in keyof QueueTotals]: number };
+export type Totals = { -readonly [Name in keyof QueueTotals]: number } & {
+  readonly evicted: { -readonly [Name in keyof EvictedJobs]: number };
+};
 
 /** What a handover must know about the workers. */
 export interface Work {
@@ -33,6 +36,8 @@ export interface OwnReplica {
   /** How long it can still wait for something that only makes its handover better: until half of its timeout. */
   readonly waitLeftMs: number;
   readonly follower: Follower;
+  /** What its heap allows now. Undefined if it has limits of its own. Reading it also tells the other queues what it takes. */
+  readonly allowance: Allowance | undefined;
   /** A replica has voted for a term that is at least as high. That ends this one, and begins a higher one. */
   outranked(votedTerm: number): void;
 }

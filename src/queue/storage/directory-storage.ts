@@ -5,6 +5,7 @@ import { closedError, HearsayError } from "../../api/errors.js";
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import type { PeerId } from "../../core/model/identity.js";
+import { HeapShare } from "../capacity/heap-share.js";
 import type { QueueFolder } from "../file/queue-folder.js";
 import { registryOf } from "../local-queues.js";
 import { defaultLimits } from "../options.js";
@@ -87,6 +88,10 @@ export class DirectoryStorage implements StoragePolicy {
     });
   }
 
+  get queues(): StoredQueues {
+    return this.#queues;
+  }
+
   /** Leaves the files to the other processes of the directory, for good. */
   optOut(): void {
     this.#hasOptedOut = true;
@@ -141,8 +146,9 @@ export class DirectoryStorage implements StoragePolicy {
   optionsOf({ requests, options: before }: QueueFacts): ReplicaOptions {
     const local = mergedOptions(requests.filter((request) => this.#isLocal(request)));
     const all = mergedOptions(requests);
+    const isRaised = (before.maxBytes ?? 0) > HeapShare.of(this.#hooks.schedule).maxBytes;
     const limit = (name: "maxJobs" | "maxBytes"): number | undefined =>
-      local[name] ?? all[name] ?? ((before[name] ?? 0) > defaultLimits[name] ? before[name] : undefined);
+      local[name] ?? all[name] ?? (isRaised && (before[name] ?? 0) > defaultLimits[name] ? before[name] : undefined);
     return {
       copies: local.copies ?? all.copies ?? (this.#hooks.hasContacts ? (before.copies ?? 2) : 1),
       maxJobs: limit("maxJobs"),

@@ -3,11 +3,12 @@
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import { backoffMs } from "../../core/timing/backoff.js";
+import { HeapShare } from "../capacity/heap-share.js";
 import { Endpoint } from "../endpoint.js";
 import { asLocked } from "../file/locked-storage.js";
 import { inUseMessage, type QueueFolder, type StoredFile } from "../file/queue-folder.js";
 import { erasedLabel } from "../model/entries.js";
-import { checkName, type ReplicaSettings, replicaSettingsOf } from "../options.js";
+import { checkName, type ReplicaSettings, replicaSettingsOf, sharedLimitsOf } from "../options.js";
 import type { Replica } from "../replica.js";
 import type { ReplicaOptions, Requests } from "./requests.js";
 
@@ -201,7 +202,8 @@ export class StoredQueue {
 
   #settings(file: StoredFile | undefined): ReplicaSettings {
     const settings = replicaSettingsOf({ ...this.#options, store: true, file }, () => file!)!;
-    return { ...settings, needsHandover: this.#context.needsHandover };
+    const limits = sharedLimitsOf(this.#options, HeapShare.of(this.#context.hooks.schedule).maxBytes);
+    return { ...settings, ...limits, needsHandover: this.#context.needsHandover };
   }
 
   #fail(error: Error, isAsked: boolean): void {

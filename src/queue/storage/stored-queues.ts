@@ -1,5 +1,6 @@
 /** Keeps the replicas of a data directory, or of a factory of BullMQ, in line with what the network asks for. */
 
+import type { Replica } from "../replica.js";
 import type { Published, QueueRequest, ReplicaOptions } from "./requests.js";
 import { type StorageContext, StoredQueue } from "./stored-queue.js";
 
@@ -64,6 +65,10 @@ export class StoredQueues {
   changed(queues: Iterable<string>): void {
     this.#review(queues);
     this.#reviewLater();
+  }
+
+  get replicas(): Replica[] {
+    return [...this.#queues.values()].flatMap(({ replica }) => replica ?? []);
   }
 
   /** Whether a file lacks what its replica has in memory. */

@@ -1,4 +1,5 @@
 /** Decides when the leader runs a batch of commands, and when it replies. That depends on the batch's lane. */
+import type { BulkPage } from "../../protocol/commands.js";
 import { type Answer, type Refusal, type Reply, type Request, refusal } from "../../protocol/messages.js";
 import type { Handover } from "../../replication/handover.js";
 import { leaseMs } from "../../replication/lease.js";
@@ -11,6 +12,15 @@ import type { Executor } from "./executor.js";
 const standbysMs = leaseMs;
 
 type Batch = Request<"commands">;
+
+/** Whether a batch only adds jobs that no key can make duplicates. The last page of a bulk does not show that. */
+function addsPlainJobs({ lane, commands, records = [] }: Batch): boolean {
+  return (
+    lane === "add" &&
+    commands.every(({ name, args }) => name !== "addBulk" || (args as BulkPage).from === 0) &&
+    !records.some((one) => one.type === "job" && (one.key || one.dedupeKey))
+  );
+}
 
 /** The requests of one term. */
 export class CommandRequests {
@@ -61,8 +71,7 @@ export class CommandRequests {
     if (!isReady() && !((await this.#hold(() => isReady() || isHopeless())) && isReady())) return this.#unready;
     const { forStandbysAt } = replication.log;
     const { answer, isApplied } = this.#run(batch);
-    if (batch.lane !== "add" || batch.records?.some((one) => one.type === "job" && (one.key || one.dedupeKey)))
-      replication.noteCall();
+    if (!addsPlainJobs(batch)) replication.noteCall();
     const isForStandbys = replication.log.forStandbysAt > forStandbysAt;
     // So the start of a new job shares its write.
     this.#scheduler.run();

@@ -16,9 +16,12 @@ export interface BatchResults extends Pick<Answer<"commands">, "results" | "reco
 
 type StoredResults = Record<number, CommandResult>;
 
-/** Whether the result of a command is kept. Reads can run again, and a worker never resends a claim. */
+/** These can run again, like reads. A worker never resends a claim. */
+const repeatable: ReadonlySet<CommandName> = new Set(["claim", "renew", "stage", "bulkVerdicts"]);
+
+/** Whether the result of a command is kept. */
 function isRemembered(name: CommandName): boolean {
-  return lanes[name] !== "read" && lanes[name] !== "status" && name !== "claim" && name !== "renew";
+  return lanes[name] !== "read" && lanes[name] !== "status" && !repeatable.has(name);
 }
 
 /** The executor of one term. */

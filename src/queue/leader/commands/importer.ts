@@ -5,11 +5,11 @@
 
 import { logPrefix } from "../../model/attributes.js";
 import { scheduleIn, splitName, type WholeJob } from "../../model/export-items.js";
+import { footprintOf, footprintOfText } from "../../model/footprint.js";
 import type { StoredJob } from "../../model/job-index.js";
 import { stateOf } from "../../model/job-life-cycle.js";
 import {
   type AttributeRecord,
-  contentBytes,
   type EntryRecord,
   idOf,
   isDoubtful,
@@ -38,7 +38,7 @@ export class Importer {
 
   /** Adds the records in order, and stops at the first one that does not fit. */
   page(records: readonly QueueRecord[]): ResultOf<"import"> {
-    const { term, retainer, schedules } = this.#parts;
+    const { term, capacity, schedules } = this.#parts;
     const imported = emptyImportCounts();
     let whyFull: string | undefined;
     let job: WholeJob | undefined;
@@ -51,7 +51,7 @@ export class Importer {
       } else if (record.type === "attribute") verdict = this.#addAttribute(record);
       else if (record.type === "entry") verdict = this.#addEntry(record, job);
       if (verdict === "full") {
-        whyFull = retainer.whyFull;
+        whyFull = capacity.whyFull;
         break;
       }
       if (verdict !== undefined) imported[verdict]++;
@@ -62,14 +62,13 @@ export class Importer {
   }
 
   #addJob(job: WholeJob): Verdict {
-    const { term, retainer, writer } = this.#parts;
+    const { term, capacity, writer } = this.#parts;
     const { store, now } = term.copy;
     const { record } = job;
     if (store.knows(record)) return store.get(record) === undefined ? "finished" : "present";
     if (this.#isDuplicate(job)) return "duplicates";
     const state = stateOnImport(job, now, store.term);
-    if (!retainer.makeSpace(1, contentBytes(record) + (state === undefined ? 0 : contentBytes(state))))
-      return state?.phase === "completed" ? "dropped" : "full";
+    if (!capacity.makeSpace(footprintOf({ record, state }))) return state?.phase === "completed" ? "dropped" : "full";
     // With its original time, a merge could take the job for a leftover of a stale file.
     term.write({ ...record, addedAt: now, dueAt: Math.max(now, record.dueAt) });
     if (state !== undefined) term.write(state);
@@ -91,10 +90,10 @@ export class Importer {
 
   /** A job that is present gets its attributes too, because an earlier import may have stopped among them. */
   #addAttribute(attribute: AttributeRecord): Verdict {
-    const { term, retainer, writer } = this.#parts;
+    const { term, capacity, writer } = this.#parts;
     const job = term.copy.store.get(attribute);
     if (job === undefined || hasAttribute(job, attribute)) return undefined;
-    if (retainer.makeSpace(0, recordBytes(attribute))) term.write(attribute);
+    if (capacity.makeSpace(footprintOfText(recordBytes(attribute)))) term.write(attribute);
     else if (stateOf(job) === "completed") writer.discard(job);
     else return "full";
     return undefined;
@@ -102,14 +101,15 @@ export class Importer {
 
   /** @param lastJob - the job before it in the page */
   #addEntry(entry: EntryRecord, lastJob: WholeJob | undefined): Verdict {
-    const { term, retainer, writer, admission } = this.#parts;
+    const { term, capacity, writer, admission } = this.#parts;
     const { store, now } = term.copy;
     const [kind, name] = splitName(entry);
     const existing = kind === "dedupe" ? admission.holderOf(name) : store.entries.value(kind, name, now);
     if (existing !== undefined || (entry.expiresAt !== 0 && entry.expiresAt <= now)) return undefined;
     const schedule = scheduleIn(entry);
     // A run that is already stored must not start without its schedule, which may therefore exceed the limit.
-    if (!retainer.makeSpace(0, recordBytes(entry)) && !(schedule && store.get(schedule.run))) return "full";
+    if (!capacity.makeSpace(footprintOfText(recordBytes(entry))) && !(schedule && store.get(schedule.run)))
+      return "full";
     writer.setEntry(
       kind,
       name,

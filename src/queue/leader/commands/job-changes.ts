@@ -1,9 +1,10 @@
 /** The commands that add and change jobs. */
-import { logFloor, logPrefix } from "../../model/attributes.js";
+
+import { attributeBytes, logFloor, logMaxBytes, logPrefix } from "../../model/attributes.js";
+import { footprintOfText } from "../../model/footprint.js";
 import { priorityOf, type StoredJob } from "../../model/job-index.js";
 import {
   type AttributeRecord,
-  contentBytes,
   failureOf,
   isFinished,
   nameOf,
@@ -16,8 +17,8 @@ import type { ArgsOf, CommandResult, Handlers } from "../../protocol/commands.js
 import type { LeaderParts } from "../leader-parts.js";
 import { nameBytes, visit } from "./selections.js";
 
-/** Refusing the progress or log of running jobs would fail the very jobs that empty a full queue. They may exceed it. */
-const runningReserve = 1.25;
+/** A queue with a small `maxBytes` gives one log at most this part of it. */
+const logShare = 0.25;
 
 /** When a job was finished, claimed or added, in milliseconds since 1970. */
 function lastActivityOf(job: StoredJob, skewMs: number): number {
@@ -31,7 +32,7 @@ function lastActivityOf(job: StoredJob, skewMs: number): number {
 export function jobChanges({
   term,
   writer,
-  retainer,
+  capacity,
   admission,
   schedules,
   claims,
@@ -40,6 +41,7 @@ export function jobChanges({
 > {
   const { copy, group } = term;
   const { store } = copy;
+  const logLimit = Math.min(logMaxBytes, logShare * term.settings.maxBytes);
 
   function annotate(job: StoredJob | undefined, records: readonly QueueRecord[]): CommandResult<never> {
     if (job === undefined) return { refusal: "missing" };
@@ -58,14 +60,22 @@ export function jobChanges({
     attributes: readonly Pick<AttributeRecord, "name" | "value">[],
     growth: number,
   ): CommandResult<never> {
-    const hasReserve =
-      job.list === store.index.running && store.bytes + growth <= runningReserve * term.settings.maxBytes;
-    if (growth > 0 && !retainer.makeSpace(0, growth) && !hasReserve)
-      return { refusal: "busy", reason: retainer.whyFull };
+    const more = footprintOfText(growth);
+    if (growth > 0 && !capacity.makeSpace(more) && !(job.list === store.index.running && capacity.hasReserve(more)))
+      return { refusal: "busy", reason: capacity.whyFull };
     // Making space may have evicted it.
     if (job.list === undefined) return { refusal: "missing" };
     for (const { name, value } of attributes) writer.annotate(job, name, value);
     return {};
+  }
+
+  /** Drops the oldest lines that exceed `keep` or the limit. The latest line stays whatever its size. */
+  function trimLog({ attributes }: StoredJob, keep = Number.POSITIVE_INFINITY): void {
+    const { lines = [], logBytes = 0 } = attributes ?? {};
+    let dropped = 0;
+    for (let bytes = logBytes; lines.length - dropped > keep || (bytes > logLimit && dropped < lines.length - 1); )
+      bytes -= attributeBytes(lines[dropped++]!);
+    if (dropped > 0) term.write({ ...lines[dropped - 1]!, name: logFloor, value: "" });
   }
 
   function rerun(job: StoredJob, { isFirst, resetsAttempts, resetsClaims }: Partial<ArgsOf<"rerun">>): void {
@@ -179,11 +189,12 @@ export function jobChanges({
       const name = `${logPrefix}${member}.${number}`;
       // A line outlives the result of its command if its leader is superseded.
       if (line !== undefined && !(isResent && job.attributes?.lines.some((one) => one.name === name))) {
-        const result = write(job, [{ name, value: line.value }], name.length + contentBytes(line));
+        const bytes = attributeBytes({ ...line, name });
+        const growth = Math.min(bytes, Math.max(bytes, logLimit) - (job.attributes?.logBytes ?? 0));
+        const result = write(job, [{ name, value: line.value }], growth);
         if (result.refusal !== undefined) return result;
       }
-      const lastDropped = keep === undefined ? undefined : job.attributes?.lines.at(-keep - 1);
-      if (lastDropped !== undefined) term.write({ ...lastDropped, name: logFloor, value: "" });
+      trimLog(job, keep);
       return { value: job.attributes?.lines.length ?? 0 };
     },
   };

@@ -7,12 +7,13 @@ import { currentRecordOf, viewRecordsOf } from "../../model/views.js";
 import { itemBytes } from "../../protocol/batch.js";
 import type { Handlers } from "../../protocol/commands.js";
 import type { LeaderParts } from "../leader-parts.js";
-import { countOf, nameBytes, pageOfRange, sliceOf, visit } from "./selections.js";
+import { countOf, nameBytes, sliceOf, visit } from "./selections.js";
 
 /** Their handlers for one term. */
 export function jobReads({
   term,
   writer,
+  ranges,
 }: LeaderParts): Handlers<"failed" | "get" | "list" | "names" | "count" | "logs"> {
   const { group } = term;
   const { store } = term.copy;
@@ -55,24 +56,26 @@ export function jobReads({
     },
 
     names({ selection, range }) {
-      const total = countOf(term, selection);
-      const slice = (from: number, to: number): string[] =>
-        sliceOf(term, selection, from, to).map(({ record }) => nameOf(record));
-      const { items, rest } = pageOfRange({ total, slice, bytesOf: nameBytes }, range, group.pageBytes);
-      return { value: { names: items, total, rest } };
+      const { items, ...page } = ranges.page(
+        {
+          total: countOf(term, selection),
+          slice: (from, to) => sliceOf(term, selection, from, to),
+          bytesOf: ({ record }) => nameBytes(nameOf(record)),
+        },
+        range,
+      );
+      return { value: { ...page, names: items.map(({ record }) => nameOf(record)) } };
     },
 
     count: ({ selections }) => ({ value: selections.map((selection) => countOf(term, selection)) }),
 
     logs({ job, by, range }) {
       const lines = store.find(job, by)?.attributes?.lines ?? [];
-      const total = lines.length;
-      const { items, rest } = pageOfRange(
-        { total, slice: (from, to) => lines.slice(from, to), bytesOf: recordBytes },
+      const { items, ...page } = ranges.page(
+        { total: lines.length, slice: (from, to) => lines.slice(from, to), bytesOf: recordBytes },
         range,
-        group.pageBytes,
       );
-      return { value: { total, rest }, records: items };
+      return { value: page, records: items };
     },
   };
 }

@@ -7,6 +7,7 @@
 
 import { lruSet } from "../../../core/collections/lru.js";
 import { formatOf } from "../../group/members.js";
+import { noFootprint } from "../../model/footprint.js";
 import type { StoredJob } from "../../model/job-index.js";
 import { stateOf } from "../../model/job-life-cycle.js";
 import {
@@ -33,6 +34,7 @@ import {
 import { viewRecordsOf, whyViewTooLarge } from "../../model/views.js";
 import { itemBytes } from "../../protocol/batch.js";
 import type { ArgsOf, CommandContext, Destination, Handlers, Refusal, ResultOf } from "../../protocol/commands.js";
+import type { Capacity } from "../capacity.js";
 import type { JobWriter } from "../job-writer.js";
 import type { Limits } from "../limits.js";
 import type { Retainer } from "../retention.js";
@@ -63,8 +65,10 @@ export class LeaderClaims {
   readonly #scheduler: Scheduler;
   readonly #limits: Limits;
   readonly #retainer: Retainer;
+  readonly #capacity: Capacity;
 
-  constructor(writer: JobWriter, scheduler: Scheduler, limits: Limits, retainer: Retainer) {
+  constructor(writer: JobWriter, scheduler: Scheduler, limits: Limits, retainer: Retainer, capacity: Capacity) {
+    this.#capacity = capacity;
     this.#writer = writer;
     this.#scheduler = scheduler;
     this.#limits = limits;
@@ -92,6 +96,7 @@ export class LeaderClaims {
       return { refusal: "unattached" };
     const { token, claimer, leaseMs, at, rateLimit, maxCrashes } = terms;
     if (this.#refusedTokens.delete(token) && terms.followsFinish) return { value: {} };
+    this.#writer.ask(now);
     const limitedMs = this.#limits.waitMs(now, rateLimit);
     if (limitedMs > 0) return { value: { limitedMs } };
     const job = this.#scheduler.nextFor(link, now);
@@ -104,7 +109,9 @@ export class LeaderClaims {
     const { claims, isStalled } = extensionOf(job);
     const isOverCrashLimit = isStalled && job.state!.crashes > maxCrashes && !this.#isScheduled(job);
     if (!isOverCrashLimit) this.#limits.countStart(now, rateLimit);
-    this.#writer.start(job, started(job, member, { token, claimer, leaseMs, claimedAt: at, claims: claims + 1 }));
+    // Its delay is over, so it must not count as delayed if it comes back.
+    const claim = { token, claimer, leaseMs, claimedAt: at, claims: claims + 1, delayMs: 0 };
+    this.#writer.start(job, started(job, member, claim));
     link.grant(job, now + leaseMs);
     return {
       value: isOverCrashLimit ? { isOverCrashLimit } : undefined,
@@ -151,6 +158,8 @@ export class LeaderClaims {
     const data = attributes.find(({ name }) => name === "result" || name === "error")?.value ?? "";
     // A failure must always be recorded, even if its stack trace does not fit beside the payload.
     if (reason !== undefined) attributes = [];
+    // A job that will be retried stays pinned, so nothing would free the space of its stack trace.
+    if (destination.to === "waiting" && !this.#capacity.hasReserve(noFootprint())) attributes = [];
     if (destination.to === "waiting" || destination.keep.count !== 0)
       for (const attribute of attributes) this.#writer.annotate(job, attribute.name, attribute.value);
     this.#move(job, destination, data, now);
@@ -198,7 +207,7 @@ export class LeaderClaims {
       now,
     );
     if (keep.count !== 0) this.#retainer.trim(type, keep, at, finishedAtOf, keep.expiredMax);
-    this.#retainer.evict();
+    this.#capacity.evict();
     if (historyMinutes !== undefined) countInHistory(writer, type, at, historyMinutes);
   }
 

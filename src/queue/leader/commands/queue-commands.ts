@@ -3,6 +3,7 @@
 import { type EntryKind, erasedLabel } from "../../model/entries.js";
 import { sourceOf, takePage } from "../../model/pages.js";
 import type { EventRecord, JobRecord } from "../../model/records.js";
+import { recordBytes } from "../../model/records.js";
 import { jobListStates } from "../../options.js";
 import type { Handlers } from "../../protocol/commands.js";
 import type { LeaderParts } from "../leader-parts.js";
@@ -29,7 +30,7 @@ type Names =
   | "trimEvents";
 
 /** Their handlers for one term. */
-export function queueCommands({ term, writer, admission, limits, schedules }: LeaderParts): Handlers<Names> {
+export function queueCommands({ term, writer, admission, limits, schedules, ranges }: LeaderParts): Handlers<Names> {
   const { copy, group } = term;
   const { store } = copy;
   const { entries } = store;
@@ -100,7 +101,15 @@ export function queueCommands({ term, writer, admission, limits, schedules }: Le
         records: [entries.record("schedule", name)!],
       };
     },
-    schedules({ after }) {
+    schedules({ after, byTime }) {
+      if (byTime !== undefined) {
+        const list = entries.schedulesByTime;
+        const { items, ...page } = ranges.page(
+          { total: list.size, slice: (from, to) => list.slice(from, to), bytesOf: ({ entry }) => recordBytes(entry) },
+          byTime,
+        );
+        return { value: { hasMore: false, skewMs: writer.skewMs, page }, records: items.map(({ entry }) => entry) };
+      }
       const source = sourceOf(entries.ofKind("schedule", after));
       const records = takePage(source, group.pageBytes);
       return { value: { hasMore: source.first !== undefined, skewMs: writer.skewMs }, records };

@@ -1,7 +1,7 @@
 /** Finds the jobs of a {@link Selection} in the index, by position or by cursor, without visiting the others. */
 import { compareStarts, dueAtOf, type JobIndex, priorityOf, rankOf, type StoredJob } from "../../model/job-index.js";
 import { SortedList } from "../../model/sorted-list.js";
-import type { Cursor, Range, Selection } from "../../protocol/commands.js";
+import type { Cursor, Selection } from "../../protocol/commands.js";
 import type { Term } from "../../replication/term.js";
 import type { JobListState } from "../../types.js";
 
@@ -21,6 +21,7 @@ const claimedAtOf = ({ state }: StoredJob): number => state!.extension?.claimedA
 
 function listsOf(index: JobIndex, state: JobListState): SortedList<StoredJob>[] {
   if (state === "waiting") return [index.ready, index.suspects];
+  if (state === "delayed") return [index.overdue, index.delayed];
   if (state !== "running") return [index[state]];
   // Few jobs run at a time, and keeping them sorted would slow every start.
   const running = new SortedList<StoredJob>(
@@ -111,32 +112,6 @@ export function visit(
     if (count === visitsMax || !visitor(job)) return { position, until, leader };
   }
   return undefined;
-}
-
-/** A list that a {@link Range} refers to. */
-export interface Indexed<Item> {
-  readonly total: number;
-  slice(from: number, to: number): Item[];
-  bytesOf(item: Item): number;
-}
-
-/** The first items of a range that fit into a page, and the range that remains. */
-export function pageOfRange<Item>(
-  { total, slice, bytesOf }: Indexed<Item>,
-  range: Range,
-  maxBytes: number,
-): { items: Item[]; rest: Range | undefined } {
-  const { isReversed } = range;
-  const start = Math.max(0, range.start < 0 ? total + range.start : range.start);
-  const end = Math.min(total - 1, range.end < 0 ? total + range.end : range.end);
-  if (start > end) return { items: [], rest: undefined };
-  const to = Math.min(end + 1, start + visitsMax);
-  let bytes = 0;
-  const items = (isReversed ? slice(total - to, total - start).reverse() : slice(start, to)).filter((item, index) => {
-    bytes += bytesOf(item);
-    return index === 0 || bytes <= maxBytes;
-  });
-  return { items, rest: start + items.length > end ? undefined : { start: start + items.length, end, isReversed } };
 }
 
 /** The size of a job's name in a reply. */

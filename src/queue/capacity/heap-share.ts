@@ -1,0 +1,163 @@
+/**
+ * The part of a heap that its queues have in common. A limit for each queue can't protect the heap: forty queues would
+ * overflow it, and a single one would leave most of it unused.
+ *
+ * Pinned jobs get what they need, until the share is used up. History has the rest, and the queues with the most of it
+ * give some back whenever the share is exceeded.
+ */
+import type { Schedule } from "../../api/scheduling/schedule.js";
+import type { Store } from "../model/store.js";
+
+/** The rest is for the application, for calls in progress, and for the garbage collector. */
+const jobsShare = 0.4;
+/** Events are only in memory, and any replica may drop them by itself. */
+const eventsShare = 1 / 16;
+/** History is evicted in steps of this part of the share, because dividing it visits every queue. */
+const evictionStep = 1 / 128;
+/** Leaders elsewhere are told when the space for pinned jobs has changed by this part of the share. */
+const newsStep = 1 / 16;
+/** A simulation must not depend on the machine, so each virtual peer has the default heap of one with 8 GB. */
+const virtualHeapBytes = 2_147_483_648;
+/** In the global registry, because a process may load both the ES module and the CommonJS copy of this file. */
+const shareKey = Symbol.for("hearsay.queues.heap");
+
+/** How many bytes of a replica's heap one queue may take, by tier. History has a limit only while it must shrink. */
+export interface Allowance {
+  readonly pinned: number;
+  readonly failed?: number | undefined;
+  readonly completed?: number | undefined;
+}
+
+/** The copy of one queue. */
+export interface Tenant {
+  readonly store: Store;
+  /** False if it has limits of its own. All of it then counts as pinned. */
+  readonly sharesHeap: boolean;
+  /** Its leader must read its {@link Allowance} again. */
+  allowanceChanged(): void;
+}
+
+type Use = Record<"pinned" | "failed" | "completed" | "events", number>;
+type HistoryLimits = Omit<Allowance, "pinned">;
+
+interface Account {
+  use: Use;
+  limits: HistoryLimits | undefined;
+}
+
+const noUse: Use = { pinned: 0, failed: 0, completed: 0, events: 0 };
+
+function useOf({ store, sharesHeap }: Tenant): Use {
+  const pinned = store.footprint("pinned").heapBytes;
+  const failed = store.footprint("failed").heapBytes;
+  const completed = store.footprint("completed").heapBytes;
+  const events = store.events.bytes;
+  return sharesHeap ? { pinned, failed, completed, events } : { ...noUse, pinned: pinned + failed + completed, events };
+}
+
+/** The largest amount that each may keep, so that all together have at most `total`. Undefined if they fit already. */
+function levelOf(amounts: number[], total: number): number | undefined {
+  let left = Math.max(0, total);
+  for (const [index, amount] of amounts.sort((one, other) => one - other).entries()) {
+    const level = Math.floor(left / (amounts.length - index));
+    if (amount > level) return level;
+    left -= amount;
+  }
+  return undefined;
+}
+
+function exceeds({ failed, completed }: Use, limits: HistoryLimits): boolean {
+  return failed > (limits.failed ?? failed) || completed > (limits.completed ?? completed);
+}
+
+/** The share of one heap. */
+export class HeapShare {
+  /** The limit of the heap. */
+  heapBytes: number = virtualHeapBytes;
+  readonly #accounts = new Map<Tenant, Account>();
+  readonly #total: Use = { ...noUse };
+  /** The total at the last division, while that has yet to bring it below the share. */
+  #dividedAt = 0;
+  #toldPinned = 0;
+
+  /** The share of this thread, or that of a virtual peer. */
+  static of({ runner }: Schedule): HeapShare {
+    const owner = runner.virtualLogs === undefined ? globalThis : runner;
+    if (!(shareKey in owner)) Object.defineProperty(owner, shareKey, { value: new HeapShare() });
+    return Reflect.get(owner, shareKey);
+  }
+
+  /** What the jobs of all queues may take. */
+  get maxBytes(): number {
+    return Math.floor(jobsShare * this.heapBytes);
+  }
+
+  get usedBytes(): number {
+    const { pinned, failed, completed } = this.#total;
+    return pinned + failed + completed;
+  }
+
+  enter(tenant: Tenant): void {
+    this.#accounts.set(tenant, { use: noUse, limits: undefined });
+  }
+
+  leave(tenant: Tenant): void {
+    const account = this.#accounts.get(tenant);
+    if (this.#accounts.delete(tenant)) this.#book(account!, noUse);
+  }
+
+  /** Takes in what a copy holds now. @returns undefined if it does not share the heap */
+  update(tenant: Tenant): Allowance | undefined {
+    const account = this.#accounts.get(tenant);
+    if (account === undefined) return undefined;
+    this.#book(account, useOf(tenant));
+    if (!tenant.sharesHeap) return undefined;
+    return { pinned: Math.max(0, this.maxBytes - this.#total.pinned + account.use.pinned), ...account.limits };
+  }
+
+  #book(account: Account, use: Use): void {
+    const total = this.#total;
+    const { maxBytes } = this;
+    total.pinned += use.pinned - account.use.pinned;
+    total.failed += use.failed - account.use.failed;
+    total.completed += use.completed - account.use.completed;
+    total.events += use.events - account.use.events;
+    account.use = use;
+    if (account.limits !== undefined && !exceeds(use, account.limits)) account.limits = undefined;
+    if (total.events > eventsShare * this.heapBytes) this.#shrinkEvents();
+    if (this.usedBytes <= maxBytes) this.#dividedAt = 0;
+    else if (this.usedBytes > this.#dividedAt + evictionStep * maxBytes) this.#divideHistory();
+    else this.#dividedAt = Math.min(this.#dividedAt, this.usedBytes);
+    if (Math.abs(total.pinned - this.#toldPinned) <= newsStep * maxBytes) return;
+    this.#toldPinned = total.pinned;
+    for (const [tenant, other] of this.#accounts) if (other !== account && tenant.sharesHeap) tenant.allowanceChanged();
+  }
+
+  #levelOf(part: keyof Use, total: number): number | undefined {
+    return levelOf(
+      Array.from(this.#accounts.values(), ({ use }) => use[part]),
+      total,
+    );
+  }
+
+  #divideHistory(): void {
+    const { pinned, failed } = this.#total;
+    const room = (1 - evictionStep) * this.maxBytes - pinned;
+    const limits = { failed: this.#levelOf("failed", room), completed: this.#levelOf("completed", room - failed) };
+    this.#dividedAt = this.usedBytes;
+    for (const [tenant, account] of this.#accounts) {
+      account.limits = exceeds(account.use, limits) ? limits : undefined;
+      if (account.limits !== undefined) tenant.allowanceChanged();
+    }
+  }
+
+  #shrinkEvents(): void {
+    const level = this.#levelOf("events", (1 - newsStep) * eventsShare * this.heapBytes)!;
+    this.#total.events = 0;
+    for (const [{ store }, account] of this.#accounts) {
+      store.events.shrink(level);
+      account.use = { ...account.use, events: store.events.bytes };
+      this.#total.events += store.events.bytes;
+    }
+  }
+}

@@ -1,0 +1,155 @@
+/** The sender's side of a bulk, whose jobs are added all together or not at all. */
+import type { Group } from "../group/group.js";
+import { formatOf } from "../group/members.js";
+import { sourceOf, takePage } from "../model/pages.js";
+import { type JobRecord, latestFormat, nameOf } from "../model/records.js";
+import type { AddVerdicts, ArgsOf, BulkVerdicts, CommandName, ResultOf } from "../protocol/commands.js";
+import { lanes } from "../protocol/commands.js";
+import { errorOf } from "./errors.js";
+import type { JobNumbers } from "./job-numbers.js";
+import type { Lane } from "./lane.js";
+
+/** Upper bound for the JSON of a job's number. */
+const seqBytes = 17;
+
+/** What a bulk needs of its producer. */
+export interface BulkParts {
+  readonly group: Group;
+  readonly lanes: { readonly add: Lane; readonly change: Lane };
+  readonly numbers: JobNumbers;
+  /** Is called for each page that the leader has taken. */
+  progressed(): void;
+}
+
+/** Unwinds a bulk whose call has ended. */
+class GivenUp extends Error {}
+
+/** One call of `addBulk`. */
+export class Bulk {
+  readonly #parts: BulkParts;
+  readonly #jobs: readonly JobRecord[];
+  /** By number: the name of the job that stays in place of a duplicate. */
+  readonly #kept = new Map<number, string>();
+  /** Whether a leader may have added the jobs without saying so. */
+  #isInDoubt = false;
+  #isOver = false;
+  #giveUp: (() => void) | undefined;
+
+  /** @param jobs - they get their numbers in place, because a copy would double a large bulk */
+  constructor(parts: BulkParts, jobs: readonly JobRecord[]) {
+    this.#parts = parts;
+    this.#jobs = jobs;
+  }
+
+  /**
+   * @returns the key or ID of each job or of its duplicate, or undefined after {@link end}
+   * @throws HearsayError as a rejection: `busy`, `failed`
+   */
+  async send(): Promise<string[] | undefined> {
+    const { group, numbers } = this.#parts;
+    for (const job of this.#jobs) Object.assign(job, { seq: numbers.next() });
+    try {
+      const isOlder = (): boolean => group.leader !== undefined && formatOf(group.leader) < latestFormat;
+      while (!(await (isOlder() ? this.#addInParts() : this.#addWhole())));
+      return this.#jobs.map((job) => this.#kept.get(job.seq) ?? nameOf(job));
+    } catch (error) {
+      if (!this.#isInDoubt) for (const { seq } of this.#jobs.toReversed()) numbers.giveBack(seq);
+      if (error instanceof GivenUp) return undefined;
+      throw error;
+    }
+  }
+
+  /** Its call has ended, so nothing more is sent. */
+  end(): void {
+    this.#isOver = true;
+    this.#giveUp?.();
+  }
+
+  /** @returns false if it must begin again, because the leader has changed */
+  async #addWhole(): Promise<boolean> {
+    const bulk = this.#jobs[0]!.seq;
+    const source = sourceOf(this.#jobs);
+    for (let from = 0; ; ) {
+      const page = takePage(source, this.#parts.group.pageBytes);
+      const args = { bulk, from, isInDoubt: this.#isInDoubt };
+      if (source.first === undefined) return this.#addLast(args, page);
+      if ((await this.#command("stage", args, page)).refusal !== undefined) return false;
+      from += page.length;
+    }
+  }
+
+  async #addLast(args: ArgsOf<"addBulk">, page: readonly JobRecord[]): Promise<boolean> {
+    this.#isInDoubt = true;
+    let { value } = await this.#command("addBulk", args, page, (isResent) => {
+      this.#isInDoubt = args.isInDoubt || isResent;
+    });
+    if (value === undefined) return false;
+    const wasInDoubt = this.#isInDoubt;
+    this.#isInDoubt = true;
+    const duplicates: BulkVerdicts["duplicates"][number][] = [];
+    // A new leader has the jobs, but not the rest of this list. Those duplicates then resolve with their own names.
+    while (value !== undefined) {
+      for (const duplicate of value.duplicates) duplicates.push(duplicate);
+      if (!value.hasMore) break;
+      ({ value } = await this.#command("bulkVerdicts", { bulk: args.bulk, from: duplicates.length }));
+    }
+    for (const [seq, name] of duplicates) this.#kept.set(seq, name);
+    await this.#release(
+      duplicates.flatMap(([seq, , isParked]) => (isParked ? [] : seq)),
+      wasInDoubt,
+    );
+    return true;
+  }
+
+  /** A leader of release 0.6 knows no bulks. It keeps the jobs before the first one that it refuses. */
+  async #addInParts(): Promise<boolean> {
+    const { group } = this.#parts;
+    this.#isInDoubt = true;
+    for (const source = sourceOf(this.#jobs); source.first !== undefined; ) {
+      let wasResent = false;
+      const { value } = await this.#command("add", {}, takePage(source, group.pageBytes), (isResent) => {
+        wasResent = isResent;
+      });
+      const { refused = {}, duplicates = {}, reasons = {} }: Partial<AddVerdicts> = value ?? {};
+      for (const [seq, name] of Object.entries(duplicates)) this.#kept.set(Number(seq), name);
+      await this.#release(Object.keys(refused).map(Number), wasResent);
+      for (const one of Object.values(refused))
+        if ("error" in one) throw errorOf(group.queue, { refusal: one.error, reason: reasons[one.error]! });
+    }
+    return true;
+  }
+
+  /** An earlier leader may have stored a job that this one has refused, and its copy may return. */
+  async #release(seqs: readonly number[], mayBeStored: boolean): Promise<void> {
+    const { group, numbers } = this.#parts;
+    const step = Math.floor(group.pageBytes / seqBytes);
+    if (!mayBeStored) for (const seq of seqs.toReversed()) numbers.giveBack(seq);
+    else for (let i = 0; i < seqs.length; i += step) await this.#command("withdraw", { seqs: seqs.slice(i, i + step) });
+  }
+
+  #command<Name extends CommandName>(
+    name: Name,
+    args: ArgsOf<Name>,
+    records?: readonly JobRecord[],
+    onAnswer?: (isResent: boolean) => void,
+  ): Promise<ResultOf<Name>> {
+    const { group, lanes: own, progressed } = this.#parts;
+    return new Promise((resolve, reject) => {
+      if (this.#isOver) throw new GivenUp();
+      const cancel = own[lanes[name] === "add" ? "add" : "change"].push(name, args, records, {
+        onEnd: () => reject(new GivenUp()),
+        onResult(result, isResent) {
+          const error = errorOf(group.queue, result);
+          onAnswer?.(isResent);
+          if (result.refusal === undefined) progressed();
+          if (error === undefined) resolve(result as ResultOf<Name>);
+          else reject(error);
+        },
+      });
+      this.#giveUp = () => {
+        cancel();
+        reject(new GivenUp());
+      };
+    });
+  }
+}

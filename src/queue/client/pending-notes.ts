@@ -1,0 +1,59 @@
+/**
+ * Bounds the *notes* that wait for the leader: the progress and the log lines of jobs. Handlers seldom await them, and can
+ * make them much faster than any queue stores them. Only the latest progress matters, and a log keeps only its latest
+ * lines. So a new note supersedes the oldest ones of its job, whose calls resolve.
+ */
+
+import { HearsayError } from "../../api/errors.js";
+import { Queue } from "../../core/collections/queue.js";
+import { logMaxBytes } from "../model/attributes.js";
+import { heapBudget } from "./heap-budget.js";
+
+/** A burst from 0 to 100 percent still reaches listeners whole. */
+const progressCallsMax = 128;
+/** The jobs with notes, once the heap is used up. A native job does not wait for its notes, so they can pile up. */
+const jobsMax = 10_000;
+
+interface Note {
+  readonly bytes: number;
+  /** Ends its call, which also ends the note. */
+  supersede(): void;
+}
+
+interface Backlog {
+  /** Oldest first. Those behind the first may have ended. */
+  readonly order: Queue<Note>;
+  readonly notes: Set<Note>;
+  bytes: number;
+}
+
+/** The notes of one process for one queue. */
+export class PendingNotes {
+  readonly #backlogs = new Map<string, Backlog>();
+
+  /** @returns a function that ends the note. @throws HearsayError `busy` */
+  add(kind: "annotate" | "log", job: string, note: Note): () => void {
+    const key = `${kind} ${job}`;
+    if (!this.#backlogs.has(key)) {
+      if (this.#backlogs.size >= jobsMax && !heapBudget.fits(note.bytes))
+        throw new HearsayError("busy", "the progress and log lines of too many jobs are waiting to be stored");
+      this.#backlogs.set(key, { order: new Queue(), notes: new Set(), bytes: 0 });
+    }
+    const backlog = this.#backlogs.get(key)!;
+    const { notes, order } = backlog;
+    order.push(note);
+    notes.add(note);
+    backlog.bytes += note.bytes;
+    heapBudget.take(note.bytes);
+    const isOver = (): boolean =>
+      backlog.bytes > logMaxBytes || (kind === "annotate" && notes.size > progressCallsMax) || !heapBudget.fits(0);
+    while (notes.size > 1 && isOver()) order.shift()!.supersede();
+    return () => {
+      notes.delete(note);
+      while (order.size > 0 && !notes.has(order.first!)) order.shift();
+      backlog.bytes -= note.bytes;
+      heapBudget.release(note.bytes);
+      if (notes.size === 0) this.#backlogs.delete(key);
+    };
+  }
+}

@@ -1,0 +1,136 @@
+/** Decides whether something fits into a queue, and evicts its history to make space. */
+import type { Allowance } from "../capacity/heap-share.js";
+import { addTo, type Footprint, noFootprint } from "../model/footprint.js";
+import type { QueueStatus } from "../types.js";
+import type { JobWriter } from "./job-writer.js";
+
+/** Refusing what running jobs write would fail the very jobs that empty a full queue. So they may exceed it. */
+const runningReserve = 1.25;
+/** Jobs that one call evicts for a heap, so that it does not block the event loop. */
+const evictionsMax = 8_192;
+const history = ["completed", "failed"] as const;
+const unlimited = Number.POSITIVE_INFINITY;
+const nothing: Readonly<Footprint> = noFootprint();
+
+const remedies = {
+  completed: "keep fewer (keepCompleted, or removeOnComplete in BullMQ)",
+  failed: "fix what makes them fail, keep fewer (keepFailed, or removeOnFail in BullMQ)",
+} as const;
+
+/** A replica that has a copy, and so limits the queue. */
+interface Holder {
+  readonly allowance: Allowance | undefined;
+}
+
+/** The capacity of one term. */
+export class Capacity {
+  readonly #writer: JobWriter;
+  readonly #followers: () => readonly Holder[];
+  readonly #warned = new Set<string>();
+
+  constructor(writer: JobWriter, followers: () => readonly Holder[]) {
+    this.#writer = writer;
+    this.#followers = followers;
+  }
+
+  /** For people: why something does not fit. */
+  get whyFull(): string {
+    const { copy, settings } = this.#writer.term;
+    const { size, bytes, index } = copy.store;
+    const has = `it has ${size} jobs (${index.failed.size} failed) and ${bytes} bytes`;
+    const limits = `maxJobs is ${settings.maxJobs}, and maxBytes is ${settings.maxBytes}`;
+    if (!settings.sharesHeap) return `${has}; ${limits}`;
+    const heap = `the smallest heap among its replicas has ${this.#heapMax("pinned")} bytes for it, which --max-old-space-size raises`;
+    return `${has}; ${heap}; ${limits}`;
+  }
+
+  get status(): Required<Pick<QueueStatus, "maxJobs" | "maxBytes" | "sharesHeap" | "usage">> {
+    const { copy, settings } = this.#writer.term;
+    const { maxJobs, maxBytes, sharesHeap } = settings;
+    const { jobs, bytes, heapBytes } = copy.store.footprint("pinned");
+    const heapMax = Math.max(1, this.#heapMax("pinned"));
+    const fitting = jobs === 0 ? unlimited : Math.ceil((jobs * heapMax) / heapBytes);
+    return {
+      maxJobs: Math.min(maxJobs, fitting),
+      maxBytes: Math.min(maxBytes, heapMax),
+      sharesHeap,
+      usage: Math.max(jobs / maxJobs, bytes / maxBytes, heapBytes / heapMax),
+    };
+  }
+
+  /** Whether this much more would fit once all history is evicted. */
+  fits(more: Readonly<Footprint>): boolean {
+    const { copy } = this.#writer.term;
+    if (this.#fitsWithin(more, 1)) return true;
+    copy.store.entries.expire(copy.now);
+    return this.#fitsWithin(more, 1);
+  }
+
+  /** Whether a running job may write this much, even if it does not fit. */
+  hasReserve(more: Readonly<Footprint>): boolean {
+    return this.#fitsWithin(more, runningReserve);
+  }
+
+  /** Evicts history until this much more fits. @returns false, and evicts nothing, if it can't fit */
+  makeSpace(more: Readonly<Footprint>): boolean {
+    if (!this.fits(more)) return false;
+    this.evict(more);
+    return true;
+  }
+
+  /** Evicts the oldest completed jobs, and then the oldest failed ones, until this much is left of `maxJobs` and `maxBytes`. */
+  evict({ jobs, bytes }: Readonly<Footprint> = nothing): void {
+    const { copy, settings } = this.#writer.term;
+    const { store } = copy;
+    const isOver = (): boolean => store.size + jobs > settings.maxJobs || store.bytes + bytes > settings.maxBytes;
+    if (isOver()) store.entries.expire(copy.now);
+    for (const tier of history) while (isOver() && this.#evictOldest(tier, "raise maxJobs and maxBytes"));
+  }
+
+  /** Evicts the history that the heap of a replica has asked back. @returns whether more is left to evict */
+  evictForHeap(): boolean {
+    const { store } = this.#writer.term.copy;
+    let count = 0;
+    for (const tier of history) {
+      const maxBytes = this.#heapMax(tier);
+      while (maxBytes < unlimited && store.footprint(tier).heapBytes > maxBytes) {
+        if (++count > evictionsMax) return true;
+        if (!this.#evictOldest(tier, "raise --max-old-space-size on all replicas")) break;
+      }
+    }
+    return false;
+  }
+
+  #fitsWithin(more: Readonly<Footprint>, factor: number): boolean {
+    const { copy, settings } = this.#writer.term;
+    const { jobs, bytes, heapBytes } = addTo(copy.store.footprint("pinned"), more);
+    return (
+      (more.jobs <= 0 || jobs <= settings.maxJobs) &&
+      bytes <= factor * settings.maxBytes &&
+      heapBytes <= factor * this.#heapMax("pinned")
+    );
+  }
+
+  /** Only the leader's options apply. So a follower's heap counts only if the leader has no limits of its own. */
+  #heapMax(tier: keyof Allowance): number {
+    const own = this.#writer.term.replica.allowance;
+    if (own === undefined) return unlimited;
+    let least = own[tier] ?? unlimited;
+    for (const { allowance } of this.#followers()) least = Math.min(least, allowance?.[tier] ?? unlimited);
+    return least;
+  }
+
+  /** @returns false if there is no such job */
+  #evictOldest(tier: (typeof history)[number], raise: string): boolean {
+    const { copy, group, changes, totals } = this.#writer.term;
+    const job = copy.store.index[tier === "failed" ? "evictable" : tier].first;
+    if (job === undefined || changes.isEnded) return false;
+    this.#writer.discard(job);
+    totals.evicted[tier]++;
+    if (this.#warned.has(tier)) return true;
+    this.#warned.add(tier);
+    const message = `the queue ${JSON.stringify(group.queue)} is full, so its oldest ${tier} jobs are deleted: ${remedies[tier]}, or ${raise}`;
+    group.schedule.soon(() => group.hooks.emit({ type: "storage", path: "", message }));
+    return true;
+  }
+}

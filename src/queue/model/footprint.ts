@@ -1,0 +1,67 @@
+/**
+ * What jobs take, by how they give way in a full queue. No runtime tells the heap that an object takes, so that is
+ * estimated from measurements on Node.js 20.
+ */
+import { isEvictableFailure, type StoredJob } from "./job-index.js";
+import { contentBytes, type JobRecord } from "./records.js";
+
+/** A job's record, the headers of its strings, and its places in the store and the index. */
+const jobHeapBytes = 400;
+const keyHeapBytes = 96;
+const stateHeapBytes = 160;
+const extensionHeapBytes = 240;
+const attributeHeapBytes = 160;
+
+/** `pinned` jobs never give way. The others are the queue's *history*, of which `completed` ones go first. */
+export type Tier = "pinned" | "failed" | "completed";
+
+/** An amount of a queue's capacity. */
+export interface Footprint {
+  jobs: number;
+  /** What counts toward `maxBytes`. */
+  bytes: number;
+  heapBytes: number;
+}
+
+/** The footprint of nothing. */
+export function noFootprint(): Footprint {
+  return { jobs: 0, bytes: 0, heapBytes: 0 };
+}
+
+/** Adds a footprint to a sum, or takes it away. @returns the sum */
+export function addTo(sum: Footprint, { jobs, bytes, heapBytes }: Readonly<Footprint>, sign: 1 | -1 = 1): Footprint {
+  sum.jobs += sign * jobs;
+  sum.bytes += sign * bytes;
+  sum.heapBytes += sign * heapBytes;
+  return sum;
+}
+
+/** The tier that a job is in. */
+export function tierOf(job: StoredJob): Tier {
+  return job.state?.phase === "completed" ? "completed" : isEvictableFailure(job) ? "failed" : "pinned";
+}
+
+/** The footprint of a job. One that has just been added has only its record. */
+export function footprintOf({
+  record,
+  state,
+  attributes,
+}: { readonly record: JobRecord } & Partial<Pick<StoredJob, "state" | "attributes">>): Footprint {
+  let bytes = contentBytes(record);
+  let heapBytes = jobHeapBytes + (record.key ? keyHeapBytes : 0) + (record.dedupeKey ? keyHeapBytes : 0);
+  if (state !== undefined) {
+    heapBytes += stateHeapBytes + (state.extension === undefined ? 0 : extensionHeapBytes);
+    // The name of a worker is no data of the application. An extension can outweigh a small job, so it must count.
+    if (state.phase === "failed" || state.extension !== undefined) bytes += contentBytes(state);
+  }
+  if (attributes !== undefined) {
+    const text = footprintOfText(attributes.bytes, 1 + attributes.named.length + attributes.lines.length);
+    return { jobs: 1, bytes: bytes + text.bytes, heapBytes: heapBytes + bytes + text.heapBytes };
+  }
+  return { jobs: 1, bytes, heapBytes: heapBytes + bytes };
+}
+
+/** The footprint of attributes or entries. One character beyond Latin-1 makes a string take two bytes for each. */
+export function footprintOfText(bytes: number, records = 1): Footprint {
+  return { jobs: 0, bytes, heapBytes: 2 * bytes + records * attributeHeapBytes };
+}
