@@ -23,7 +23,7 @@ import { requestCommand } from "./messaging/request.js";
 import { progress, report } from "./output.js";
 import { benchPlayground, playgroundTable } from "./playground.js";
 import { queueTable } from "./queue/rows.js";
-import { benchQueue, type QueueBenchOptions, queueParts } from "./queue.js";
+import { benchQueue, type QueueBenchOptions, queueParts, usualQueueParts } from "./queue.js";
 import { benchRedis, redisTable } from "./redis.js";
 import { benchSeed } from "./seed.js";
 import { benchSim, simTable } from "./sim.js";
@@ -226,15 +226,22 @@ program
 
 program
   .command("queue")
-  .description("a durable queue in three processes with a secret, compared with BullMQ on Redis with TLS")
-  .option("--rows <list>", "what to measure", someOf("Rows", queueParts), [...queueParts])
+  .description("durable queues and an unchanged BullMQ application, compared with BullMQ on Redis and PostgreSQL")
+  .option("--rows <list>", `some of ${queueParts.join(", ")}`, someOf("Rows", queueParts), [...usualQueueParts])
   .option("--rounds <n>", "rounds for each median", integer(1, 100), 3)
   .option("--seconds <n>", "seconds of adding jobs in each round", integer(1, 60), 2)
   .option("--warm-up-seconds <n>", "seconds at full speed before the first round", integer(1, 60), 3)
-  .option("--jobs <n>", "the backlog for handover and memory", integer(1_000, 1_000_000), 100_000)
-  .option("--dir <dir>", "where both systems write their files; use a disk, not tmpfs", tmpdir())
+  .option("--jobs <n>", "jobs for handover, memory and restart", integer(1_000, 1_000_000), 100_000)
+  .option("--calls <n>", "one-process, api-worker: timed calls in a turn, for each latency", integer(1, 10_000), 60)
+  .option("--turn-jobs <n>", "one-process, api-worker: jobs in a turn, for the rate", integer(1, 100_000), 800)
+  .option("--queues <n>", "cold-start, idle: the number of queues", integer(1, 1_000), 40)
+  .option("--idle-seconds <n>", "idle: seconds of each round; BullMQ checks for stalls every 30", integer(1, 3_600), 30)
+  .option("--sizes <list>", "scale: numbers of jobs", integers(1, 5_000_000), [100_000, 1_000_000])
+  .option("--concurrency <n>", "scale: jobs that the worker runs at once", integer(1, 10_000), 1)
+  .option("--postgres <dir>", "the folder of initdb and postgres, if they are not in PATH")
+  .option("--dir <dir>", "where the systems write their files; use a disk, not tmpfs", tmpdir())
   .option("--baseline <dir>", "a built checkout or package, which takes turns with this one", buildFolder)
-  .option("--no-rivals", "leave out BullMQ, whose package would be installed first")
+  .option("--no-rivals", "leave out BullMQ on Redis and PostgreSQL")
   .option("--json", "print one JSON object for each figure")
   .option("--profile <dir>", "write a CPU profile of each process to this folder")
   .action(async ({ json, ...plan }: QueueFlags) => {

@@ -1,9 +1,15 @@
 /**
  * Measures `hearsay/queue` with a secret, compared with BullMQ on Redis with TLS. Hearsay waits for two copies of each
- * job and makes a third. Redis keeps one, so it has no failover or handover to compare.
+ * job and makes a third. Redis keeps one, so it has no failover or handover to compare. The parts in `queue/defaults/`
+ * run an unchanged BullMQ application instead.
  */
+import { join } from "node:path";
 import { quantile } from "../tools/lab/experiments/rows.js";
 import { Cluster, type ClusterOptions } from "./queue/cluster.js";
+import { measureRestart, measureScale } from "./queue/defaults/large-queue.js";
+import { apiAndWorker, measureLayout, oneProcess } from "./queue/defaults/layouts.js";
+import { measureColdStart, measureIdle } from "./queue/defaults/many-queues.js";
+import type { DefaultsPlan } from "./queue/defaults/plan.js";
 import {
   failoverPause,
   handover,
@@ -27,20 +33,28 @@ export const queueParts = [
   "handover",
   "memory",
   "bullmq",
+  "one-process",
+  "api-worker",
+  "cold-start",
+  "idle",
+  "restart",
+  "scale",
 ] as const;
 type Part = (typeof queueParts)[number];
 
+/** The parts that run unless others are chosen. `scale` takes too long for that. */
+export const usualQueueParts: readonly Part[] = queueParts.filter((part) => part !== "scale");
+
 /** Options of the benchmark. */
-export interface QueueBenchOptions extends Pick<ClusterOptions, "baseline" | "dir" | "profile" | "progress"> {
+export interface QueueBenchOptions extends DefaultsPlan {
   readonly rows: readonly Part[];
   /** Rates, latencies and pauses are medians of this many rounds. */
   readonly rounds: number;
   /** Of each round. */
   readonly seconds: number;
   readonly warmUpSeconds: number;
-  /** The backlog for handover and memory. */
+  /** The backlog for handover and memory, and the completed jobs at a restart. */
   readonly jobs: number;
-  readonly rivals: boolean;
 }
 
 interface Plan extends QueueBenchOptions {
@@ -132,7 +146,17 @@ const parts: Readonly<Record<Part, (plan: Plan) => Promise<QueueRow[]>>> = {
       ),
     ];
   },
+  "one-process": (plan) => measureLayout(withProfileFolder(plan, "one-process"), oneProcess),
+  "api-worker": (plan) => measureLayout(withProfileFolder(plan, "api-worker"), apiAndWorker),
+  "cold-start": (plan) => measureColdStart(withProfileFolder(plan, "cold-start")),
+  idle: (plan) => measureIdle(withProfileFolder(plan, "idle")),
+  restart: (plan) => measureRestart(withProfileFolder(plan, "restart")),
+  scale: (plan) => measureScale(withProfileFolder(plan, "scale")),
 };
+
+function withProfileFolder(plan: Plan, part: Part): Plan {
+  return plan.profile === undefined ? plan : { ...plan, profile: join(plan.profile, part) };
+}
 
 /** BullMQ's throughput on Hearsay and on Redis. The baseline is left out, because it may have no such backend. */
 async function backendRates(plan: Plan & Pick<ClusterOptions, "retainedJobs">): Promise<Values> {

@@ -2,8 +2,10 @@
 import { columns } from "../figures.js";
 import type { ClusterOptions } from "./cluster.js";
 
-/** A bound on Hearsay's figure, or on its ratio to BullMQ's. */
-export type Goal = readonly [of: "hearsay" | "ratio", relation: "≤" | "≥", bound: number];
+/** A bound on Hearsay's figure, or on its ratio to BullMQ's or the baseline's. */
+export type Goal = readonly [of: "hearsay" | "ratio" | "timesBaseline", relation: "≤" | "≥", bound: number];
+
+const goalUnits: Readonly<Record<Goal[0], string>> = { hearsay: "", ratio: "×", timesBaseline: "× baseline" };
 
 /** What each system has measured for one figure. */
 export type Values = Partial<Record<ClusterOptions["system"], number>>;
@@ -33,7 +35,7 @@ export function row(figure: string, { hearsay, bullmq, baseline }: Values, goal?
   if (goal === undefined || value === null) return { figure, ...values, goal: null, met: null };
   const [of, relation, bound] = goal;
   const met = relation === "≤" ? value <= bound : value >= bound;
-  return { figure, ...values, goal: `${relation} ${bound}${of === "ratio" ? "×" : ""}`, met };
+  return { figure, ...values, goal: `${relation} ${bound}${goalUnits[of]}`, met };
 }
 
 /** Formats the rows as a table. */

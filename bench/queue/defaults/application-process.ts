@@ -1,0 +1,58 @@
+/** A process of the application, as the benchmark sees it. */
+import type { ChildProcess } from "node:child_process";
+import { readdirSync, readlinkSync } from "node:fs";
+import { unlessGone } from "../../fleet/proc.js";
+import { killWithParent } from "../../harness/watchdog.js";
+import { BenchError } from "../../harness/workspace.js";
+import type { Commands } from "./program/application.js";
+
+/** Enough to close a large queue and to write a large profile. */
+const exitTimeoutMs = 60_000;
+
+/** It runs one command at a time. */
+export class ApplicationProcess {
+  /** Resolves when its BullMQ objects are ready. */
+  readonly ready: Promise<unknown>;
+  readonly #child: ChildProcess;
+  /** Resolves with its exit code or signal. */
+  readonly #exit: Promise<number | string>;
+
+  constructor(child: ChildProcess) {
+    this.#child = child;
+    this.#exit = new Promise((resolve) => child.once("exit", (code, signal) => resolve(code ?? signal!)));
+    // A failed send or an abort ends in an exit, which is reported.
+    child.on("error", () => {});
+    killWithParent(child);
+    this.ready = this.#reply();
+  }
+
+  get pid(): number {
+    return this.#child.pid!;
+  }
+
+  /** Whether it is the holder of its data directory. */
+  get hasQueueFiles(): boolean {
+    const folder = `/proc/${this.pid}/fd`;
+    return readdirSync(folder).some((fd) => unlessGone(() => readlinkSync(`${folder}/${fd}`))?.endsWith(".queue"));
+  }
+
+  /** Runs a command. @throws BenchError if the process ends, as it does when a command fails */
+  call<Name extends keyof Commands>(command: Name, ...args: Parameters<Commands[Name]>): ReturnType<Commands[Name]> {
+    this.#child.send({ command, args });
+    return this.#reply() as ReturnType<Commands[Name]>;
+  }
+
+  /** Lets it close its objects and exit, and kills it if it hangs. @returns its exit code or signal */
+  async stop(): Promise<number | string> {
+    if (this.#child.connected) this.#child.disconnect();
+    const timeout = setTimeout(() => this.#child.kill("SIGKILL"), exitTimeoutMs);
+    return this.#exit.finally(() => clearTimeout(timeout));
+  }
+
+  #reply(): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      this.#child.once("message", ({ result }: { result?: unknown }) => resolve(result));
+      void this.#exit.then((end) => reject(new BenchError(`a process of the application has ended with ${end}`)));
+    });
+  }
+}

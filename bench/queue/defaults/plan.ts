@@ -1,0 +1,84 @@
+/** The options of the measurements with BullMQ's defaults, the choice of backends, and their turns. */
+import { orderOf, quantileOfRounds } from "../../harness/rounds.js";
+import { missingProgram } from "../../systems/install.js";
+import type { Values } from "../rows.js";
+import { type Backend, type DeploymentOptions, hasRegister } from "./deployment.js";
+import { findPostgres } from "./servers.js";
+
+/** Options of the measurements. */
+export interface DefaultsPlan extends DeploymentOptions {
+  readonly rounds: number;
+  readonly rivals: boolean;
+  /** The timed calls in a turn of a layout, for each latency. */
+  readonly calls: number;
+  /** The jobs in a turn of a layout, for the rate. */
+  readonly turnJobs: number;
+  /** For the cold start and the idle CPU. */
+  readonly queues: number;
+  /** Of each round. */
+  readonly idleSeconds: number;
+  /** The completed jobs at a restart. */
+  readonly jobs: number;
+  /** The numbers of jobs for `scale`. */
+  readonly sizes: readonly number[];
+  /** Of the worker in `scale`. */
+  readonly concurrency: number;
+}
+
+/** A backend that is not Hearsay. */
+export type Rival = Exclude<Backend, "hearsay" | "baseline">;
+
+/** This build, and the baseline if it can run that many processes. */
+export function buildsOf({ baseline, progress }: DefaultsPlan, processes: number): Backend[] {
+  if (baseline === undefined) return ["hearsay"];
+  if (processes === 1 || hasRegister(baseline)) return ["hearsay", "baseline"];
+  progress("the baseline is left out: its processes can't share a directory");
+  return ["hearsay"];
+}
+
+/** The rivals that this machine can run. It reports the others. */
+export function availableRivals(plan: DefaultsPlan, wanted: readonly Rival[]): Rival[] {
+  if (!plan.rivals) return [];
+  return wanted.filter((rival) => {
+    const isMissing = rival === "postgres" ? !findPostgres(plan.postgres) : missingProgram("redis") !== undefined;
+    const reason =
+      rival === "postgres"
+        ? `initdb and postgres are not in ${plan.postgres ?? "PATH (--postgres names their folder)"}`
+        : "redis-server is not in PATH";
+    if (isMissing) plan.progress(`${rival} is left out: ${reason}`);
+    return !isMissing;
+  });
+}
+
+/** Measures each system once per round, in changing order. @returns the medians of each system, in the given order */
+export async function inTurns<System, Figure extends string>(
+  systems: readonly System[],
+  rounds: number,
+  measure: (system: System) => Promise<Record<Figure, number>>,
+): Promise<Record<Figure, number>[]> {
+  const runs = systems.map((system) => ({ system, turns: [] as Record<Figure, number>[] }));
+  for (let round = 0; round < rounds; round++) {
+    for (const { system, turns } of orderOf(runs, round)) turns.push(await measure(system));
+  }
+  return runs.map(({ turns }) => {
+    const figures = Object.keys(turns[0]!) as Figure[];
+    const medians = figures.map((figure) => [figure, median(turns.map((turn) => turn[figure]))]);
+    return Object.fromEntries(medians);
+  });
+}
+
+/** The values for a row, from a list in the order of `backends`. The rival takes BullMQ's column. */
+export function valuesOf(backends: readonly Backend[], measured: readonly number[], rival?: Rival): Values {
+  const columns = { hearsay: "hearsay", baseline: "baseline", ...(rival && { [rival]: "bullmq" }) };
+  return Object.fromEntries(
+    Object.entries(columns).flatMap(([backend, column]) => {
+      const index = backends.indexOf(backend as Backend);
+      return index < 0 ? [] : [[column, measured[index]]];
+    }),
+  );
+}
+
+/** The interpolated median. */
+export function median(values: readonly number[]): number {
+  return quantileOfRounds(values, 0.5);
+}

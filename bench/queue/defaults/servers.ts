@@ -1,0 +1,87 @@
+/** Private Redis and PostgreSQL servers on loopback, without TLS. */
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { chownSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { delimiter, join, resolve } from "node:path";
+import { freePorts } from "../../harness/ports.js";
+import { killWithParent } from "../../harness/watchdog.js";
+import { BenchError } from "../../harness/workspace.js";
+
+/** A server that accepts connections. */
+export interface Server {
+  readonly pid: number;
+  /** BullMQ's option of that name. */
+  readonly connection: object;
+  /** Stops it, and deletes its files. */
+  stop(): Promise<void>;
+}
+
+const host = "127.0.0.1";
+
+/** Starts Redis with an append-only file, in a new folder under `parent`. @throws BenchError if it exits */
+export function startRedis(parent: string, appendfsync: "everysec" | "always"): Promise<Server> {
+  return startServer("redis-server", parent, (folder, port) => {
+    const persistence = ["--dir", folder, "--save", "", "--appendonly", "yes", "--appendfsync", appendfsync];
+    const child = spawn("redis-server", ["--bind", host, "--port", `${port}`, ...persistence]);
+    return { child, connection: { host, port } };
+  });
+}
+
+/** The folder that has `initdb` and `postgres`: the given one, or else one in PATH. */
+export function findPostgres(folder: string | undefined): string | undefined {
+  const candidates = folder === undefined ? (process.env.PATH ?? "").split(delimiter) : [folder];
+  return candidates.find((one) => ["initdb", "postgres"].every((program) => existsSync(join(one, program))));
+}
+
+/** Starts PostgreSQL with its default durability, in a new folder under `parent`. @throws BenchError if it exits */
+export function startPostgres(parent: string, programs: string): Promise<Server> {
+  return startServer("postgres", parent, (folder, port) => {
+    // PostgreSQL refuses to run as root.
+    const idOf = (flag: string): number => Number(execFileSync("id", [flag, "nobody"], { encoding: "utf8" }));
+    const owner = process.getuid?.() === 0 ? { uid: idOf("-u"), gid: idOf("-g") } : undefined;
+    if (owner !== undefined) chownSync(folder, owner.uid, owner.gid);
+    const options = { ...owner, cwd: folder, env: { PATH: process.env.PATH, LC_ALL: "C" } };
+    const [user, password] = ["bench", randomUUID()];
+    writeFileSync(join(folder, "password"), password, { mode: 0o644 });
+    const access = ["--username", user, "--pwfile", "password", "--auth", "scram-sha-256"];
+    execFileSync(resolve(programs, "initdb"), ["-D", "data", "-E", "UTF8", "--no-sync", ...access], options);
+    const child = spawn(resolve(programs, "postgres"), ["-D", "data", "-h", host, "-p", `${port}`, "-k", ""], options);
+    return { child, connection: { host, port, user, password, database: "postgres", migrate: true } };
+  });
+}
+
+async function startServer(
+  name: string,
+  parent: string,
+  launch: (folder: string, port: number) => { child: ChildProcess; connection: object },
+): Promise<Server> {
+  const [port] = (await freePorts(1)) as [number];
+  const folder = mkdtempSync(resolve(parent, `hearsay-bench-${name}-`));
+  try {
+    const { child, connection } = launch(folder, port);
+    killWithParent(child);
+    await untilAccepting(name, child);
+    const stop = async (): Promise<void> => {
+      if (child.kill("SIGINT")) await once(child, "exit");
+      rmSync(folder, { recursive: true });
+    };
+    return { pid: child.pid!, connection, stop };
+  } catch (error) {
+    rmSync(folder, { recursive: true });
+    throw error;
+  }
+}
+
+function untilAccepting(name: string, child: ChildProcess): Promise<void> {
+  return new Promise((resolve, reject) => {
+    let log = "";
+    const read = (chunk: Buffer): void => {
+      log = log.slice(-2_000) + chunk;
+      if (/ready to accept connections/i.test(log)) resolve();
+    };
+    child.stdout!.on("data", read);
+    child.stderr!.on("data", read);
+    child.once("error", reject).once("close", () => reject(new BenchError(`${name} did not start:\n${log.trim()}`)));
+  });
+}
