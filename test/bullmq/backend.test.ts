@@ -103,18 +103,22 @@ test("a sandboxed processor reports progress and its result to another process",
   expect((await queue.getMetrics("completed")).meta.count).toBe(1);
 });
 
-test("a huge result or error fails its job, and a full queue drops completed jobs first", async () => {
+test("a huge result or error is dropped, and a full queue evicts completed jobs before failed ones", async () => {
   const [store, client] = await bullPeers({ ...alone, maxJobs: 3 }, {});
   const [queue, events] = [store.queue(), client.events()];
   const huge = "é".repeat(2_000_000);
   client.worker(async ({ name }) => (name === "error" ? Promise.reject(new Error(huge)) : name === "result" && huge));
   const run = async (name) => (await queue.add(name, {})).waitUntilFinished(events);
-  await expect(run("result")).rejects.toThrow("the limit is");
+  const dropped: string[] = [];
+  client.peer.on("handler-error", ({ message }) => dropped.push(message));
+  expect(await run("result")).toBeNull();
+  await expect.poll(() => dropped).toEqual([expect.stringMatching(/completed without its result.*the limit is/)]);
   await expect(run("error")).rejects.toThrow("ééé");
   for (let count = 0; count < 3; count++) await run("small");
   expect(store.warnings).toEqual([expect.stringContaining("removeOnComplete")]);
-  await expect(run("error")).rejects.toThrow("ééé");
-  await expect(run("small")).rejects.toMatchObject({ code: "busy" });
+  for (let count = 0; count < 3; count++) await expect(run("error")).rejects.toThrow("ééé");
+  expect(await queue.getJobCounts("completed", "failed")).toEqual({ completed: 0, failed: 3 });
+  expect(store.warnings).toEqual([expect.any(String), expect.stringContaining("removeOnFail")]);
   await expect(queue.add("large", huge)).rejects.toMatchObject({ code: "too-large" });
 });
 

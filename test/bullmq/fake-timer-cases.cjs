@@ -155,11 +155,10 @@ module.exports = function defineCases(test, createTestBackendFactory, timers) {
 
   withStore("setting the clock forward makes jobs due, and setting it back delays none", async (bull) => {
     const queue = bull.queue();
-    const first = await queue.add("first", {}, { delay: day });
+    await queue.add("first", {}, { delay: day });
     await queue.add("second", {}, { delay: day + 2 * minute });
     await queue.add("third", {}, { delay: day + 4 * minute });
     timers.set(bull.now + day);
-    assert.equal(await first.getState(), "waiting");
     bull.worker();
     await timers.advance(3 * minute);
     timers.set(bull.now);

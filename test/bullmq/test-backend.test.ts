@@ -38,13 +38,13 @@ describe("with Vitest's fake timers", () => {
 
   test("a delay longer than any timer is kept", async () => {
     vi.useFakeTimers();
-    const job = await bullOn(createTestBackendFactory())
-      .queue()
-      .add("later", {}, { delay: 2 ** 33 });
+    const bull = bullOn(createTestBackendFactory());
+    const job = await bull.queue().add("later", {}, { delay: 2 ** 33 });
+    const worker = bull.worker(null);
     await vi.advanceTimersByTimeAsync(2 ** 33 - 1);
-    expect(await job.getState()).toBe("delayed");
+    expect(await worker.getNextJob("token", { block: false })).toBeUndefined();
     await vi.advanceTimersByTimeAsync(1);
-    expect(await job.getState()).toBe("waiting");
+    expect(await worker.getNextJob("token", { block: false })).toMatchObject({ id: job.id });
   });
 
   test("a job is due by the real timers if only Date is faked", async () => {

@@ -91,8 +91,8 @@ test.each([0, 2_600, 100_000])("pending adds of %i bytes to several queues stay 
   const { network, client } = await queueWorld();
   const queues = [client, await openQueue(network.peers[0]!, "other")];
   const heapBytes = 2_000_000;
-  heapBudget.setHeapLimit(heapBytes);
-  onTestFinished(() => heapBudget.setHeapLimit(Number.POSITIVE_INFINITY));
+  heapBudget.setHeap({ heapBytes, usedBytes: 0, maxBytes: 0 });
+  onTestFinished(() => heapBudget.setHeap(undefined));
   const payload = Buffer.alloc(bytes);
   async function acceptedCalls(): Promise<number> {
     const calls = numbers(500).flatMap(() => queues.map((queue) => queue.add(payload).catch(({ code }) => code)));

@@ -151,12 +151,12 @@ test("the options of a script end with it, apart from a raised limit", async () 
   const world = new DirectoryWorld();
   const api = await producer(world, "a");
   const script = await world.start();
-  await script.open("mail", { copies: 2, maxJobs: 1, maxBytes: 2 ** 28 });
+  await script.open("mail", { copies: 2, maxJobs: 1, maxBytes: 2 ** 30 });
   await world.advance(1_000);
-  expect(await world.until(api.mail.status())).toMatchObject({ copies: 2, maxJobs: 1, maxBytes: 2 ** 28 });
+  expect(await world.until(api.mail.status())).toMatchObject({ copies: 2, maxJobs: 1, maxBytes: 2 ** 30 });
   await world.until(script.peer.drain());
   await world.until(api.mail.add("b"));
-  expect(await world.until(api.mail.status())).toMatchObject({ copies: 1, maxJobs: 100_000, maxBytes: 2 ** 28 });
+  expect(await world.until(api.mail.status())).toMatchObject({ copies: 1, maxJobs: 838_860, maxBytes: 2 ** 30 });
 });
 
 describe("a busy worker does not stall the API", () => {

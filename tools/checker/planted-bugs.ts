@@ -303,8 +303,8 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     'unsent.push(resultOf(state, { outcome: "running" }));',
     ";",
   ),
-  "silent-drain": queueBug("drain reports losses", 1, "replica", "unsaved.length === 0 ||", "true ||"),
-  "short-delay": queueBug("no early start", 1, "leader/admission", "now + record.dueAt", "now + (record.dueAt >> 1)"),
+  "silent-drain": queueBug("drain reports losses", 1, "replica", "unsaved.length === 0)", "true)"),
+  "short-delay": queueBug("no early start", 1, "leader/admission", "now + delayMs :", "now + (delayMs >> 1) :"),
   "extra-attempt": queueBug("attempts count", 2, "model/transitions", "made >= attempts", "made > attempts"),
   "forgotten-pause": queueBug("commands take effect", 39, "model/store", "  this.pause,", ""),
   "skipped-run": {

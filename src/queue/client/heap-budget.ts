@@ -13,15 +13,17 @@ const callsShare = 0.5;
 /** The same, together with those jobs. */
 const jointShare = 0.7;
 
+type Heap = Pick<HeapShare, "heapBytes" | "usedBytes" | "maxBytes">;
+
 const costOf = (jobBytes: number): number => callBytes + payloadCopies * jobBytes;
 
 /** The budget of all queues that share a heap. */
 export class HeapBudget {
-  #heap: Pick<HeapShare, "heapBytes" | "usedBytes" | "maxBytes"> | undefined;
+  #heap: Heap | undefined;
   #usedBytes = 0;
 
-  /** Until this is called, there is no bound. */
-  setHeap(heap: Pick<HeapShare, "heapBytes" | "usedBytes" | "maxBytes">): void {
+  /** Without a heap, there is no bound. */
+  setHeap(heap: Heap | undefined): void {
     this.#heap = heap;
   }
 

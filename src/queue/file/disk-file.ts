@@ -1,5 +1,5 @@
 /** A queue file on a real disk. */
-import { constants, existsSync, fstatSync, rmSync, statSync } from "node:fs";
+import { closeSync, constants, existsSync, fstatSync, openSync, rmSync, statSync, writeSync } from "node:fs";
 import { copyFile, type FileHandle, link, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
 import { whenUnlocked } from "../../net/platform/file-locks.js";
@@ -8,6 +8,7 @@ import { FileLock, hasOwnerEnded, type LockKind, LockWatch, lockKindOf } from ".
 import { type LockedStorage, lockLostMessage } from "./locked-storage.js";
 import { inUseMessage, type StoredFile } from "./queue-folder.js";
 
+const goneMessage = "it was deleted or replaced";
 const readMaxBytes = 67_108_864;
 /**
  * `O_DSYNC` saves each commit a second trip through the thread pool. It is used only where it is known to equal
@@ -27,6 +28,8 @@ export class DiskFile implements LockedStorage, StoredFile {
   #kind: LockKind | undefined;
   #deletesOnClose = false;
   #file: FileHandle | undefined;
+  /** The same file without {@link syncFlag}. It is opened by the first {@link write}. */
+  #unsynced: number | undefined;
 
   /** @param isHolder - for a file in a data directory: whether this process holds that directory */
   constructor(path: string, isHolder?: () => boolean) {
@@ -112,9 +115,19 @@ export class DiskFile implements LockedStorage, StoredFile {
     const file = this.#file!;
     await writeAll(file, bytes);
     if (syncFlag === 0) await file.datasync();
-    // After the write: a process that takes the lock later will read these bytes.
+    this.#checkKept(file);
+  }
+
+  write(bytes: Uint8Array): void {
+    this.#unsynced ??= this.#reopen(this.#file!);
+    for (let done = 0; done < bytes.length; ) done += writeSync(this.#unsynced, bytes, done, bytes.length - done);
     this.#lock!.check();
-    if (fstatSync(file.fd).nlink === 0) throw new Error("it was deleted or replaced");
+  }
+
+  async sync(): Promise<void> {
+    const file = this.#file!;
+    await file.datasync();
+    this.#checkKept(file);
   }
 
   async replace(chunks: AsyncIterable<Uint8Array>): Promise<void> {
@@ -150,9 +163,24 @@ export class DiskFile implements LockedStorage, StoredFile {
     await this.#closeFile();
   }
 
+  /** After a write: a process that takes the lock later will read its bytes. */
+  #checkKept(file: FileHandle): void {
+    this.#lock!.check();
+    if (fstatSync(file.fd).nlink === 0) throw new Error(goneMessage);
+  }
+
+  /** By now the path may lead to the file of another process. */
+  #reopen(file: FileHandle): number {
+    const descriptor = openSync(this.target, constants.O_WRONLY | constants.O_APPEND);
+    if (fstatSync(descriptor, { bigint: true }).ino === fstatSync(file.fd, { bigint: true }).ino) return descriptor;
+    closeSync(descriptor);
+    throw new Error(goneMessage);
+  }
+
   async #closeFile(): Promise<void> {
-    const file = this.#file;
-    this.#file = undefined;
+    const [file, unsynced] = [this.#file, this.#unsynced];
+    this.#file = this.#unsynced = undefined;
+    if (unsynced !== undefined) closeSync(unsynced);
     await file?.close();
   }
 }

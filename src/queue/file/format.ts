@@ -20,8 +20,13 @@ const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {
   return crc;
 });
 
-/** CRC-32 as in zlib, which the simulator can't import. */
+/** Several times as fast for large blocks. A browser, in which the simulator also runs, does not have it. */
+const zlibCrc32: ((bytes: Uint8Array) => number) | undefined =
+  globalThis.process?.getBuiltinModule?.("node:zlib").crc32;
+
+/** CRC-32 as in zlib. */
 function crc32(bytes: Uint8Array): number {
+  if (zlibCrc32 !== undefined) return zlibCrc32(bytes);
   let crc = -1;
   for (let i = 0; i < bytes.length; i++) crc = crcTable[(crc ^ bytes[i]!) & 0xff]! ^ (crc >>> 8);
   return ~crc >>> 0;
@@ -88,6 +93,16 @@ function versionOf(file: Buffer): number | undefined {
  */
 function isOlderFile(file: Buffer): boolean {
   return versionOf(file) !== latestFormat;
+}
+
+/** Whether an intact file has today's format, and names this network. */
+export function isCurrentFile(file: Buffer, network: string): boolean {
+  return !isOlderFile(file) && networkOf(file) === network;
+}
+
+/** The marker of an intact file. */
+export function markerOf(file: Buffer): Uint8Array {
+  return Uint8Array.from(file.subarray(preambleBytes, preambleBytes + at.checksum));
 }
 
 /** The queue that a file holds. Undefined if that part is damaged. */

@@ -8,7 +8,7 @@ import { pageMaxBytes, sourceOf, takePage } from "../model/pages.js";
 import { Store } from "../model/store.js";
 import { asBuffer } from "../protocol/codec.js";
 import type { QueueStorage } from "../types.js";
-import { blockOf, headOf, networkBlockOf, newMarker, readBlocks } from "./format.js";
+import { blockOf, headOf, isCurrentFile, markerOf, networkBlockOf, newMarker, readBlocks } from "./format.js";
 import { asLocked, type LockedStorage, lockLostMessage } from "./locked-storage.js";
 import { type FileOwner, mustFit, mustOwn, validate } from "./validate.js";
 import { Watchdog } from "./watchdog.js";
@@ -49,9 +49,19 @@ export class Journal {
   #lockCheckedAt = Number.NEGATIVE_INFINITY;
   readonly #watchdog: Watchdog;
   readonly #owner: JournalOwner;
-  readonly #marker = newMarker();
+  #marker = newMarker();
   #pending = new Backlog();
   #fileBytes = 0;
+  /** The bytes that are in the file, but may not be on disk. */
+  #unsyncedBytes = 0;
+  /** What {@link flush} has asked {@link position} to reach. */
+  #flushedAt = 0;
+  /** Whether {@link writeUnsynced} is in use. It must then not wait for a commit, so those write in the same way. */
+  #writesUnsynced = false;
+  /** Whether an `append` or a rewrite is under way, which no other write may overtake. */
+  #isOccupied = false;
+  /** Set from the deletion of the file until it is opened again. */
+  #released: Promise<void> | undefined;
   /** `stale`: the file must be rewritten. `waiting`: the same, but only after a backoff. `deleted`: at the next change. */
   #state: "current" | "stale" | "waiting" | "deleted" | "closed" = "stale";
   #writing: Promise<void> | undefined;
@@ -68,12 +78,13 @@ export class Journal {
     this.#owner = owner;
   }
 
-  /** Restores the state and rewrites the file. @throws HearsayError `storage` */
+  /** Restores the state and replaces the file. @throws HearsayError `storage` */
   async open(): Promise<void> {
     const content = await this.#take().catch((error) => Promise.reject(this.#failure("open", error)));
     try {
-      await this.#restore(content, this.#owner.store);
-      await this.#rewrite().catch((error) => {
+      const isReusable = await this.#restore(content, this.#owner.store);
+      this.#fileBytes = content.length;
+      await (isReusable && !this.#needsRewrite ? this.#copy(content) : this.#rewrite()).catch((error) => {
         // Working off the backlog may be what frees the disk.
         if (error?.code !== "ENOSPC" && error?.code !== "EDQUOT") throw error;
         this.#fail(error);
@@ -103,12 +114,32 @@ export class Journal {
 
   /** Starts to write the queued records. Those that come during a write share the next one. */
   flush(): void {
+    this.#flushedAt = this.appended;
     if (this.#hasWork) this.#writing ??= this.#writeAll();
+  }
+
+  /**
+   * Writes the queued records so that they survive the end of this process, without waiting for the disk.
+   *
+   * @returns false if only {@link flush} can write them now
+   */
+  writeUnsynced(): boolean {
+    if (this.#locked?.write === undefined || this.#state !== "current" || this.error !== undefined) return false;
+    this.#writesUnsynced = true;
+    if (this.#isOccupied || this.#pending.bytes > pageMaxBytes || this.#owner.schedule.isEnded) return false;
+    try {
+      this.#write();
+      return true;
+    } catch (error) {
+      this.#fail(error as Error);
+      return false;
+    }
   }
 
   /** Fails if another process has taken the file. A write finds that out by itself. */
   checkLock(): void {
     if (this.#locked === undefined || this.lock !== "held" || this.#writing !== undefined) return;
+    if (this.#released !== undefined) return;
     const { now } = this.#owner.schedule;
     if (now - this.#lockCheckedAt < lockTrustMs) return;
     this.#lockCheckedAt = now;
@@ -121,12 +152,15 @@ export class Journal {
       this.#fail(new Error("it was deleted or replaced"));
   }
 
-  /** Deletes the file of a queue that has nothing to keep, unless it is being written. */
+  /** Deletes the file of a queue that has nothing to keep, unless it is being written. Its descriptors are closed too. */
   deleteFile(): void {
     if (this.#state !== "current" || this.#writing !== undefined || this.#pending.size > 0) return;
     try {
-      this.#locked?.delete?.();
+      if (this.#locked?.delete === undefined) return;
+      this.#locked.delete();
       this.#state = "deleted";
+      // The next `open` closes it again, and reports what fails.
+      this.#released = this.#storage.close().catch(() => {});
     } catch {
       // Windows can't delete an open file, and a write reports any other cause.
     }
@@ -155,7 +189,8 @@ export class Journal {
 
   get #hasWork(): boolean {
     if (this.#owner.schedule.isEnded) return false;
-    return this.#state === "stale" || (this.#state === "current" && (this.#pending.size > 0 || this.#needsRewrite));
+    if (this.#state !== "current") return this.#state === "stale";
+    return this.#pending.size > 0 || (this.#unsyncedBytes > 0 && this.position < this.#flushedAt) || this.#needsRewrite;
   }
 
   get #needsRewrite(): boolean {
@@ -173,6 +208,12 @@ export class Journal {
   async #retake(): Promise<void> {
     this.#writable.lock = this.#locked!.isFree() ? "lost" : "taken";
     if (this.lock === "taken") throw new Error(lockLostMessage);
+    await this.#reopen();
+  }
+
+  async #reopen(): Promise<void> {
+    await this.#released;
+    this.#released = undefined;
     const content = await this.#take();
     const state = new Store();
     try {
@@ -184,7 +225,8 @@ export class Journal {
     this.#owner.absorb(state);
   }
 
-  async #restore(file: Buffer, store: Store): Promise<void> {
+  /** @returns whether this release could have written the file just as it is */
+  async #restore(file: Buffer, store: Store): Promise<boolean> {
     const { schedule, report } = this.#owner;
     const { path } = this.#storage;
     mustOwn(file, this.#owner);
@@ -200,9 +242,10 @@ export class Journal {
     mustFit(store, this.#owner);
     if (this.#locked?.wasEmpty) report(`${path} had no bytes, so any jobs that it held must come from other replicas`);
     if (block.value === "torn") report(`${path} ends with an incomplete write, which was discarded`);
-    if (block.value !== "damaged") return;
+    if (block.value !== "damaged") return block.value === "intact" && isCurrentFile(file, this.#owner.network);
     store.markIncomplete();
     this.#recoveredJobs = store.size;
+    return false;
   }
 
   async #setAside(): Promise<void> {
@@ -218,11 +261,41 @@ export class Journal {
 
   async #writeAll(): Promise<void> {
     do {
-      const write = this.#state === "stale" || this.#needsRewrite ? this.#rewrite() : this.#commit();
+      const rewrites = this.#state === "stale" || this.#needsRewrite;
+      this.#isOccupied = rewrites || !this.#writesUnsynced || this.#pending.bytes > pageMaxBytes;
+      const write = rewrites ? this.#rewrite() : this.#isOccupied ? this.#commit() : this.#writeAndSync();
       await write.catch((error) => this.#fail(error));
+      this.#isOccupied = false;
       if (this.error !== undefined && this.#state === "current") this.#recover();
     } while (this.#hasWork);
     this.#writing = undefined;
+  }
+
+  #write(): void {
+    if (this.#pending.size === 0) return;
+    const block = blockOf(this.#pending.take(pageMaxBytes), this.#marker);
+    this.#locked!.write!(block);
+    this.#fileBytes += block.length;
+    this.#unsyncedBytes += block.length;
+  }
+
+  async #writeAndSync(): Promise<void> {
+    this.#write();
+    const position = this.appended;
+    await this.#sync();
+    this.#advance(position);
+  }
+
+  async #sync(): Promise<void> {
+    const bytes = this.#unsyncedBytes;
+    this.#unsyncedBytes = 0;
+    await this.#watchdog.sync(() => this.#locked!.sync!(), bytes);
+  }
+
+  /** An unsynced write may have failed meanwhile, which has set the position already. */
+  #advance(position: number): void {
+    this.#writable.position = Math.max(this.position, position);
+    this.#owner.progressed();
   }
 
   /** @returns the bytes that it has appended */
@@ -232,17 +305,31 @@ export class Journal {
       blocks.push(blockOf(this.#pending.take(pageMaxBytes), this.#marker));
     const bytes = blocks.length === 1 ? blocks[0]! : Buffer.concat(blocks);
     const position = this.appended - this.#pending.size;
+    // An `append` need not sync more than its own bytes.
+    if (this.#unsyncedBytes > 0) await this.#sync();
     await this.#watchdog.append(bytes);
     this.#fileBytes += bytes.length;
-    this.#writable.position = position;
-    this.#owner.progressed();
+    this.#advance(position);
     return bytes;
   }
 
   async #rewrite(): Promise<void> {
     if (this.lock !== "held") await this.#retake();
+    else if (this.#released !== undefined) await this.#reopen();
     if (this.#recoveredJobs !== undefined) await this.#setAside();
     this.#fileBytes = await this.#watchdog.replace(this.#compacted());
+    this.#state = "current";
+    if (this.#unsyncedBytes > 0 && this.error === undefined) this.#advance(this.appended - this.#pending.size);
+    this.#unsyncedBytes = 0;
+  }
+
+  /** The last owner may only be stalled, and must not append to the file in use. A copy is faster than a snapshot. */
+  async #copy(content: Buffer): Promise<void> {
+    this.#marker = markerOf(content);
+    async function* chunks(): AsyncIterable<Uint8Array> {
+      yield content;
+    }
+    await this.#watchdog.replace(chunks());
     this.#state = "current";
   }
 

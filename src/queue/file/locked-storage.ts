@@ -11,7 +11,10 @@ export interface LockedStorage extends QueueStorage {
   isHeld(): boolean;
   /** Whether the process that took the lock has released it or died. That may show only after repeated calls. */
   isFree(): boolean;
-  /** Deletes the file, and keeps its lock. Only `replace` may follow. */
+  /** Appends bytes that survive the end of the process, but a power failure only after {@link sync}. No `append` may be under way. */
+  write?(bytes: Uint8Array): void;
+  sync?(): Promise<void>;
+  /** Deletes the file. Only `close` may follow. */
   delete?(): void;
   /** Whether the file has been deleted since its last write. */
   isDeleted?(): boolean;

@@ -28,6 +28,14 @@ export class Watchdog {
     });
   }
 
+  /** @param bytes - how many have been written since the last sync */
+  sync(sync: () => Promise<void>, bytes: number): Promise<void> {
+    return this.#watch((startTimeout) => {
+      startTimeout(bytes);
+      return sync();
+    });
+  }
+
   /** @returns the size of the new file */
   async replace(chunks: AsyncIterable<Uint8Array>): Promise<number> {
     const stalled = this.#stalled;

@@ -245,6 +245,19 @@ export class Replication implements Followers, LinkOwner {
     this.#term.changed();
   }
 
+  /**
+   * With one copy, makes the changes so far survive a crash of this process, without waiting for the disk. They are
+   * synced with the next call that needs them, or else soon.
+   *
+   * @returns false if they need {@link flush}, or may depend on a call that is not confirmed
+   */
+  writeUnsynced(): boolean {
+    const { settings, copy } = this.#term;
+    if (settings.copies > 1 || !this.isElected || this.log.confirmed < this.#calledAt) return false;
+    this.log.mark();
+    return copy.journal?.writeUnsynced() === true;
+  }
+
   /** Waits until `copies` replicas have the changes so far. @returns false if copies are missing, or the term ends */
   async commit(): Promise<boolean> {
     const isCommitted = this.barrier("committed");

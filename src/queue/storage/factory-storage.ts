@@ -8,11 +8,12 @@
  * - Without files it would confirm jobs that are not on disk, so it then stays out of a queue that has had files.
  * - It takes the options of the replicas that are there.
  */
+
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import type { QueueFolder } from "../file/queue-folder.js";
 import { memberOf, queuePrefix, type ReplicaMember, replicasOf } from "../group/members.js";
-import { type ReplicaOptions, Requests } from "./requests.js";
+import { isBullmqName, type ReplicaOptions, Requests } from "./requests.js";
 import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy, StoredQueues } from "./stored-queues.js";
 
 /** Begins to store BullMQ's queues. The replicas of native queues stay where the application has put them. */
@@ -58,7 +59,7 @@ class FactoryPolicy implements StoragePolicy {
     const { name, requests, isOwn } = queue;
     const { id, isDraining } = this.#peer;
     // Another factory of this peer may be about to store the queue with other options.
-    const isUsed = requests.some((one) => one.isBullmq && needsReplicas(one) && (isOwn || one.id !== id));
+    const isUsed = requests.some((one) => needsReplicas(one) && (isOwn || (one.isBullmq && one.id !== id)));
     if (isDraining || !isUsed) return "none";
     if (isOwn) return "wanted";
     const replicas = this.#replicasOf(name);
@@ -88,9 +89,9 @@ class FactoryPolicy implements StoragePolicy {
     return { copies: unlisted?.replica.copies ?? copies, maxJobs, maxBytes, adoptFrom: this.#options.adoptFrom };
   }
 
-  /** The names of BullMQ's queues have a prefix, and the application may keep the files of native ones next to them. */
+  /** The application may keep the files of native queues next to them. */
   opensFileOf(queue: string): boolean {
-    return queue.includes(":");
+    return isBullmqName(queue);
   }
 
   #replicasOf(queue: string): ReplicaMember[] {

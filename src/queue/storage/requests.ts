@@ -2,17 +2,20 @@
  * Tells the processes that store queues by themselves which queues are in use. These are the holders of data
  * directories, and BullMQ's factories with `store: true`. Their own code may never open a queue that needs their copy.
  */
+
 import { processName } from "../../api/data-directory.js";
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Change } from "../../api/maps/changes.js";
 import type { Presence, Present } from "../../api/maps/shared-maps.js";
 import { json } from "../../api/messages/payload.js";
 import type { Peer } from "../../api/peer.js";
+import { lruSet } from "../../core/collections/lru.js";
 import type { Writable } from "../../core/writable.js";
 import { repeatDelayMs } from "../group/condition.js";
 import type { QueueOptions } from "../types.js";
 
 const listName = "\u0001hearsay/storage";
+const publishersMax = 1_000;
 const processKey = "process";
 const queueKeyPrefix = "queue/";
 /** In the global registry, like the open queues. */
@@ -49,6 +52,11 @@ export interface ProcessTraits {
 /** Who has published a value: the id of its peer, and its name in a data directory. */
 export type Published<Value> = Value & { readonly id: string; readonly process: string };
 
+/** The names of BullMQ's queues have a prefix. A native handle may open them too. */
+export function isBullmqName(queue: string): boolean {
+  return queue.includes(":");
+}
+
 /** The largest of each limit, because the smaller one would refuse jobs that a process has allowed for. */
 export function mergedOptions(all: readonly ReplicaOptions[]): ReplicaOptions {
   const largest = (name: "copies" | "maxJobs" | "maxBytes"): number | undefined =>
@@ -77,6 +85,8 @@ export class Requests {
   readonly #unpublished = new Set<string>();
   /** The queues whose requests have changed since the listeners were called. A process may have thousands of others. */
   #changed = new Set<string>();
+  /** The peers that have had an entry, most recent last. */
+  readonly #publishers = new Map<string, true>();
   readonly #listeners: ((queues: ReadonlySet<string>) => void)[] = [];
   readonly #refreshSoon: () => void;
   #traits: ProcessTraits | undefined;
@@ -141,6 +151,11 @@ export class Requests {
     };
   }
 
+  /** Whether a peer is known to publish its requests. */
+  hasPublished(id: string): boolean {
+    return this.#publishers.has(id);
+  }
+
   /** Whether this peer has any queue open. */
   get hasOpenQueues(): boolean {
     return [...this.#own.keys()].some((queue) => this.own(queue).use !== undefined);
@@ -160,6 +175,7 @@ export class Requests {
   #take({ key, peer }: Present, value: object | undefined): void {
     const process = processName(peer);
     if (process === this.#self.process) return;
+    lruSet(this.#publishers, peer.id!, true, publishersMax);
     this.#apply(key, { id: peer.id!, process }, value);
     this.#refreshSoon();
   }
@@ -200,7 +216,7 @@ export class Requests {
   #publish(key: string): void {
     const queue = key.slice(queueKeyPrefix.length);
     const request = key !== processKey && this.#own.has(queue) ? this.own(queue) : undefined;
-    const value = key === processKey ? this.#traits : this.#hasDirectories || request?.isBullmq ? request : undefined;
+    const value = key === processKey ? this.#traits : this.#hasDirectories || isBullmqName(queue) ? request : undefined;
     const text = JSON.stringify(value);
     if (text !== this.#published.get(key)) {
       if (value === undefined) this.#presence.untrack(key);

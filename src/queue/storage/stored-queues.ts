@@ -205,10 +205,17 @@ export class StoredQueues {
     this.#leaving.add(queue.name);
     if (others > 0) await this.#pause();
     const isUnused = (): boolean => queue.isErased && !requests.byQueue.get(queue.name)?.some(({ use }) => use);
-    // Clients of a factory may have published no request, as those of release 0.6, and still need the replica.
-    if (this.#isRunning && isUnused() && queue.isAskedFor) queue.replica!.copy.journal?.deleteFile();
+    if (this.#isRunning && isUnused() && queue.isAskedFor && this.#mayHaveSilentClients)
+      queue.replica!.copy.journal?.deleteFile();
     else if (this.#isRunning && isUnused()) await this.#drop(queue, isUnused);
     this.#leaving.delete(queue.name);
+  }
+
+  /** Peers of release 0.6 publish no requests, and still need a factory's replica. Any peer without one may be such. */
+  get #mayHaveSilentClients(): boolean {
+    const { peer, requests } = this.#context;
+    const others = peer.peers({ where: { status: ["alive", "suspect"], dialect: "native" } });
+    return others.some(({ id, isSelf }) => !isSelf && !requests.hasPublished(id!));
   }
 
   async #leave(queue: StoredQueue): Promise<void> {

@@ -1,5 +1,5 @@
 /** Decides when the leader runs a batch of commands, and when it replies. That depends on the batch's lane. */
-import type { BulkPage } from "../../protocol/commands.js";
+import type { ArgsOf, BulkPage } from "../../protocol/commands.js";
 import { type Answer, type Refusal, type Reply, type Request, refusal } from "../../protocol/messages.js";
 import type { Handover } from "../../replication/handover.js";
 import { leaseMs } from "../../replication/lease.js";
@@ -20,6 +20,12 @@ function addsPlainJobs({ lane, commands, records = [] }: Batch): boolean {
     commands.every(({ name, args }) => name !== "addBulk" || (args as BulkPage).from === 0) &&
     !records.some((one) => one.type === "job" && (one.key || one.dedupeKey))
   );
+}
+
+/** Whether the loss of a command in a power failure only makes a job run again, which jobs must allow for anyway. */
+function mayBeRepeated({ name, args }: Batch["commands"][number]): boolean {
+  if (name === "finish") return (args as ArgsOf<"finish">).destination.to === "completed";
+  return name === "claim" || name === "renew" || name === "reclaim";
 }
 
 /** The requests of one term. */
@@ -100,6 +106,7 @@ export class CommandRequests {
     const expiresLeases = replication.isReplicated && batch.commands.some(({ name }) => name === "reclaim");
     if (expiresLeases && !(await this.#whileReplicated(replication.mayAnswer()))) return this.#unready;
     const { answer, isApplied, hasStartedJob } = this.#run(batch);
+    if (batch.commands.every(mayBeRepeated) && replication.writeUnsynced()) return answer;
     const isEverywhere = replication.barrier("everywhere");
     replication.flush();
     if (replication.isReplicated) {
