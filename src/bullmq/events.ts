@@ -62,15 +62,16 @@ function fieldsOf({ head, data }: EventRecord): Fields[] {
 }
 
 /** @param after - the ID of the last entry that the reader has */
-function entriesOf(event: EventRecord, after: number): Entry[] {
-  return fieldsOf(event).flatMap((fields, index, { length }): Entry[] => {
+function addEntries(entries: Entry[], event: EventRecord, after: number): void {
+  const all = fieldsOf(event);
+  let left = all.length;
+  for (const fields of all) {
     // A leader of release 0.6 leaves no ID free for the first of two entries.
-    const id = Math.max(event.id - (length - 1 - index), event.previousId + 1);
-    const strings = Object.entries(fields).flatMap(([name, value]) =>
-      value === undefined ? [] : [name, String(value)],
-    );
-    return id > after ? [[streamIdOf(id), strings]] : [];
-  });
+    const id = Math.max(event.id - --left, event.previousId + 1);
+    const strings: string[] = [];
+    for (const name in fields) if (fields[name] !== undefined) strings.push(name, String(fields[name]));
+    if (id > after) entries.push([streamIdOf(id), strings]);
+  }
 }
 
 /** Sends an event that the queue itself does not know. @returns its ID */
@@ -128,7 +129,7 @@ export class EventStream {
             ),
           );
         expectsGap = false;
-        this.#entries.push(...events.flatMap((event) => entriesOf(event, after ?? 0)));
+        for (const event of events) addEntries(this.#entries, event, after ?? 0);
         if (this.#entries.length > 0) this.#wake?.();
       });
       connection.onClose(stop);

@@ -1,7 +1,8 @@
 /**
  * Runs the same seeded calls on Redis and on Hearsay, and compares each result, the whole queue after each call, and
- * the events. Jobs are fetched by hand and delays last for hours, so nothing depends on timing.
+ * the events. Jobs are fetched by hand, and delays last for hours or have passed, so nothing depends on timing.
  */
+import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Job, QueueEventsProducer, UnrecoverableError } from "bullmq";
 import { describe, expect, test } from "vitest";
@@ -97,6 +98,24 @@ async function transcript(bull: ReturnType<typeof bullOn>, randomSeed: number) {
   const common = { add, fetch, complete, fail };
   const rare = {
     bulk: async () => (await queue.addBulk([newJob(), newJob()])).map(view),
+    // A promoted job goes behind the waiting ones on Redis, and by its due time here. So the worker asks at once.
+    async overdue() {
+      const deduplication = { id: `due${step}`, replace: true, keepLastIfActive: true };
+      const older = await queue.add("older", step, { delay: 5, deduplication });
+      await sleep(20);
+      const seen: unknown[] = [await older.getState(), await queue.getDelayedCount()];
+      jobs.push(await queue.add("newer", step, { delay: 5, deduplication }));
+      await sleep(20);
+      if (pick(true, false)) await jobs.at(-1)!.changeDelay(8 * hourMs);
+      return [...seen, await older.getState(), await fetch(), await jobs.at(-1)!.getState()];
+    },
+    async largeBulk() {
+      const data = "x".repeat(100_000);
+      const added = await queue.addBulk(Array.from({ length: 6 }, () => ({ ...newJob(), data })));
+      const result = [added.map(({ id }) => alias(id!)), await queue.getJobCounts()];
+      for (const job of added) if ((await queue.getJob(job.id!))?.data === data) await queue.remove(job.id!);
+      return result;
+    },
     postpone: end((job) => job.moveToDelayed(Date.now() + 5 * hourMs, job.token)),
     wrongToken: async () => (await some()).moveToCompleted(1, "wrong", false),
     extend: async () => held[0]?.extendLock(pick(held[0].token!, "wrong"), hourMs),
@@ -148,7 +167,8 @@ async function transcript(bull: ReturnType<typeof bullOn>, randomSeed: number) {
       const result = pick(true, true, false)
         ? (await queue.upsertJobScheduler(`s${month}`, repeat, { data: { step }, opts: { attempts: 3 } })).id
         : await queue.removeJobScheduler(`s${month}`);
-      return [result, await queue.getJobSchedulers(), await queue.getJobSchedulersCount()];
+      const page = await queue.getJobSchedulers(pick(0, 1), pick(-1, 0), pick(true, false));
+      return [result, page, await queue.getJobSchedulersCount()];
     },
   };
 
@@ -181,7 +201,52 @@ async function transcript(bull: ReturnType<typeof bullOn>, randomSeed: number) {
   return { steps, events: byJob };
 }
 
+/** Programs whose calls overlap, so that only their outcome can be compared. */
+const programs: Record<string, (bull: ReturnType<typeof bullOn>) => Promise<unknown>> = {
+  async "a large result runs its job once"({ queue, worker, events }) {
+    let runs = 0;
+    const listener = events();
+    await listener.waitUntilReady();
+    worker(async () => `${++runs}`.repeat(1_100_000));
+    const job = await queue().add("report", 0, { attempts: 3 });
+    await job.waitUntilFinished(listener);
+    return [runs, await job.getState()];
+  },
+  async "a listing misses no job while a worker runs"({ queue: open, worker }) {
+    const queue = open();
+    await queue.addBulk(Array.from({ length: 9_000 }, (_, data) => ({ name: "send", data })));
+    const running = worker(async () => {}, { concurrency: 4 });
+    await once(running, "completed");
+    const listed = new Set(await queue.getRanges(["waiting"], 0, -1));
+    await running.close();
+    const left = await queue.getRanges(["waiting"], 0, -1);
+    return [left.length > 4_096, left.filter((id) => !listed.has(id))];
+  },
+  async "unawaited calls take effect in order"({ queue: open, worker, events }) {
+    const [queue, listener] = [open(), events()];
+    await listener.waitUntilReady();
+    await Promise.all([queue.upsertJobScheduler("s", { pattern: "0 0 1 1 *" }), queue.removeJobScheduler("s")]);
+    worker(async (job) => {
+      for (let row = 1; row <= 1_000; row++) void Promise.all([job.updateProgress(row), job.log(`row ${row}`)]);
+    });
+    const job = await queue.add("import", 0);
+    await job.waitUntilFinished(listener);
+    return [
+      await queue.getJobSchedulersCount(),
+      (await queue.getJob(job.id!))!.progress,
+      await queue.getJobLogs(job.id!),
+    ];
+  },
+};
+
 describe.runIf(hasRedisServer)("BullMQ", () => {
+  test.each(Object.entries(programs))("on Hearsay as on Redis, %s", async (_what, program) => {
+    const redis = bullOn(undefined, { host: "127.0.0.1", port: (await startRedisServer()).port });
+    const [client] = await bullPeers({}, { store: true }, { store: true });
+    expect(await program(client)).toEqual(await program(redis));
+    expect(client.errors).toEqual([]);
+  });
+
   test.each(randomSeeds)(
     "gives the same results and events on Hearsay as on Redis (random seed %i)",
     async (randomSeed) => {

@@ -1,6 +1,7 @@
 /** The open calls of one process to one queue, with their timeouts. */
 
 import { HearsayError } from "../../api/errors.js";
+import type { Schedule } from "../../api/scheduling/schedule.js";
 import { abortable, type Wait } from "../../api/scheduling/waiting.js";
 import type { Group } from "../group/group.js";
 import { type JobRecord, type QueueRecord, recordBytes } from "../model/records.js";
@@ -34,6 +35,20 @@ export interface CommandOptions extends QueueCallOptions {
   readonly callName?: string;
   /** Default: the command's usual one. */
   readonly lane?: LaneName | undefined;
+}
+
+/** The core's time also counts a forward step of the machine's clock, which must not fail a call that has just begun. */
+function afterElapsed(schedule: Schedule, delayMs: number, code: () => void): () => void {
+  const { monotonicMs } = schedule.runner;
+  if (monotonicMs === undefined || delayMs === Number.POSITIVE_INFINITY) return schedule.after(delayMs, code);
+  const endsAt = monotonicMs() + delayMs;
+  const check = (): void => {
+    const leftMs = endsAt - monotonicMs();
+    if (leftMs < 1) code();
+    else cancel = schedule.after(leftMs, check);
+  };
+  let cancel = schedule.after(delayMs, check);
+  return () => cancel();
 }
 
 /** The calls of one process to one queue. */
@@ -151,7 +166,7 @@ export class Client {
       let cancelTimeout: (() => void) | undefined;
       const restart = (): void => {
         cancelTimeout?.();
-        cancelTimeout = group.schedule.after(waitMs, () => {
+        cancelTimeout = afterElapsed(group.schedule, waitMs, () => {
           const what = `${op} on the queue ${JSON.stringify(group.queue)} timed out after ${waitMs} ms`;
           wait.reject(new HearsayError("timeout", `${what}: ${this.explain()}`));
         });

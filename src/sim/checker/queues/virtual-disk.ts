@@ -59,6 +59,17 @@ export class VirtualDisk implements Disk {
         if (chunks === this.#chunks) this.syncedBytes = writtenBytes;
         checkLock();
       },
+      write: (bytes) => {
+        opened.push(Uint8Array.from(this.isFull ? bytes.subarray(0, bytes.length >> 1) : bytes));
+        this.#checkSpace();
+        checkLock();
+      },
+      sync: async () => {
+        const [chunks, writtenBytes] = [opened, this.#bytes];
+        await host.sleep(this.#syncMs);
+        if (chunks === this.#chunks) this.syncedBytes = writtenBytes;
+        checkLock();
+      },
       replace: async (source) => {
         const chunks: Uint8Array[] = [];
         for await (const chunk of source) {

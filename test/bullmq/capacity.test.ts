@@ -1,0 +1,143 @@
+/** History never blocks new work, and the queues of a process share its heap. */
+import { expect, test } from "vitest";
+import { openQueue } from "../../src/queue/index.js";
+import { jobsOf, virtualWorld } from "./virtual-world.js";
+import { alone } from "./world.js";
+
+/** Its share holds about 38 of these jobs. */
+const smallHeap = 1_000_000;
+const mail = "x".repeat(10_000);
+
+async function fill(until, queue) {
+  for (let count = 0; ; count++) {
+    const code = await until(queue.add("job", mail).catch((error) => error.code));
+    if (code === "busy") return count;
+  }
+}
+
+test("a full queue evicts completed jobs, then the oldest failed ones, and says so", async () => {
+  const { until, start } = await virtualWorld();
+  const store = await start({ ...alone, maxJobs: 5 });
+  const [queue, { run }] = [store.queue(), store.worker()];
+  const jobs = await until(queue.addBulk(jobsOf(5)));
+  await run(3, "failed");
+  await run(2, "completed");
+  await until(queue.addBulk(jobsOf(3)));
+  expect(await until(queue.getRanges(["completed", "failed"], 0, -1, true))).toEqual([jobs[1]!.id, jobs[2]!.id]);
+  expect(await store.status()).toMatchObject({ evicted: { completed: 2, failed: 1 }, usage: 0.6 });
+  expect(store.warnings.map(({ message }) => /oldest (\w+) jobs/.exec(message)?.[1])).toEqual(["completed", "failed"]);
+  await until(queue.addBulk(jobsOf(2)));
+  await expect(until(queue.add("job", 0))).rejects.toMatchObject({ code: "busy" });
+});
+
+test("a failed native job is never evicted, even from a queue of BullMQ", async () => {
+  const { until, start } = await virtualWorld();
+  const store = await start({ ...alone, maxJobs: 2 });
+  const [queue, { run }] = [store.queue(), store.worker()];
+  await until(queue.waitUntilReady());
+  const native = await until((await openQueue(store.peer, "bull:mail")).add("no JSON", { headers: { adapter: "{" } }));
+  await until(queue.add("job", 0));
+  await run(2, "failed");
+  await until(queue.add("job", 0));
+  await expect(until(queue.add("job", 0))).rejects.toMatchObject({ code: "busy" });
+  expect(await until(queue.getFailed())).toMatchObject([{ id: native, data: "no JSON" }]);
+});
+
+test("the queues of a process have one capacity, which returns when jobs go", async () => {
+  const { until, start } = await virtualWorld();
+  const store = await start(alone, smallHeap);
+  const [one, other] = [store.queue("one"), store.queue("other")];
+  await until(one.addBulk(jobsOf(20, mail)));
+  expect(20 + (await fill(until, other))).toBe(37);
+  expect(store.heap.usedBytes).toBeLessThanOrEqual(store.heap.maxBytes);
+  expect(await store.status("other")).toMatchObject({ sharesHeap: true, usage: expect.closeTo(1, 0.8) });
+  await expect(until(other.add("job", mail))).rejects.toThrow("--max-old-space-size");
+  await until(one.drain());
+  expect(await fill(until, other)).toBe(20);
+});
+
+test.each([
+  ["its own", 0],
+  ["a follower's", 1],
+])("the history of one queue gives way to the jobs of another in %s heap", async (_whose, smallIndex) => {
+  const { network, until, start } = await virtualWorld();
+  const replicas = [];
+  for (const index of [0, 1]) replicas.push(await start({ store: true }, index === smallIndex ? smallHeap : undefined));
+  const [leader] = replicas;
+  const [old, busy, { run }] = [leader.queue("old"), leader.queue("busy"), leader.worker("old")];
+  await until(old.addBulk(jobsOf(30, mail)));
+  await run(15, "failed");
+  await run(15, "completed");
+  for (let count = 0; count < 15; count++) await until(busy.add("job", mail));
+  await network.advance(1_000);
+  const { completed, failed } = await until(old.getJobCounts("completed", "failed"));
+  expect([failed, completed! > 0 && completed! < 15]).toEqual([15, true]);
+  expect(15 + (await fill(until, busy))).toBe(37);
+  await network.advance(1_000);
+  expect(await until(old.getJobCountByTypes("completed", "failed"))).toBe(0);
+  const { heap } = replicas[smallIndex];
+  expect(heap.usedBytes).toBeLessThanOrEqual(heap.maxBytes);
+  // The leader of an idle queue must learn that a follower has space again.
+  await fill(until, old);
+  await until(busy.drain());
+  await network.advance(1_000);
+  expect(await fill(until, old)).toBeGreaterThan(30);
+});
+
+test("an explicit maxBytes is not limited by the heap", async () => {
+  const { until, start } = await virtualWorld();
+  const store = await start({ ...alone, maxBytes: 1_000_000 }, smallHeap);
+  expect(await fill(until, store.queue())).toBe(99);
+  expect(await store.status()).toMatchObject({ sharesHeap: false, maxJobs: 100_000, maxBytes: 1_000_000 });
+});
+
+test("the stack traces of retried jobs can't multiply the size of a full queue", async () => {
+  const { until, start } = await virtualWorld();
+  const store = await start(alone, smallHeap);
+  const [queue, { next }] = [store.queue(), store.worker()];
+  await until(queue.addBulk(jobsOf(200, 0, () => ({ attempts: 2, backoff: 3_600_000 }))));
+  for (let count = 0; count < 200; count++) {
+    const job = await next();
+    await until(job.moveToFailed(new Error(mail), job.token!));
+  }
+  expect(await until(queue.getDelayedCount())).toBe(200);
+  expect(store.heap.usedBytes).toBeLessThan(1.6 * store.heap.maxBytes);
+});
+
+test("the events of all queues have a limit in common", async () => {
+  const { until, start } = await virtualWorld();
+  const store = await start(alone, smallHeap);
+  const queues = [];
+  for (const name of ["a", "b", "c"]) {
+    await until(store.events(name).waitUntilReady());
+    queues.push(store.queue(name));
+    const job = await until(queues.at(-1).add("job", 0));
+    for (let count = 0; count < 50; count++) await until(job.updateProgress("x".repeat(1_000)));
+  }
+  let events = 0;
+  for (const queue of queues) events += await until(queue.trimEvents(0));
+  expect(events).toBeGreaterThan(30);
+  expect(events * 1_000).toBeLessThan(smallHeap / 16);
+  expect(store.errors).toEqual([]);
+});
+
+test("unawaited progress and log lines end with the latest ones, before the job completes", async () => {
+  const { until, start } = await virtualWorld();
+  await start(alone);
+  const client = await start();
+  const [queue, { next }] = [client.queue(), client.worker()];
+  await until(queue.add("job", 0));
+  const job = await next();
+  let pending = 0;
+  for (let row = 1; row <= 2_000; row++)
+    for (const call of [job.updateProgress(row), job.log(`${row} `.padEnd(4_000, "x"))]) {
+      pending++;
+      void call.then(() => pending--);
+    }
+  await new Promise(setImmediate);
+  expect(pending).toBeLessThan(700);
+  await until(job.moveToCompleted(1, job.token!, false));
+  const { logs, count } = await until(queue.getJobLogs(job.id!));
+  expect(logs.map((line) => Number.parseInt(line, 10))).toEqual(Array.from(logs, (_, index) => 2_001 - count + index));
+  expect([count > 490, (await until(queue.getJob(job.id!)))!.progress, pending]).toEqual([true, 2_000, 0]);
+});
