@@ -61,6 +61,8 @@ class EpochLog {
   holedAt = 0;
   /** When a neighbor last got an announcement in place of a batch. */
   announcedAt = Number.NEGATIVE_INFINITY;
+  /** The highest sequence number that was announced. */
+  announcedUpTo = 0;
   /** This epoch's contribution to its origin's digest. Undefined while none of its messages is retained. */
   version: Digest | undefined = undefined;
 
@@ -194,10 +196,12 @@ export class History {
     return log === undefined ? [] : union(log.kept.bounds, this.#evicted.seqs(log, startedAt)).slice(-2 * rangesMax);
   }
 
-  /** A neighbor gets an announcement in place of this batch, and may ask for it soon. */
-  announced(now: number, { origin, epoch }: MessageId): void {
-    const log = this.#find(origin, epoch);
-    if (log !== undefined) log.announcedAt = now;
+  /** A neighbor gets an announcement in place of these messages, and may ask for them soon. */
+  announced(now: number, messages: MessageId & Pick<Batch, "count">): void {
+    const log = this.#find(messages.origin, messages.epoch);
+    if (log === undefined) return;
+    log.announcedAt = now;
+    log.announcedUpTo = Math.max(log.announcedUpTo, lastOfBatch(messages));
   }
 
   epoch(origin: PeerId, epoch: number): EpochView | undefined {
@@ -471,10 +475,15 @@ export class History {
     return true;
   }
 
-  /** Evicts a batch. A recently announced one moves to the eviction buffer, because a neighbor may still request it. */
+  /**
+   * Evicts a batch. A recently announced one moves to the eviction buffer, because a neighbor may still request it.
+   *
+   * When a peer freezes, the others announce batches for the moment in which they disagree on whether it is present. If
+   * that admitted later batches too, each of them would buffer ten seconds of traffic that it has never announced.
+   */
   #evict(now: number, kept: Kept): void {
-    const { log, arrivedAt } = kept;
-    if (now - Math.min(arrivedAt, log.announcedAt) < evictionGraceMs) {
+    const { log, batch, arrivedAt } = kept;
+    if (batch.seq <= log.announcedUpTo && now - Math.min(arrivedAt, log.announcedAt) < evictionGraceMs) {
       this.#evicted.add(now, log, kept);
       this.#expiryTimer.setBy(this.#evicted.dueAt);
     }

@@ -47,6 +47,17 @@ test("the reserve is limited in bytes and time, and is not for later processes",
   expect(history.offered(idOf(1), 1, { epoch: 0, since: 1 })).toEqual([19, 20]);
 });
 
+test("the eviction buffer takes no batches that follow the last announcement", () => {
+  const history = new History({ ...peerDefaults.history, retainedPerOriginMax: 4 });
+  const add = (seq: number) => history.add(seq, batch(1, 1, seq), 1, "origin");
+  for (let seq = 1; seq <= 4; seq++) add(seq);
+  history.announced(4, { ...batch(1, 1, 2), count: 3 });
+  // The announcement of a late repair must not withdraw that of later batches.
+  history.announced(4, batch(1, 1, 1));
+  for (let seq = 5; seq <= 100; seq++) add(seq);
+  expect(history.offered(idOf(1), 1, { epoch: 0, since: 0 })).toEqual([1, 4, 97, 100]);
+});
+
 test("messages behind a young hole may exceed the limit, and are released in slices and in order", () => {
   const config = { ...peerDefaults.history, reorderMax: 8 };
   const [history, timers] = [new History(config), new Timers()];
