@@ -233,7 +233,11 @@ export class Actor {
   /** What its process holds after a collection of garbage. */
   async usedBytes(): Promise<number> {
     setFlagsFromString("--expose-gc");
-    (runInNewContext("gc") as () => void)();
+    const collect = runInNewContext("gc") as () => void;
+    // V8 frees dead array buffers in the background, so megabytes of them still count after one collection. The next
+    // collection waits until they are freed.
+    collect();
+    collect();
     const { heapUsed, arrayBuffers } = process.memoryUsage();
     return heapUsed + arrayBuffers;
   }
