@@ -17,17 +17,18 @@ const shortShare = 3;
  * @param share - the share of the runs that must meet the assertions in {@link statistically}, rounded down to whole
  *   runs, but at least one. Any other error always fails the test
  * @param timeoutMs - for each run
+ * @param first - the number to start from instead of 1, so that several files can share a range
  */
 export function seededRuns(
   name: string,
   count: number,
   body: (randomSeed: number) => void | Promise<void>,
-  { share = 1, timeoutMs = runTimeoutMs } = {},
+  { share = 1, timeoutMs = runTimeoutMs, first = 1 } = {},
 ): void {
   const isLong = process.env.HEARSAY_LONG !== undefined || process.env.HEARSAY_RANDOM_SEED !== undefined;
   const runs = isLong ? count : Math.ceil(count / shortShare);
-  const timeout = Math.min(timerMaxMs, timeoutMs * (isLong ? randomSeeds(count).length : 1));
-  test(name, { timeout }, () => runSeeds(name, randomSeeds(runs), body, share));
+  const timeout = Math.min(timerMaxMs, timeoutMs * (isLong ? randomSeeds(count, first).length : 1));
+  test(name, { timeout }, () => runSeeds(name, randomSeeds(runs, first), body, share));
 }
 
 /** The runs of one test of {@link seededRuns}. */
@@ -68,9 +69,9 @@ export function repeatCommand(name: string, randomSeed: number): string {
   return `HEARSAY_RANDOM_SEED=${randomSeed} npx vitest run ${file} -t '${pattern}'`;
 }
 
-function randomSeeds(count: number): number[] {
+function randomSeeds(count: number, from: number): number[] {
   const chosen = process.env.HEARSAY_RANDOM_SEED;
-  if (chosen === undefined || chosen === "") return Array.from({ length: count }, (_, index) => index + 1);
+  if (chosen === undefined || chosen === "") return Array.from({ length: count }, (_, index) => from + index);
   const [first, last = first] = /^\d+-\d+$/.test(chosen) ? chosen.split("-").map(Number) : [Number(chosen)];
   if (!Number.isInteger(first) || last! < first!)
     throw new Error(`HEARSAY_RANDOM_SEED must be an integer, or a range of them, not ${chosen}`);

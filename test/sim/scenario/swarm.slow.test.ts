@@ -1,22 +1,9 @@
-/**
- * Networks, faults and workload drawn from a number each: all promises are kept. More of them with `HEARSAY_LONG=1`, and
- * any with `hearsay sim --swarm`.
- */
+/** Scenarios that the swarm has found. `swarm/` runs the random ones. */
 import { describe, expect, test } from "vitest";
 import { runScenario } from "../../../src/sim/scenario/run.js";
-import { swarmScenario } from "../../../src/sim/scenario/swarm.js";
 import { regression } from "../../support/regressions.js";
-import { seededRuns } from "../../support/seeded.js";
-
-const runs = process.env.HEARSAY_LONG ? 3_000 : 10;
 
 describe("the swarm", () => {
-  seededRuns("random scenarios violate no guarantee", runs, (randomSeed) => {
-    const { violations } = runScenario(swarmScenario(randomSeed));
-    const again = `hearsay sim --swarm 1 --random-seed ${randomSeed} --without calls`;
-    expect(violations, `the same in a terminal, with what contradicts it: ${again}`).toEqual([]);
-  });
-
   test.each([1, 2])("loses no last message in silence when histories are full (%i)", (number) => {
     const drawn = regression(`full-histories-${number}`);
     const config = { ...drawn.config, broadcast: { straightPeersMax: 0 } };

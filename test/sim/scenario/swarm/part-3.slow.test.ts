@@ -1,0 +1,3 @@
+import { swarmPart } from "./part.js";
+
+swarmPart(3);
