@@ -43,16 +43,18 @@ describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
       const sleeper = await sleepers.start([source.address], options);
       await sleeper.join();
       const awake = [source, ...others];
-      // New processes are slow, and phases take longer than they should on a busy machine.
-      const spareMs = isLong ? 3_000 : 0;
       const warm = await warmed(source, rate);
-      const streaming = source.stream({ rate, forMs: 1_000 + phaseMs + sleepMs + spareMs, payloadBytes });
+      // Measuring takes longer on a busy machine, so the stream runs until both phases are over.
+      const streaming = source.stream({ rate, forMs: Number.MAX_SAFE_INTEGER, payloadBytes });
       await sleep(1_000);
       const before = await phaseOf(kind, awake, phaseMs);
       sleeper.signal("SIGSTOP");
       const during = await phaseOf(kind, awake, sleepMs);
       sleeper.signal("SIGCONT");
       const wokeAt = performance.now();
+      // The sleeper begins to catch up while new messages still arrive.
+      if (isLong) await sleep(1_000);
+      await source.endStream();
       const { published, failed } = await streaming;
       if (isLong) console.log(kind, JSON.stringify({ ...scene, published, failed, before, during }));
       expect([warm.failed, failed]).toEqual([{}, {}]);
@@ -134,7 +136,10 @@ async function phaseOf(kind: Kind, played: readonly Played[], ms: number): Promi
   await Promise.all(played.map((one) => one.beginPhase()));
   await sleep(ms);
   const reports = await Promise.all(played.map((one) => one.report()));
-  const used = await Promise.all((kind === "as processes" ? played : played.slice(0, 1)).map((one) => one.usedBytes()));
+  // If all processes collect garbage at once, no reader acknowledges in time. The publisher then falls back to a tree,
+  // which fills every peer's eviction buffer during the next phase. So they are measured one at a time.
+  let usedBytes = 0;
+  for (const one of kind === "as processes" ? played : played.slice(0, 1)) usedBytes += await one.usedBytes();
   const phases = reports.map(({ phase }) => phase);
   const cpuMs = reports.map((report, index) => (report.cpuMs - begun[index]!.cpuMs) / report.phase.ms);
   const processes = kind === "as processes" ? 1 : played.length;
@@ -143,7 +148,7 @@ async function phaseOf(kind: Kind, played: readonly Played[], ms: number): Promi
     medianMs: medianOf(phases.map((phase) => phase.medianMs ?? Number.POSITIVE_INFINITY)),
     p99Ms: medianOf(phases.map((phase) => phase.p99Ms ?? Number.POSITIVE_INFINITY)),
     rssBytes: sumOf(reports.map(({ rssBytes }) => rssBytes)) / processes,
-    usedBytes: sumOf(used),
+    usedBytes,
     cpuPercent: Math.round((100 * sumOf(cpuMs)) / processes),
   };
 }
