@@ -11,6 +11,7 @@ import { durationOf, integerOf, jobJsonOf } from "./translate.js";
 export interface BullWorker {
   readonly closing: Promise<void> | undefined;
   isPaused(): boolean;
+  isRunning(): boolean;
   pause(isImmediate: boolean): Promise<void>;
   close(isForced?: boolean): Promise<void>;
 }
@@ -25,6 +26,8 @@ const tokenMaxBytes = 512;
 /** BullMQ asks again at once after an error or an interrupted wait, which would starve the event loop. */
 const errorPauseMs = 1_000;
 const interruptedPauseMs = 10;
+/** Only a caller of `getNextJob` needs its wait to end after `drainDelay`. */
+const pollMinMs = 120_000;
 
 /** A grant as BullMQ reads it. */
 export function nextJobOf({ job: view, isOverCrashLimit, limitedMs = 0 }: Grant): NextJob {
@@ -76,8 +79,9 @@ export class Fetcher {
   async wait(timeoutMs: number): Promise<boolean> {
     const emptyAt = this.#emptyAt;
     const claims = this.#claims;
-    // The leader wakes the worker for each job, and its own polls would only make a test slow that skips a day.
-    const limitMs = this.#connection.lease.testClock === undefined ? timeoutMs : Number.POSITIVE_INFINITY;
+    // The leader wakes the worker for each job. So its own polls only cost CPU, and make a test slow that skips a day.
+    const pollMs = this.#worker?.isRunning() ? Math.max(timeoutMs, pollMinMs) : timeoutMs;
+    const limitMs = this.#connection.lease.testClock === undefined ? pollMs : Number.POSITIVE_INFINITY;
     if (claims !== undefined && this.#wantsJobs())
       return claims.changes.until(() => claims.wakeUps !== emptyAt || !this.#wantsJobs(), limitMs);
     await this.#connection.clock.sleep(this.#isInterrupted ? interruptedPauseMs : errorPauseMs);

@@ -17,6 +17,16 @@ export const bullmqBugs = {
     to: ";",
   }),
   "unfenced-token": bullBug("one token finishes", 13, { file: claims, from: "stored === token", to: "true" }),
+  "unasked-promotion": bullBug("no early start", 1, {
+    file: "src/queue/model/job-index.ts",
+    from: "> 0 && isOfBullmq(record)",
+    to: "> 0 && false",
+  }),
+  "unwritten-completion": bullBug("commands take effect", 1, {
+    file: "src/queue/replication/replication.ts",
+    from: "copy.journal?.writeUnsynced() === true",
+    to: "true",
+  }),
   "upsert-restarts-interval": bullBug("no run doubled", 1, {
     file: schedulers,
     from: "old.isPending ? old.nextAt :",

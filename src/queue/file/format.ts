@@ -118,8 +118,11 @@ export function whyForeign(file: Buffer, name: string): string | undefined {
   return owner === name ? undefined : `it holds the queue ${JSON.stringify(owner)}`;
 }
 
-/** Yields the records of each intact block. `torn`: only the last write is incomplete. */
-export function* readBlocks(file: Buffer): Generator<QueueRecord[], "intact" | "torn" | "damaged"> {
+/** `torn`: only the last write is incomplete. */
+export type FileCondition = "intact" | "torn" | "damaged";
+
+/** Yields the records of each intact block. */
+export function* readBlocks(file: Buffer): Generator<QueueRecord[], FileCondition> {
   if (file.length === 0) return "intact";
   const isOlder = isOlderFile(file);
   let isDamaged = !versionOf(file);

@@ -1,14 +1,25 @@
 /** Keeps a replica's state in an append-only log, with group commit and compaction. */
+
 import { HearsayError } from "../../api/errors.js";
 import { backoffMs } from "../../core/timing/backoff.js";
 import type { Writable } from "../../core/writable.js";
 import { fileTrouble } from "../../storage/file-trouble.js";
 import { Backlog, type Change } from "../model/backlog.js";
 import { pageMaxBytes, sourceOf, takePage } from "../model/pages.js";
+import type { QueueRecord } from "../model/records.js";
 import { Store } from "../model/store.js";
 import { asBuffer } from "../protocol/codec.js";
 import type { QueueStorage } from "../types.js";
-import { blockOf, headOf, isCurrentFile, markerOf, networkBlockOf, newMarker, readBlocks } from "./format.js";
+import {
+  blockOf,
+  type FileCondition,
+  headOf,
+  isCurrentFile,
+  markerOf,
+  networkBlockOf,
+  newMarker,
+  readBlocks,
+} from "./format.js";
 import { asLocked, type LockedStorage, lockLostMessage } from "./locked-storage.js";
 import { type FileOwner, mustFit, mustOwn, validate } from "./validate.js";
 import { Watchdog } from "./watchdog.js";
@@ -230,19 +241,27 @@ export class Journal {
     const { schedule, report } = this.#owner;
     const { path } = this.#storage;
     mustOwn(file, this.#owner);
-    const blocks = readBlocks(file);
-    let block = blocks.next();
-    for (; !block.done; block = blocks.next()) {
-      for (const record of block.value) {
-        if (record.type === "clock") this.#writable.skewMs = record.skewMs;
-        else store.apply(record);
+    let condition = "intact" as FileCondition;
+    let { skewMs } = this;
+    function* blocks(): Iterable<readonly QueueRecord[]> {
+      const source = readBlocks(file);
+      let block = source.next();
+      for (; !block.done; block = source.next()) {
+        for (const record of block.value) if (record.type === "clock") skewMs = record.skewMs;
+        yield block.value;
       }
-      await schedule.slices.turnIfOver();
+      condition = block.value;
     }
+    for (const _ of store.load(blocks())) {
+      // A busy queue has a block for each job, and an `await` would take longer than that block.
+      const turn = schedule.slices.turnIfOver();
+      if (turn !== undefined) await turn;
+    }
+    this.#writable.skewMs = skewMs;
     mustFit(store, this.#owner);
     if (this.#locked?.wasEmpty) report(`${path} had no bytes, so any jobs that it held must come from other replicas`);
-    if (block.value === "torn") report(`${path} ends with an incomplete write, which was discarded`);
-    if (block.value !== "damaged") return block.value === "intact" && isCurrentFile(file, this.#owner.network);
+    if (condition === "torn") report(`${path} ends with an incomplete write, which was discarded`);
+    if (condition !== "damaged") return condition === "intact" && isCurrentFile(file, this.#owner.network);
     store.markIncomplete();
     this.#recoveredJobs = store.size;
     return false;

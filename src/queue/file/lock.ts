@@ -4,8 +4,7 @@
  *
  * The owner renews the lock file's modification time, which shows across containers that it is alive.
  */
-import { closeSync, fstatSync, openSync, readFileSync, rmSync, statSync, writeSync } from "node:fs";
-import { stat, utimes } from "node:fs/promises";
+import { close, closeSync, fstatSync, futimes, openSync, readFileSync, rmSync, statSync, writeSync } from "node:fs";
 import { hostname, uptime } from "node:os";
 import { lockLostMessage } from "./locked-storage.js";
 
@@ -105,11 +104,14 @@ export class LockWatch {
 
 /** A held lock. */
 export class FileLock {
+  /** A process may have a hundred files, and a timer for each would keep waking it. */
+  static readonly #held = new Set<FileLock>();
+  static #timer: NodeJS.Timeout | undefined;
+  #isRenewing = false;
   readonly #path: string;
   /** It stays open, so that no other file can get its inode. */
   readonly #descriptor: number;
   readonly #inode: bigint;
-  #renewal: NodeJS.Timeout | undefined;
 
   /** @throws Error if a running process has the file; the errors of Node.js */
   constructor(file: string, kind?: LockKind) {
@@ -125,7 +127,8 @@ export class FileLock {
     this.#descriptor = openSync(this.#path, "wx", 0o600);
     this.#inode = fstatSync(this.#descriptor, { bigint: true }).ino;
     this.setKind(kind);
-    this.#renewLater();
+    FileLock.#held.add(this);
+    FileLock.#renewLater();
   }
 
   setKind(kind: LockKind | undefined): void {
@@ -145,10 +148,10 @@ export class FileLock {
   }
 
   release(): void {
-    clearTimeout(this.#renewal);
-    this.#renewal = undefined;
+    FileLock.#held.delete(this);
     const { isHeld } = this;
-    closeSync(this.#descriptor);
+    // Another file must not get its number while a renewal is under way.
+    if (!this.#isRenewing) closeSync(this.#descriptor);
     if (isHeld) rmSync(this.#path, { force: true });
   }
 
@@ -156,15 +159,21 @@ export class FileLock {
     return statSync(this.#path, { bigint: true, throwIfNoEntry: false })?.ino === this.#inode;
   }
 
-  #renewLater(): void {
-    this.#renewal = setTimeout(async () => {
-      try {
-        if ((await stat(this.#path, { bigint: true })).ino !== this.#inode) return;
-        await utimes(this.#path, new Date(), new Date());
-      } catch {
-        // The next write reports a lost lock or a failing disk.
-      }
-      if (this.#renewal !== undefined) this.#renewLater();
+  static #renewLater(): void {
+    FileLock.#timer ??= setTimeout(() => {
+      FileLock.#timer = undefined;
+      for (const lock of FileLock.#held) lock.#renew();
+      if (FileLock.#held.size > 0) FileLock.#renewLater();
     }, renewalMs).unref();
+  }
+
+  /** The descriptor leads only to this process's lock, even if another has taken the path. A write reports any failure. */
+  #renew(): void {
+    if (this.#isRenewing) return;
+    this.#isRenewing = true;
+    futimes(this.#descriptor, new Date(), new Date(), () => {
+      this.#isRenewing = false;
+      if (!FileLock.#held.has(this)) close(this.#descriptor, () => {});
+    });
   }
 }

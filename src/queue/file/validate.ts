@@ -1,7 +1,7 @@
 /** Which files a replica refuses. All functions throw an `Error` that says why. */
 import type { Schedule } from "../../api/scheduling/schedule.js";
 import { contentBytes } from "../model/records.js";
-import { Store } from "../model/store.js";
+import { largePartsOf, Store } from "../model/store.js";
 import { networkOf, readBlocks, whyForeign } from "./format.js";
 
 /** The replica that wants to use a file. */
@@ -28,7 +28,9 @@ export function mustOwn(file: Buffer, { name, network, adoptFrom }: FileOwner): 
 
 /** A job above the payload limit could be neither replicated nor run. */
 export function mustFit(store: Store, { jobMaxBytes }: FileOwner): void {
-  const largest = store.jobs().reduce((most, { record }) => Math.max(most, contentBytes(record)), 0);
+  let largest = 0;
+  for (const job of store.jobs())
+    if (largePartsOf(job) > jobMaxBytes) largest = Math.max(largest, contentBytes(job.record));
   if (largest > jobMaxBytes)
     throw new Error(`it has a job of ${largest} bytes: raise maxPayloadBytes by ${largest - jobMaxBytes} or more`);
 }

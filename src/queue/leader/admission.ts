@@ -144,7 +144,7 @@ export class Admission {
     const { addedAt: now, dueAt: delayMs } = record;
     const dueAt = settings.dueAt === undefined ? now + delayMs : Math.max(now, settings.dueAt + writer.skewMs);
     Object.assign(record, { dueAt });
-    const { replace, isFirst, dedupe = plainMode } = settings;
+    const { replace, dedupe = plainMode } = settings;
     // BullMQ has one name for each job, so there a custom ID can be the duplicate of a generated one.
     let replaced = record.key ? store.find(record.key, settings.adapter === undefined ? "key" : undefined) : undefined;
     if (replaced !== undefined && !replace) {
@@ -161,7 +161,7 @@ export class Admission {
     // Making space may have evicted it.
     if (replaced?.list !== undefined) writer.remove(replaced);
     if (holder !== undefined && dedupe.replaces) this.#emitDuplicate(record.dedupeKey, nameOf(record), holder.name);
-    writer.add(record, isFirst, hasEvents);
+    writer.add(record, settings, hasEvents);
     if (dedupe.windowMs !== undefined) {
       const job = store.get(record)!;
       this.#setWindow(

@@ -12,7 +12,12 @@ const announcementMs = 60_000;
 /** A listener that was taken for dead may come back, and must then find what it has missed. */
 const absenceMs = 600_000;
 
+const gatherMs = 5;
+
 class ListenerLink extends Link {
+  /** A listener that is behind must not wait. */
+  #wasPageFull = false;
+
   protected reset(): void {}
 
   protected async serve(): Promise<never> {
@@ -22,11 +27,26 @@ class ListenerLink extends Link {
     this.markReconciled();
     for (;;) {
       await this.until(() => this.isGreeted || (after !== undefined && events.hasAfter(after)));
+      await this.#gather(after);
       const page = after === undefined ? [] : takePage(sourceOf(events.after(after)), group.pageBytes);
+      this.#wasPageFull = page.length > 0 && page.at(-1)!.id < events.lastId;
       // An event from before this member joined can exceed its payload limit.
       const records = page.map((event) => (fits(event, this.member) ? event : { ...event, data: "" }));
       ({ after } = await this.call("events", { records, after }));
     }
+  }
+
+  /**
+   * A page for each job would cost as much as the job. Behind a backlog nobody notices a short wait, so pages are then
+   * collected. Otherwise the reply to the call that has caused the events only goes first.
+   */
+  async #gather(after: number | undefined): Promise<void> {
+    const { copy, group, changes } = this.term;
+    const { index, events } = copy.store;
+    const isBacklogged = (): boolean => index.waiting > 1 && index.running.size > 0;
+    if (after === undefined || this.isGreeted || !events.hasAfter(after)) return;
+    if (!isBacklogged() || this.#wasPageFull) await group.schedule.runner.nextTurn();
+    else await changes.until(() => !isBacklogged(), gatherMs);
   }
 }
 
@@ -55,7 +75,9 @@ export class EventSource {
 
   /** Logs an event if anybody listens. */
   emit(head: EventHead, job?: JobRecord, data = ""): void {
-    if (this.isOn) this.log(job === undefined ? head : { ...head, id: idOf(job), key: job.key || undefined }, data);
+    // Callers pass a new object, and a copy of it would cost each event.
+    if (this.isOn)
+      this.log(job === undefined ? head : Object.assign(head, { id: idOf(job), key: job.key || undefined }), data);
   }
 
   /** @returns the event's ID */

@@ -10,6 +10,7 @@ import type { DedupeWindow, EntryKind } from "../model/entries.js";
 import { askedLabel } from "../model/entries.js";
 import type { EventHead } from "../model/event-log.js";
 import { dueAtOf, priorityOf, type StoredJob, waitsForClaim } from "../model/job-index.js";
+import type { JobSettings } from "../model/records.js";
 import { idOf, type JobRecord, type StateRecord, settingsOf } from "../model/records.js";
 import { amended, done, extensionOf, next, removal, requeued, versionOf } from "../model/transitions.js";
 import { versionAfter } from "../model/versions.js";
@@ -74,9 +75,9 @@ export class JobWriter {
   }
 
   /** Stores a job that the queue does not know, or has only set aside. */
-  add(record: JobRecord, isFirst = false, hasEvents = true): void {
+  add(record: JobRecord, { isFirst, label }: JobSettings, hasEvents = true): void {
     if (hasEvents && this.events.isOn) {
-      this.#emitAdded(record);
+      this.events.emit({ type: "added", label }, record);
       this.events.emit(this.#headOfWait(record.dueAt, record.addedAt, undefined), record);
     }
     this.#store(record);
@@ -102,8 +103,9 @@ export class JobWriter {
     const job = store.index.parkedByDedupeKey.first(dedupeKey);
     if (job === undefined || store.index.byDedupeKey.first(dedupeKey) !== undefined) return;
     const { delayMs } = extensionOf(job);
-    const placement = settingsOf(job.record).isFirst && delayMs === 0 ? "first" : "last";
-    this.#emitAdded(job.record);
+    const { isFirst, label } = settingsOf(job.record);
+    const placement = isFirst && delayMs === 0 ? "first" : "last";
+    this.events.emit({ type: "added", label }, job.record);
     this.events.emit(this.#headOfWait(now + delayMs, now, undefined), job.record);
     this.reorder(job, requeued(job, now, delayMs, { placement }));
   }
@@ -229,10 +231,6 @@ export class JobWriter {
 
   #store(record: JobRecord): void {
     if (!this.term.write(record)) this.term.write({ type: "reset", producer: record.producer, seq: record.seq });
-  }
-
-  #emitAdded(record: JobRecord): void {
-    this.events.emit({ type: "added", label: settingsOf(record).label }, record);
   }
 
   #headOfWait(dueAt: number, now: number, from: JobListState | undefined): EventHead {

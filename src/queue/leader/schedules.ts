@@ -316,7 +316,7 @@ export class Schedules {
       payload,
       key: runKeyOf(name, nextAt),
     };
-    this.#writer.add(record, settingsOf(record).isFirst);
+    this.#writer.add(record, settingsOf(record));
     this.#capacity.evict();
     for (const expiration of store.expirations(now)) term.write(expiration);
   }

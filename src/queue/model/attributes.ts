@@ -20,7 +20,7 @@ export const logFloor = "logFloor";
 const overheadBytes = 32;
 /** Limit for the lines of one job's log, as {@link Attributes.bytes} counts them. The oldest ones are dropped. */
 export const logMaxBytes = 2_097_152;
-const noLines: readonly AttributeRecord[] = [];
+const none: readonly AttributeRecord[] = [];
 
 /** What an attribute counts toward `maxBytes`. */
 export function attributeBytes(record: AttributeRecord): number {
@@ -41,7 +41,7 @@ export function attributeRecords(values: Readonly<Record<string, string | undefi
 export class Attributes {
   #bytes = 0;
   /** A job has a handful at most, for which an array is smaller than a map. */
-  #named: readonly AttributeRecord[] = [];
+  #named: readonly AttributeRecord[] = none;
   #lines: AttributeRecord[] | undefined;
 
   /** What counts toward `maxBytes`. */
@@ -61,7 +61,7 @@ export class Attributes {
 
   /** The log, oldest line first. */
   get lines(): readonly AttributeRecord[] {
-    return this.#lines ?? noLines;
+    return this.#lines ?? none;
   }
 
   get(name: string): AttributeRecord | undefined {
@@ -83,7 +83,7 @@ export class Attributes {
     const old = this.get(record.name);
     if (old && (old.version === record.version ? old.value >= record.value : old.version > record.version))
       return false;
-    this.#named = this.#named.filter((one) => one !== old).concat(record);
+    this.#named = old === undefined ? this.#named.concat(record) : this.#named.with(this.#named.indexOf(old), record);
     this.#bytes += attributeBytes(record) - (old === undefined ? 0 : attributeBytes(old));
     if (record.name === logFloor) {
       const dropped = firstReaching(this.lines, ({ version }) => version > record.version);

@@ -31,6 +31,9 @@ const rangeBytes = 25;
 /** What a completion record and a producer take of the heap. */
 const rangeHeapBytes = 64;
 const producerHeapBytes = 640;
+const indexedPerStep = 2_048;
+/** The list of the jobs that {@link Store.load} has yet to index. */
+const unindexed = new Set<StoredJob>();
 const neverForgotten = -1;
 const neverPaused: PauseRecord = { type: "pause", version: 0, isPaused: false };
 
@@ -54,8 +57,8 @@ export function recordsOf(job: StoredJob): QueueRecord[] {
   return [job.record, ...changesOf(job)];
 }
 
-/** Roughly the size of a job. Every finished job needs that twice, so it counts no bytes of UTF-8. */
-function largePartsOf({ record, state, attributes }: StoredJob): number {
+/** Upper bound for the content of a job. Every finished job needs that twice, so it counts no bytes of UTF-8. */
+export function largePartsOf({ record, state, attributes }: StoredJob): number {
   const { payload, settings, dedupeKey, key = "" } = record;
   return (
     payload.length +
@@ -97,6 +100,7 @@ export class Store {
   #tiers = emptyTiers();
   #removedBytes = 0;
   #turns = 0;
+  #isLoading = false;
 
   /** What counts toward `maxBytes`. */
   get bytes(): number {
@@ -240,6 +244,26 @@ export class Store {
       default:
         return false;
     }
+  }
+
+  /**
+   * Applies the blocks of a file to an empty store. A job has had several states there, so it is indexed only at the end.
+   * Nothing may read the store until the iteration is over, which pauses after each step.
+   */
+  *load(blocks: Iterable<readonly QueueRecord[]>): Iterable<void> {
+    this.#isLoading = true;
+    for (const block of blocks) {
+      for (const record of block) this.apply(record);
+      yield;
+    }
+    this.#isLoading = false;
+    this.#writable.size = 0;
+    for (const { jobs } of this.#producers.values())
+      for (const job of jobs.values()) {
+        if (job.list === undefined) continue;
+        this.#enter(job);
+        if (this.size % indexedPerStep === 0) yield;
+      }
   }
 
   /** Jobs may be missing. So an unknown job is no longer a sign of a forgotten one, and it supersedes no other copy. */
@@ -436,18 +460,20 @@ export class Store {
     this.#writable.size++;
     job.revision++;
     this.#count(job, 1);
-    this.index.add(job);
+    if (this.#isLoading) job.list = unindexed;
+    else this.index.add(job);
   }
 
   #withdraw(job: StoredJob): void {
     this.#writable.size--;
     job.revision++;
     this.#count(job, -1);
-    this.index.remove(job);
+    if (this.#isLoading) job.list = undefined;
+    else this.index.remove(job);
   }
 
   #count(job: StoredJob, sign: 1 | -1): void {
-    addTo(this.#tiers[tierOf(job)], footprintOf(job), sign);
+    if (!this.#isLoading) addTo(this.#tiers[tierOf(job)], footprintOf(job), sign);
   }
 
   #producerOf(name: string): ProducerJobs {

@@ -241,37 +241,58 @@ export function decodePage(page: Buffer): QueueRecord[] {
   return records;
 }
 
+/** A property that is added to an object later needs an allocation of its own, so each shape has its own literal. */
+function readJob(from: PageReader, producer: string, hasKey: boolean): JobRecord {
+  const seq = from.varint();
+  const addedAt = from.int();
+  const dueAt = addedAt + from.varint();
+  const priority = from.int();
+  const dedupeKey = from.string();
+  const settings = from.string();
+  const payload = from.string("latin1");
+  return hasKey
+    ? { type: "job", producer, seq, addedAt, dueAt, priority, dedupeKey, settings, payload, key: from.string() }
+    : { type: "job", producer, seq, addedAt, dueAt, priority, dedupeKey, settings, payload };
+}
+
+function readState(from: PageReader, producer: string, isExtended: boolean): StateRecord {
+  const seq = from.varint();
+  const version = from.varint();
+  const phase = from.oneOf(phases);
+  const attempts = from.varint();
+  const crashes = from.varint();
+  const at = from.int();
+  const detail = from.string();
+  const type = "state";
+  const retriedVersion = 0;
+  const payloadVersion = 0;
+  if (!isExtended)
+    return { type, producer, seq, version, phase, attempts, crashes, at, detail, retriedVersion, payloadVersion };
+  const extension = readExtension(from);
+  return {
+    type,
+    producer,
+    seq,
+    version,
+    phase,
+    attempts,
+    crashes,
+    at,
+    detail,
+    retriedVersion,
+    payloadVersion,
+    extension,
+  };
+}
+
 function readFields(from: PageReader, code: number, producer: string): QueueRecord {
   switch (code) {
-    case codes.job: {
-      const seq = from.varint();
-      const addedAt = from.int();
-      return {
-        type: "job",
-        producer,
-        seq,
-        addedAt,
-        dueAt: addedAt + from.varint(),
-        priority: from.int(),
-        dedupeKey: from.string(),
-        settings: from.string(),
-        payload: from.string("latin1"),
-      };
-    }
+    case codes.job:
+    case codes.extendedJob:
+      return readJob(from, producer, code === codes.extendedJob);
     case codes.state:
-      return {
-        type: "state",
-        producer,
-        seq: from.varint(),
-        version: from.varint(),
-        phase: from.oneOf(phases),
-        attempts: from.varint(),
-        crashes: from.varint(),
-        at: from.int(),
-        detail: from.string(),
-        retriedVersion: 0,
-        payloadVersion: 0,
-      };
+    case codes.extendedState:
+      return readState(from, producer, code === codes.extendedState);
     case codes.done:
       return { type: "done", producer, seq: from.varint(), last: from.varint(), at: from.int() };
     case codes.pause:
@@ -295,12 +316,9 @@ function readFields(from: PageReader, code: number, producer: string): QueueReco
         { producer, seq: from.varint(), version: from.varint(), attempts: from.varint() },
         readOutcome(from),
       );
-    case codes.extendedJob:
-      return Object.assign(readFields(from, codes.job, producer) as JobRecord, { key: from.string() });
-    case codes.extendedState:
-      return Object.assign(readFields(from, codes.state, producer) as StateRecord, { extension: readExtension(from) });
     case codes.attribute: {
-      const [seq, name] = [from.varint(), from.string()];
+      const seq = from.varint();
+      const name = from.string();
       return { type: "attribute", producer, seq, name, version: from.varint(), value: from.string(encodingOf(name)) };
     }
     case codes.entry:

@@ -158,7 +158,8 @@ export class Requests {
 
   /** Whether this peer has any queue open. */
   get hasOpenQueues(): boolean {
-    return [...this.#own.keys()].some((queue) => this.own(queue).use !== undefined);
+    for (const parts of this.#own.values()) for (const { use } of parts.values()) if (use !== undefined) return true;
+    return false;
   }
 
   async #watch(updates: AsyncIterable<Change<Present>>): Promise<void> {

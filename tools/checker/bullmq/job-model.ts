@@ -1,15 +1,18 @@
 /**
- * What a single server does with one job ID. A history does not show when a job became due or stalled, so those steps may
- * happen before any call, once their time can have come.
+ * What a single server does with one job ID. A history does not show when a job stalled, or when a claim has ended its
+ * delay, so those steps may happen before any call, once their time can have come.
  */
 import { hadOutage } from "../../../src/sim/checker/checks/conditions.js";
 import type { History } from "../../../src/sim/checker/history.js";
+import type { Step } from "../../../src/sim/checker/plan.js";
 import type { Model } from "./linearize.js";
-import type { JobView, Operation, Run } from "./operations.js";
+import { type JobView, type Operation, operationsOf, type Run } from "./operations.js";
 import type { BullPlan } from "./plan.js";
 
 /** The replicas' clocks count whole milliseconds. */
 const roundingMs = 2;
+/** The pause before a sync that nobody waits for, the sync before it, and its own time on the slowest disk. */
+const unsyncedMs = 50 + 2 * 31;
 
 /** A rule that the model can drop. If that explains a history, it is the rule that was broken. */
 export type Rule = "delays" | "leases" | "tokens";
@@ -45,6 +48,7 @@ export class JobModel implements Model<State> {
   readonly initial: State;
   readonly #history: History;
   readonly #leaseMs: number;
+  readonly #claims: readonly Operation[];
   readonly #dropped: Rule | undefined;
 
   /** @param run - set if the ID is that of a scheduler's run, which no `add` creates */
@@ -53,6 +57,7 @@ export class JobModel implements Model<State> {
     this.#history = history;
     this.#leaseMs = (history.plan as BullPlan).bullmq.worker.lockDuration;
     this.#dropped = dropped;
+    this.#claims = operationsOf(history).filter(({ kind }) => kind === "claim");
   }
 
   next(state: State, operation: Operation, latestMs: number): State[] {
@@ -64,7 +69,7 @@ export class JobModel implements Model<State> {
   #byItself(job: Job, latestMs: number): Job[] {
     const { label, attemptsMade, state, dueAtMs, lease, suspended = [] } = job;
     const plain = { label, attemptsMade };
-    if (state === "delayed" && (latestMs + roundingMs >= dueAtMs! || this.#dropped === "delays"))
+    if (state === "delayed" && (this.#mayBeAskedFor(dueAtMs!, latestMs) || this.#dropped === "delays"))
       return [job, { ...plain, state: "waiting" }];
     const isLost = state === "active" && this.#mayBeTakenForDead(lease!, latestMs);
     const isExpired = state === "active" && (latestMs + roundingMs >= lease!.endAtMs || this.#dropped === "leases");
@@ -74,6 +79,22 @@ export class JobModel implements Model<State> {
       (one): Job => ({ ...plain, state: "active", lease: one, suspended: leases.filter((other) => other !== one) }),
     );
     return [...(state === "active" ? [job] : []), { ...plain, state: "waiting", suspended: leases }, ...resumed];
+  }
+
+  /** A due job stays delayed until a worker asks for any job. A claim without an answer may take effect at any later time. */
+  #mayBeAskedFor(dueAtMs: number, latestMs: number): boolean {
+    const isOpen = ({ called, settled, answer }: Operation): boolean =>
+      called.at <= latestMs && (answer === undefined || settled!.at + roundingMs >= dueAtMs);
+    return latestMs + roundingMs >= dueAtMs && this.#claims.some(isOpen);
+  }
+
+  /** With one copy, a power failure may undo a success that was not synced yet, and the claim before it. */
+  #mayBeUnsynced({ called, settled }: Operation): boolean {
+    const { plan } = this.#history;
+    const endMs = (settled ?? this.#history.last).at + unsyncedMs;
+    const isPowerLoss = (step: Step): boolean =>
+      "disk" in step && step.disk === "power-loss" && called.at <= step.atMs + unsyncedMs && step.atMs <= endMs;
+    return plan.queue!.copies === 1 && plan.steps.some((step) => isPowerLoss(step) && plan.slots[step.slot]!.store);
   }
 
   #mayBeTakenForDead({ worker, claimedAtMs }: Lease, latestMs: number): boolean {
@@ -119,7 +140,9 @@ export class JobModel implements Model<State> {
       case "finish": {
         // A success that a superseded leader has taken is a fact. It fences whichever token has the lock by then.
         const isFact = isSuccess(operation) && !answer?.isRefused && suspended.some((one) => one.token === token);
-        return changeIf(hasLock || isFact, finished(job, operation));
+        const states = changeIf(hasLock || isFact, finished(job, operation));
+        if (!hasLock || !isSuccess(operation) || !this.#mayBeUnsynced(operation)) return states;
+        return [...states, { ...plain, state: "delayed", dueAtMs: 0 }, { ...plain, state: "waiting" }];
       }
       case "remove":
         return state === "waiting" && answer?.isRefused ? [job] : changeIf(state !== "active", null);
