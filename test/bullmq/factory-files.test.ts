@@ -50,17 +50,32 @@ test("the file of an obliterated queue is deleted, and written again for a clien
   const peer = await startPeer();
   const mail = bullOf(peer, { dataDir, copies: 1 }).queue();
   await mail.add("job", 1);
-  const client = await openQueue(await startPeer({ peers: [peer.address] }), "bull:mail");
+  // Until it opens a queue, nothing tells it from a peer of release 0.6.
+  const silent = await startPeer({ peers: [peer.address] });
   await mail.obliterate();
   await mail.close();
   await until(() => filesIn(dataDir).length === 0, "the file is deleted");
-  await client.add("2");
+  expect(stores(peer)).toBe(true);
+  await (await openQueue(silent, "bull:mail")).add("2");
   await peer.close();
   expect(
     await bullOf(await startPeer(), { dataDir, copies: 1 })
       .queue()
       .getWaitingCount(),
   ).toBe(1);
+});
+
+test("nothing remains of an obliterated queue that no peer can be using, and its name can be used again", async () => {
+  const dataDir = tempFolder();
+  const peer = await startPeer();
+  const { queue } = bullOf(peer, { dataDir, copies: 1 });
+  const mail = queue();
+  await mail.add("job", 1);
+  await mail.obliterate();
+  await mail.close();
+  await until(() => readdirSync(dataDir).length + localQueues(peer).length === 0, "the replica and its lock are gone");
+  await (await openQueue(await startPeer({ peers: [peer.address] }), "bull:mail")).add("2");
+  expect(await queue().getWaitingCount()).toBe(1);
 });
 
 test("with store: false, the other processes of the peer's directory store its queues", async () => {

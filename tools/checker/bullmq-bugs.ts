@@ -17,7 +17,7 @@ export const bullmqBugs = {
     to: ";",
   }),
   "unfenced-token": bullBug("one token finishes", 13, { file: claims, from: "stored === token", to: "true" }),
-  "unasked-promotion": bullBug("no early start", 1, {
+  "unasked-promotion": bullBug("no early start", 35, {
     file: "src/queue/model/job-index.ts",
     from: "> 0 && isOfBullmq(record)",
     to: "> 0 && false",
