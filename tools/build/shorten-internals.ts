@@ -1,13 +1,13 @@
 /**
  * The package has all code twice, and a quarter of each copy is doc comments. Node.js, Bun, Deno and current bundlers
- * load the ES modules, which keep all of them. In the CommonJS copy, the layers below the API go without: their names,
- * layout and inline comments stay, and editors take their help from the declarations.
+ * load the ES modules, which keep all of them. In the CommonJS copy, the modules behind the public classes go
+ * without: their names, layout and inline comments stay, and editors take their help from the declarations.
  */
 import { relative } from "node:path";
 import type { Plugin } from "rolldown";
 import { parseSync } from "rolldown/utils";
 
-const internal = /^src\/(?:core|classic|seed|wire|compat|net|storage|sim|queue\/[^/]+)\//;
+const internal = /^src\/(?:core|classic|seed|wire|compat|net|storage|sim|http|observe|(?:api|queue|redis)\/[^/]+)\//;
 
 /** Plugin that drops the doc comments of internal modules. */
 export function shortenInternals(): Plugin {

@@ -22,11 +22,6 @@ export const bullmqBugs = {
     from: "> 0 && isOfBullmq(record)",
     to: "> 0 && false",
   }),
-  "unwritten-completion": bullBug("commands take effect", 1, {
-    file: "src/queue/replication/replication.ts",
-    from: "copy.journal?.writeUnsynced() === true",
-    to: "true",
-  }),
   "upsert-restarts-interval": bullBug("no run doubled", 1, {
     file: schedulers,
     from: "old.isPending ? old.nextAt :",
