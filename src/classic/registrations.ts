@@ -29,6 +29,12 @@ export type RegistrationsEvent =
       readonly retryInMs: number;
     };
 
+/**
+ * The first of several peers that start together gets an empty list, and the others may all choose other neighbors. So it
+ * asks again while a new neighbor would still send it their first messages.
+ */
+const firstRenewalMs = 1_000;
+
 interface Seed {
   readonly address: Address;
   /** Whether this peer has ever asked it. */
@@ -37,6 +43,8 @@ interface Seed {
   isRegistered: boolean;
   /** Whether it closed the connection after its last answer. */
   hasHungUp: boolean;
+  /** Whether its last answer was its first, and listed no other peer. */
+  wasFirst: boolean;
   /** Failures in a row. */
   failures: number;
   /** Infinity for a seed that is being asked or is not needed, and for an original that has answered. */
@@ -141,7 +149,9 @@ export class Registrations {
       onOutcome: (at, outcome) => this.#answered(at, seed, outcome),
       onHangUp: (at, byRemote) => {
         // A busy Hearsay seed can close too late. Only a second miss in a row shows that an original has replaced it.
-        if (byRemote || seed.hasHungUp) seed.askAt = at + this.#pause(this.#config.renewIntervalMs);
+        const { renewIntervalMs } = this.#config;
+        const pauseMs = seed.wasFirst ? Math.min(firstRenewalMs, renewIntervalMs) : renewIntervalMs;
+        if (byRemote || seed.hasHungUp) seed.askAt = at + this.#pause(pauseMs);
         seed.hasHungUp = byRemote;
       },
     });
@@ -153,6 +163,7 @@ export class Registrations {
       const peers = outcome.answer?.type === "peer-list" ? outcome.answer.peers : [];
       const renewal = seed.isRegistered;
       seed.isRegistered = true;
+      seed.wasFirst = !renewal && peers.length <= 1;
       seed.failures = 0;
       seed.peers = peers.slice(-listMax);
       this.#emit(now, { type: "listed", seed: address, peers, renewal });
@@ -183,6 +194,7 @@ function unasked(address: Address): Seed {
     isChosen: false,
     isRegistered: false,
     hasHungUp: false,
+    wasFirst: false,
     failures: 0,
     askAt: Number.POSITIVE_INFINITY,
     peers: [],

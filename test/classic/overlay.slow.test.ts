@@ -36,6 +36,12 @@ describe("the overlay of classic peers", () => {
     });
   }
 
+  test("the first of several peers to register hears all messages, even if no other chooses it", () => {
+    const world = new ClassicWorld(107, { seeds: 3, peer: { messages: 3, messageIntervalMs: 1_000 } }).startPeers(6, 0);
+    world.run(20_000);
+    expect(world.missing()).toEqual([]);
+  });
+
   seededRuns("every message reaches every peer that had joined when it was published, and once", 5 * scale, (seed) => {
     const world = new ClassicWorld(seed, { seeds: 3, peer: { messages: 10 } }).startPeers(20, 400);
     world.run(70_000);
