@@ -56,7 +56,8 @@ export function* runsKeepTheirInterval(history: History): Iterable<Violation> {
     const everyMs = calls.find(({ kind }) => kind === "schedule")?.everyMs ?? 0;
     const plans = calls.filter(isConfirmed).filter(({ answer }) => answer.run);
     const removedAtMs = calls.find(({ kind }) => kind === "unschedule")?.called.at ?? Number.POSITIVE_INFINITY;
-    const starts = startsOf(history, name).filter((start) => dueAtOf(start) < removedAtMs);
+    // A removal also deletes a run that is overdue, and a slow upsert may then plan any earlier time.
+    const starts = startsOf(history, name).filter(({ settled }) => settled.at < removedAtMs);
     for (const [index, start] of starts.entries()) {
       const previous = starts[index - 1];
       if (previous === undefined || dueAtOf(previous) === dueAtOf(start)) continue;
