@@ -98,7 +98,6 @@ async function transcript(bull: ReturnType<typeof bullOn>, randomSeed: number) {
   const common = { add, fetch, complete, fail };
   const rare = {
     bulk: async () => (await queue.addBulk([newJob(), newJob()])).map(view),
-    // A promoted job goes behind the waiting ones on Redis, and by its due time here. So the worker asks at once.
     async overdue() {
       const deduplication = { id: `due${step}`, replace: true, keepLastIfActive: true };
       const older = await queue.add("older", step, { delay: 5, deduplication });
@@ -107,7 +106,7 @@ async function transcript(bull: ReturnType<typeof bullOn>, randomSeed: number) {
       jobs.push(await queue.add("newer", step, { delay: 5, deduplication }));
       await sleep(20);
       if (pick(true, false)) await jobs.at(-1)!.changeDelay(8 * hourMs);
-      return [...seen, await older.getState(), await fetch(), await jobs.at(-1)!.getState()];
+      return [...seen, await older.getState(), pick(true, false) && (await fetch()), await jobs.at(-1)!.getState()];
     },
     async largeBulk() {
       const data = "x".repeat(100_000);

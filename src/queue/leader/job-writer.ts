@@ -7,9 +7,8 @@
 
 import { broken } from "../../core/invariant.js";
 import type { DedupeWindow, EntryKind } from "../model/entries.js";
-import { askedLabel } from "../model/entries.js";
 import type { EventHead } from "../model/event-log.js";
-import { dueAtOf, priorityOf, type StoredJob, waitsForClaim } from "../model/job-index.js";
+import { priorityOf, type StoredJob, waitsForClaim } from "../model/job-index.js";
 import type { JobSettings } from "../model/records.js";
 import { idOf, type JobRecord, type StateRecord, settingsOf } from "../model/records.js";
 import { amended, done, extensionOf, next, removal, requeued, versionOf } from "../model/transitions.js";
@@ -20,6 +19,8 @@ import type { EventSource } from "./event-source.js";
 
 /** Two clocks are never read at the same instant, and equal times must stay equal when they are converted. */
 const skewJitterMs = 20;
+/** The overdue jobs that one request of a worker makes waiting. */
+const askedMax = 1_000;
 
 /** The parts of a leader that react to changes. */
 export interface JobObserver {
@@ -140,21 +141,16 @@ export class JobWriter {
 
   /** Makes the delayed jobs that are due wait for a worker. */
   promote(now: number): void {
-    this.term.copy.store.index.promote(now, this.#askedAt, this.#emitDue);
+    this.term.copy.store.index.promote(now, this.#emitDue);
   }
 
-  /** Whether {@link promote} has more to do. */
-  isPromoting(now: number): boolean {
-    return this.term.copy.store.index.isPromoting(now, this.#askedAt);
-  }
-
-  /** A worker asks for a job, which ends the delay of all that are due. */
+  /** A worker asks for a job. As on Redis, the overdue ones then go behind those that wait. */
   ask(now: number): void {
-    this.promote(now);
     const { overdue } = this.term.copy.store.index;
-    if (overdue.size === 0 || dueAtOf(overdue.last!) <= this.#askedAt) return;
-    this.deleteEntry("label", askedLabel);
     this.promote(now);
+    // A leader that is cut off may not know that a call has postponed them.
+    if (overdue.size === 0 || !this.term.isReplicated) return;
+    for (const job of overdue.slice(0, askedMax)) this.requeue(job, requeued(job, now, 0), now);
   }
 
   finish(job: StoredJob, { type, state, data, attempts }: Ending, now: number): void {
@@ -216,10 +212,6 @@ export class JobWriter {
   /** The tombstone is needed only for as long as the value would have lasted. */
   deleteEntry(kind: EntryKind, name: string): void {
     this.setEntry(kind, name, undefined, this.term.copy.store.entries.record(kind, name)?.expiresAt);
-  }
-
-  get #askedAt(): number {
-    return this.term.copy.store.entries.record("label", askedLabel)?.at ?? Number.NEGATIVE_INFINITY;
   }
 
   readonly #emitDue = ({ record }: StoredJob): void => this.events.emit({ type: "waiting", from: "delayed" }, record);

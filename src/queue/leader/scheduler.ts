@@ -169,7 +169,7 @@ export class Scheduler implements Work {
     const limitedMs = store.index.waiting > 0 ? limits.waitMs(now) : 0;
     const mayDelete = isReplicated || this.#replication.isOnlySide;
     const workAt = Math.min(
-      (mayDelete && capacity.evictForHeap()) || writer.isPromoting(now) ? now : store.index.nextDueAt,
+      mayDelete && capacity.evictForHeap() ? now : store.index.nextDueAt,
       mayDelete ? retainer.run(now) : Number.POSITIVE_INFINITY,
       limitedMs > 0 ? now + limitedMs : Number.POSITIVE_INFINITY,
     );
@@ -219,7 +219,7 @@ export class Scheduler implements Work {
     const { index, pause } = this.#term.copy.store;
     return (
       index.waiting > 0 &&
-      !this.#parts.writer.isPromoting(now) &&
+      index.nextDueAt > now &&
       !pause.isPaused &&
       this.#replication.isReplicated &&
       this.#auditAt > now

@@ -13,12 +13,6 @@ export type EntryKind = "setting" | "label" | "schedule" | "dedupe" | "rate" | "
 /** Obliterating a queue leaves the tombstone of this label. It tells such a queue from one that has merely run empty. */
 export const erasedLabel = "hearsay.erased";
 
-/**
- * The tombstone of this label has the time at which a worker last asked for overdue jobs. Without it, those that wait
- * since then would be delayed again under the next leader.
- */
-export const askedLabel = "hearsay.asked";
-
 /** The value of a `dedupe` entry: the job that has opened the window. It may be gone. */
 export interface DedupeWindow {
   readonly id: string;

@@ -177,25 +177,16 @@ export class JobIndex {
     return job?.list === this.delayed || job?.list === this.overdue;
   }
 
-  /**
-   * Makes delayed jobs wait for a worker if they are due. It may need several calls: see {@link isPromoting}.
-   *
-   * @param askedAt - when a worker has last asked for a job
-   */
-  promote(now: number, askedAt: number, onDue: (job: StoredJob) => void): void {
-    for (let count = 0; count < promotionsMax && this.isPromoting(now, askedAt); count++) {
-      const job = this.#hasAskedFor(askedAt) ? this.overdue.first! : this.delayed.first!;
-      if (dueAtOf(job) > askedAt && waitsForClaim(job)) this.markOverdue(job);
+  /** Makes delayed jobs overdue or waiting if they are due. It may need several calls: see {@link nextDueAt}. */
+  promote(now: number, onDue?: (job: StoredJob) => void): void {
+    for (let count = 0; count < promotionsMax && this.nextDueAt <= now; count++) {
+      const job = this.delayed.first!;
+      if (waitsForClaim(job)) this.markOverdue(job);
       else {
         this.markDue(job);
-        onDue(job);
+        onDue?.(job);
       }
     }
-  }
-
-  /** Whether {@link promote} has more to do. */
-  isPromoting(now: number, askedAt: number): boolean {
-    return this.nextDueAt <= now || this.#hasAskedFor(askedAt);
   }
 
   /** Makes one job wait for a worker, if it is delayed. */
@@ -212,10 +203,6 @@ export class JobIndex {
     const ready = this.ready.first;
     const suspect = allowsSuspect ? this.suspects.first : undefined;
     return suspect !== undefined && (ready === undefined || compareStarts(suspect, ready) < 0) ? suspect : ready;
-  }
-
-  #hasAskedFor(askedAt: number): boolean {
-    return this.overdue.size > 0 && dueAtOf(this.overdue.first!) <= askedAt;
   }
 
   #move(job: StoredJob, list: SortedList<StoredJob>): void {

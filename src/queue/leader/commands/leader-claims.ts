@@ -109,7 +109,7 @@ export class LeaderClaims {
     const { claims, isStalled } = extensionOf(job);
     const isOverCrashLimit = isStalled && job.state!.crashes > maxCrashes && !this.#isScheduled(job);
     if (!isOverCrashLimit) this.#limits.countStart(now, rateLimit);
-    // Its delay is over, so it must not count as delayed if it comes back.
+    // A leader of release 0.6 may have left its delay, and it must not count as delayed if it comes back.
     const claim = { token, claimer, leaseMs, claimedAt: at, claims: claims + 1, delayMs: 0 };
     this.#writer.start(job, started(job, member, claim));
     link.grant(job, now + leaseMs);
