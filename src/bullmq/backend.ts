@@ -141,10 +141,11 @@ function assemble(
 ): { backend: IQueueBackend & EventEmitter; connection: Connection } {
   const { prefix = "bull" } = options;
   const connection = new Connection(lease, `${prefix}:${name}`, work === undefined ? failFastOf(options) : "never");
-  const backend = Object.assign(new BackendBase(connection, prefix, name), {
+  const base = new BackendBase(connection, prefix, name);
+  const backend = Object.assign(base, {
     ...reading(connection),
     ...changing(connection, work !== undefined),
-    ...working(connection, options, work?.worker),
+    ...working(connection, options, work?.worker, (error) => base.emit("error", error)),
     ...schedulers(connection),
     ...settings(connection),
     ...flows,

@@ -53,6 +53,7 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
         const ids = await client.addBulk(
           owner,
           entries.map(({ job, jobId }) => recordOf(job, jobId, group, now)),
+          () => connection.deadline.progressed(),
         );
         for (const [index, id] of ids.entries()) onJobAdded?.(index, id);
         return ids;

@@ -7,14 +7,13 @@ import type { Clock } from "./clock.js";
 
 /** Enough for a replica to restart, and less than the 30 s that Kubernetes waits by default. */
 export const closeWaitMs = 20_000;
-/** A job that has lost one call makes several more, and their waits must not add up. */
-const repeatedWaitMs = 1_000;
 
 /** The calls of one connection. They are given up if it is closing, and none of them makes progress. */
 export class CloseDeadline {
   readonly #clock: () => Clock;
   readonly #errorOf: () => Error;
   readonly #rejects = new Set<(error: unknown) => void>();
+  /** Undefined until the close begins. */
   #waitMs: number | undefined;
   #cancelTimer: (() => void) | undefined;
 
@@ -28,12 +27,18 @@ export class CloseDeadline {
     if (this.#waitMs === undefined) this.#restart(closeWaitMs);
   }
 
+  /** A replica has answered. */
+  progressed(): void {
+    if (this.#waitMs !== undefined) this.#restart(closeWaitMs);
+  }
+
   /** Settles like the call, unless that is given up first. */
   watch<Value>(call: Promise<Value>): Promise<Value> {
     return new Promise((resolve, reject) => {
       const end = (hasSucceeded: boolean): void => {
-        if (!this.#rejects.delete(reject) || this.#waitMs === undefined) return;
-        if (hasSucceeded || this.#rejects.size === 0) this.#restart(hasSucceeded ? closeWaitMs : this.#waitMs);
+        this.#rejects.delete(reject);
+        if (hasSucceeded) this.progressed();
+        else if (this.#rejects.size === 0) this.#cancelTimer?.();
       };
       this.#rejects.add(reject);
       if (this.#waitMs !== undefined && this.#rejects.size === 1) this.#restart(this.#waitMs);
@@ -58,7 +63,8 @@ export class CloseDeadline {
 
   #giveUp(): void {
     const error = this.#errorOf();
-    this.#waitMs = repeatedWaitMs;
+    // A job may make any number of further calls. The given-up ones are still sent, and restore the wait if they succeed.
+    this.#waitMs = 0;
     for (const reject of this.#rejects) reject(error);
     this.#rejects.clear();
   }

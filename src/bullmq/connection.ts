@@ -41,7 +41,7 @@ export class Connection {
   readonly #failFast: FailFast;
   readonly #reads = new Outage(needs.read);
   readonly #changes = new Outage(needs.change);
-  readonly #deadline = new CloseDeadline(
+  readonly deadline: CloseDeadline = new CloseDeadline(
     () => this.clock,
     () => this.#unansweredError(),
   );
@@ -110,7 +110,7 @@ export class Connection {
       // Always awaited, so that no call overtakes one from before the queue was open.
       const queue = await this.ready();
       if (queue.endpoint.group.changes.isEnded) throw connectionClosedError();
-      return await queue.endpoint.track(this.#deadline.watch(call(queue)));
+      return await queue.endpoint.track(this.deadline.watch(call(queue)));
     } finally {
       if (--this.#calls === 0) this.#onIdle?.();
     }
@@ -119,11 +119,6 @@ export class Connection {
   /** Like {@link use}, for a change that the application makes. `owner` is the one for the queue's client. */
   change<Value>(call: (queue: OpenQueue, owner: object) => Promise<Value>): Promise<Value> {
     return this.#call(this.#changes, call);
-  }
-
-  /** A worker waits for its jobs before it closes its connection, and their calls must not make that wait endless. */
-  expectClose(): void {
-    this.#deadline.begin();
   }
 
   /** Calls back once the peer runs, which may be at once. A connection that has closed by then never does. */
@@ -173,7 +168,7 @@ export class Connection {
 
   async #close(isForced: boolean): Promise<void> {
     this.#background.abort();
-    this.#deadline.begin();
+    this.deadline.begin();
     for (const cleanUp of this.#cleanUps.splice(0)) cleanUp();
     // The calls have already got the error of a queue that could not be opened. A start is awaited only for their sake.
     if (this.#queues !== undefined) await Promise.allSettled([this.#opening]);

@@ -93,7 +93,8 @@ export class Fetcher {
     this.#isInterrupted = isInterrupted;
     // A worker that closes calls this just before it sets its own `closing`.
     await undefined;
-    if (this.#worker === undefined ? isInterrupted : this.#worker.closing) this.#connection.expectClose();
+    // It then waits for its jobs before it closes its connection.
+    if (this.#worker === undefined ? isInterrupted : this.#worker.closing) this.#connection.deadline.begin();
     if (!this.#wantsJobs()) {
       this.#claims?.rest(this);
       for (const end of this.#errorPauses) end();

@@ -82,6 +82,7 @@ export function working(
   connection: Connection,
   options: Partial<WorkerOptions>,
   worker: BullWorker | undefined,
+  onError: (error: Error) => void,
 ): Pick<IQueueBackend, Methods> {
   const fetcher = new Fetcher(connection, options, worker);
 
@@ -94,7 +95,10 @@ export function working(
     try {
       return await connection.use(({ endpoint }) => finish(endpoint, String(jobId), token, how));
     } catch (error) {
-      if (error instanceof HearsayError && error.code === "timeout") unanswered.set(claim, error);
+      if (!(error instanceof HearsayError && error.code === "timeout")) throw error;
+      unanswered.set(claim, error);
+      // A worker that closes swallows the error.
+      onError(new HearsayError("storage", `the job ${JSON.stringify(jobId)} may run again, because ${error.message}`));
       throw error;
     }
   }

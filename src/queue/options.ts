@@ -152,7 +152,7 @@ export function replicaSettingsOf(
  * The limits of a replica in a data directory or for BullMQ. The heap must not refuse what a given `maxBytes` allows, so
  * it then limits only the number of jobs.
  *
- * @param shareBytes - see `HeapShare.maxBytes`
+ * @param shareBytes - see `HeapShare.ownBytes`
  */
 export function sharedLimitsOf(
   { maxJobs, maxBytes }: Pick<QueueOptions, "maxJobs" | "maxBytes">,

@@ -84,6 +84,14 @@ export class Replica implements OwnReplica, Tenant {
     return this.settings.sharesHeap;
   }
 
+  get stagedBytes(): number {
+    return this.leader?.stagedBytes ?? 0;
+  }
+
+  get followerShare(): number {
+    return this.leader?.followerShare ?? Number.POSITIVE_INFINITY;
+  }
+
   get allowance(): Allowance | undefined {
     return this.#heap.update(this);
   }
@@ -307,6 +315,7 @@ export class Replica implements OwnReplica, Tenant {
   #resign(): void {
     this.leader?.end();
     this.#writable.leader = undefined;
+    this.#heap.update(this);
   }
 
   #fileProgressed(): void {

@@ -38,6 +38,18 @@ test("a bulk keeps its place among the adds around it", async () => {
   expect(await until(queue.getRanges(["waiting"], 0, -1, true))).toEqual(added.flat().map(({ id }) => id));
 });
 
+test("concurrent small bulks and adds share their round trips, and each is accepted or refused whole", async () => {
+  const { network, until, cluster } = await virtualWorld();
+  const { queue } = await cluster({ maxJobs: 1_001 });
+  const begunAt = network.now;
+  const calls = jobsOf(400).flatMap(() => [queue.addBulk(jobsOf(2)), queue.add("job", 0)]);
+  const outcomes = await until(Promise.allSettled(calls));
+  expect(network.now - begunAt).toBeLessThan(100);
+  const added = outcomes.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
+  expect(await until(queue.getRanges(["waiting"], 0, -1, true))).toEqual(added.map(({ id }) => id));
+  expect(added).toHaveLength(1_001);
+});
+
 test.each(["leader", "producer"])("a crash of the %s at any moment leaves all jobs or none", async (victim) => {
   const outcomes = new Set<number>();
   for (let afterMs = 0; afterMs <= 60; afterMs += 4) {

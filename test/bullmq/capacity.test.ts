@@ -5,7 +5,7 @@ import { jobsOf, virtualWorld } from "./virtual-world.js";
 import { alone } from "./world.js";
 
 /** Its share holds about 38 of these jobs. */
-const smallHeap = 1_000_000;
+const smallHeap = 2_000_000;
 const mail = "x".repeat(10_000);
 
 async function fill(until, queue) {
@@ -83,6 +83,30 @@ test.each([
   await network.advance(1_000);
   expect(await fill(until, old)).toBeGreaterThan(30);
 });
+
+test.each([0, 1])(
+  "staged bulks count toward the smallest heap (replica %i), whatever their queues",
+  async (smallIndex) => {
+    const { network, until, start } = await virtualWorld();
+    const replicas = [];
+    for (const index of [0, 1])
+      replicas.push(await start({ store: true }, index === smallIndex ? 10 * smallHeap : undefined));
+    const [leader, client] = [replicas[0], await start()];
+    await until(leader.queue("old").addBulk(jobsOf(300, mail)));
+    await leader.worker("old").run(300, "completed");
+    const queues = ["a", "b", "c", "d"].map((name) => client.queue(name));
+    await until(Promise.all(queues.map((queue) => queue.add("job", 0))));
+    await expect(until(queues[0].addBulk(jobsOf(500, mail)))).rejects.toMatchObject({ code: "busy" });
+    expect(await until(leader.queue("old").getCompletedCount())).toBe(300);
+    const outcomes = Promise.allSettled(queues.map((queue) => queue.addBulk(jobsOf(300, mail))));
+    const { ownBytes } = replicas[smallIndex].heap;
+    for (let ms = 0; ms < 500; ms++) {
+      await network.advance(1);
+      for (const { heap } of replicas) expect(heap.usedBytes).toBeLessThan(1.2 * ownBytes);
+    }
+    expect((await until(outcomes)).filter(({ status }) => status === "fulfilled")).toHaveLength(1);
+  },
+);
 
 test("an explicit maxBytes is not limited by the heap", async () => {
   const { until, start } = await virtualWorld();

@@ -20,8 +20,26 @@ test.each(["crash", "freeze"] as const)(
     await until(worker.close());
     expect([await finishing, network.now - closedAt < closeWaitMs + 1_000]).toEqual(["timeout", true]);
     expect(client.warnings).toMatchObject([{ unsaved: { jobIds: [job.id] } }]);
+    expect(client.errors[0]!.message).toContain(`${job.id}" may run again`);
   },
 );
+
+test("the waits of a closing worker's calls do not add up", async () => {
+  const { network, until, start } = await virtualWorld();
+  const [store, client] = [await start(alone), await start()];
+  await until(store.queue().add("job", 0));
+  const { worker, next } = client.worker();
+  const job = await next();
+  network.freeze(store.peer);
+  const closedAt = network.now;
+  worker.getBackend().disconnectBlocking();
+  Object.assign(worker, { closing: Promise.resolve() });
+  for (let row = 0; row < 50; row++) await expect(until(job.updateProgress(row))).rejects.toThrow("given up");
+  expect(network.now - closedAt).toBeLessThan(closeWaitMs + 1_000);
+  network.thaw(store.peer);
+  await network.advance(10_000);
+  await until(job.updateProgress(50));
+});
 
 test("a close waits for a replica that returns in time", async () => {
   const { network, until, start } = await virtualWorld();

@@ -156,7 +156,7 @@ test("the options of a script end with it, apart from a raised limit", async () 
   expect(await world.until(api.mail.status())).toMatchObject({ copies: 2, maxJobs: 1, maxBytes: 2 ** 30 });
   await world.until(script.peer.drain());
   await world.until(api.mail.add("b"));
-  expect(await world.until(api.mail.status())).toMatchObject({ copies: 1, maxJobs: 838_860, maxBytes: 2 ** 30 });
+  expect(await world.until(api.mail.status())).toMatchObject({ copies: 1, maxJobs: 825_753, maxBytes: 2 ** 30 });
 });
 
 describe("a busy worker does not stall the API", () => {

@@ -2,13 +2,14 @@
 import { getHeapStatistics } from "node:v8";
 import { resourceLimits } from "node:worker_threads";
 
+const isDeno = "deno" in process.versions;
 const mebibyte = 1_048_576;
 /** The young generation of Node.js 24. Earlier versions have a smaller one. */
 const youngMaxBytes = 192 * mebibyte;
 
 function flags(): string[] {
   // Deno may not be allowed to read the environment, and ignores this variable.
-  const options = "deno" in process.versions ? undefined : process.env.NODE_OPTIONS;
+  const options = isDeno ? undefined : process.env.NODE_OPTIONS;
   return [options ?? "", ...process.execArgv];
 }
 
@@ -24,5 +25,8 @@ export function heapLimitBytes(): number {
       .matchAll(/--max[-_]old[-_]space[-_]size[= ](\d+)/g),
   ].at(-1)?.[1];
   const givenBytes = mebibyte * (Number(flag) || (resourceLimits?.maxOldGenerationSizeMb ?? 0));
-  return givenBytes > 0 && givenBytes < wholeBytes ? givenBytes : wholeBytes - Math.min(youngMaxBytes, wholeBytes / 16);
+  if (givenBytes > 0 && givenBytes < wholeBytes) return givenBytes;
+  // Other ways to set it are invisible. The young generation then keeps the size that it has from the machine's memory.
+  const memoryBytes = (isDeno ? 0 : process.constrainedMemory?.()) || Number.POSITIVE_INFINITY;
+  return wholeBytes - Math.min(youngMaxBytes, memoryBytes / 16, 0.6 * wholeBytes);
 }

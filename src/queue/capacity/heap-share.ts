@@ -10,6 +10,8 @@ import type { Store } from "../model/store.js";
 
 /** The rest is for the application, for calls in progress, and for the garbage collector. */
 const jobsShare = 0.4;
+/** What Node.js, Hearsay and BullMQ take before the first job, which matters in a small heap. */
+const baseBytes = 33_554_432;
 /** Events are only in memory, and any replica may drop them by itself. */
 const eventsShare = 1 / 16;
 /** History is evicted in steps of this part of the share, because dividing it visits every queue. */
@@ -23,6 +25,8 @@ const shareKey = Symbol.for("hearsay.queues.heap");
 
 /** How many bytes of a replica's heap one queue may take, by tier. History has a limit only while it must shrink. */
 export interface Allowance {
+  /** The whole share of that heap. */
+  readonly share: number;
   readonly pinned: number;
   readonly failed?: number | undefined;
   readonly completed?: number | undefined;
@@ -33,22 +37,27 @@ export interface Tenant {
   readonly store: Store;
   /** False if it has limits of its own. All of it then counts as pinned. */
   readonly sharesHeap: boolean;
+  /** What it holds outside of its store, and will soon have there. */
+  readonly stagedBytes: number;
+  /** The smallest share among the followers that it leads. */
+  readonly followerShare: number;
   /** Its leader must read its {@link Allowance} again. */
   allowanceChanged(): void;
 }
 
 type Use = Record<"pinned" | "failed" | "completed" | "events", number>;
-type HistoryLimits = Omit<Allowance, "pinned">;
+type HistoryLimits = Pick<Allowance, "failed" | "completed">;
 
 interface Account {
   use: Use;
+  followerShare: number;
   limits: HistoryLimits | undefined;
 }
 
 const noUse: Use = { pinned: 0, failed: 0, completed: 0, events: 0 };
 
-function useOf({ store, sharesHeap }: Tenant): Use {
-  const pinned = store.footprint("pinned").heapBytes;
+function useOf({ store, sharesHeap, stagedBytes }: Tenant): Use {
+  const pinned = store.footprint("pinned").heapBytes + stagedBytes;
   const failed = store.footprint("failed").heapBytes;
   const completed = store.footprint("completed").heapBytes;
   const events = store.events.bytes;
@@ -79,6 +88,7 @@ export class HeapShare {
   /** The total at the last division, while that has yet to bring it below the share. */
   #dividedAt = 0;
   #toldPinned = 0;
+  #followerShare = Number.POSITIVE_INFINITY;
 
   /** The share of this thread, or that of a virtual peer. */
   static of({ runner }: Schedule): HeapShare {
@@ -87,9 +97,17 @@ export class HeapShare {
     return Reflect.get(owner, shareKey);
   }
 
-  /** What the jobs of all queues may take. */
+  /** What this heap has for the jobs of all queues. */
+  get ownBytes(): number {
+    return Math.floor(jobsShare * (this.heapBytes - Math.min(baseBytes, this.heapBytes / 2)));
+  }
+
+  /**
+   * What they may take. A follower usually has all queues of this process, and learns of their growth too late to refuse
+   * it. So the share of a follower's smaller heap applies here too.
+   */
   get maxBytes(): number {
-    return Math.floor(jobsShare * this.heapBytes);
+    return Math.min(this.ownBytes, this.#followerShare);
   }
 
   get usedBytes(): number {
@@ -98,21 +116,32 @@ export class HeapShare {
   }
 
   enter(tenant: Tenant): void {
-    this.#accounts.set(tenant, { use: noUse, limits: undefined });
+    this.#accounts.set(tenant, { use: noUse, followerShare: Number.POSITIVE_INFINITY, limits: undefined });
   }
 
   leave(tenant: Tenant): void {
     const account = this.#accounts.get(tenant);
-    if (this.#accounts.delete(tenant)) this.#book(account!, noUse);
+    if (!this.#accounts.delete(tenant)) return;
+    this.#follow(account!, Number.POSITIVE_INFINITY);
+    this.#book(account!, noUse);
   }
 
   /** Takes in what a copy holds now. @returns undefined if it does not share the heap */
   update(tenant: Tenant): Allowance | undefined {
     const account = this.#accounts.get(tenant);
     if (account === undefined) return undefined;
+    this.#follow(account, tenant.sharesHeap ? tenant.followerShare : Number.POSITIVE_INFINITY);
     this.#book(account, useOf(tenant));
     if (!tenant.sharesHeap) return undefined;
-    return { pinned: Math.max(0, this.maxBytes - this.#total.pinned + account.use.pinned), ...account.limits };
+    const pinned = Math.max(0, this.maxBytes - this.#total.pinned + account.use.pinned);
+    return { share: this.ownBytes, pinned, ...account.limits };
+  }
+
+  #follow(account: Account, followerShare: number): void {
+    if (account.followerShare === followerShare) return;
+    account.followerShare = this.#followerShare = followerShare;
+    for (const other of this.#accounts.values())
+      this.#followerShare = Math.min(this.#followerShare, other.followerShare);
   }
 
   #book(account: Account, use: Use): void {

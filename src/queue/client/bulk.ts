@@ -1,9 +1,11 @@
 /** The sender's side of a bulk, whose jobs are added all together or not at all. */
+
 import type { Group } from "../group/group.js";
 import { formatOf } from "../group/members.js";
+import { addTo, type Footprint, footprintOf, noFootprint } from "../model/footprint.js";
 import { sourceOf, takePage } from "../model/pages.js";
 import { type JobRecord, latestFormat, nameOf } from "../model/records.js";
-import type { AddVerdicts, ArgsOf, BulkVerdicts, CommandName, ResultOf } from "../protocol/commands.js";
+import type { ArgsOf, BulkVerdicts, CommandName, ResultOf } from "../protocol/commands.js";
 import { lanes } from "../protocol/commands.js";
 import { errorOf } from "./errors.js";
 import type { JobNumbers } from "./job-numbers.js";
@@ -19,6 +21,20 @@ export interface BulkParts {
   readonly numbers: JobNumbers;
   /** Is called for each page that the leader has taken. */
   progressed(): void;
+}
+
+/** The key or ID of each job, or of its duplicate. `unsupported`: nothing was added, because the leader knows no bulks. */
+export type BulkResult = string[] | "unsupported";
+
+/** Whether the leader runs a release that knows no bulks. */
+export function hasOlderLeader({ leader }: Group): boolean {
+  return leader !== undefined && formatOf(leader) < latestFormat;
+}
+
+function leastOf(jobs: readonly JobRecord[]): Footprint {
+  const least = noFootprint();
+  for (const record of jobs) if (!record.key && record.dedupeKey === "") addTo(least, footprintOf({ record }));
+  return least;
 }
 
 /** Unwinds a bulk whose call has ended. */
@@ -42,15 +58,23 @@ export class Bulk {
   }
 
   /**
-   * @returns the key or ID of each job or of its duplicate, or undefined after {@link end}
+   * Its first command is queued before this returns.
+   *
+   * @returns undefined after {@link end}
    * @throws HearsayError as a rejection: `busy`, `failed`
    */
-  async send(): Promise<string[] | undefined> {
+  async send(): Promise<BulkResult | undefined> {
     const { group, numbers } = this.#parts;
     for (const job of this.#jobs) Object.assign(job, { seq: numbers.next() });
     try {
-      const isOlder = (): boolean => group.leader !== undefined && formatOf(group.leader) < latestFormat;
-      while (!(await (isOlder() ? this.#addInParts() : this.#addWhole())));
+      while (!(await this.#addWhole())) {
+        if (!hasOlderLeader(group)) continue;
+        if (!this.#isInDoubt) return "unsupported";
+        throw errorOf(group.queue, {
+          refusal: "failed",
+          reason: "a leader of release 0.6 can't tell whether the bulk was added",
+        });
+      }
       return this.#jobs.map((job) => this.#kept.get(job.seq) ?? nameOf(job));
     } catch (error) {
       if (!this.#isInDoubt) for (const { seq } of this.#jobs.toReversed()) numbers.giveBack(seq);
@@ -71,7 +95,8 @@ export class Bulk {
     const source = sourceOf(this.#jobs);
     for (let from = 0; ; ) {
       const page = takePage(source, this.#parts.group.pageBytes);
-      const args = { bulk, from, isInDoubt: this.#isInDoubt };
+      const least = from === 0 && source.first !== undefined ? leastOf(this.#jobs) : undefined;
+      const args = { bulk, from, least, isInDoubt: this.#isInDoubt };
       if (source.first === undefined) return this.#addLast(args, page);
       if ((await this.#command("stage", args, page)).refusal !== undefined) return false;
       from += page.length;
@@ -80,10 +105,10 @@ export class Bulk {
 
   async #addLast(args: ArgsOf<"addBulk">, page: readonly JobRecord[]): Promise<boolean> {
     this.#isInDoubt = true;
-    let { value } = await this.#command("addBulk", args, page, (isResent) => {
+    let { value, refusal } = await this.#command("addBulk", args, page, (isResent) => {
       this.#isInDoubt = args.isInDoubt || isResent;
     });
-    if (value === undefined) return false;
+    if (refusal !== undefined) return false;
     const wasInDoubt = this.#isInDoubt;
     this.#isInDoubt = true;
     const duplicates: BulkVerdicts["duplicates"][number][] = [];
@@ -98,24 +123,6 @@ export class Bulk {
       duplicates.flatMap(([seq, , isParked]) => (isParked ? [] : seq)),
       wasInDoubt,
     );
-    return true;
-  }
-
-  /** A leader of release 0.6 knows no bulks. It keeps the jobs before the first one that it refuses. */
-  async #addInParts(): Promise<boolean> {
-    const { group } = this.#parts;
-    this.#isInDoubt = true;
-    for (const source = sourceOf(this.#jobs); source.first !== undefined; ) {
-      let wasResent = false;
-      const { value } = await this.#command("add", {}, takePage(source, group.pageBytes), (isResent) => {
-        wasResent = isResent;
-      });
-      const { refused = {}, duplicates = {}, reasons = {} }: Partial<AddVerdicts> = value ?? {};
-      for (const [seq, name] of Object.entries(duplicates)) this.#kept.set(Number(seq), name);
-      await this.#release(Object.keys(refused).map(Number), wasResent);
-      for (const one of Object.values(refused))
-        if ("error" in one) throw errorOf(group.queue, { refusal: one.error, reason: reasons[one.error]! });
-    }
     return true;
   }
 

@@ -10,6 +10,7 @@ import type { OfJob } from "../protocol/commands.js";
 import { type ArgsOf, type CommandName, type LaneName, lanes, type ResultOf } from "../protocol/commands.js";
 import type { StreamPosition } from "../protocol/messages.js";
 import type { QueueCallOptions } from "../types.js";
+import { type BulkResult, hasOlderLeader } from "./bulk.js";
 import { errorOf, queueClosedError } from "./errors.js";
 import { Lane } from "./lane.js";
 import { PendingNotes } from "./pending-notes.js";
@@ -27,6 +28,9 @@ const callNames: { readonly [Name in CommandName]?: string } = {
   names: "list",
   erase: "obliterate",
 };
+
+/** The number of pending calls is limited. */
+const partJobs = 5_000;
 
 /** Options of {@link Client.command}. */
 export interface CommandOptions extends QueueCallOptions {
@@ -103,14 +107,34 @@ export class Client {
   /**
    * Adds all jobs or none. Its timeout begins again with each page.
    *
+   * @param progressed - is called for each page that the leader has taken
    * @returns the key or ID of each job, or of its duplicate
-   * @throws HearsayError like {@link add}
+   * @throws HearsayError as a rejection: like {@link add}
    */
-  addBulk(owner: object, jobs: readonly JobRecord[]): Promise<string[]> {
-    if (jobs.length === 0) return Promise.resolve([]);
+  async addBulk(owner: object, jobs: readonly JobRecord[], progressed: () => void): Promise<string[]> {
+    if (jobs.length === 0 || hasOlderLeader(this.#group)) return this.#addInParts(owner, jobs);
     const bytes = jobs.reduce((sum, job) => sum + recordBytes(job), 0);
     this.#producer.mustFit(bytes);
-    return this.wait(owner, "addBulk", {}, (wait, restart) => this.#producer.pushBulk(jobs, bytes, wait, restart));
+    const result = await this.wait<BulkResult>(owner, "addBulk", {}, (wait, restart) =>
+      this.#producer.pushBulk(jobs, bytes, wait, () => {
+        restart();
+        progressed();
+      }),
+    );
+    return result === "unsupported" ? this.#addInParts(owner, jobs) : result;
+  }
+
+  /** For a leader of release 0.6. The jobs before the first part with a refusal stay. */
+  async #addInParts(owner: object, jobs: readonly JobRecord[]): Promise<string[]> {
+    const names: string[] = [];
+    for (let start = 0; start < jobs.length; start += partJobs) {
+      const adds = jobs
+        .slice(start, start + partJobs)
+        .map(async (job) => this.add(owner, { ...job, seq: 0 }, {}, "name"));
+      await Promise.allSettled(adds);
+      names.push(...(await Promise.all(adds)));
+    }
+    return names;
   }
 
   /** For people: why calls do not succeed. */

@@ -54,7 +54,7 @@ export class Lane {
   /** @returns a function that gives the command up */
   push(name: CommandName, args: object, records: readonly QueueRecord[] | undefined, caller: Caller): () => void {
     const { jobMaxBytes, pageBytes, changes } = this.#group;
-    const bytes = carriesPages(name) ? pageBytes : itemBytes(args, records);
+    const bytes = Math.min(itemBytes(args, records), carriesPages(name) ? pageBytes : Number.POSITIVE_INFINITY);
     const pending = { command: { name, number: ++this.#lastNumber, args, records }, bytes, caller };
     if (changes.isEnded) caller.onEnd?.();
     else if (bytes <= jobMaxBytes) this.#pending.add(pending);

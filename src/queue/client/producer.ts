@@ -5,7 +5,7 @@ import type { Wait } from "../../api/scheduling/waiting.js";
 import type { Group } from "../group/group.js";
 import { idOf, type JobRecord, nameOf } from "../model/records.js";
 import type { AddVerdicts } from "../protocol/commands.js";
-import { Bulk } from "./bulk.js";
+import { Bulk, type BulkResult } from "./bulk.js";
 import { errorOf } from "./errors.js";
 import { heapBudget } from "./heap-budget.js";
 import { JobNumbers } from "./job-numbers.js";
@@ -29,10 +29,14 @@ interface PendingJob {
 interface PendingBulk {
   readonly bulk: Bulk;
   readonly bytes: number;
-  readonly wait: Wait<string[]>;
+  readonly wait: Wait<BulkResult>;
 }
 
-/** The producer of one process. It has one command under way at a time. */
+function sendBulk({ bulk, wait }: PendingBulk): Promise<void> {
+  return bulk.send().then((result) => result && wait.resolve(result), wait.reject);
+}
+
+/** The producer of one process. It has one page of jobs, or one larger bulk, under way at a time. */
 export class Producer {
   readonly #group: Group;
   readonly #lanes: { readonly add: Lane; readonly change: Lane };
@@ -59,7 +63,7 @@ export class Producer {
   }
 
   /** @param progressed - is called for each page that the leader has taken. @returns a function that ends the call */
-  pushBulk(jobs: readonly JobRecord[], bytes: number, wait: Wait<string[]>, progressed: () => void): () => void {
+  pushBulk(jobs: readonly JobRecord[], bytes: number, wait: Wait<BulkResult>, progressed: () => void): () => void {
     const bulk = new Bulk({ group: this.#group, lanes: this.#lanes, numbers: this.#numbers, progressed }, jobs);
     const stop = this.push({ bulk, bytes, wait });
     return () => {
@@ -91,30 +95,33 @@ export class Producer {
       // The size of a page is known only with the members.
       if (group.leader === undefined)
         await group.changes.until(() => group.leader !== undefined || this.#pending.size === 0);
-      const batch = group.changes.isEnded ? [] : this.#nextBatch();
-      if (!Array.isArray(batch))
-        await batch.bulk.send().then((names) => names && batch.wait.resolve(names), batch.wait.reject);
-      else if (batch.length > 0) await this.#send(batch);
-      else break;
+      const calls = group.changes.isEnded ? [] : this.#nextCalls();
+      if (calls.length === 0) break;
+      await Promise.all(calls.map((call) => (Array.isArray(call) ? this.#send(call) : sendBulk(call))));
       // In that turn, the callers that have just been resumed fill the next batch.
       await group.schedule.runner.nextTurn();
     }
     this.#isSending = false;
   }
 
-  #nextBatch(): PendingJob[] | PendingBulk {
-    const batch: PendingJob[] = [];
+  /** The next page of calls. Consecutive jobs share one command, and each bulk has its own. */
+  #nextCalls(): (PendingJob[] | PendingBulk)[] {
+    const calls: (PendingJob[] | PendingBulk)[] = [];
     let bytes = 0;
     for (const pending of this.#pending) {
-      if ("bulk" in pending) return batch.length === 0 ? pending : batch;
       // It waits for its withdrawal.
-      if (pending.job.seq > 0) continue;
+      if ("job" in pending && pending.job.seq > 0) continue;
       bytes += pending.bytes;
-      if (bytes > this.#group.pageBytes && batch.length > 0) break;
-      pending.job = { ...pending.job, seq: this.#numbers.next() };
-      batch.push(pending);
+      if (bytes > this.#group.pageBytes && calls.length > 0) break;
+      const last = calls.at(-1);
+      if ("bulk" in pending) calls.push(pending);
+      else {
+        pending.job = { ...pending.job, seq: this.#numbers.next() };
+        if (Array.isArray(last)) last.push(pending);
+        else calls.push([pending]);
+      }
     }
-    return batch;
+    return calls;
   }
 
   #send(whole: readonly PendingJob[]): Promise<void> {

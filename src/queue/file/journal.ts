@@ -165,7 +165,7 @@ export class Journal {
 
   /** Deletes the file of a queue that has nothing to keep, unless it is being written. Its descriptors are closed too. */
   deleteFile(): void {
-    if (this.#state !== "current" || this.#writing !== undefined || this.#pending.size > 0) return;
+    if (this.#state !== "current" || this.#writing !== undefined || this.position < this.appended) return;
     try {
       if (this.#locked?.delete === undefined) return;
       this.#locked.delete();

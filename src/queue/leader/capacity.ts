@@ -1,6 +1,6 @@
 /** Decides whether something fits into a queue, and evicts its history to make space. */
 import type { Allowance } from "../capacity/heap-share.js";
-import { addTo, type Footprint, noFootprint } from "../model/footprint.js";
+import { addTo, type Footprint, noFootprint, type Tier } from "../model/footprint.js";
 import type { QueueStatus } from "../types.js";
 import type { JobWriter } from "./job-writer.js";
 
@@ -112,7 +112,7 @@ export class Capacity {
   }
 
   /** Only the leader's options apply. So a follower's heap counts only if the leader has no limits of its own. */
-  #heapMax(tier: keyof Allowance): number {
+  #heapMax(tier: Tier): number {
     const own = this.#writer.term.replica.allowance;
     if (own === undefined) return unlimited;
     let least = own[tier] ?? unlimited;

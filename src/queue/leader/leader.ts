@@ -47,7 +47,7 @@ export class Leader implements Term {
   readonly #commands: CommandRequests;
   readonly #capacity: Capacity;
   readonly #bulks: Bulks;
-  readonly #ranges = new Ranges(this);
+  readonly #ranges: Ranges;
   readonly #events = new EventSource(this);
   readonly #exports = new ExportPages(this);
 
@@ -85,6 +85,7 @@ export class Leader implements Term {
         resolveKeyConflicts(writer);
       },
     });
+    this.#ranges = new Ranges(this);
     const admission = new Admission(writer, capacity);
     const claims = new LeaderClaims(writer, this.#scheduler, limits, retainer, capacity);
     const parts = { term: this, writer, capacity, limits, schedules, claims, admission, ranges: this.#ranges };
@@ -121,6 +122,18 @@ export class Leader implements Term {
 
   get isReplicated(): boolean {
     return this.#replication.isReplicated;
+  }
+
+  /** See `Tenant`. */
+  get stagedBytes(): number {
+    return this.#bulks.demand.heapBytes;
+  }
+
+  get followerShare(): number {
+    let least = Number.POSITIVE_INFINITY;
+    for (const { hasCopy, allowance } of this.#replication.links)
+      if (hasCopy) least = Math.min(least, allowance?.share ?? least);
+    return least;
   }
 
   write(record: QueueRecord): boolean {

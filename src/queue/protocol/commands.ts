@@ -2,6 +2,7 @@
  * The commands that a process can send to the leader. Many travel in one request. `job` is a job's key or ID.
  * Strings that can be large travel as records, because JSON could multiply their size.
  */
+import type { Footprint } from "../model/footprint.js";
 import type { JobKey, QueueRecord } from "../model/records.js";
 import type { Timing } from "../model/timing.js";
 import type { JobListState, QueueSettings, QueueStatus, RateLimit, Retention } from "../types.js";
@@ -128,15 +129,17 @@ export interface AddVerdicts {
 
 /** Where the jobs of a command belong. */
 export interface BulkPage {
-  /** Tells a sender's bulks apart. It has one under way at a time. */
+  /** Tells a sender's bulks apart. It stages one at a time. */
   readonly bulk: number;
   /** The index of the first job. */
   readonly from: number;
+  /** With the first of several pages: what the jobs take that can't be duplicates. A refusal then evicts no history. */
+  readonly least?: Footprint | undefined;
   /** Whether an earlier leader may have added the bulk. */
   readonly isInDoubt: boolean;
 }
 
-/** A page of the duplicates among the jobs of a bulk. */
+/** A page of the duplicates among the jobs of a bulk. There is none if it has no duplicates. */
 export interface BulkVerdicts {
   /** Each one's number, the name of the job that stays, and whether it is parked behind that one. */
   readonly duplicates: readonly (readonly [seq: number, name: string, isParked: boolean])[];

@@ -146,7 +146,7 @@ export class DirectoryStorage implements StoragePolicy {
   optionsOf({ requests, options: before }: QueueFacts): ReplicaOptions {
     const local = mergedOptions(requests.filter((request) => this.#isLocal(request)));
     const all = mergedOptions(requests);
-    const isRaised = (before.maxBytes ?? 0) > HeapShare.of(this.#hooks.schedule).maxBytes;
+    const isRaised = (before.maxBytes ?? 0) > HeapShare.of(this.#hooks.schedule).ownBytes;
     const limit = (name: "maxJobs" | "maxBytes"): number | undefined =>
       local[name] ?? all[name] ?? (isRaised && (before[name] ?? 0) > defaultLimits[name] ? before[name] : undefined);
     return {

@@ -202,7 +202,7 @@ export class StoredQueue {
 
   #settings(file: StoredFile | undefined): ReplicaSettings {
     const settings = replicaSettingsOf({ ...this.#options, store: true, file }, () => file!)!;
-    const limits = sharedLimitsOf(this.#options, HeapShare.of(this.#context.hooks.schedule).maxBytes);
+    const limits = sharedLimitsOf(this.#options, HeapShare.of(this.#context.hooks.schedule).ownBytes);
     return { ...settings, ...limits, needsHandover: this.#context.needsHandover };
   }
 

@@ -2,12 +2,11 @@
  * Answers a {@link Range} in pages. Its indexes shift whenever the list changes, so a later page could skip an item. So a
  * range of several pages is copied when its first page is read.
  */
+
 import type { Range, RangePage } from "../../protocol/commands.js";
 import type { Term } from "../../replication/term.js";
+import { BetweenPages } from "./between-pages.js";
 import { visitsMax } from "./selections.js";
-
-/** A copy keeps deleted jobs in memory, so it is dropped after this time without a request. */
-const unusedMs = 30_000;
 
 /** A list that a {@link Range} refers to. */
 export interface Indexed<Item> {
@@ -34,16 +33,17 @@ function copyOf<Item>({ total, slice }: Indexed<Item>, range: Range): Copy<Item>
 /** The ranges that are being read in one term. */
 export class Ranges {
   readonly #term: Term;
-  readonly #copies = new Map<string, { readonly copy: Copy<unknown>; cancelExpiry(): void }>();
+  readonly #copies: BetweenPages<Copy<unknown>>;
 
   constructor(term: Term) {
     this.#term = term;
+    this.#copies = new BetweenPages(term.group.schedule);
   }
 
   /** The first items of a range that fit into a page, and the range that remains. */
   page<Item>(list: Indexed<Item>, range: Range): RangePage & { items: Item[] } {
     const { group } = this.#term;
-    const kept = range.copy === undefined ? undefined : (this.#take(range.copy) as Copy<Item> | undefined);
+    const kept = range.copy === undefined ? undefined : (this.#copies.take(range.copy) as Copy<Item> | undefined);
     const copy = kept ?? copyOf(list, range);
     const from = kept === undefined ? 0 : range.start - copy.start;
     let bytes = 0;
@@ -58,19 +58,12 @@ export class Ranges {
     };
     if (from + items.length >= copy.items.length) return { ...page, rest: undefined };
     const name = kept === undefined ? group.newSession() : range.copy!;
-    this.#copies.set(name, { copy, cancelExpiry: group.schedule.after(unusedMs, () => this.#take(name)) });
+    this.#copies.keep(name, copy);
     const [start, end] = [copy.start + from + items.length, copy.start + copy.items.length - 1];
     return { ...page, rest: { start, end, isReversed: range.isReversed, copy: name } };
   }
 
   end(): void {
-    for (const name of this.#copies.keys()) this.#take(name);
-  }
-
-  #take(name: string): Copy<unknown> | undefined {
-    const kept = this.#copies.get(name);
-    kept?.cancelExpiry();
-    this.#copies.delete(name);
-    return kept?.copy;
+    this.#copies.end();
   }
 }
