@@ -3,11 +3,11 @@
 import { queueStorage } from "../api/data-directory.js";
 import { type ExtensionHooks, extensionKey } from "../api/extension.js";
 import type { Peer } from "../api/peer.js";
-import { heapLimitBytes } from "./capacity/heap-limit.js";
-import { HeapShare } from "./capacity/heap-share.js";
 import { heapBudget } from "./client/heap-budget.js";
 import { DiskFile } from "./file/disk-file.js";
 import { DiskFolder, type FolderOptions } from "./file/disk-folder.js";
+import { heapLimitBytes } from "./heap-limit.js";
+import { HeapShare } from "./model/heap-share.js";
 import { type OpenOptions, openQueue } from "./open-queue.js";
 import { DirectoryStorage } from "./storage/directory-storage.js";
 import type { Queue, QueueOptions } from "./types.js";

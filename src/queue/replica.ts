@@ -2,10 +2,10 @@
 
 import { HearsayError } from "../api/errors.js";
 import type { Writable } from "../core/writable.js";
-import { type Allowance, HeapShare, type Tenant } from "./capacity/heap-share.js";
 import type { StoredFile } from "./file/queue-folder.js";
 import type { Group } from "./group/group.js";
 import { Leader } from "./leader/leader.js";
+import { type Allowance, HeapShare, type Tenant } from "./model/heap-share.js";
 import type { StoredJob } from "./model/job-index.js";
 import { idOf } from "./model/records.js";
 import type { Store } from "./model/store.js";

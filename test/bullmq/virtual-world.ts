@@ -3,8 +3,8 @@ import { Queue, QueueEvents, Worker } from "bullmq";
 import { onTestFinished } from "vitest";
 import { type BackendOptions, createBackendFactory } from "../../src/bullmq/index.js";
 import { createTestNetwork, type StorageEvent } from "../../src/index.js";
-import { HeapShare } from "../../src/queue/capacity/heap-share.js";
 import { openQueue } from "../../src/queue/index.js";
+import { HeapShare } from "../../src/queue/model/heap-share.js";
 import { scheduleOf } from "../queue/world.js";
 
 export const jobsOf = (count: number, data: unknown = 0, optsOf = (_index: number) => ({})) =>

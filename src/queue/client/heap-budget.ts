@@ -2,7 +2,7 @@
  * Bounds the heap that pending calls take. A limit per queue can't do that: a process may have many queues, and its heap
  * may be small.
  */
-import type { HeapShare } from "../capacity/heap-share.js";
+import type { HeapShare } from "../model/heap-share.js";
 
 /** The promises, closures and timer of one call, as measured on Node.js 20. */
 const callBytes = 2_560;

@@ -1,6 +1,7 @@
 /** Decides whether something fits into a queue, and evicts its history to make space. */
-import type { Allowance } from "../capacity/heap-share.js";
+
 import { addTo, type Footprint, noFootprint, type Tier } from "../model/footprint.js";
+import type { Allowance } from "../model/heap-share.js";
 import type { QueueStatus } from "../types.js";
 import type { JobWriter } from "./job-writer.js";
 

@@ -1,5 +1,5 @@
 /** The requests between the processes of a queue, and their replies. Each is a JSON head and a page of records. */
-import type { Allowance } from "../capacity/heap-share.js";
+import type { Allowance } from "../model/heap-share.js";
 import type { History } from "../model/history.js";
 import { type JobKey, latestFormat, type QueueRecord } from "../model/records.js";
 import type { Packed } from "./batch.js";

@@ -1,7 +1,8 @@
 /** A replica's side of its sessions with the leader: it votes, lists its copy, and then takes the leader's changes. */
-import type { Allowance } from "../capacity/heap-share.js";
+
 import type { Group } from "../group/group.js";
 import { fits, isSentTo, whyOutdated, whyTooLarge } from "../group/members.js";
+import type { Allowance } from "../model/heap-share.js";
 import type { StoredJob } from "../model/job-index.js";
 import { type RecordSource, sourceOf, takeBulkPage } from "../model/pages.js";
 import type { JobKey, QueueRecord } from "../model/records.js";

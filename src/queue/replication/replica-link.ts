@@ -2,10 +2,10 @@
 
 import { broken } from "../../core/invariant.js";
 import type { Writable } from "../../core/writable.js";
-import type { Allowance } from "../capacity/heap-share.js";
 import { fits, isSentTo, type ReplicaMember, whyOutdated, whyTooLarge } from "../group/members.js";
 import { Backlog, type Change, recordsIn } from "../model/backlog.js";
 import { isForStandbys } from "../model/entries.js";
+import type { Allowance } from "../model/heap-share.js";
 import { compareHistories } from "../model/history.js";
 import { sourceOf, takeBulkPage, takePage } from "../model/pages.js";
 import { idOf, type JobKey, type JobRecord, type QueueRecord, recordOverheadBytes } from "../model/records.js";

@@ -1,8 +1,8 @@
 /** What the parts of a leader share, from its candidacy until it resigns. */
 
-import type { Allowance } from "../capacity/heap-share.js";
 import type { Condition } from "../group/condition.js";
 import type { Group } from "../group/group.js";
+import type { Allowance } from "../model/heap-share.js";
 import type { QueueRecord } from "../model/records.js";
 import type { ReplicaSettings } from "../options.js";
 import type { EvictedJobs, QueueTotals } from "../types.js";

@@ -3,11 +3,11 @@
 import type { ExtensionHooks } from "../../api/extension.js";
 import type { Peer } from "../../api/peer.js";
 import { backoffMs } from "../../core/timing/backoff.js";
-import { HeapShare } from "../capacity/heap-share.js";
 import { Endpoint } from "../endpoint.js";
 import { asLocked } from "../file/locked-storage.js";
 import { inUseMessage, type QueueFolder, type StoredFile } from "../file/queue-folder.js";
 import { erasedLabel } from "../model/entries.js";
+import { HeapShare } from "../model/heap-share.js";
 import { checkName, type ReplicaSettings, replicaSettingsOf, sharedLimitsOf } from "../options.js";
 import type { Replica } from "../replica.js";
 import type { ReplicaOptions, Requests } from "./requests.js";

@@ -6,7 +6,7 @@
  * give some back whenever the share is exceeded.
  */
 import type { Schedule } from "../../api/scheduling/schedule.js";
-import type { Store } from "../model/store.js";
+import type { Store } from "./store.js";
 
 /** The rest is for the application, for calls in progress, and for the garbage collector. */
 const jobsShare = 0.4;
