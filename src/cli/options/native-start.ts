@@ -26,8 +26,11 @@ export interface NativeOptions extends SecretOptions {
 
 /** Starts to listen, and does not join yet. Throws like {@link startPeer}. */
 export function startNative(contacts: Contacts, options: NativeOptions, more: PeerOptions = {}): Promise<StartedPeer> {
-  const { port, lastPort, host, advertise, network, history, tag: tags, observer, identity, preset } = options;
+  const { port, lastPort, advertise, network, history, tag: tags, observer, identity, preset } = options;
   const { maxPause: maxPauseMs = environment.maxPauseMs } = options;
+  // With a data directory, the default is loopback, which its processes in other containers can't reach. So a command takes
+  // the application's interface, but never its port.
+  const { host = contacts.dataDir === undefined ? undefined : environment.listen?.host } = options;
   const listen = given({ port, lastPort, host });
   const traits = given({ advertise, network, history, tags, observer, identity, preset, maxPauseMs });
   return startPeer({ ...contacts, listen, ...traits, ...secretOf(options), ...more });
