@@ -2,16 +2,22 @@
 import { closedError, HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
 import { guarded } from "../net/platform/process-warning.js";
+import {
+  adminTokenVariable,
+  checkDistinct,
+  type FoundToken,
+  type FoundTokens,
+  metricsTokenVariable,
+  tokenOfEnvironment,
+} from "../net/security/endpoint-tokens.js";
 import { tokenIn } from "../net/security/token.js";
 import { type PeerWatch, watches } from "../observe/peer-watch.js";
 import type { AdminOptions } from "./options.js";
 
-/** The variable with the default token, as for the command line. */
-export const tokenVariable = "HEARSAY_HTTP_TOKEN";
-
 /** The names of {@link AdminOptions}. */
 export const adminOptions = {
   token: true,
+  metricsToken: true,
   registry: true,
   onError: true,
 } as const satisfies Record<keyof AdminOptions, true>;
@@ -29,12 +35,21 @@ export function watchOf(peer: Peer): PeerWatch {
   return watch;
 }
 
-/** The token of the options, or else of the environment. @throws HearsayError `bad-option` */
-export function tokenOf({ token }: AdminOptions): string | undefined {
-  const given: unknown = token ?? (process.env[tokenVariable] || undefined);
-  if (given === undefined) return undefined;
-  if (typeof given !== "string") throw new HearsayError("bad-option", "token must be a string");
-  return tokenIn(given, token === undefined ? `the variable ${tokenVariable}` : "the options");
+/** The tokens of the options, or else of the environment. @throws HearsayError `bad-option` */
+export function tokensOf({ token, metricsToken }: AdminOptions): FoundTokens {
+  const tokens = {
+    admin: givenToken(token, "token", "the options") ?? tokenOfEnvironment(adminTokenVariable),
+    metrics:
+      givenToken(metricsToken, "metricsToken", "the option metricsToken") ?? tokenOfEnvironment(metricsTokenVariable),
+  };
+  checkDistinct(tokens);
+  return tokens;
+}
+
+function givenToken(given: unknown, name: string, place: string): FoundToken | undefined {
+  if (given === undefined || given === null) return undefined;
+  if (typeof given !== "string") throw new HearsayError("bad-option", `${name} must be a string`);
+  return { text: tokenIn(given, place) };
 }
 
 /** The option `onError`, or its default. @throws HearsayError `bad-option` */

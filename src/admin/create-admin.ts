@@ -4,9 +4,9 @@ import { HearsayError } from "../api/errors.js";
 import { checkNames, choice } from "../api/options/option-names.js";
 import type { Peer } from "../api/peer.js";
 import { createApplication } from "../http/application.js";
-import type { Access } from "../http/guard.js";
 import { peerSubject } from "../http/peer-subject.js";
-import { adminOptions, onErrorOf, tokenOf, tokenVariable, watchOf } from "./checks.js";
+import { adminTokenVariable, type FoundTokens, followTokens } from "../net/security/endpoint-tokens.js";
+import { adminOptions, onErrorOf, tokensOf, watchOf } from "./checks.js";
 import { type Fastify, mountInFastify } from "./fastify.js";
 import type { CreateAdminOptions } from "./options.js";
 import { registerMetrics } from "./register-metrics.js";
@@ -38,12 +38,14 @@ export function createAdmin(peer: Peer, options: CreateAdminOptions = {}): Admin
   const watch = watchOf(peer);
   checkNames(options, { auth: true, ...adminOptions });
   const { registry } = options;
-  const access = accessOf(options);
+  const tokens = requiredTokens(options);
   const onError = onErrorOf(options, watch);
   const unregister = registry === undefined ? () => {} : registerMetrics(peer, registry);
-  const application = createApplication(peerSubject({ peer, watch }), access, { registry, onError });
+  const followed = tokens && followTokens(tokens, (text) => watch.warn(text));
+  const application = createApplication(peerSubject({ peer, watch }), followed ?? "application", { registry, onError });
   const end = () => {
     unregister();
+    followed?.close();
     return application.close();
   };
   const stopWatching = watch.whenEnded(() => void end().catch(onError));
@@ -83,15 +85,16 @@ function slashed(url: string | undefined, mountedUrl: string | undefined): strin
   return url?.split("?")[0] === "/" && last ? `./${last}/` : undefined;
 }
 
-function accessOf(options: CreateAdminOptions): Access {
+/** Undefined if the application checks the requests. */
+function requiredTokens(options: CreateAdminOptions): FoundTokens | undefined {
   if (choice("auth", options.auth ?? "token", ["token", "application"]) === "application") {
-    if (options.token === undefined) return "application";
+    if (options.token === undefined && options.metricsToken === undefined) return undefined;
     throw new HearsayError("bad-option", 'a token has no effect with auth: "application"');
   }
-  const token = tokenOf(options);
-  if (token !== undefined) return { token };
+  const tokens = tokensOf(options);
+  if ((tokens.admin ?? tokens.metrics) !== undefined) return tokens;
   throw new HearsayError(
     "bad-option",
-    `anyone who can reach your server could read and publish: pass a token, or set ${tokenVariable}. If your own middleware handles authentication, pass auth: "application"`,
+    `anyone who can reach your server could read and publish: pass a token, or set ${adminTokenVariable}. If your own middleware handles authentication, pass auth: "application"`,
   );
 }

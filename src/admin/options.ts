@@ -5,9 +5,14 @@ import type { MetricsRegistry } from "../http/metrics-registry.js";
 export interface AdminOptions {
   /**
    * All requests need it, except those for `/healthz`, `/readyz` and the dashboard's files. At least 16 printable ASCII
-   * characters. Default: the variable `HEARSAY_HTTP_TOKEN`.
+   * characters. Default: the variable `HEARSAY_HTTP_TOKEN`, or the file in `HEARSAY_HTTP_TOKEN_FILE`.
    */
   readonly token?: string | undefined;
+  /**
+   * A second token, which opens only `/metrics`. Without `token`, the dashboard and the API are then closed. Default: the
+   * variable `HEARSAY_METRICS_TOKEN`, or the file in `HEARSAY_METRICS_TOKEN_FILE`.
+   */
+  readonly metricsToken?: string | undefined;
   /** A registry of prom-client. It gets the peer's metrics, and `/metrics` serves all that it has. */
   readonly registry?: MetricsRegistry | undefined;
   /** Called with errors inside the endpoint. Default: a warning of the peer, which its `logger` gets. */

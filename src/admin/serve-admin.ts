@@ -7,7 +7,8 @@ import type { Peer } from "../api/peer.js";
 import { isLoopback } from "../core/model/address.js";
 import { peerSubject } from "../http/peer-subject.js";
 import { startEndpoint } from "../http/server.js";
-import { adminOptions, onErrorOf, tokenOf, tokenVariable, watchOf } from "./checks.js";
+import { adminTokenVariable, followTokens } from "../net/security/endpoint-tokens.js";
+import { adminOptions, onErrorOf, tokensOf, watchOf } from "./checks.js";
 import type { ServeAdminOptions } from "./options.js";
 import { registerMetrics } from "./register-metrics.js";
 
@@ -34,18 +35,21 @@ export async function serveAdmin(peer: Peer, options: ServeAdminOptions = {}): P
   const watch = watchOf(peer);
   checkNames(options, { port: true, host: true, ...adminOptions });
   const { port = 0, host, registry } = options;
-  const token = tokenOf(options);
-  checkPlace(port, host, token);
+  const tokens = tokensOf(options);
+  checkPlace(port, host, (tokens.admin ?? tokens.metrics) !== undefined);
   const onError = onErrorOf(options, watch);
   const unregister = registry === undefined ? () => {} : registerMetrics(peer, registry);
-  const starting = startEndpoint(peerSubject({ peer, watch }), { port, host, token, registry, onError });
+  const { token, metricsToken, close: stopFollowing } = followTokens(tokens, (text) => watch.warn(text));
+  const starting = startEndpoint(peerSubject({ peer, watch }), { port, host, token, metricsToken, registry, onError });
   const endpoint = await starting.catch((error: unknown) => {
     unregister();
+    stopFollowing();
     throw error;
   });
   let closing: Promise<void> | undefined;
   const end = () => {
     unregister();
+    stopFollowing();
     closing ??= endpoint.close();
     return closing;
   };
@@ -57,12 +61,12 @@ export async function serveAdmin(peer: Peer, options: ServeAdminOptions = {}): P
   return { url: endpoint.url, port: endpoint.port, close, [Symbol.asyncDispose]: close };
 }
 
-function checkPlace(port: number, host: string | undefined, token: string | undefined): void {
+function checkPlace(port: number, host: string | undefined, hasToken: boolean): void {
   if (!Number.isInteger(port) || port < 0 || port > 65_535) {
     throw new HearsayError("bad-option", `port must be an integer from 0 to 65535, not ${JSON.stringify(port)}`);
   }
   if (host === undefined) return;
   if (typeof host !== "string" || host === "") throw new HearsayError("bad-option", "host must be an IP or a name");
-  if (token !== undefined || isLoopback(host)) return;
-  throw new HearsayError("bad-option", `other machines can reach ${host}: give a token, or set ${tokenVariable}`);
+  if (hasToken || isLoopback(host)) return;
+  throw new HearsayError("bad-option", `other machines can reach ${host}: give a token, or set ${adminTokenVariable}`);
 }

@@ -91,5 +91,6 @@ Environment variables. An option on the command line takes precedence:
   HEARSAY_NETWORK                  name of the network
   HEARSAY_MAX_PAUSE_MS             longest tolerated event-loop stall, in milliseconds
   HEARSAY_SECRET                   the network's secret: see hearsay secret --help
+  HEARSAY_SECRET_FILE              file with that secret, read again when it changes
   HEARSAY_TLS_CERT, HEARSAY_TLS_KEY, HEARSAY_TLS_CA
                                    files with certificates, instead of a secret`;

@@ -19,11 +19,19 @@ export interface GuardedRequest {
 /** A token, or a function that returns the current one. */
 export type Token = string | (() => string);
 
+/** The tokens of an endpoint. A route that neither opens is closed. */
+export interface Tokens {
+  /** The admin token, which opens everything. */
+  readonly token?: Token | undefined;
+  /** Opens only `/metrics`, so that a monitoring system can neither read payloads nor change anything. */
+  readonly metricsToken?: Token | undefined;
+}
+
 /**
  * Who may ask. `loopback`: whoever reaches a server that listens on loopback only. `application`: whoever the
  * application's own middleware lets through.
  */
-export type Access = "loopback" | "application" | { readonly token: Token };
+export type Access = "loopback" | "application" | Tokens;
 
 /** These paths need no token. They only tell whether the process works, and an orchestrator's probes have no token. */
 const openPaths: readonly string[] = ["/healthz", "/readyz"];
@@ -51,20 +59,24 @@ export class Guard {
    */
   check(request: GuardedRequest): void {
     if (this.#access === "loopback") checkName(request.headers.host);
-    else if (this.#access !== "application") this.#checkToken(request, this.#access.token);
+    else if (this.#access !== "application") this.#checkToken(request, this.#access);
     checkSite(request);
   }
 
-  #checkToken({ method, path, headers }: GuardedRequest, token: Token): void {
+  #checkToken({ method, path, headers }: GuardedRequest, { token, metricsToken }: Tokens): void {
     if (isOpen(path) || (isReading(method) && this.#isPublic(path))) return;
     const given = tokenOf(headers.authorization);
-    const digest = digestOf(typeof token === "string" ? token : token());
-    // Digests have the same length, so the comparison takes the same time for every token.
-    if (given !== undefined && timingSafeEqual(digestOf(given), digest)) return;
+    if (matches(given, token)) return;
+    const isForMetrics = matches(given, metricsToken);
+    if (isForMetrics && path === "/metrics") return;
+    let message = isForMetrics ? "this token opens only /metrics" : "this endpoint needs a token";
+    if (token === undefined && path !== "/metrics")
+      message = "this endpoint has no admin token, and serves only /metrics";
     // With Basic, browsers ask for a password. Only people who open an address need that: the dashboard has a form.
     const mode = headers["sec-fetch-mode"];
     const basic = mode === undefined || mode === "navigate" ? ', Basic realm="hearsay", charset="UTF-8"' : "";
-    throw new RequestFailure(401, "unauthorized", "this endpoint needs a token", {
+    // Also for the metrics token: after a 403, neither a browser nor the dashboard would ask for another one.
+    throw new RequestFailure(401, "unauthorized", message, {
       "WWW-Authenticate": `Bearer realm="hearsay"${basic}`,
     });
   }
@@ -72,6 +84,12 @@ export class Guard {
 
 function isReading(method: string): boolean {
   return method === "GET" || method === "HEAD";
+}
+
+function matches(given: string | undefined, token: Token | undefined): boolean {
+  if (given === undefined || token === undefined) return false;
+  // Digests have the same length, so the comparison takes the same time for every token.
+  return timingSafeEqual(digestOf(given), digestOf(typeof token === "string" ? token : token()));
 }
 
 function digestOf(token: string): Buffer {

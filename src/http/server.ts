@@ -5,20 +5,15 @@ import type { AddressInfo } from "node:net";
 import { isLoopback } from "../core/model/address.js";
 import { listen } from "../net/addresses/listen.js";
 import { type ApplicationOptions, createApplication } from "./application.js";
-import type { Token } from "./guard.js";
+import type { Tokens } from "./guard.js";
 import type { Subject } from "./subject.js";
 
 /** Options of {@link startEndpoint}. */
-export interface EndpointOptions extends ApplicationOptions {
-  /** IP or name to listen on. Default: loopback. */
+export interface EndpointOptions extends ApplicationOptions, Tokens {
+  /** IP or name to listen on. Default: loopback. All others need one of the tokens. */
   readonly host?: string | undefined;
   /** 0 takes any free port. */
   readonly port: number;
-  /**
-   * The token for all requests, except those for `/healthz`, `/readyz` and the dashboard's files. Required if other
-   * machines can reach the endpoint.
-   */
-  readonly token?: Token | undefined;
 }
 
 /** A running endpoint. */
@@ -43,9 +38,10 @@ const loopback = "127.0.0.1";
  * @throws ListenError if it can't listen there; RangeError if other machines could reach it without a token
  */
 export async function startEndpoint(subject: Subject, options: EndpointOptions): Promise<Endpoint> {
-  const { host = loopback, port, token } = options;
-  if (token === undefined && !isLoopback(host)) throw new RangeError(`an endpoint on ${host} needs a token`);
-  const application = createApplication(subject, token === undefined ? "loopback" : { token }, options);
+  const { host = loopback, port, token, metricsToken } = options;
+  const hasToken = (token ?? metricsToken) !== undefined;
+  if (!hasToken && !isLoopback(host)) throw new RangeError(`an endpoint on ${host} needs a token`);
+  const application = createApplication(subject, hasToken ? { token, metricsToken } : "loopback", options);
   const server = createServer(
     {
       headersTimeout: headersTimeoutMs,

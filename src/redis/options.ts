@@ -8,7 +8,10 @@ export interface RedisOptions {
   readonly host?: string | undefined;
   /** A Unix socket to listen on, instead of a port. The permissions of its file decide who may connect. */
   readonly path?: string | undefined;
-  /** What clients must give to `AUTH`: a text, or a file with one line. Default: `HEARSAY_REDIS_PASSWORD`, else none. */
+  /**
+   * What clients must give to `AUTH`: a text, or a file with one line. Default: `HEARSAY_REDIS_PASSWORD` or the file in
+   * `HEARSAY_REDIS_PASSWORD_FILE`, else none.
+   */
   readonly password?: string | { readonly file: string } | undefined;
   /** Makes the port speak only TLS, for `rediss://`. */
   readonly tls?: RedisTlsOptions | undefined;

@@ -98,7 +98,7 @@ function isLoopback(host: string): boolean {
 }
 
 async function passwordOf(given: RedisOptions["password"], warn: Settings["onWarning"]): Promise<string | undefined> {
-  const source = given ?? (process.env[passwordVariable]?.trim() || undefined);
+  const source = given ?? (await passwordOfEnvironment());
   if (source === undefined) return undefined;
   const password = typeof source === "string" ? source : (await readText("password", source.file)).trim();
   if (password === "") throw badOption("the Redis password is empty");
@@ -108,8 +108,19 @@ async function passwordOf(given: RedisOptions["password"], warn: Settings["onWar
     path: "give the password itself, or name its file with password: { file } or --redis-password-file",
     pem: 'use a random string, such as one from "hearsay secret"',
   };
-  checkCredential(password, given === undefined ? passwordVariable : "the Redis password", remedies, warn);
+  const isVariable = given === undefined && Boolean(process.env[passwordVariable]?.trim());
+  checkCredential(password, isVariable ? passwordVariable : "the Redis password", remedies, warn);
   return password;
+}
+
+/** Both variables may be set if they agree, because a container's entry point often copies the file into the other. */
+async function passwordOfEnvironment(): Promise<string | undefined> {
+  const fileVariable = `${passwordVariable}_FILE`;
+  const [text, file] = [passwordVariable, fileVariable].map((name) => process.env[name]?.trim() || undefined);
+  if (file === undefined) return text;
+  const stored = (await readText(`password in ${fileVariable}`, file)).trim();
+  if (text === undefined || text === stored) return stored;
+  throw badOption(`${passwordVariable} and ${fileVariable} have different passwords: set only one of them`);
 }
 
 /** The texts of a certificate and its key, which fit together. @throws HearsayError `bad-option` */

@@ -12,6 +12,7 @@ import {
   livenessOption,
   logLevelOption,
   messagesMax,
+  metricsTokenOption,
   presetOption,
   tokenOption,
 } from "../options/flags.js";
@@ -71,7 +72,8 @@ export function peerCommand(): Command {
     )
     .addOption(livenessOption("; only with --dialect classic (default: 13s)"))
     .addOption(httpOption("no dashboard"))
-    .addOption(tokenOption());
+    .addOption(tokenOption())
+    .addOption(metricsTokenOption());
   return withRedisFlags(command).addHelpText("after", peerExamples).action(action(runPeer));
 }
 
@@ -97,6 +99,7 @@ const onlyNative = [
   "identity",
   "preset",
   "http",
+  "metricsTokenFile",
 ] as const;
 
 /** Throws a {@link Failure} for options that have no effect in the chosen dialect. */

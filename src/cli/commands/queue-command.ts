@@ -6,6 +6,7 @@ import {
   day,
   httpOption,
   logLevelOption,
+  metricsTokenOption,
   portOption,
   presetOption,
   secondsOption,
@@ -128,6 +129,7 @@ function replicaCommand(): Command {
     .addOption(logLevelOption())
     .addOption(httpOption("no dashboard"))
     .addOption(tokenOption())
+    .addOption(metricsTokenOption())
     .action(lazyAction(async () => (await import("./queue/run-replica.js")).runReplica));
 }
 

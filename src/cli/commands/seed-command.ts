@@ -6,6 +6,7 @@ import {
   httpOption,
   interfaceOption,
   logLevelOption,
+  metricsTokenOption,
   networkOption,
   secretOptions,
   tokenOption,
@@ -31,6 +32,7 @@ export function seedCommand(): Command {
     )
     .addOption(httpOption("no dashboard"))
     .addOption(tokenOption())
+    .addOption(metricsTokenOption())
     .addHelpText("after", seedExamples)
     .action(lazyAction(async () => (await import("./seed/run-seed.js")).runSeed));
 }

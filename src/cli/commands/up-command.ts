@@ -2,7 +2,15 @@
 
 import { Command, Option } from "commander";
 import { lazyAction } from "../action.js";
-import { day, everyOption, httpOption, livenessOption, messagesMax, tokenOption } from "../options/flags.js";
+import {
+  day,
+  everyOption,
+  httpOption,
+  livenessOption,
+  messagesMax,
+  metricsTokenOption,
+  tokenOption,
+} from "../options/flags.js";
 import { basePortValue, countValue, durationValue, portValue } from "../options/values.js";
 
 /** `hearsay up`. */
@@ -48,6 +56,7 @@ export function upCommand(): Command {
     .addOption(httpOption("a free port"))
     .option("--no-http", "disable the dashboard")
     .addOption(tokenOption())
+    .addOption(metricsTokenOption())
     .addHelpText("after", upExamples)
     .action(lazyAction(async () => (await import("./up/run-up.js")).runUp));
 }

@@ -39,7 +39,7 @@ export function secretOptions(command: Command): Command {
   return command
     .option(
       "--secret-file <file>",
-      "file with the network's secret (default: the secret in the variable HEARSAY_SECRET)",
+      "file with the network's secret (default: the variable HEARSAY_SECRET_FILE, or the secret in HEARSAY_SECRET)",
     )
     .option("--tls-cert <file>", "PEM file with a certificate from your own CA; use it instead of a secret")
     .option("--tls-key <file>", "file with the private key of this certificate")
@@ -87,8 +87,15 @@ export function httpOption(defaultText: string): Option {
 /** `--http-token-file`. */
 export function tokenOption(): Option {
   const text =
-    "file with the authentication token for the dashboard and its API (default: the token in the variable HEARSAY_HTTP_TOKEN)";
+    "file with the authentication token for the dashboard and its API (default: the variable HEARSAY_HTTP_TOKEN_FILE, or the token in HEARSAY_HTTP_TOKEN)";
   return new Option("--http-token-file <file>", text);
+}
+
+/** `--metrics-token-file`. */
+export function metricsTokenOption(): Option {
+  const text =
+    "file with a token that opens only /metrics (default: the variable HEARSAY_METRICS_TOKEN_FILE, or the token in HEARSAY_METRICS_TOKEN)";
+  return new Option("--metrics-token-file <file>", text);
 }
 
 /** A time from 100 ms to a day, with a default in seconds. Its value is in milliseconds. */

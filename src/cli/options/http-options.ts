@@ -2,7 +2,16 @@
 import { isLoopback } from "../../core/model/address.js";
 import type { Endpoint } from "../../http/server.js";
 import type { Subject } from "../../http/subject.js";
-import { followTokenFile, readTokenFile, tokenIn } from "../../net/security/token.js";
+import {
+  adminTokenVariable,
+  checkDistinct,
+  type FoundToken,
+  type FoundTokens,
+  followTokens,
+  metricsTokenVariable,
+  tokenOfEnvironment,
+} from "../../net/security/endpoint-tokens.js";
+import { readTokenFile } from "../../net/security/token.js";
 import { exitToken } from "../exit-codes.js";
 import { Failure, usageFailure } from "../failure.js";
 import type { Output } from "../terminal/output.js";
@@ -15,36 +24,35 @@ export interface HttpAddress {
   readonly port: number;
 }
 
-/** Options of the endpoint. The token has no flag, because every user of the machine can read command lines. */
+/** Options of the endpoint. The tokens have no flags, because every user of the machine can read command lines. */
 export interface HttpOptions {
   /** False after `--no-http`. */
   readonly http?: HttpAddress | false;
   readonly httpTokenFile?: string;
+  readonly metricsTokenFile?: string;
 }
 
-/** Address and token of an endpoint. */
+/** Address and tokens of an endpoint. */
 export interface EndpointSettings extends HttpAddress {
-  readonly token: string | undefined;
-  /** The file of the token, which is read again when it changes. */
-  readonly tokenFile: string | undefined;
+  readonly tokens: FoundTokens;
 }
 
-const tokenVariable = "HEARSAY_HTTP_TOKEN";
-
-/** Address and token of the endpoint. Undefined without `--http`. Throws a {@link Failure} if a token is missing. */
-export async function endpointSettings({ http, httpTokenFile }: HttpOptions): Promise<EndpointSettings | undefined> {
+/** Address and tokens of the endpoint. Undefined without `--http`. Throws a {@link Failure} if a token is missing. */
+export async function endpointSettings(options: HttpOptions): Promise<EndpointSettings | undefined> {
+  const { http, httpTokenFile, metricsTokenFile } = options;
   if (http === undefined || http === false) {
     if (httpTokenFile !== undefined) throw usageFailure("--http-token-file has no effect without --http");
+    if (metricsTokenFile !== undefined) throw usageFailure("--metrics-token-file has no effect without --http");
     return undefined;
   }
-  const token = await readToken(httpTokenFile);
-  if (token === undefined && http.host !== undefined && !isLoopback(http.host)) {
-    const message = `--http ${http.host}: other machines can reach it, so it needs a token: give --http-token-file or ${tokenVariable}`;
+  const tokens = await findTokens(options).catch(failForToken);
+  if ((tokens.admin ?? tokens.metrics) === undefined && http.host !== undefined && !isLoopback(http.host)) {
+    const message = `--http ${http.host}: other machines can reach it, so it needs a token: give --http-token-file or ${adminTokenVariable}`;
     throw new Failure(message, exitToken);
   }
   // Loaded now, because loading would block a peer that is already running.
   await import("../../http/server.js");
-  return { ...http, token, tokenFile: httpTokenFile };
+  return { ...http, tokens };
 }
 
 /** Starts the endpoint. Undefined without an address. Throws if it can't listen. */
@@ -56,11 +64,10 @@ export async function openEndpoint(
   if (place === undefined) return undefined;
   const { startEndpoint } = await import("../../http/server.js");
   const onError = (error: unknown) => output.warning(`the admin endpoint failed: ${String(error)}`);
-  const { tokenFile, ...options } = place;
-  // The token file is polled until the command ends, which does not keep the process running.
-  const followed =
-    tokenFile === undefined ? undefined : followTokenFile(tokenFile, place.token!, (text) => output.warning(text));
-  return startEndpoint(await subjectOf(), { ...options, token: followed?.current ?? place.token, onError });
+  const { tokens, ...address } = place;
+  // The token files are polled until the command ends, which does not keep the process running.
+  const { token, metricsToken } = followTokens(tokens, (text) => output.warning(text));
+  return startEndpoint(await subjectOf(), { ...address, token, metricsToken, onError });
 }
 
 /** Prints the address of the endpoint. */
@@ -70,13 +77,24 @@ export function printEndpoint(endpoint: Endpoint | undefined, output: Output): v
   output.event("http", { url: endpoint.url });
 }
 
-/** The token of the file, or else of the environment. Throws a {@link Failure} if it can't be used. */
+/** The admin token of the file, or else of the environment. Throws a {@link Failure} if it can't be used. */
 export async function readToken(file: string | undefined): Promise<string | undefined> {
-  const variable = process.env[tokenVariable] ?? "";
-  try {
-    if (file !== undefined) return await readTokenFile(file);
-    return variable === "" ? undefined : tokenIn(variable, `the variable ${tokenVariable}`);
-  } catch (error) {
-    throw new Failure((error as Error).message, exitToken, error);
-  }
+  return (await findToken(file, adminTokenVariable).catch(failForToken))?.text;
+}
+
+async function findTokens({ httpTokenFile, metricsTokenFile }: HttpOptions): Promise<FoundTokens> {
+  const tokens = {
+    admin: await findToken(httpTokenFile, adminTokenVariable),
+    metrics: await findToken(metricsTokenFile, metricsTokenVariable),
+  };
+  checkDistinct(tokens);
+  return tokens;
+}
+
+async function findToken(file: string | undefined, variable: string): Promise<FoundToken | undefined> {
+  return file === undefined ? tokenOfEnvironment(variable) : { text: await readTokenFile(file), file };
+}
+
+function failForToken(error: Error): never {
+  throw new Failure(error.message, exitToken, error);
 }

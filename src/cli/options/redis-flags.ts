@@ -33,7 +33,7 @@ export function withRedisFlags(command: Command): Command {
     )
     .option(
       "--redis-password-file <file>",
-      "file with the password of Redis clients (default: the variable HEARSAY_REDIS_PASSWORD, else none)",
+      "file with the password of Redis clients (default: the variable HEARSAY_REDIS_PASSWORD_FILE, or the password in HEARSAY_REDIS_PASSWORD, else none)",
     )
     .option("--redis-tls-cert <file>", "certificate of the Redis port, which then requires TLS")
     .option("--redis-tls-key <file>", "private key of that certificate")

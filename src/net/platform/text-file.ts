@@ -1,5 +1,5 @@
 /** Reads text files that people write: secrets, certificates, seeds, tokens, scenarios. */
-import { createReadStream } from "node:fs";
+import { closeSync, createReadStream, openSync, readSync } from "node:fs";
 import { whenUnlocked } from "./file-locks.js";
 import { isDenial } from "./permissions.js";
 
@@ -38,11 +38,40 @@ export async function readFileBytes(path: string, maxBytes: number = defaultMaxB
     // One byte more than allowed shows that the file is too large. A pipe or a device has no size, and may never end.
     pieces = await whenUnlocked(() => createReadStream(path, { end: maxBytes }).toArray());
   } catch (error) {
-    // The system's error is not kept as the cause: it contains the path.
-    const code = isDenial(error) ? "ERR_ACCESS_DENIED" : ((error as NodeJS.ErrnoException).code ?? "unknown error");
-    throw new TextFileError(code, reasons[code] ?? code);
+    throw textFileError(error);
   }
-  const bytes = Buffer.concat(pieces);
+  return limited(Buffer.concat(pieces), maxBytes);
+}
+
+/**
+ * Like {@link readTextFile}, for a small file that a synchronous function needs.
+ *
+ * @throws {@link TextFileError}
+ */
+export function readTextFileSync(path: string, maxBytes: number): string {
+  const bytes = Buffer.alloc(maxBytes + 1);
+  let length = 0;
+  let file: number | undefined;
+  try {
+    file = openSync(path, "r");
+    for (let count = -1; count !== 0 && length < bytes.length; length += count) {
+      count = readSync(file, bytes, length, bytes.length - length, null);
+    }
+  } catch (error) {
+    throw textFileError(error);
+  } finally {
+    if (file !== undefined) closeSync(file);
+  }
+  return decodeText(limited(bytes.subarray(0, length), maxBytes));
+}
+
+/** The system's error is not kept as the cause: it contains the path. */
+function textFileError(error: unknown): TextFileError {
+  const code = isDenial(error) ? "ERR_ACCESS_DENIED" : ((error as NodeJS.ErrnoException).code ?? "unknown error");
+  return new TextFileError(code, reasons[code] ?? code);
+}
+
+function limited(bytes: Buffer, maxBytes: number): Buffer {
   if (bytes.length > maxBytes) throw new TextFileError("EFBIG", `too large; the limit is ${maxBytes} bytes`);
   return bytes;
 }

@@ -9,7 +9,7 @@ import { checkUsable, followCertificates, readCertificates, type TlsRole } from 
 import { trustCertificates } from "./certificate-trust.js";
 import { pollCredentials } from "./file-polling.js";
 import type { Identity } from "./keys.js";
-import type { Warn } from "./quotes.js";
+import { type Warn, warnOfQuotes } from "./quotes.js";
 import { checkRuntime } from "./runtime-support.js";
 import { authorityOf } from "./secret.js";
 import { readSecrets, secretIn } from "./secret-texts.js";
@@ -47,7 +47,8 @@ function withVariables(options: SecurityOptions): SecurityOptions {
   if ("tls" in options || "secret" in options) return options;
   // With `insecure`, ignoring an unreadable secret would send plaintext to other machines. So let Deno's denial throw.
   const read = options.insecure ? (name: string) => process.env[name] : readVariable;
-  const secret = read("HEARSAY_SECRET") || undefined;
+  const file = read("HEARSAY_SECRET_FILE")?.trim();
+  const secret = file ? { file } : read("HEARSAY_SECRET") || undefined;
   const { cert, key, ca } = tlsVariables(read);
   if (cert === undefined && key === undefined && ca === undefined) {
     return secret === undefined ? options : { ...options, secret };
@@ -56,7 +57,8 @@ function withVariables(options: SecurityOptions): SecurityOptions {
     throw new HearsayError("bad-option", "HEARSAY_TLS_CERT, HEARSAY_TLS_KEY and HEARSAY_TLS_CA must be given together");
   }
   if (secret === undefined) return { ...options, tls: { cert, key, ca } };
-  throw new HearsayError("bad-option", "HEARSAY_SECRET and HEARSAY_TLS_CERT are both set: choose one of the two");
+  const variable = file ? "HEARSAY_SECRET_FILE" : "HEARSAY_SECRET";
+  throw new HearsayError("bad-option", `${variable} and HEARSAY_TLS_CERT are both set: choose one of the two`);
 }
 
 /**
@@ -74,7 +76,9 @@ export async function securityOf(
 ): Promise<Security | undefined> {
   const options = withVariables(given);
   if ("tls" in options) return certifiedSecurity(options, identity, role);
-  const secrets = await secretsOf(options, "secret" in given ? "the secret" : "HEARSAY_SECRET", warn);
+  const secrets = await ("secret" in given
+    ? secretsOf(options, "the secret", warn)
+    : secretsOfVariables(options, warn));
   if (secrets === undefined) return undefined;
   checkRuntime("secret");
   const trustOf = async (texts: readonly string[]) => trustSecrets(identity, await Promise.all(texts.map(authorityOf)));
@@ -143,6 +147,20 @@ function follow(
       if (fault !== before) security.onTrouble?.({ type: "credentials", state: "unread", message });
     }
   });
+}
+
+/** Both variables may be set if they agree, because a container's entry point often copies the file into the other. */
+async function secretsOfVariables(options: SecurityOptions, warn?: Warn): Promise<readonly string[] | undefined> {
+  const { secret } = options;
+  if (typeof secret !== "object" || !("file" in secret)) return secretsOf(options, "HEARSAY_SECRET", warn);
+  warnOfQuotes(secret.file, "HEARSAY_SECRET_FILE", warn);
+  const secrets = await readSecrets(secret.file, warn, "HEARSAY_SECRET_FILE");
+  const text = readVariable("HEARSAY_SECRET");
+  if (!text || secrets.includes(secretIn(text, "HEARSAY_SECRET", warn))) return secrets;
+  throw new HearsayError(
+    "bad-option",
+    "HEARSAY_SECRET and HEARSAY_SECRET_FILE have different secrets: set only one of them",
+  );
 }
 
 async function secretsOf(options: SecurityOptions, place: string, warn?: Warn): Promise<readonly string[] | undefined> {

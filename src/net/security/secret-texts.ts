@@ -8,7 +8,7 @@ import type { Warn } from "./quotes.js";
 import { secretPrefix } from "./secret.js";
 
 const remedies: Remedies = {
-  path: "give the secret itself, or name its file with secret: { file } or --secret-file",
+  path: "give the secret itself, or name its file with secret: { file }, --secret-file or HEARSAY_SECRET_FILE",
   pem: 'use the option tls or --tls-cert for certificates, or a secret from "hearsay secret"',
 };
 
@@ -28,15 +28,17 @@ export function secretIn(text: string, place: string, warn?: Warn): string {
 /**
  * The secrets in a file, one on each line. Blank lines, comments (`#`) and the note of `hearsay secret` are ignored.
  *
+ * @param variable - the variable that names the file, if no option does
  * @throws HearsayError `bad-option` if the file can't be read, has no secret, or has public text
  */
-export async function readSecrets(file: string, warn?: Warn): Promise<readonly string[]> {
+export async function readSecrets(file: string, warn?: Warn, variable?: string): Promise<readonly string[]> {
   const name = String(file);
   const text = await readTextFile(file).catch(({ message }: Error) => {
+    const origin = variable === undefined ? "" : `, which ${variable} names,`;
     const fault =
       name.startsWith(secretPrefix) || hasKey(name)
-        ? "secret.file must be the name of a file, not the secret itself"
-        : `the secret's file ${shownFileName(name)} can't be read: ${message}`;
+        ? `${variable ?? "secret.file"} must be the name of a file, not the secret itself`
+        : `the secret's file ${shownFileName(name)}${origin} can't be read: ${message}`;
     throw new HearsayError("bad-option", fault);
   });
   const secrets = text.split("\n").flatMap((whole, index) => {

@@ -1,6 +1,6 @@
 /** The token of an admin endpoint: which texts are good enough, and the file that holds one. */
 import { HearsayError } from "../../api/errors.js";
-import { readTextFile, type TextFileError } from "../platform/text-file.js";
+import { readTextFile, readTextFileSync, type TextFileError } from "../platform/text-file.js";
 import { checkCredential } from "./credential.js";
 import { pollPeriodically } from "./file-polling.js";
 import { shownFileName } from "./key-text.js";
@@ -9,8 +9,11 @@ import { type Remedies, withoutOwnNote } from "./public-text.js";
 /** Shortest accepted token, in characters. Shorter ones can be guessed. */
 const tokenMinLength = 16;
 
+/** A request's headers have at most 16 KiB, so a larger file is not a token. */
+const tokenFileMaxBytes = 65_536;
+
 const remedies: Remedies = {
-  path: "give the token itself, or name its file with --http-token-file",
+  path: "give the token itself, or name its file with --http-token-file, --metrics-token-file or a variable that ends in _FILE",
   pem: 'use a random string, such as one from "hearsay secret"',
 };
 
@@ -33,11 +36,26 @@ export function tokenIn(text: string, place: string): string {
 
 /** The token in a file. @throws HearsayError `bad-option` if it can't be read, and like {@link tokenIn} */
 export async function readTokenFile(file: string): Promise<string> {
-  const text = await readTextFile(file).catch(({ code, message }: TextFileError) => {
-    const reason = code === "ENOENT" ? "there is no such file" : message;
-    throw new HearsayError("bad-option", `cannot read the token ${shownFileName(String(file))}: ${reason}`);
+  const text = await readTextFile(file).catch((error: TextFileError) => {
+    throw unreadable(shownFileName(String(file)), error);
   });
   return tokenIn(text, file);
+}
+
+/** Like {@link readTokenFile}. @param variable - the variable that names the file */
+export function readTokenFileSync(file: string, variable: string): string {
+  let text: string;
+  try {
+    text = readTextFileSync(file, tokenFileMaxBytes);
+  } catch (error) {
+    throw unreadable(`${shownFileName(file)}, which ${variable} names`, error as TextFileError);
+  }
+  return tokenIn(text, file);
+}
+
+function unreadable(name: string, { code, message }: TextFileError): HearsayError {
+  const reason = code === "ENOENT" ? "there is no such file" : message;
+  return new HearsayError("bad-option", `cannot read the token ${name}: ${reason}`);
 }
 
 /** The token of a file that is read again every few seconds. */

@@ -142,7 +142,8 @@ async function checkSecurity(
     return { security, isConfined: isConfined(given) };
   } catch (error) {
     if (error instanceof ExposedError) {
-      const remedy = "give the service the network's secret, in HEARSAY_SECRET or with --secret-file";
+      const remedy =
+        "give the service the network's secret, in HEARSAY_SECRET or HEARSAY_SECRET_FILE, or with --secret-file";
       findings.problem("security", { cause: "no-secret", text: `the service has no secret: ${error.danger}`, remedy });
     } else {
       const remedy = "correct the secret or the files. The service does not start with them";

@@ -8,8 +8,8 @@ const prefix = "HEARSAY_";
 
 /** The variables that describe a service, without their prefix. */
 const settings: readonly string[] = [
-  ...["DATA_DIR", "SEEDS", "PEERS", "LISTEN", "ADVERTISE", "NETWORK", "MAX_PAUSE_MS", "SECRET"],
-  ...["TLS_CERT", "TLS_KEY", "TLS_CA", "HTTP_TOKEN", "REDIS_PASSWORD"],
+  ...["DATA_DIR", "SEEDS", "PEERS", "LISTEN", "ADVERTISE", "NETWORK", "MAX_PAUSE_MS", "TLS_CERT", "TLS_KEY", "TLS_CA"],
+  ...["SECRET", "HTTP_TOKEN", "METRICS_TOKEN", "REDIS_PASSWORD"].flatMap((name) => [name, `${name}_FILE`]),
 ];
 const known: readonly string[] = [...settings, "DEBUG"].map((name) => prefix + name);
 

@@ -58,7 +58,7 @@ export async function runClassicPeer(options: PeerCommandOptions): Promise<numbe
   output.event("listening", { port: peer.port });
   if (options.insecure !== true) {
     // A user who has set one of these variables expects encryption.
-    const unused = ["HEARSAY_SECRET", "HEARSAY_TLS_CERT"].find((name) => process.env[name]);
+    const unused = ["HEARSAY_SECRET", "HEARSAY_SECRET_FILE", "HEARSAY_TLS_CERT"].find((name) => process.env[name]);
     if (unused !== undefined) output.warning(`the classic dialect is plain text: ${unused} is not used`);
     warnOfOpenPort(output, peer.port, place.host);
   }
