@@ -16,7 +16,10 @@ ENV NODE_ENV=production
 WORKDIR /hearsay
 COPY package.json LICENSE ./
 COPY --from=build /build/lib ./lib
+COPY deploy/app/shop.mjs ./example/
 RUN ln -s /hearsay/lib/cli/main.js /usr/local/bin/hearsay
+# For --data-dir or HEARSAY_DATA_DIR. Docker gives a new volume the owner of the directory that it is mounted on, or else root.
+RUN install -d -o 1000 -g 1000 -m 700 /var/lib/hearsay
 # The image's user `node`. Kubernetes checks `runAsNonRoot` by number.
 USER 1000
 # There is no HEALTHCHECK: /readyz answers only where --http is given. deploy/compose.yaml and deploy/kubernetes ask it.

@@ -7,6 +7,7 @@ has() { command -v "$1" > /dev/null; }
 packages=()
 # Network namespaces and NAT.
 has ip && has nft && has socat || packages+=(iproute2 nftables socat)
+has curl || packages+=(curl)
 has chromium || packages+=(chromium fonts-dejavu-core)
 # It checks the units in deploy/.
 has systemd-analyze || packages+=(systemd)

@@ -1,7 +1,9 @@
-# Three seeds and five peers on one machine. Once before the first start:
+# Three seeds and five peers on one machine. For an application with queues, start from app/compose.yaml.
+# Once before the first start:
 #
 #   docker build -t hearsay:0.7.0 .
 #   (umask 077; docker run --rm hearsay:0.7.0 secret > deploy/secret.txt); sudo chown 1000 deploy/secret.txt
+#   (umask 077; docker run --rm hearsay:0.7.0 secret > deploy/http-token.txt); sudo chown 1000 deploy/http-token.txt
 #   docker compose -f deploy/compose.yaml up
 x-hearsay: &hearsay
   image: hearsay:0.7.0
@@ -9,17 +11,19 @@ x-hearsay: &hearsay
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  secrets: [hearsay]
+  secrets: [hearsay, http-token]
   environment: &environment
     # One name for each deployment, so that two deployments never merge.
     HEARSAY_NETWORK: example-compose
+    HEARSAY_SECRET_FILE: /run/secrets/hearsay
+    HEARSAY_HTTP_TOKEN_FILE: /run/secrets/http-token
   healthcheck:
     test: [CMD, node, -e, "fetch('http://127.0.0.1:8080/readyz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
     interval: 10s
 
 x-seed: &seed
   <<: *hearsay
-  command: [seed, --port=5001, --secret-file=/run/secrets/hearsay, --http=8080]
+  command: [seed, --port=5001, --http=8080]
 
 services:
   seed1: *seed
@@ -27,7 +31,7 @@ services:
   seed3: *seed
   peer:
     <<: *hearsay
-    command: [peer, --port=7946, --subscribe=news, --secret-file=/run/secrets/hearsay, --http=8080]
+    command: [peer, --port=7946, --subscribe=news, --http=8080]
     environment:
       <<: *environment
       HEARSAY_SEEDS: seed1:5001,seed2:5001,seed3:5001
@@ -37,3 +41,5 @@ services:
 secrets:
   hearsay:
     file: ./secret.txt
+  http-token:
+    file: ./http-token.txt

@@ -1,4 +1,5 @@
-# An example application: peers that print what is published on `news`.
+# An application without volumes, next to seeds.yaml and queue.yaml. To run without those, use ../app/kubernetes.yaml.
+# This example prints what is published on `news`.
 # Replace the image and `args` with your program. The variables and the secret's file are the same for it.
 # This manifest has never run on a cluster. Try it in staging first.
 apiVersion: apps/v1
@@ -36,11 +37,8 @@ spec:
           image: hearsay:0.7.0
           args:
             - peer
-            - --port=7946
             - --subscribe=news
-            - --secret-file=/run/secrets/hearsay/secret
             - --http=0.0.0.0:8080
-            - --http-token-file=/run/secrets/hearsay/http-token
           env:
             # One name for each deployment, the same in all manifests. Namespaces share the cluster's IPs.
             - name: NAMESPACE
@@ -50,6 +48,13 @@ spec:
               value: example-$(NAMESPACE)
             - name: HEARSAY_SEEDS
               value: hearsay-seed-0.hearsay-seed:5001,hearsay-seed-1.hearsay-seed:5001,hearsay-seed-2.hearsay-seed:5001
+            # Variables instead of flags, so that `kubectl exec` can run `hearsay doctor` and the other commands.
+            - { name: HEARSAY_LISTEN, value: "7946" }
+            - { name: HEARSAY_SECRET_FILE, value: /run/secrets/hearsay/secret }
+            - { name: HEARSAY_HTTP_TOKEN_FILE, value: /run/secrets/hearsay/http-token }
+            - name: HEARSAY_METRICS_TOKEN
+              valueFrom:
+                secretKeyRef: { name: hearsay, key: metrics-token, optional: true }
           ports:
             - { name: hearsay, containerPort: 7946 }
             - { name: http, containerPort: 8080 }

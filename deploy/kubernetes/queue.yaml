@@ -66,10 +66,7 @@ spec:
             - --copies=2
             - --data-dir=/var/lib/hearsay
             - --drain-timeout=60s
-            - --port=7946
-            - --secret-file=/run/secrets/hearsay/secret
             - --http=0.0.0.0:8080
-            - --http-token-file=/run/secrets/hearsay/http-token
           env:
             # One name for each deployment, the same in all manifests. Namespaces share the cluster's IPs.
             - name: NAMESPACE
@@ -79,9 +76,23 @@ spec:
               value: example-$(NAMESPACE)
             - name: HEARSAY_SEEDS
               value: hearsay-seed-0.hearsay-seed:5001,hearsay-seed-1.hearsay-seed:5001,hearsay-seed-2.hearsay-seed:5001
+            # Variables instead of flags, so that `kubectl exec` can run `hearsay doctor` and the other commands.
+            - { name: HEARSAY_LISTEN, value: "7946" }
+            - { name: HEARSAY_SECRET_FILE, value: /run/secrets/hearsay/secret }
+            - { name: HEARSAY_HTTP_TOKEN_FILE, value: /run/secrets/hearsay/http-token }
+            - name: HEARSAY_METRICS_TOKEN
+              valueFrom:
+                secretKeyRef: { name: hearsay, key: metrics-token, optional: true }
           ports:
             - { name: hearsay, containerPort: 7946 }
             - { name: http, containerPort: 8080 }
+          # Reading a large file may take longer than the liveness probe allows. This waits for up to ten minutes.
+          # Not /healthz: that passes before the replica has begun to read.
+          startupProbe:
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 300
           livenessProbe:
             httpGet: { path: /healthz, port: http }
             timeoutSeconds: 5

@@ -51,9 +51,7 @@ spec:
           args:
             - seed
             - --port=5001
-            - --secret-file=/run/secrets/hearsay/secret
             - --http=0.0.0.0:8080
-            - --http-token-file=/run/secrets/hearsay/http-token
           env:
             # One name for each deployment, the same in all manifests. Namespaces share the cluster's IPs.
             - name: NAMESPACE
@@ -61,6 +59,12 @@ spec:
                 fieldRef: { fieldPath: metadata.namespace }
             - name: HEARSAY_NETWORK
               value: example-$(NAMESPACE)
+            # Variables instead of flags, so that `kubectl exec` can run `hearsay doctor` and the other commands.
+            - { name: HEARSAY_SECRET_FILE, value: /run/secrets/hearsay/secret }
+            - { name: HEARSAY_HTTP_TOKEN_FILE, value: /run/secrets/hearsay/http-token }
+            - name: HEARSAY_METRICS_TOKEN
+              valueFrom:
+                secretKeyRef: { name: hearsay, key: metrics-token, optional: true }
           ports:
             - { name: hearsay, containerPort: 5001 }
             - { name: http, containerPort: 8080 }

@@ -2,6 +2,7 @@
 #
 #   docker build -t hearsay:0.7.0 .
 #   (umask 077; docker run --rm hearsay:0.7.0 secret > deploy/secret.txt); sudo chown 1000 deploy/secret.txt
+#   (umask 077; docker run --rm hearsay:0.7.0 secret > deploy/http-token.txt); sudo chown 1000 deploy/http-token.txt
 #   docker compose -f deploy/redis/compose.yaml up
 #
 # Replace `listener` and `teller`. A program and its peer share a network namespace, so the Redis port stays on loopback.
@@ -18,16 +19,19 @@ x-pod: &pod
 
 x-peer: &peer
   image: hearsay:0.7.0
-  command: [peer, --port=7946, --redis=6379, --secret-file=/run/secrets/hearsay, --http=7947]
+  command: [peer, --port=7946, --redis=6379, --http=7947]
   environment:
     # One name for each deployment, so that two deployments never merge.
     HEARSAY_NETWORK: example-redis
     HEARSAY_PEERS: listener-pod:7946,teller-pod:7946
+    HEARSAY_SECRET_FILE: /run/secrets/hearsay
+    # The program shares the peer's loopback interface, and could otherwise read and purge the network's queues.
+    HEARSAY_HTTP_TOKEN_FILE: /run/secrets/http-token
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  secrets: [hearsay]
+  secrets: [hearsay, http-token]
   # Not /readyz: that needs another peer. Commands wait at the Redis port until the peer has joined.
   healthcheck:
     test: [CMD, node, -e, "fetch('http://127.0.0.1:7947/healthz').then(({ ok }) => process.exit(ok ? 0 : 1))"]
@@ -61,3 +65,5 @@ services:
 secrets:
   hearsay:
     file: ../secret.txt
+  http-token:
+    file: ../http-token.txt

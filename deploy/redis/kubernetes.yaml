@@ -34,12 +34,9 @@ spec:
           restartPolicy: Always
           args:
             - peer
-            - --port=7946
             - --redis=6379
-            - --secret-file=/run/secrets/hearsay/secret
             # The containers of a pod share their ports, and the program may want 8080.
             - --http=0.0.0.0:7947
-            - --http-token-file=/run/secrets/hearsay/http-token
           env:
             - name: NAMESPACE
               valueFrom:
@@ -49,6 +46,13 @@ spec:
               value: example-$(NAMESPACE)
             - name: HEARSAY_SEEDS
               value: hearsay-seed-0.hearsay-seed:5001,hearsay-seed-1.hearsay-seed:5001,hearsay-seed-2.hearsay-seed:5001
+            # Variables instead of flags, so that `kubectl exec` can run `hearsay doctor` and the other commands.
+            - { name: HEARSAY_LISTEN, value: "7946" }
+            - { name: HEARSAY_SECRET_FILE, value: /run/secrets/hearsay/secret }
+            - { name: HEARSAY_HTTP_TOKEN_FILE, value: /run/secrets/hearsay/http-token }
+            - name: HEARSAY_METRICS_TOKEN
+              valueFrom:
+                secretKeyRef: { name: hearsay, key: metrics-token, optional: true }
           ports:
             - { name: hearsay, containerPort: 7946 }
             - { name: hearsay-http, containerPort: 7947 }

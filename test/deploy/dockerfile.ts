@@ -9,6 +9,14 @@ interface Instruction {
   readonly rest: string;
 }
 
+/** A file or folder of this machine in the container. */
+export interface Mount {
+  readonly source: string;
+  readonly target: string;
+  /** Like a new named volume of Docker, it takes the owner and the mode of the target in the image, if that exists. */
+  readonly isNewVolume?: boolean;
+}
+
 /** What the script of {@link scriptOf} is to do. */
 export interface Steps {
   /** The folder that `COPY` takes from. */
@@ -16,7 +24,12 @@ export interface Steps {
   /** By stage, files or folders that its `RUN`s would make: they are copied to its work folder, and the `RUN`s are left out. */
   readonly ready: Readonly<Record<string, string>>;
   /** A file of this machine, and where the program finds it. */
-  readonly secret: readonly [file: string, path: string];
+  readonly secret?: readonly [file: string, path: string];
+  readonly mounts?: readonly Mount[];
+  /** Variables in addition to those of the image. */
+  readonly environment?: Readonly<Record<string, string>>;
+  /** Replaces the image's `ENTRYPOINT`. */
+  readonly entrypoint?: readonly string[] | undefined;
   /** What stands behind the image's name in `docker run`. */
   readonly command: readonly string[];
 }
@@ -34,17 +47,24 @@ stage() {
   folder=/
 }
 work() { folder=$1; mkdir -p "$root$folder"; }
-# Of a folder its content is copied, as Docker does.
+# As in Docker, a folder's content is copied, and a target that ends in a slash is created.
 copy() {
   local from=$1 to=$2
   case $to in /*) to="$root$to" ;; *) to="$root$folder/$to" ;; esac
+  case $to in */) mkdir -p "$to" ;; esac
   if [ -d "$from" ]; then mkdir -p "$to"; cp -a "$from/." "$to/"; else cp -a "$from" "$to"; fi
+}
+attach() {
+  if [ "$3" = true ] && [ -d "$root$2" ]; then chown --reference="$root$2" "$1"; chmod --reference="$root$2" "$1"; fi
+  if [ -d "$1" ]; then mkdir -p "$root$2"; fi
+  mount --bind "$1" "$root$2"
 }
 run() { chroot "$root" /bin/sh -c "cd '$folder' && $1" >&2; }
 `;
 
 /** A shell script for `unshare --mount`: builds the image, and becomes its program. */
-export function scriptOf(dockerfile: string, { context, ready, secret, command }: Steps): string {
+export function scriptOf(dockerfile: string, steps: Steps): string {
+  const { context, ready, secret, mounts = [], entrypoint, command } = steps;
   const lines: string[] = [prelude];
   const environment = ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"];
   let stage = "";
@@ -64,10 +84,15 @@ export function scriptOf(dockerfile: string, { context, ready, secret, command }
     const made = ready[stage];
     if (word === "WORKDIR" && made !== undefined) lines.push(`cp -a ${quoted(made)} "$root$folder/"`);
   }
-  const [file, path] = secret;
-  lines.push(`install -D -m 0444 ${quoted(file)} "$root${path}"`, 'mount -o remount,ro "$root"');
-  const program = [...environment, ...entry, ...command].map(quoted).join(" ");
-  const as = `setpriv --reuid=${user} --regid=${user} --clear-groups --inh-caps=-all`;
+  if (secret !== undefined) lines.push(`install -D -m 0444 ${quoted(secret[0])} "$root${secret[1]}"`);
+  for (const { source, target, isNewVolume = false } of mounts) {
+    lines.push(`attach ${quoted(source)} ${quoted(target)} ${isNewVolume}`);
+  }
+  lines.push('mount -o remount,ro "$root"');
+  for (const [name, value] of Object.entries(steps.environment ?? {})) environment.push(`${name}=${value}`);
+  const program = [...environment, ...(entrypoint ?? entry), ...command].map(quoted).join(" ");
+  // A change of user would clear the signal with which `unshare --kill-child` ends the program.
+  const as = `setpriv --reuid=${user} --regid=${user} --clear-groups --inh-caps=-all --pdeathsig=keep`;
   lines.push(`exec chroot "$root" ${as} env -i ${program}`);
   return lines.join("\n");
 }

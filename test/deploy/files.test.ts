@@ -10,6 +10,7 @@ import packageJson from "../../package.json" with { type: "json" };
 import { jobsMax, jobsMaxBytes } from "../../src/api/calls/caller.js";
 import { peerDefaults } from "../../src/index.js";
 import { tempFolder } from "../support/cleanup.js";
+import { objectsIn } from "./shipped.js";
 
 const folder = tempFolder();
 
@@ -69,13 +70,13 @@ describe("deploy/kubernetes", () => {
       ...Array(2).fill("Service"),
       ...Array(2).fill("StatefulSet"),
     ]);
-    expect(faultsOf(manifests)).toBe("");
+    expect(faultsOf([...manifests, ...objectsIn<Manifest>("deploy/app/kubernetes.yaml")])).toBe("");
     const [first, ...others] = manifests;
     expect(faultsOf([{ ...first!, spce: {} } as Manifest, ...others])).toContain(`'"spce"' does not exist`);
   });
 });
 
-test("deploy/compose.yaml is what the Compose specification allows", () => {
+test("the Compose files are what the Compose specification allows", () => {
   // The schema names its dialect and its parts in an old way, which Ajv refuses.
   const schema = JSON.parse(JSON.stringify(compose.composeSchema), (key, value) =>
     key === "$schema" || (key === "id" && typeof value === "string") ? undefined : value,
@@ -83,12 +84,13 @@ test("deploy/compose.yaml is what the Compose specification allows", () => {
   const validate = new Ajv2019({ strict: false, validateFormats: false }).compile(schema);
   const file = parse(readFileSync("deploy/compose.yaml", "utf8"), { merge: true });
   expect(validate(file), JSON.stringify(validate.errors)).toBe(true);
+  expect(validate(objectsIn("deploy/app/compose.yaml")[0]), JSON.stringify(validate.errors)).toBe(true);
   for (const service of Object.values(file.services))
     expect(service).toMatchObject({ environment: { HEARSAY_NETWORK: "example-compose" } });
 });
 
 test("every image is the one of this version", () => {
-  const names = ["compose.yaml", ...readdirSync("deploy/kubernetes").map((name) => `kubernetes/${name}`)];
+  const names = readdirSync("deploy", { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".yaml"));
   const images = names.flatMap((name) => [...readFileSync(`deploy/${name}`, "utf8").matchAll(/hearsay:\d+\.\S+/g)]);
   expect(new Set(images.map(([image]) => image))).toEqual(new Set([`hearsay:${packageJson.version}`]));
 });

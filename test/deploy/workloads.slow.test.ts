@@ -13,6 +13,7 @@ import { tempFolder } from "../support/cleanup.js";
 const folder = tempFolder();
 const objects = [
   ...readdirSync("deploy/kubernetes").map((name) => `kubernetes/${name}`),
+  "app/kubernetes.yaml",
   "redis/kubernetes.yaml",
   "redis/disruption-budget.yaml",
 ]

@@ -8,6 +8,7 @@ import { expect, test } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import packageJson from "../../package.json" with { type: "json" };
 import { until, Workshop } from "../cli/running.js";
+import { variablesOf } from "../deploy/shipped.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { freePorts } from "../support/ports.js";
 import { isInstalled } from "./redis-server.js";
@@ -86,8 +87,14 @@ test.runIf(isInstalled("redis-tools", "redis-cli", "--version"))(
       );
     // As in the Compose file, each peer finds itself in the list too.
     const env = { HEARSAY_PEERS: ports.map(([peer]) => `127.0.0.1:${peer}`).join() };
-    for (const [index, words] of [sidecar.args, composed["x-peer"].command].entries()) {
-      workshop.run([...local(words, ports[index]!), "--host=127.0.0.1"], undefined, env);
+    const peers = [
+      [sidecar.args, variablesOf(sidecar, {})],
+      [composed["x-peer"].command, composed["x-peer"].environment],
+    ];
+    for (const [index, [words, variables]] of peers.entries()) {
+      const names = Object.keys(variables).filter((name) => /_FILE$|_LISTEN$/.test(name));
+      const own = Object.fromEntries(names.map((name) => [name, local([variables[name]], ports[index]!)[0]]));
+      workshop.run([...local(words, ports[index]!), "--host=127.0.0.1"], undefined, { ...own, ...env });
     }
     for (const [, , http] of ports) {
       await expect.poll(async () => (await fetch(`http://127.0.0.1:${http}/readyz`)).status).toBe(200);
