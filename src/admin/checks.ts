@@ -2,6 +2,7 @@
 import { closedError, HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
 import { guarded } from "../net/platform/process-warning.js";
+import { readVariable } from "../net/platform/read-variable.js";
 import {
   adminTokenVariable,
   checkDistinct,
@@ -39,8 +40,10 @@ export function watchOf(peer: Peer): PeerWatch {
 export function tokensOf({ token, metricsToken }: AdminOptions): FoundTokens {
   const tokens = {
     admin: givenToken(token, "token", "the options") ?? tokenOfEnvironment(adminTokenVariable),
+    // A Deno program that passes `token` may have no access to variables. Without this token, /metrics is still guarded.
     metrics:
-      givenToken(metricsToken, "metricsToken", "the option metricsToken") ?? tokenOfEnvironment(metricsTokenVariable),
+      givenToken(metricsToken, "metricsToken", "the option metricsToken") ??
+      tokenOfEnvironment(metricsTokenVariable, readVariable),
   };
   checkDistinct(tokens);
   return tokens;

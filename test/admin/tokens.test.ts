@@ -7,7 +7,7 @@ import { routesFor } from "../../src/http/routes.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { Workshop } from "../cli/running.js";
 import { startTestPeer } from "../support/api/loopback.js";
-import { tempFolder } from "../support/cleanup.js";
+import { atEnd, tempFolder } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
 
 const [token, metricsToken] = [createSecret(), createSecret()];
@@ -90,6 +90,21 @@ test.each<[string, CreateAdminOptions, Record<string, string>]>([
     code: "bad-option",
     message: expect.stringContaining(message),
   });
+});
+
+test("where the runtime denies access to variables, an endpoint starts only if it is given its token", async () => {
+  const peer = await startPeer();
+  const { env } = process;
+  process.env = new Proxy(env, {
+    get(_target, name: string) {
+      if (String(name).startsWith("HEARSAY_")) throw new Error(`Requires env access to ${name}`);
+      return env[name];
+    },
+  });
+  atEnd(() => (process.env = env));
+  const admin = createAdmin(peer, { token });
+  expect((await admin.fetch(new Request("http://localhost/metrics"))).status).toBe(401);
+  await expect(serveAdmin(peer)).rejects.toThrow("Requires env access to HEARSAY_HTTP_TOKEN");
 });
 
 test("a command takes the metrics token from a file, and refuses one that is the admin token", async () => {

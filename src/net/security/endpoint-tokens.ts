@@ -34,11 +34,15 @@ export interface FollowedTokens {
  * The token in a variable, or in the file that `<variable>_FILE` names. Both may be set if they agree, because a
  * container's entry point often copies the file into the variable.
  *
+ * @param read - by default, Deno's denial throws, because an ignored admin token would leave the endpoint open
  * @throws HearsayError `bad-option`
  */
-export function tokenOfEnvironment(variable: string): FoundToken | undefined {
+export function tokenOfEnvironment(
+  variable: string,
+  read: (name: string) => string | undefined = (name) => process.env[name],
+): FoundToken | undefined {
   const fileVariable = `${variable}_FILE`;
-  const [value, file] = [process.env[variable], process.env[fileVariable]?.trim()];
+  const [value, file] = [read(variable), read(fileVariable)?.trim()];
   const text = value ? tokenIn(value, `the variable ${variable}`) : undefined;
   if (!file) return text === undefined ? undefined : { text };
   warnOfQuotes(file, fileVariable);
