@@ -20,8 +20,8 @@ export interface Admin {
   /** For Hono and other servers of the Fetch standard: `app.mount("/hearsay", admin.fetch)`. */
   readonly fetch: (request: Request, bindings?: unknown) => Promise<Response>;
   /**
-   * Ends the event streams of open dashboards, which a closing server would wait for. Afterwards, only the health checks
-   * are served. The end of the peer does the same.
+   * Ends the event streams of open dashboards, which a closing server of Bun or Deno would wait for. Afterwards, only
+   * the health checks are served. The end of the peer does the same.
    */
   readonly close: () => Promise<void>;
 }
@@ -67,7 +67,7 @@ export function createAdmin(peer: Peer, options: CreateAdminOptions = {}): Admin
     async fetch(request, bindings) {
       const { incoming } = (bindings ?? {}) as { readonly incoming?: IncomingMessage };
       const location = slashed(new URL(request.url).pathname, incoming?.url);
-      if (location === undefined) return application.fetch(request);
+      if (location === undefined) return application.fetch(request, incoming);
       return new Response(null, { status: 307, headers: { Location: location } });
     },
     close,

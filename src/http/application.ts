@@ -1,11 +1,13 @@
 /** Answers the requests of an admin endpoint. The server is that of `server.ts`, or one of the user's application. */
 
+import type { IncomingMessage } from "node:http";
 import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
 import { type Context, Hono } from "hono";
 import { compress } from "hono/compress";
 import { now } from "../net/platform/clock.js";
 import { version } from "../observe/version.js";
+import { endWithServer, isServerClosing } from "./closing-server.js";
 import dashboardFiles from "./dashboard-files.js";
 import { EventStream, type StreamLimits, streamLimits } from "./event-stream.js";
 import { firstPage } from "./first-page.js";
@@ -41,14 +43,14 @@ export interface ApplicationOptions {
 export interface Application {
   /** Answers a request of `node:http`. */
   readonly listener: ReturnType<typeof getRequestListener>;
-  /** Answers a request of the Fetch standard. */
-  fetch(request: Request): Promise<Response>;
+  /** Answers a request of the Fetch standard. @param source - the request of `node:http` that it was made from */
+  fetch(request: Request, source?: IncomingMessage): Promise<Response>;
   /** Ends the event streams. Afterwards, all paths but the health checks answer 503. */
   close(): Promise<void>;
 }
 
-/** Only requests of `node:http` have bindings. */
-type Env = { Bindings: Partial<HttpBindings> };
+/** Only requests of `node:http` have bindings. A `source` is not read, because the application's framework may have. */
+type Env = { Bindings: Partial<HttpBindings> & { source?: IncomingMessage | undefined } };
 
 /** Pages may load files from here only, and may not be put into frames. */
 const pagePolicy = [
@@ -87,7 +89,7 @@ export function createApplication(subject: Subject, access: Access, options: App
   return {
     // `hostname` is for probes of HTTP/1.0, which send no Host.
     listener: getRequestListener(application.fetch, { overrideGlobalObjects: false, hostname: "localhost" }),
-    fetch: async (request) => application.fetch(request, {}),
+    fetch: async (request, source) => application.fetch(request, { source }),
     async close() {
       stream.close();
       measuring?.close();
@@ -109,6 +111,13 @@ function makeApplication(
     description ??= describeRoutes(routes, services.version);
     return description;
   };
+  application.use(async (context, next) => {
+    const source = sourceOf(context);
+    const wasClosing = isServerClosing(source);
+    await next();
+    if (source?.httpVersionMajor === 1 && (wasClosing || isServerClosing(source)))
+      context.header("Connection", "close");
+  });
   application.use(async (context, next) => {
     for (const [name, value] of Object.entries(safety)) context.header(name, value);
     context.header("Cache-Control", "no-store");
@@ -175,11 +184,17 @@ function streamAnswer(stream: EventStream, query: unknown, context: Context<Env>
   const { outgoing } = context.env;
   if (outgoing !== undefined) {
     stream.open(outgoing, request);
+    endWithServer(sourceOf(context), outgoing);
     return RESPONSE_ALREADY_SENT;
   }
   const streamed = new StreamedResponse(context.req.raw.signal);
   stream.open(streamed, request);
+  endWithServer(sourceOf(context), streamed);
   return streamed.response;
+}
+
+function sourceOf({ env }: Context<Env>): IncomingMessage | undefined {
+  return env.incoming ?? env.source;
 }
 
 /** Requests of HTTP/2 and of the Fetch standard may name their host in the URL alone. */

@@ -1,6 +1,7 @@
 /** The admin endpoint inside the real Express, Fastify and Hono. */
-import { createServer, type Server } from "node:http";
-import type { AddressInfo } from "node:net";
+import { once } from "node:events";
+import { createServer, request, type Server } from "node:http";
+import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import express from "express";
 import { fastify } from "fastify";
@@ -118,6 +119,51 @@ describe.each(Object.keys(servers))("in %s", (name) => {
     expect([ready.status, (await json(ready)).reasons]).toEqual([503, ["it is closed"]]);
     expect([(await get("/healthz")).status, (await get("/metrics")).status]).toEqual([200, 503]);
   });
+});
+
+const listeners = {
+  "node:http": (admin: Admin) => admin.handler,
+  Express: (admin: Admin) => express().use(admin.handler),
+  Hono: (admin: Admin) =>
+    getRequestListener(new Hono().mount("/", admin.fetch).fetch, { overrideGlobalObjects: false }),
+};
+
+describe.each(Object.entries(listeners))("a closing server of %s", (_name, listenerOf) => {
+  async function started() {
+    const [peer] = await linkedPeers(1);
+    // Otherwise the server would end an idle connection by itself.
+    const server = createServer({ keepAliveTimeout: 0 }, listenerOf(createAdmin(peer!, { token })));
+    const origin = `http://127.0.0.1:${await served(server)}`;
+    return { server, origin, close: () => new Promise((resolve) => server.close(resolve)) };
+  }
+
+  test("does not wait for an event stream", async () => {
+    const { origin, close } = await started();
+    const stream = await fetch(`${origin}/api/v1/events`, { headers: bearer });
+    const reading = Promise.allSettled([stream.text()]);
+    expect([stream.status, await close()]).toEqual([200, undefined]);
+    await reading;
+  });
+
+  test("answers a request that is under way, and then closes its connection, which a page would keep using", async () => {
+    const { server, origin, close } = await started();
+    await fetch(`${origin}/healthz`);
+    const headers = { ...bearer, ...asJson, Connection: "keep-alive" };
+    const sending = request(`${origin}/api/v1/queues/pause`, { method: "POST", headers });
+    sending.write("{");
+    await once(server, "request");
+    const closing = close();
+    const [response] = await once(sending.end('"queue":"none"}'), "response");
+    expect([response.resume().statusCode, response.headers.connection]).toEqual([404, "close"]);
+    await closing;
+  });
+});
+
+test("a server that is handed its connections is not taken for a closing one", async () => {
+  const [peer] = await linkedPeers(1);
+  const server = createServer(createAdmin(peer!, { token }).handler);
+  const port = await serve(createTcpServer((socket) => server.emit("connection", socket)));
+  expect((await fetch(`http://127.0.0.1:${port}/healthz`)).headers.get("connection")).toBe("keep-alive");
 });
 
 test("an open dashboard does not keep Fastify from closing", async () => {
