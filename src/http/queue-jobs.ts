@@ -1,6 +1,15 @@
 /** Jobs as the admin endpoint shows them: without their headers, and with only the start of each large value. */
+import { isUtf8 } from "node:buffer";
+import type { Peer } from "../api/peer.js";
 import type { FailedJob, JobInfo } from "../queue/index.js";
-import { type FailedJobAnswer, type JobAnswer, payloadPreviewBytes } from "./schemas.js";
+import { errorCharactersMax } from "../queue/model/records.js";
+import {
+  type FailedJobAnswer,
+  type JobAnswer,
+  type JobPayloadAnswer,
+  type PeerRef,
+  payloadPreviewBytes,
+} from "./schemas.js";
 
 /** One page of a listing. */
 export async function jobPage<Job, Answer>(
@@ -22,20 +31,38 @@ export function failedJobOf({ id, attempts, error, addedAt, failedAt, payload }:
   return { id, attempts, error, addedAt, failedAt, ...previewOf(payload) };
 }
 
+/** A queue knows a process only by the id of its peer. The address is empty once the directory has forgotten it. */
+export function peerRefsOf(peer: Peer): (id: string) => PeerRef {
+  const addresses = new Map<string | undefined, string>(peer.peers().map(({ id, address }) => [id, address]));
+  return (id) => ({ id, name: null, address: addresses.get(id) ?? "" });
+}
+
+/** A job's whole payload. */
+export function payloadAnswerOf({ payload }: JobInfo): JobPayloadAnswer {
+  const bytes = Buffer.from(payload);
+  return isUtf8(bytes) ? { text: bytes.toString(), base64: null } : { text: null, base64: bytes.toString("base64") };
+}
+
 /** A job in any state. */
-export function jobAnswerOf(job: JobInfo): JobAnswer {
-  const { id, key = null, state, priority, attempts, addedAt, dueAt = null, finishedAt = null, error = null } = job;
+export function jobAnswerOf(job: JobInfo, peerRefOf: (id: string) => PeerRef): JobAnswer {
+  const { id, key = null, name = null, state, priority, attempts, maxAttempts, error, worker } = job;
+  const { addedAt, dueAt = null, startedAt = null, finishedAt = null } = job;
   const json = (value: unknown): string | null => (value === undefined ? null : shortened(JSON.stringify(value)));
   return {
     id,
     key,
+    name,
     state,
     priority,
     attempts,
+    maxAttempts,
     addedAt,
     dueAt,
+    startedAt,
     finishedAt,
-    error,
+    worker: worker === undefined ? null : peerRefOf(worker),
+    // BullMQ's workers store longer ones while a job is retried.
+    error: error?.slice(0, errorCharactersMax) ?? null,
     progress: json(job.progress),
     result: json(job.result),
     ...previewOf(job.payload),

@@ -1,10 +1,10 @@
 /** The routes for durable queues. A queue's name may be any string, such as `..`, so it is never part of a path. */
 import { HearsayError, type HearsayErrorCode } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
-import { logTail } from "../observe/queue-pages.js";
+import { addJob, listRange, logTail } from "../observe/queue-pages.js";
 import { withQueue } from "../observe/queue-survey.js";
-import type { Queue } from "../queue/index.js";
-import { failedJobOf, jobAnswerOf, jobPage, shortened } from "./queue-jobs.js";
+import type { JobInfo, Queue } from "../queue/index.js";
+import { failedJobOf, jobAnswerOf, jobPage, payloadAnswerOf, peerRefsOf, shortened } from "./queue-jobs.js";
 import { type FailureStatus, RequestFailure } from "./request-failure.js";
 import { get, post, type Route, type RouteServices } from "./route.js";
 import * as schemas from "./schemas.js";
@@ -25,6 +25,7 @@ const statuses: Readonly<Partial<Record<HearsayErrorCode, FailureStatus>>> = {
 
 const summaries = {
   retry: "Gives failed jobs all their attempts again.",
+  promote: "Makes delayed or waiting jobs the next of their priority to start.",
   remove: "Deletes jobs in any state.",
   pause: "Stops giving the jobs of a queue to workers.",
   resume: "Resumes a paused queue.",
@@ -52,24 +53,43 @@ export const queueRoutes: readonly Route[] = [
     query: schemas.jobsQuerySchema,
     answer: schemas.jobsSchema,
     run: ({ services, query }) =>
-      onQueue(services, query.queue, async (queue) => ({
-        total: await queue.count(query.state, { waitMs }),
-        ...(await jobPage(queue.list(query.state, { waitMs }), query, jobAnswerOf)),
-      })),
+      onQueue(services, query.queue, async (queue, peer): Promise<schemas.JobsAnswer> => {
+        const { state, offset, limit, order } = query;
+        const peerRefOf = peerRefsOf(peer);
+        const jobs: schemas.JobAnswer[] = [];
+        for await (const job of listRange(peer, queue, state, { offset, limit, isReversed: order === "desc", waitMs }))
+          jobs.push(jobAnswerOf(job, peerRefOf));
+        const total = await queue.count(state, { waitMs });
+        return { total, jobs, hasMore: offset + limit < total };
+      }),
   }),
   get("/api/v1/queues/job", {
     kinds,
-    summary: "One job by its key or id, with its progress, result and the end of its log.",
+    summary: "One job by its key or id, with its stack, progress, result and the end of its log.",
     query: schemas.jobQuerySchema,
     answer: schemas.jobDetailsSchema,
     run: ({ services, query }) =>
       onQueue(services, query.queue, async (queue, peer) => {
-        const job = await queue.get(query.job, { waitMs });
-        if (job === undefined)
-          throw new RequestFailure(404, "no-job", `there is no job with the key or id ${JSON.stringify(query.job)}`);
+        const job = await jobIn(queue, query.job);
         const { lines, total } = await logTail(peer, queue, job.id, { count: schemas.logLinesMax, waitMs });
-        return { ...jobAnswerOf(job), log: lines.map(shortened), logLines: total };
+        const stack = job.stack?.slice(0, schemas.stackCharactersMax) ?? null;
+        return { ...jobAnswerOf(job, peerRefsOf(peer)), stack, log: lines.map(shortened), logLines: total };
       }),
+  }),
+  get("/api/v1/queues/payload", {
+    kinds,
+    summary: "The whole payload of one job.",
+    query: schemas.jobQuerySchema,
+    answer: schemas.jobPayloadSchema,
+    run: ({ services, query }) =>
+      onQueue(services, query.queue, async (queue) => payloadAnswerOf(await jobIn(queue, query.job))),
+  }),
+  get("/api/v1/queues/history", {
+    kinds,
+    summary: "The recent backlog, throughput and failovers of a queue.",
+    query: schemas.queueHistoryQuerySchema,
+    answer: schemas.queueHistorySchema,
+    run: ({ services, query }) => onPeer(services, (pages) => services.queues.history(pages, query.queue, query.range)),
   }),
   get("/api/v1/queues/schedules", {
     kinds,
@@ -82,6 +102,39 @@ export const queueRoutes: readonly Route[] = [
         .slice(query.offset, query.offset + query.limit)
         .map(({ everyMs = null, cron = null, timeZone = null, ...rest }) => ({ ...rest, everyMs, cron, timeZone }));
       return { total: all.length, schedules };
+    },
+  }),
+  post("/api/v1/queues/schedules/run", {
+    kinds,
+    summary: "Adds an extra run of a schedule, and leaves its times as they are.",
+    body: schemas.scheduleRequestSchema,
+    answer: schemas.addedJobSchema,
+    async run({ services, body: { queue: name, schedule } }) {
+      const id = await change(services, name, (queue) => queue.runSchedule(schedule, { waitMs }));
+      if (id === undefined) throw noSchedule(schedule);
+      return { id };
+    },
+  }),
+  post("/api/v1/queues/schedules/remove", {
+    kinds,
+    summary: "Deletes a schedule, and its next run unless that is due.",
+    body: schemas.scheduleRequestSchema,
+    answer: schemas.doneSchema,
+    async run({ services, body: { queue: name, schedule } }) {
+      if (!(await change(services, name, (queue) => queue.unschedule(schedule, { waitMs }))))
+        throw noSchedule(schedule);
+      return { done: true };
+    },
+  }),
+  post("/api/v1/queues/update", {
+    kinds,
+    summary: "Replaces the payload of a job, for the attempts that start from now on.",
+    body: schemas.updateJobRequestSchema,
+    answer: schemas.doneSchema,
+    async run({ services, body: { queue: name, job, text, base64 } }) {
+      const payload = text ?? Buffer.from(base64 ?? "", "base64");
+      if (!(await change(services, name, (queue) => queue.update(job, { payload }, { waitMs })))) throw noJob(job);
+      return { done: true };
     },
   }),
   post("/api/v1/queues/purge", {
@@ -100,10 +153,12 @@ export const queueRoutes: readonly Route[] = [
     answer: schemas.addedJobSchema,
     async run({ services, body: { queue: name, text, base64, ...options } }) {
       const payload = text ?? Buffer.from(base64 ?? "", "base64");
-      return { id: await change(services, name, (queue) => queue.add(payload, { ...options, waitMs })) };
+      return {
+        id: await change(services, name, (queue, peer) => addJob(peer, queue, payload, { ...options, waitMs })),
+      };
     },
   }),
-  ...(["retry", "remove"] as const).map((action) =>
+  ...(["retry", "promote", "remove"] as const).map((action) =>
     post(`/api/v1/queues/${action}`, {
       kinds,
       summary: summaries[action],
@@ -132,6 +187,20 @@ export const queueRoutes: readonly Route[] = [
   ),
 ];
 
+function noJob(job: string): RequestFailure {
+  return new RequestFailure(404, "no-job", `there is no job with the key or id ${JSON.stringify(job)}`);
+}
+
+function noSchedule(name: string): RequestFailure {
+  return new RequestFailure(404, "no-schedule", `there is no schedule ${JSON.stringify(name)}`);
+}
+
+async function jobIn(queue: Queue, keyOrId: string): Promise<JobInfo> {
+  const job = await queue.get(keyOrId, { waitMs });
+  if (job === undefined) throw noJob(keyOrId);
+  return job;
+}
+
 async function onPeer<Result>({ subject }: RouteServices, use: (pages: PeerPages) => Promise<Result>): Promise<Result> {
   const [pages] = subject.peers();
   if (pages === undefined) throw new RequestFailure(404, "nobody", "no native peer is running here");
@@ -154,7 +223,7 @@ function onQueue<Result>(
 function change<Result>(
   services: RouteServices,
   name: string,
-  use: (queue: Queue) => Promise<Result>,
+  use: (queue: Queue, peer: Peer) => Promise<Result>,
 ): Promise<Result> {
   return onQueue(services, name, use).finally(() => services.queues.invalidate());
 }

@@ -1,6 +1,10 @@
 /** The status of all queues of the network. Their leaders are asked only while somebody reads this. */
 import { setTimeout as sleep } from "node:timers/promises";
+import { HearsayError } from "../api/errors.js";
+import type { Peer } from "../api/peer.js";
+import { lruSet } from "../core/collections/lru.js";
 import { now } from "../net/platform/clock.js";
+import { activityAtLeader } from "../observe/queue-pages.js";
 import {
   confirmationMs,
   knownQueues,
@@ -8,15 +12,22 @@ import {
   surveyedTroubles,
   surveyQueue,
   usageOf,
+  withQueue,
 } from "../observe/queue-survey.js";
 import { LastingTroubles } from "../queue/health/lasting-troubles.js";
 import type { QueueStatus, QueueTotals } from "../queue/index.js";
+import type { ActivitySample } from "../queue/model/activity.js";
+import { processOf } from "../queue/model/records.js";
 import { freshMs, PollCache, rateMaxMs, roundMaxMs } from "./poll-cache.js";
+import { QueueHistory } from "./queue-history.js";
+import { peerRefsOf } from "./queue-jobs.js";
 import { RequestFailure } from "./request-failure.js";
-import type { QueueAnswer, QueueStatusAnswer, QueuesAnswer } from "./schemas.js";
+import type { QueueAnswer, QueueHistoryAnswer, QueueStatusAnswer, QueuesAnswer } from "./schemas.js";
 import type { PeerPages } from "./subject.js";
 
 const queuesMax = 500;
+/** Queues beyond the listed ones can be asked for by name. */
+const historiesMax = queuesMax + 100;
 
 /** The status of a queue at one time. */
 export interface QueueSample {
@@ -29,12 +40,48 @@ export class Queues {
   #rounds: PollCache<QueuesAnswer> | undefined;
   #samples: ReadonlyMap<string, QueueSample> = new Map();
   #troubles: ReadonlyMap<string, LastingTroubles<SurveyedTrouble["cause"]>> = new Map();
+  /** Least recently used first. */
+  readonly #histories = new Map<string, QueueHistory>();
+  #observer: Peer | undefined;
   #askedAt = 0;
 
-  /** The latest statuses, a few seconds old at most. */
-  read(observer: PeerPages): Promise<QueuesAnswer> {
+  /** The latest statuses, a few seconds old at most. A status whose leader has gone since is left out. */
+  async read(observer: PeerPages): Promise<QueuesAnswer> {
+    // In `hearsay up`, the peer that has asked may be the one that was killed.
+    if (observer.peer !== this.#observer) this.invalidate();
+    this.#observer = observer.peer;
     this.#rounds ??= new PollCache(({ queues }) => queues.length);
-    return this.#rounds.read(() => Promise.race([this.#ask(observer), overdue()]));
+    const answer = await this.#rounds.read(() => Promise.race([this.#ask(observer), overdue()]));
+    const gone = observer.peer.peers().filter(({ status }) => status === "dead" || status === "left");
+    const goneIds = new Set<string | null | undefined>(gone.map(({ id }) => id));
+    const queues = answer.queues.map((queue) => {
+      if (!queue.status?.replicas.some(({ role, peer }) => role === "leader" && goneIds.has(peer.id))) return queue;
+      this.invalidate();
+      return { ...queue, status: null, error: "its leader has just stopped" };
+    });
+    return { ...answer, queues };
+  }
+
+  /**
+   * The recent past of a queue. While its leader does not respond, or runs release 0.6, it has what is already known.
+   *
+   * @throws HearsayError as a rejection: `no-responder` if neither the queue nor its past is known
+   */
+  async history({ peer }: PeerPages, name: string, range: "5m" | "1h"): Promise<QueueHistoryAnswer> {
+    try {
+      const asking = withQueue(peer, name, roundMaxMs, (queue) =>
+        activityAtLeader(peer, queue, { waitMs: roundMaxMs }),
+      );
+      const activity = await Promise.race([asking, overdue()]);
+      const { id, epoch } = processOf(activity.leader);
+      const skewMs = activity.now - Math.floor(now());
+      const samples = activity.samples.map(([at, ...values]): ActivitySample => [at - skewMs, ...values]);
+      this.#historyOf(name).add({ peer: peerRefsOf(peer)(id), epoch }, samples, activity.hasPredecessor);
+    } catch (error) {
+      if (!(error instanceof HearsayError) || (error.code === "no-responder" && !this.#histories.has(name)))
+        throw error;
+    }
+    return (this.#histories.get(name) ?? new QueueHistory()).read(range, Math.floor(now()));
   }
 
   /** Makes the next read ask again, so that it shows the effect of an action. */
@@ -45,6 +92,7 @@ export class Queues {
   async #ask({ who, peer }: PeerPages): Promise<QueuesAnswer> {
     const listings = await knownQueues(peer, roundMaxMs);
     const samples = new Map<string, QueueSample>();
+    const processes = new Map(peer.peers().map((state) => [String(state.id), state]));
     // After a pause without readers, nothing says that a trouble has lasted.
     const earlier = now() - this.#askedAt > freshMs ? undefined : this.#troubles;
     const histories = new Map<string, LastingTroubles<SurveyedTrouble["cause"]>>();
@@ -60,6 +108,12 @@ export class Queues {
         if (status === null) return { name, status, error, troubles };
         const sample = { at: now(), status };
         samples.set(name, sample);
+        const { counts, totals, leader: id } = status;
+        const { address, epoch } = processes.get(id) ?? {};
+        if (address !== undefined && epoch !== undefined)
+          this.#historyOf(name).add({ peer: { id, name: null, address }, epoch }, [
+            [Math.floor(sample.at), counts.waiting, counts.delayed, totals.completed, totals.failed],
+          ]);
         return { name, status: statusAnswerOf(sample, this.#samples.get(name)), error, troubles };
       }),
     );
@@ -67,6 +121,12 @@ export class Queues {
     this.#troubles = histories;
     this.#askedAt = now();
     return { at: now(), observer: who, total: listings.length, queues };
+  }
+
+  #historyOf(name: string): QueueHistory {
+    const history = this.#histories.get(name) ?? new QueueHistory();
+    lruSet(this.#histories, name, history, historiesMax);
+    return history;
   }
 }
 
@@ -96,6 +156,7 @@ export function statusAnswerOf({ at, status }: QueueSample, previous: QueueSampl
     completedPerS: perS("completed"),
     retriedPerS: perS("retried"),
     failedPerS: perS("failed"),
+    hasRetried: status.totals.retried > 0,
     bytes,
     usage: usageOf(status),
     copies,

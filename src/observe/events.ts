@@ -1,5 +1,6 @@
 /** The list of a native peer's events, and how operators see each: in the log, and in the endpoint's event stream. */
 
+import { HearsayError } from "../api/errors.js";
 import type { PeerEventMap } from "../api/events/peer-events.js";
 import type { Peer } from "../api/peer.js";
 import type { Address } from "../core/model/address.js";
@@ -100,7 +101,13 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
     },
   },
   unsent: { warning: ({ message }) => printable(message) },
-  "attempt-failed": { warning: ({ message }) => printable(message) },
+  "attempt-failed": {
+    warning({ message, error }) {
+      // The frames of a timeout or a crash are Hearsay's own.
+      const isOwn = error instanceof HearsayError && (error.code === "timeout" || error.code === "gone");
+      return printable([message, ...(isOwn ? [] : framesOf(error))].join(" "));
+    },
+  },
   "handler-error": {
     // Escape line breaks, so that an error message can't inject log lines.
     warning: ({ message, error }) => printable([message, ...framesOf(error)].join(" ")),
@@ -127,7 +134,11 @@ export function textsOf({ type }: LoggedEvent): EventTexts<LoggedEvent> {
 /** Passes on each event that operators see. The returned function ends this. */
 export function watchEvents(peer: Pick<Peer, "on">, listener: (event: LoggedEvent) => void): () => void {
   const types = Object.keys(events) as (keyof PeerEventMap)[];
-  const stops = types.filter((type) => events[type] !== null).map((type) => peer.on(type, listener));
+  const pass = (event: LoggedEvent): void => {
+    // A job that throws causes both events, and `attempt-failed` says more.
+    if (event.type !== "handler-error" || event.jobId === undefined) listener(event);
+  };
+  const stops = types.filter((type) => events[type] !== null).map((type) => peer.on(type, pass));
   return () => {
     for (const stop of stops) stop();
   };

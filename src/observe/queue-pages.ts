@@ -1,9 +1,23 @@
-/** The paged calls that the tools need, where a queue's handle offers only the whole result. The queue must be open. */
+/** The calls that the tools need beyond those of a queue's handle. The queue must be open. */
+import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
-import { readLog, type Send, sweep } from "../queue/client/paging.js";
+import { readLog, readNames, type Send, sweep } from "../queue/client/paging.js";
 import type { Endpoint } from "../queue/endpoint.js";
-import type { JobListState, PurgeOptions, Queue, QueueCallOptions, QueueSettings } from "../queue/index.js";
+import type {
+  AddOptions,
+  JobInfo,
+  JobListState,
+  PurgeOptions,
+  Queue,
+  QueueCallOptions,
+  QueueSettings,
+} from "../queue/index.js";
 import { registryOf } from "../queue/local-queues.js";
+import type { Activity } from "../queue/model/activity.js";
+import { checkedKey, jobOf } from "../queue/options.js";
+
+/** Jobs that are read at a time. Each comes with its whole payload. */
+const readsMax = 50;
 
 function endpointOf(peer: Peer, { name }: Queue): Endpoint {
   return registryOf<Endpoint>(peer).byName.get(name)!;
@@ -45,4 +59,57 @@ export function logTail(
   { count, ...call }: QueueCallOptions & { readonly count: number },
 ): Promise<{ lines: string[]; total: number }> {
   return readLog(senderOf(peer, queue, call), job, { start: -count, end: -1, isReversed: false });
+}
+
+/** A part of `queue.list`, which does not fetch the jobs before it. Jobs that leave the state meanwhile are left out. */
+export async function* listRange(
+  peer: Peer,
+  queue: Queue,
+  state: JobListState,
+  { offset, limit, isReversed, ...call }: QueueCallOptions & { offset: number; limit: number; isReversed: boolean },
+): AsyncIterable<JobInfo> {
+  const range = { start: offset, end: offset + limit - 1, isReversed };
+  const ids = await readNames(senderOf(peer, queue, call), { state }, range, true);
+  while (ids.length > 0) {
+    const jobs = await Promise.all(ids.splice(0, readsMax).map((id) => queue.get(id, call)));
+    for (const job of jobs) if (job?.state === state) yield job;
+  }
+}
+
+/** What the leader has seen in its term. @throws HearsayError as a rejection: `failed` if it runs release 0.6 */
+export async function activityAtLeader(peer: Peer, queue: Queue, options: QueueCallOptions): Promise<Activity> {
+  return (await senderOf(peer, queue, options)("activity", {})).value!;
+}
+
+/**
+ * Like `queue.add`. With a `name`, it adds the job as BullMQ would, whose workers read its options in their own form.
+ *
+ * @throws HearsayError as a rejection: also `bad-payload` if such a job is not JSON, and `bad-option`
+ */
+export async function addJob(
+  peer: Peer,
+  queue: Queue,
+  payload: string | Uint8Array,
+  { name, ...options }: AddOptions & { readonly name?: string | undefined },
+): Promise<string> {
+  if (name === undefined) return queue.add(payload, options);
+  const { key, dedupeKey, delayMs, priority, attempts, backoff, timeoutMs, waitMs } = options;
+  if ((timeoutMs ?? backoff?.maxMs) !== undefined)
+    throw new HearsayError("bad-option", "a BullMQ job has neither a timeout nor a longest backoff");
+  try {
+    JSON.parse(Buffer.from(payload).toString());
+  } catch (cause) {
+    throw new HearsayError("bad-payload", "the payload of a BullMQ job must be JSON", { cause });
+  }
+  const { client, group } = endpointOf(peer, queue);
+  const adapter = {
+    jobId: key,
+    deduplication: dedupeKey === undefined ? undefined : { id: dedupeKey },
+    delay: delayMs,
+    priority,
+    attempts: attempts ?? 0,
+    backoff: backoff?.initialMs === undefined ? undefined : { type: "exponential", delay: backoff.initialMs },
+  };
+  const more = { label: checkedKey("name", name), createdAt: Math.floor(group.schedule.clockMs()), adapter };
+  return client.add(queue, jobOf(group.self, payload, options, group.jobMaxBytes, more), { waitMs });
 }

@@ -7,11 +7,13 @@ import type { PayloadOf } from "../api/topics/topic-types.js";
 import type { CommandOptions } from "./client/client.js";
 import { DeclaredSchedules } from "./client/declared-schedules.js";
 import { queueClosedError } from "./client/errors.js";
+import { extraRunOf } from "./client/extra-run.js";
 import { readLog, readSchedules, type Send, sweep } from "./client/paging.js";
 import { deliverTo } from "./client/queue-events.js";
 import type { Endpoint } from "./endpoint.js";
 import { attributeRecords } from "./model/attributes.js";
-import { durationMaxMs, type JobRecord, type StateRecord } from "./model/records.js";
+import { durationMaxMs, type EntryRecord, type JobRecord, type StateRecord } from "./model/records.js";
+import type { ScheduleEntry } from "./model/schedule-entry.js";
 import { viewsOf } from "./model/views.js";
 import {
   badOption,
@@ -131,7 +133,7 @@ export class QueueHandle<Value> implements Queue<Value> {
 
   async get(job: JobName, options: QueueCallOptions = {}): Promise<JobInfo<Value> | undefined> {
     const { value, records } = await this.#sender(options)("get", checkedJob(job));
-    return value && new JobSnapshot<Value>(viewsOf(records)[0]!, value.state, value.skewMs);
+    return value && new JobSnapshot<Value>(viewsOf(records)[0]!, value.state, value.skewMs, value.startedAt);
   }
 
   async update(job: JobName, changes: JobChanges<Value>, options: QueueCallOptions = {}): Promise<boolean> {
@@ -145,6 +147,16 @@ export class QueueHandle<Value> implements Queue<Value> {
     return (await this.#sender(options)("update", args, attributeRecords({ payload }))).refusal === undefined;
   }
 
+  async promote(job: JobName, options: QueueCallOptions = {}): Promise<boolean> {
+    const send = this.#sender(options, { callName: "promote" });
+    // The end of a delay puts a job behind the backlog, so a second command moves it to the front.
+    const results = await Promise.all([
+      send("update", { ...checkedJob(job), from: "delayed", delayMs: 0 }),
+      send("update", { ...checkedJob(job), from: "waiting", place: "first" }),
+    ]);
+    return results.some(({ refusal }) => refusal === undefined);
+  }
+
   async logs(job: JobName, options: QueueCallOptions = {}): Promise<string[]> {
     return (await readLog(this.#sender(options), checkedJob(job), { start: 0, end: -1, isReversed: false })).lines;
   }
@@ -154,10 +166,10 @@ export class QueueHandle<Value> implements Queue<Value> {
     let cursor: Cursor | undefined;
     do {
       const { value, records } = await this.#sender(options)("list", { state, cursor });
-      for (const view of viewsOf(records)) {
+      for (const [index, view] of viewsOf(records).entries()) {
         // A test network would take a long loop for an idle one, and let its time run out.
         this.#endpoint.group.schedule.slices.markActive();
-        yield new JobSnapshot<Value>(view, state, value!.skewMs);
+        yield new JobSnapshot<Value>(view, state, value!.skewMs, value!.starts?.[index] ?? undefined);
       }
       cursor = value!.cursor;
     } while (cursor !== undefined);
@@ -206,6 +218,17 @@ export class QueueHandle<Value> implements Queue<Value> {
     const send = this.#sender(options);
     this.#declared.cancel(checkedScheduleName(name));
     return (await send("removeSchedule", { name })).value!;
+  }
+
+  async runSchedule(name: string, options: QueueCallOptions = {}): Promise<string | undefined> {
+    const send = this.#sender(options, { callName: "runSchedule" });
+    const [entry] = (await send("schedule", { name: checkedScheduleName(name) })).records ?? [];
+    if (entry === undefined) return undefined;
+    this.#mustBeOpen();
+    const { group, client } = this.#endpoint;
+    const { template }: ScheduleEntry = JSON.parse((entry as EntryRecord).value);
+    const job = extraRunOf(template, group, Math.floor(group.schedule.clockMs()));
+    return this.#endpoint.track(client.add(this, job, options));
   }
 
   async schedules(options: QueueCallOptions = {}): Promise<ScheduleInfo[]> {

@@ -91,6 +91,8 @@ export type JobHandler<Value = unknown> = (job: Job<Value>) => unknown;
 /** A job whose last attempt has failed. */
 export interface FailedJob<Value = unknown> extends WithPayload<Value> {
   readonly id: string;
+  /** Of a job that BullMQ has added. */
+  readonly name?: string | undefined;
   readonly headers: MessageHeaders;
   /** Number of attempts that were made. */
   readonly attempts: number;
@@ -108,17 +110,27 @@ export type JobListState = "waiting" | "delayed" | "running" | "completed" | "fa
 export interface JobInfo<Value = unknown> extends WithPayload<Value> {
   readonly id: string;
   readonly key: string | undefined;
+  /** Of a job that BullMQ has added. */
+  readonly name?: string | undefined;
   readonly state: JobListState;
   readonly headers: MessageHeaders;
   readonly priority: number;
   /** Number of attempts that have started. */
   readonly attempts: number;
+  /** The option `attempts`. */
+  readonly maxAttempts?: number | undefined;
   readonly addedAt: number;
   /** Undefined once it has finished. */
   readonly dueAt: number | undefined;
+  /** Of a running job: when its attempt has started. It can be undefined while a process runs release 0.6. */
+  readonly startedAt?: number | undefined;
+  /** Of a running job: the id of its worker's peer. */
+  readonly worker?: string | undefined;
   readonly finishedAt: number | undefined;
-  /** Of a failed job. */
+  /** The message of the last failed attempt, until the job is completed or retried by a call. */
   readonly error: string | undefined;
+  /** The stack of that error. It is not stored while the queue is more than a quarter full. */
+  readonly stack?: string | undefined;
   /** The last value of {@link Job.progress}. */
   readonly progress: unknown;
   /** What the handler of a completed job has returned, after a round trip through JSON. */
@@ -319,6 +331,8 @@ type QueueAdditions<Value> = Added<{
   get?(job: JobName, options?: QueueCallOptions): Promise<JobInfo<Value> | undefined>;
   /** @returns false if there is no such job, or if it has started and `delayMs` is given */
   update?(job: JobName, changes: JobChanges<Value>, options?: QueueCallOptions): Promise<boolean>;
+  /** Makes a delayed or waiting job the next of its priority to start. @returns false if there is no such job */
+  promote?(job: JobName, options?: QueueCallOptions): Promise<boolean>;
   /** The lines of {@link Job.log}, oldest first. */
   logs?(job: JobName, options?: QueueCallOptions): Promise<string[]>;
   /** The jobs in a state, in the order in which they start or have finished. They are fetched in pages as you iterate. */
@@ -333,6 +347,8 @@ type QueueAdditions<Value> = Added<{
   schedule?(name: string, payload: PayloadOf<Value>, options: ScheduleOptions): Promise<void>;
   /** Deletes a schedule, and its next run unless that is due. @returns false if there is no such schedule */
   unschedule?(name: string, options?: QueueCallOptions): Promise<boolean>;
+  /** Adds an extra run of a schedule, and leaves its times as they are. @returns its id, or undefined if there is no such schedule */
+  runSchedule?(name: string, options?: QueueCallOptions): Promise<string | undefined>;
   /** All schedules, sorted by name. */
   schedules?(options?: QueueCallOptions): Promise<ScheduleInfo[]>;
   /** Calls the listener for each event of the queue, in any process. Resolves when it listens, with a function that stops. */

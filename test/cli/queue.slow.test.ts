@@ -158,3 +158,51 @@ test("more jobs than a page holds are listed, counted and purged, and the schedu
   ]);
   expect((await run(["jobs", "mail", "delayed", "--count"])).stdout).toBe("1\n");
 });
+
+test("a job that retries is shown with its error and stack as text, edited, and run at once", async () => {
+  const { peer, run } = await service();
+  const queue = await openQueue(peer, "mail", { store: true, copies: 1 });
+  let release = (): void => {};
+  queue.work((job) => {
+    if (job.text() !== "fixed") throw new Error("refused\x1b[2J");
+    return new Promise<void>((resolve) => {
+      release = resolve;
+    });
+  });
+  await run(["add", "mail", "broken", "--key", "k", "--backoff", "1h", "--max-backoff", "1h"]);
+  await expect.poll(async () => (await queue.get("k"))?.state).toBe("delayed");
+  expect((await run(["show", "mail", "k"])).stdout).toMatch(
+    /error: +refused\\x1b\[2J\n.*stack: +Error: refused\\x1b\[2J\n +at /s,
+  );
+  expect(await run(["update", "mail", "k", "-"], "fixed")).toMatchObject({ code: 0, stdout: "" });
+  expect(await run(["promote", "mail", "k", "typo"])).toMatchObject({ code: 1, stdout: "k\n" });
+  await expect.poll(async () => (await queue.get("k"))?.state).toBe("running");
+  expect((await run(["jobs", "mail", "running"])).stdout).toMatch(
+    new RegExp(`worker: +${peer.address} .*\\n +started: +20`),
+  );
+  expect((await run(["show", "mail", "k", "--json"])).lines()).toMatchObject([
+    { worker: peer.id, startedAt: expect.any(Number), stack: expect.stringContaining("refused") },
+  ]);
+  expect((await run(["update", "mail", "typo", "", "--json"])).lines()).toMatchObject([{ error: "no-job" }]);
+  release();
+});
+
+test("a schedule is run and removed, and a job is added with a BullMQ name", async () => {
+  const { peer, run } = await service();
+  const queue = await openQueue(peer, "bull:mail", { store: true, copies: 1 });
+  await queue.schedule("daily", "report", { everyMs: 86_400_000 });
+  const extra = await run(["run-schedule", "bull:mail", "daily"]);
+  expect((await queue.get(extra.stdout.trim()))?.text()).toBe("report");
+  expect(await run(["unschedule", "bull:mail", "daily"])).toMatchObject({ code: 0 });
+  for (const command of ["run-schedule", "unschedule"])
+    expect(await run([command, "bull:mail", "daily"])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('no schedule "daily"'),
+    });
+  await run(["add", "bull:mail", "--name", "welcome", "--key", "k"]);
+  expect((await run(["show", "bull:mail", "k"])).stdout).toMatch(/name: +welcome\n +payload: +\{\}/);
+  expect(await run(["add", "bull:mail", "{", "--name", "welcome"])).toMatchObject({
+    code: 2,
+    stderr: expect.stringContaining("must be JSON"),
+  });
+});

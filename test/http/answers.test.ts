@@ -28,6 +28,10 @@ const bodies: Record<string, unknown> = {
   "/api/v1/queues/add": { queue: "mail", text: "ann" },
   "/api/v1/queues/retry": { queue: "mail", ids: ["unknown"] },
   "/api/v1/queues/remove": { queue: "mail", ids: ["unknown"] },
+  "/api/v1/queues/promote": { queue: "mail", ids: ["welcome"] },
+  "/api/v1/queues/update": { queue: "mail", job: "welcome", text: "bob" },
+  "/api/v1/queues/schedules/run": { queue: "mail", schedule: "daily" },
+  "/api/v1/queues/schedules/remove": { queue: "mail", schedule: "daily" },
   "/api/v1/queues/purge": { queue: "mail", state: "failed" },
   "/api/v1/queues/pause": { queue: "mail" },
   "/api/v1/queues/resume": { queue: "mail" },
@@ -40,6 +44,8 @@ const queries: Record<string, string> = {
   "/api/v1/queues/failed": "?queue=mail",
   "/api/v1/queues/jobs": "?queue=mail&state=waiting",
   "/api/v1/queues/job": "?queue=mail&job=welcome",
+  "/api/v1/queues/payload": "?queue=mail&job=welcome",
+  "/api/v1/queues/history": "?queue=mail",
   "/api/v1/queues/schedules": "?queue=mail",
 };
 
@@ -62,8 +68,10 @@ describe("the description is what is answered", () => {
       ajv.addSchema({ $id: "api", components: description.components });
       const rebased = (schema: object) =>
         JSON.parse(JSON.stringify(schema).replaceAll('"#/components', '"api#/components')) as object;
-      for (const pages of scene.subject.peers().slice(0, 1))
-        await (await openQueue(pages.peer, "mail", { store: true, copies: 1 })).add("ann", { key: "welcome" });
+      for (const pages of scene.subject.peers().slice(0, 1)) {
+        const mail = await openQueue(pages.peer, "mail", { store: true, copies: 1 });
+        await Promise.all([mail.add("ann", { key: "welcome" }), mail.schedule("daily", "", { everyMs: 86_400_000 })]);
+      }
       const called: string[] = [];
       for (const [path, operations] of Object.entries(description.paths)) {
         for (const [method, { responses }] of Object.entries(operations)) {
@@ -81,7 +89,7 @@ describe("the description is what is answered", () => {
           called.push(`${method} ${path}`);
         }
       }
-      expect(called).toHaveLength({ peer: 30, seed: 8, network: 40 }[kind]);
+      expect(called).toHaveLength({ peer: 36, seed: 8, network: 46 }[kind]);
       const failure = await scene.get("/api/v1/nothing");
       const error = description.paths["/healthz"]!.get!.responses.default!.content["application/json"]!.schema;
       expect(ajv.validate(rebased(error), await failure.json())).toBe(true);

@@ -2,9 +2,10 @@
 import { Registry } from "prom-client";
 import { expect, test } from "vitest";
 import { registerMetrics } from "../../src/admin/index.js";
+import { QueueHistory } from "../../src/http/queue-history.js";
 import { queueRoutes } from "../../src/http/queue-routes.js";
 import { statusAnswerOf } from "../../src/http/queues.js";
-import { failedJobsSchema, queuesSchema } from "../../src/http/schemas.js";
+import { failedJobsSchema, jobDetailsSchema, queueHistorySchema, queuesSchema } from "../../src/http/schemas.js";
 import type { Peer } from "../../src/index.js";
 import { listQueues, localQueues, openQueue, type QueueOptions } from "../../src/queue/index.js";
 import { linkedPeers } from "../support/api/loopback.js";
@@ -106,7 +107,7 @@ test("every queue route needs the token", async () => {
   const responses = await Promise.all(
     queueRoutes.map(({ method, path }) => (method === "GET" ? get(path) : post(path))),
   );
-  expect(responses.map(({ status }) => status)).toEqual(Array(11).fill(401));
+  expect(responses.map(({ status }) => status)).toEqual(Array(17).fill(401));
 });
 
 test("a rate comes from two recent samples of the same leader", async () => {
@@ -191,4 +192,96 @@ test("a completed job is counted, shown without its headers and with large value
   expect(await registry.metrics()).toMatch(/^hearsay_queue_completed_jobs\{.*\} 1$/m);
   expect(await act("remove", { ids: [key] })).toMatchObject({ changed: 1 });
   expect(await read("job", { job: id })).toMatchObject({ status: 404, error: { code: "no-job" } });
+});
+
+test("a job that retries has its error, stack and worker, and is edited and run at once", async () => {
+  const { queue, second, read, act } = await queueScene();
+  queue.work((job) => (job.text() === "fixed" ? new Promise(() => {}) : Promise.reject(new Error("refused"))));
+  const text = "€".repeat(1_000);
+  await act("add", { text, key: "k", backoff: { initialMs: 3_600_000, maxMs: 3_600_000 } });
+  const job = async () => jobDetailsSchema.parse(await read("job", { job: "k" }));
+  await expect.poll(job).toMatchObject({ state: "delayed", error: "refused", maxAttempts: 20, worker: null });
+  expect((await job()).stack).toContain("queues.test.ts");
+  expect(await read("payload", { job: "k" })).toEqual({ status: 200, text, base64: null });
+  await act("update", { job: "k", base64: "/w==" });
+  expect(await read("payload", { job: "k" })).toMatchObject({ text: null, base64: "/w==" });
+  await act("update", { job: "k", text: "fixed" });
+  expect(await act("promote", { ids: ["k", "typo"] })).toMatchObject({ changed: 1, missing: ["typo"] });
+  const worker = { id: second.peer.id, address: second.peer.address };
+  await expect.poll(job).toMatchObject({ state: "running", worker, startedAt: expect.any(Number) });
+  expect([await act("update", { job: "typo", text: "" }), await act("update", { job: "k" })]).toMatchObject([
+    { status: 404, error: { code: "no-job" } },
+    { status: 400 },
+  ]);
+});
+
+test("a page of jobs can begin at the end, and a key that is another job's ID confuses nothing", async () => {
+  const { queue, read } = await queueScene();
+  await queue.add("b", { key: await queue.add("a") });
+  await queue.add("c");
+  expect(await read("jobs", { state: "waiting", order: "desc", offset: "1" })).toMatchObject({
+    total: 3,
+    jobs: [{ text: "b" }, { text: "a" }],
+    hasMore: false,
+  });
+  expect(await read("jobs", { state: "waiting", offset: "7" })).toMatchObject({ jobs: [] });
+});
+
+test("a schedule is run and removed", async () => {
+  const { queue, act } = await queueScene();
+  await queue.schedule(name, "run", { everyMs: 86_400_000 });
+  const { id } = await act("schedules/run", { schedule: name });
+  expect((await queue.get(id))?.text()).toBe("run");
+  expect(await act("schedules/remove", { schedule: name })).toMatchObject({ status: 200 });
+  for (const action of ["run", "remove"])
+    expect(await act(`schedules/${action}`, { schedule: name })).toMatchObject({
+      status: 404,
+      error: { code: "no-schedule" },
+    });
+});
+
+test("the history has what happened before anybody looked, and keeps it through a failover", async () => {
+  const { first, second, queue, read, list } = await queueScene();
+  await addFailedJobs(queue, ["a", "b"], "refused");
+  await addCompletedJob(queue, "k", "c", []);
+  await queue.add("waits");
+  const history = async () => {
+    const { steps, failovers } = queueHistorySchema.parse(await read("history"));
+    const sum = (series: "completed" | "failed") => steps.reduce((total, step) => total + step[series], 0);
+    return [steps.at(-1)?.waiting, sum("completed"), sum("failed"), failovers.map(({ leader }) => leader.id)];
+  };
+  expect(await history()).toEqual([1, 1, 2, []]);
+  await openQueue(first.peer, name, { store: true, copies: 1 });
+  await expect.poll(async () => (await queue.status()).replicas).toHaveLength(2);
+  await list();
+  await second.peer.drain();
+  await expect.poll(() => first.peer.peers().find(({ id }) => id === second.peer.id)?.status).toBe("left");
+  // The round that has named the old leader is still cached.
+  expect(JSON.stringify(await list())).not.toContain(second.peer.id);
+  await expect.poll(history).toEqual([1, 1, 2, [first.peer.id]]);
+  expect(await read("history", { queue: "typo" })).toMatchObject({ status: 404 });
+});
+
+test("a step has the backlog at its end and the jobs that finished in it, and the time without a leader is unknown", () => {
+  const history = new QueueHistory();
+  const peer = { id: "a", name: null, address: "" };
+  history.add({ peer, epoch: 1 }, [
+    [1_000, 9, 1, 100, 10],
+    [4_000, 7, 1, 102, 10],
+    [11_000, 3, 0, 105, 11],
+  ]);
+  history.add({ peer, epoch: 2 }, [
+    [21_000, 3, 0, 0, 0],
+    [22_000, 0, 0, 3, 0],
+  ]);
+  const { steps, failovers } = history.read("5m", 22_000);
+  expect(steps.map(({ at, waiting, completed, failed }) => [at, waiting, completed, failed])).toEqual([
+    [0, 7, 2, 0],
+    [5_000, 7, 0, 0],
+    [10_000, 3, 3, 1],
+    [20_000, 0, 3, 0],
+  ]);
+  expect(failovers).toEqual([{ at: 21_000, leader: peer }]);
+  expect(history.read("1h", 22_000).steps).toEqual([{ at: 0, waiting: 0, delayed: 0, completed: 8, failed: 1 }]);
+  expect(history.read("5m", 400_000)).toMatchObject({ steps: [], failovers: [] });
 });

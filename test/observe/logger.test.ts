@@ -104,18 +104,27 @@ test("the bug of a handler is an error with its stack, on one line", async () =>
   ]);
 });
 
-test("a failed attempt is a warning that names its job, and the last one is an error", async () => {
-  const { logger, of } = pinoLog("warn");
-  const queue = await openQueue(await startTestPeer({ listen, logger }), "mail", { store: true, copies: 1 });
+test("a failed attempt is one warning with its job and stack, and the last one is an error", async () => {
+  const { logger, of } = pinoLog("debug");
+  const peer = await startTestPeer({ listen, logger });
+  const queue = await openQueue(peer, "mail", { store: true, copies: 1 });
+  const handlerErrors: unknown[] = [];
+  peer.on("handler-error", (event) => handlerErrors.push(event));
   queue.work(({ attempt }) => {
     throw attempt === 1 ? new Error("zoe is away") : new AnswerError("bounced", "zoe has no mailbox");
   });
   const jobId = await queue.add("zoe", { backoff: { initialMs: 0 } });
   await until(() => of("attempt-failed").length === 2, "both attempts are logged");
   expect(of("attempt-failed")).toMatchObject([
-    { level: 40, msg: `attempt 1 of the job ${jobId} in the queue "mail" has failed: [payload] is away` },
+    {
+      level: 40,
+      msg: expect.stringMatching(
+        `^attempt 1 of the job ${jobId} in the queue "mail" has failed: \\[payload] is away at .*logger.test.ts`,
+      ),
+    },
     { level: 50, hearsay: { jobId, attempt: 2, isLast: true, error: expect.stringContaining("has no mailbox") } },
   ]);
+  expect([of("handler-error"), handlerErrors]).toMatchObject([[], [{ jobId }]]);
   expect(JSON.stringify(of("attempt-failed"))).not.toContain("zoe");
 });
 

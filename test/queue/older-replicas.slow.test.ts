@@ -2,6 +2,7 @@ import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { beforeAll, describe, expect, test } from "vitest";
+import { activityAtLeader, listRange } from "../../src/observe/queue-pages.js";
 import { Transfer } from "../../src/queue/client/transfer.js";
 import { openQueue } from "../../src/queue/index.js";
 import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
@@ -119,6 +120,23 @@ describe.runIf(hasRelease(releases["0.6"]))("with a process of release 0.6", () 
     expect([attempts, await queue.add("again", { key: "k" }), await queue.purge("completed")]).toEqual([[1, 1], id, 1]);
     stop();
     await expectPlainCalls(queue);
+  });
+
+  test("its leader lists, promotes and runs schedules, and a worker's stack does not reach it", async () => {
+    const { open, openOld, peer } = await start(library);
+    await openOld({ store: true, copies: 1 });
+    const queue = await open({});
+    await queue.schedule("daily", "extra", { everyMs: 86_400_000 });
+    await queue.runSchedule("daily");
+    await queue.add("later", { key: "k", delayMs: 3_600_000, attempts: 1 });
+    expect(await queue.promote("k")).toBe(true);
+    const texts = [];
+    for await (const job of listRange(peer, queue, "waiting", { offset: 0, limit: 5, isReversed: true }))
+      texts.push(job.text());
+    expect(texts).toEqual(["extra", "later"]);
+    await expect(activityAtLeader(peer, queue, {})).rejects.toThrow("upgrade all replicas");
+    queue.work(() => Promise.reject(new Error("down")));
+    await expect.poll(() => queue.get("k")).toMatchObject({ state: "failed", error: "down", stack: undefined });
   });
 
   test.each(["an upgrade", "a rollback"])("%s keeps keys, delays, settings and schedules", async (way) => {

@@ -300,7 +300,7 @@ export const plantedBugs: Readonly<Record<string, PlantedBug>> = {
     "no job repeated",
     1,
     "worker/worker",
-    'unsent.push(resultOf(state, { outcome: "running" }));',
+    'unsent.push(resultOf(state, { outcome: "running", startedAt }));',
     ";",
   ),
   "silent-drain": queueBug("drain reports losses", 1, "replica", "unsaved.length === 0)", "true)"),

@@ -10,6 +10,8 @@ export interface HandlerErrorEvent {
   readonly topic: string;
   /** Id of the caller. */
   readonly origin: PeerId;
+  /** Set if an attempt of a queue's job has failed. `attempt-failed` reports the same, and only that is logged. */
+  readonly jobId?: string | undefined;
   /** What was thrown, with its stack. */
   readonly error: unknown;
   /** For logs: words that the error quotes from the payload are replaced by `[payload]`. */

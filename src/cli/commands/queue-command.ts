@@ -31,17 +31,30 @@ export function queueCommand(): Command {
       .option("--limit <count>", "print at most this many jobs (default: all)", positive)
       .addOption(new Option("--count", "print only their number").conflicts("limit"))
       .action(lazyAction(async () => (await browse()).runJobList)),
-    namedCommand("show", "print one job with its progress, result and log")
+    namedCommand("show", "print one job with its last error, worker, progress, result and log")
       .argument("<job>", "key or id of the job")
       .action(lazyAction(async () => (await browse()).runShow)),
     namedCommand("schedules", "list the schedules with their next runs").action(
       lazyAction(async () => (await browse()).runSchedules),
+    ),
+    scheduleCommand("run-schedule", "add an extra run of a schedule, and print its id").action(
+      lazyAction(async () => (await change()).runExtraRun),
+    ),
+    scheduleCommand("unschedule", "delete a schedule and its next run").action(
+      lazyAction(async () => (await change()).runUnschedule),
     ),
     namedCommand("failed", "list the failed jobs with their last errors, oldest first")
       .option("--limit <count>", "print at most this many jobs (default: all)", positive)
       .option("--doubtful", "list the jobs from outdated files instead, which may already have run")
       .action(lazyAction(async () => (await inspect()).runFailed)),
     jobsCommand("retry", "give failed jobs all their attempts again"),
+    namedCommand("promote", "run delayed or waiting jobs now, ahead of the others of their priority")
+      .argument("<ids...>", "keys or ids of the jobs")
+      .action(lazyAction(async () => (await change()).runJobs.bind(undefined, "promote"))),
+    namedCommand("update", "replace the payload of a job")
+      .argument("<job>", "key or id of the job")
+      .argument("<text>", "the new payload, or - to read it from standard input")
+      .action(lazyAction(async () => (await change()).runUpdate)),
     jobsCommand("remove", "delete jobs in any state"),
     stateCommand("purge", "delete the jobs in one state, and print their number")
       .option(
@@ -91,9 +104,15 @@ function stateCommand(name: string, summary: string): Command {
   return namedCommand(name, summary).addArgument(new Argument("<state>", "state of the jobs").choices(states));
 }
 
+function scheduleCommand(name: string, summary: string): Command {
+  return namedCommand(name, summary).argument("<schedule>", "name of the schedule");
+}
+
 function addCommand(): Command {
   return namedCommand("add", "add a job, and print its id once the replicas have it")
     .argument("[text]", "payload of the job, or - to read it from standard input (default: empty)")
+    .option("--key <key>", "name the job for other commands, and add nothing while a job with this key is stored")
+    .option("--name <name>", "add a BullMQ job with this name, whose payload must be JSON")
     .option("--delay <time>", "earliest start, from now (default: at once)", durationValue(0, 3_650 * day))
     .option("--priority <number>", "the lowest number starts first (default: 0)", priorityValue)
     .option("--dedupe-key <key>", "add nothing while a job with this key is waiting, delayed or running")
@@ -147,6 +166,8 @@ Examples:
   hearsay queue failed mail --json | jq .error
   hearsay queue retry mail --all-failed
   hearsay queue jobs mail delayed --limit 10
+  hearsay queue show mail order-42
+  hearsay queue promote mail order-42
   hearsay queue purge mail completed --older-than 24h
   hearsay queue export mail mail.jsonl
   hearsay queue import newsletter mail.jsonl

@@ -7,6 +7,8 @@ import { count, milliseconds, peerRefSchema, time } from "./parts.js";
 export const payloadPreviewBytes = 1_024;
 /** The most lines of a job's log in a response. */
 export const logLinesMax = 100;
+/** Longest part of a job's stack in a response, in characters. */
+export const stackCharactersMax = 16_384;
 
 const jobName = z
   .string()
@@ -30,6 +32,7 @@ export const queueStatusSchema = z
     completedPerS: perS,
     retriedPerS: perS.describe("failed attempts of jobs that had attempts left"),
     failedPerS: perS.describe("jobs whose last attempt failed"),
+    hasRetried: z.boolean().optional().describe("an attempt has failed under this leader, and was to be repeated"),
     bytes: count,
     usage: z.number().min(0).describe("the share of the capacity that no eviction can free"),
     copies: count.describe("replicas that must have a job before it is accepted"),
@@ -103,7 +106,10 @@ export const failedJobsSchema = z
   .meta({ id: "FailedJobs" });
 
 /** The query of `GET /api/v1/queues/jobs`. */
-export const jobsQuerySchema = failedJobsQuerySchema.extend({ state });
+export const jobsQuerySchema = failedJobsQuerySchema.extend({
+  state,
+  order: z.enum(["asc", "desc"]).default("asc").describe("desc begins with the last job"),
+});
 
 const cut = `cut with an ellipsis after ${payloadPreviewBytes} bytes`;
 
@@ -112,11 +118,15 @@ export const jobSchema = failedJobSchema
   .omit({ failedAt: true })
   .extend({
     key: z.string().nullable(),
+    name: z.string().nullable().optional().describe("of a job that BullMQ has added"),
     state,
     priority: z.int32(),
+    maxAttempts: z.number().optional(),
+    startedAt: time.nullable().optional().describe("of a running job"),
+    worker: peerRefSchema.nullable().optional().describe("of a running job"),
     dueAt: time.nullable().describe("null once it has finished"),
     finishedAt: time.nullable(),
-    error: z.string().nullable().describe("of a failed or doubtful job"),
+    error: z.string().nullable().describe("of the last failed attempt, or why the job is doubtful"),
     progress: z.string().nullable().describe(`as JSON, ${cut}`),
     result: z.string().nullable().describe(`as JSON, ${cut}`),
   })
@@ -139,8 +149,43 @@ export const jobDetailsSchema = jobSchema
   .extend({
     log: z.array(z.string()).describe(`the last ${logLinesMax} lines, oldest first, each ${cut}`),
     logLines: count.describe("number of all lines"),
+    stack: z.string().nullable().optional().describe(`of the error, up to ${stackCharactersMax} characters`),
   })
   .meta({ id: "JobDetails" });
+
+/** `GET /api/v1/queues/payload`. */
+export const jobPayloadSchema = z
+  .object({
+    text: z.string().nullable().describe("the whole payload, if it is UTF-8"),
+    base64: z.string().nullable().describe("the whole payload otherwise"),
+  })
+  .meta({ id: "JobPayload" });
+
+/** The query of `GET /api/v1/queues/history`. */
+export const queueHistoryQuerySchema = z.strictObject({
+  queue,
+  range: z.enum(["5m", "1h"]).default("5m").describe("in steps of 5 seconds, or of a minute"),
+});
+
+/** `GET /api/v1/queues/history`. */
+export const queueHistorySchema = z
+  .object({
+    at: time,
+    stepMs: milliseconds,
+    steps: z
+      .array(
+        z.object({
+          at: time.describe("when the step begins"),
+          waiting: count.describe("at its end"),
+          delayed: count.describe("at its end"),
+          completed: count.describe("jobs that were completed during it"),
+          failed: count.describe("jobs whose last attempt failed during it"),
+        }),
+      )
+      .describe("oldest first; steps of which nothing is known are left out"),
+    failovers: z.array(z.object({ at: time, leader: peerRefSchema })).describe("each change of the leader"),
+  })
+  .meta({ id: "QueueHistory" });
 
 /** The query of `GET /api/v1/queues/schedules`. */
 export const schedulesQuerySchema = z.strictObject({
@@ -183,7 +228,18 @@ export const purgedJobsSchema = z.object({ removed: count }).meta({ id: "PurgedJ
 /** `POST /api/v1/queues/pause` and `resume`. */
 export const queueRequestSchema = z.strictObject({ queue }).meta({ id: "QueueRequest" });
 
-/** `POST /api/v1/queues/retry` and `remove`. */
+/** `POST /api/v1/queues/schedules/run` and `remove`. */
+export const scheduleRequestSchema = z
+  .strictObject({ queue, schedule: z.string().min(1).describe("name of the schedule") })
+  .meta({ id: "ScheduleRequest" });
+
+/** `POST /api/v1/queues/update`. */
+export const updateJobRequestSchema = z
+  .strictObject({ queue, job: jobName, text: z.string().optional(), base64: z.base64().optional() })
+  .refine(({ text, base64 }) => (text === undefined) !== (base64 === undefined), "give either text or base64")
+  .meta({ id: "UpdateJobRequest" });
+
+/** `POST /api/v1/queues/retry`, `promote` and `remove`. */
 export const jobsRequestSchema = z
   .strictObject({ queue, ids: z.array(jobName).min(1).max(1_000) })
   .meta({ id: "JobsRequest" });
@@ -199,6 +255,8 @@ export const addJobRequestSchema = z
     queue,
     text: z.string().optional(),
     base64: z.base64().optional(),
+    key: z.string().optional(),
+    name: z.string().optional().describe("makes it a BullMQ job with this name; the payload must be JSON"),
     delayMs: milliseconds.optional(),
     priority: z.int32().optional().describe("the lowest number starts first"),
     dedupeKey: z.string().optional(),
@@ -233,3 +291,13 @@ export type JobDetailsAnswer = z.infer<typeof jobDetailsSchema>;
 export type SchedulesAnswer = z.infer<typeof schedulesSchema>;
 /** See {@link purgedJobsSchema}. */
 export type PurgedJobsAnswer = z.infer<typeof purgedJobsSchema>;
+/** See {@link jobsSchema}. */
+export type JobsAnswer = z.infer<typeof jobsSchema>;
+/** See {@link jobPayloadSchema}. */
+export type JobPayloadAnswer = z.infer<typeof jobPayloadSchema>;
+/** See {@link queueHistorySchema}. */
+export type QueueHistoryAnswer = z.infer<typeof queueHistorySchema>;
+/** See {@link addJobRequestSchema}. */
+export type AddJobRequest = z.infer<typeof addJobRequestSchema>;
+/** See {@link addedJobSchema}. */
+export type AddedJobAnswer = z.infer<typeof addedJobSchema>;

@@ -39,10 +39,10 @@ export async function readLog(
   return { lines: items, total };
 }
 
-/** The keys or IDs of some jobs of a selection. */
-export async function readNames(send: Send, selection: Selection, wanted: Range): Promise<string[]> {
+/** The keys or IDs of some jobs of a selection. @param areIds - whether jobs with keys are named by their IDs too */
+export async function readNames(send: Send, selection: Selection, wanted: Range, areIds?: true): Promise<string[]> {
   const { items } = await readRange(wanted, async (range) => {
-    const { value } = await send("names", { selection, range });
+    const { value } = await send("names", { selection, range, areIds });
     return [value!, value!.names];
   });
   return items;

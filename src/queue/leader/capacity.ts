@@ -72,6 +72,11 @@ export class Capacity {
     return this.#fitsWithin(more, runningReserve);
   }
 
+  /** Whether what can't be evicted would stay within this share of the capacity with this much more. */
+  staysWithin(share: number, more: Readonly<Footprint>): boolean {
+    return this.#fitsWithin(more, share);
+  }
+
   /** Evicts history until this much more fits. @returns false, and evicts nothing, if it can't fit */
   makeSpace(more: Readonly<Footprint>): boolean {
     if (!this.fits(more)) return false;

@@ -1,5 +1,6 @@
 /** What the handlers of commands work with. */
 
+import type { StoredJob } from "../model/job-index.js";
 import type { Term } from "../replication/term.js";
 import type { Admission } from "./admission.js";
 import type { Capacity } from "./capacity.js";
@@ -19,4 +20,6 @@ export interface LeaderParts {
   readonly schedules: Schedules;
   readonly claims: LeaderClaims;
   readonly ranges: Ranges;
+  /** When the running attempt of an assigned job has started, if that is known. */
+  readonly startOf: (job: StoredJob) => number | undefined;
 }

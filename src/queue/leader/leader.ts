@@ -11,6 +11,7 @@ import type { LocalCopy } from "../replication/local-copy.js";
 import { Replication } from "../replication/replication.js";
 import type { OwnReplica, Term, Totals } from "../replication/term.js";
 import type { QueueStatus, ReplicaStatus } from "../types.js";
+import { ActivityLog } from "./activity-log.js";
 import { Admission } from "./admission.js";
 import { Capacity } from "./capacity.js";
 import { Bulks } from "./commands/bulks.js";
@@ -88,10 +89,12 @@ export class Leader implements Term {
     this.#ranges = new Ranges(this);
     const admission = new Admission(writer, capacity);
     const claims = new LeaderClaims(writer, this.#scheduler, limits, retainer, capacity);
-    const parts = { term: this, writer, capacity, limits, schedules, claims, admission, ranges: this.#ranges };
+    const startOf = this.#scheduler.startOf.bind(this.#scheduler);
+    const parts = { term: this, writer, capacity, limits, schedules, claims, admission, ranges: this.#ranges, startOf };
     this.#capacity = capacity;
     this.#bulks = new Bulks(parts);
     const importer = new Importer(parts);
+    const activity = new ActivityLog(this);
     const executor = new Executor(this, this.#replication.log, {
       ...jobReads(parts),
       ...jobChanges(parts),
@@ -99,6 +102,7 @@ export class Leader implements Term {
       ...claims.handlers,
       ...this.#bulks.handlers,
       status: () => ({ value: { status: this.status(), now: copy.now } }),
+      activity: () => ({ value: activity.read() }),
       export: ({ after }) => this.#exports.page(after),
       import: (_args, { records }) => importer.page(records),
     });
@@ -110,6 +114,7 @@ export class Leader implements Term {
       if (this.changes.isEnded) return;
       this.#replication.advance();
       this.#scheduler.run();
+      activity.sample();
       this.changes.notify();
       group.statusChanged();
       if (replica.state === "draining") group.changes.notify();

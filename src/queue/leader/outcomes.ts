@@ -30,6 +30,7 @@ import {
 } from "../model/transitions.js";
 import type { Capacity } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
+import { forgetFailure, noteFailure } from "./last-failure.js";
 
 /** Nobody may ever ask for the names of stalled jobs. */
 const stalledNamesMax = 1_000;
@@ -76,7 +77,7 @@ export class Outcomes {
       if (versionOf(job) > result.version || !this.#writer.change(adopted(job, worker, result))) return;
     }
     if (result.outcome === "error" || result.outcome === "fatal")
-      this.fail(job, { kind: result.outcome, error: result.error });
+      this.fail(job, { kind: result.outcome, error: result.error, stack: result.stack });
     else if (result.outcome === "crashed") this.fail(job, { kind: "crash", error: closedWorkerError });
     else if (result.outcome === "postponed") this.#writer.requeue(job, postponed(job, term.copy.now + result.delayMs));
     else this.handBack(job);
@@ -96,6 +97,8 @@ export class Outcomes {
     const { now } = copy;
     const state = attemptFailed(job, { ...failure, error: this.storable(failure.error) }, now, this.#random);
     const isLast = state.phase === "failed";
+    // The state of a failed job has its error.
+    noteFailure(this.#writer, this.#capacity, job, { error: isLast ? undefined : failure.error, stack: failure.stack });
     if (isLast) this.#writer.finish(job, { type: "failed", state, data: failure.error }, now);
     else {
       this.#writer.requeue(job, state, now);
@@ -118,6 +121,7 @@ export class Outcomes {
   /** A waiting job must not start. */
   reject(job: StoredJob, error: string): void {
     const { now } = this.#writer.term.copy;
+    forgetFailure(this.#writer, job);
     this.#writer.finish(job, { type: "failed", state: failed(job, error, now), data: error }, now);
   }
 
@@ -136,6 +140,7 @@ export class Outcomes {
   #complete(job: StoredJob, result: string): void {
     const { store, now } = this.#writer.term.copy;
     const isKept = store.entries.settings.keepCompleted !== undefined;
+    if (isKept) forgetFailure(this.#writer, job);
     if (isKept && result !== "") this.#writer.annotate(job, "result", result);
     this.#writer.finish(job, { type: "completed", state: isKept ? completed(job, now) : undefined, data: result }, now);
     if (isKept) this.#capacity.evict();

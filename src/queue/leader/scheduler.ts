@@ -189,6 +189,11 @@ export class Scheduler implements Work {
     return undefined;
   }
 
+  /** When the running attempt of an assigned job has started, if that is known. */
+  startOf(job: StoredJob): number | undefined {
+    return this.links.get(workerOf(job) ?? "")?.attempts.get(idOf(job.record))?.startedAt;
+  }
+
   /** Fires the signal of a job at any worker that has it. */
   cancel(key: JobKey): void {
     for (const link of this.links.values()) link.cancel(key);
@@ -256,7 +261,7 @@ export class Scheduler implements Work {
       if (verdict !== "start") continue;
       limits.countStart(now);
       writer.start(job, started(job, link.member.name));
-      link.assign(job, id);
+      link.assign(job, id, now);
       starts++;
     }
     for (const link of workers)

@@ -25,6 +25,9 @@ const stallMs = 1_000;
 /** Applies a result. `isExpected`: it is about the attempt that has occupied a slot of the worker. */
 export type ResultListener = (result: ResultRecord, worker: string, isExpected: boolean) => void;
 
+/** An attempt that occupies a slot. `startedAt` is unknown for a claim, and if a worker of release 0.6 has reported it. */
+export type HeldAttempt = JobKey & Pick<StateRecord, "version" | "attempts"> & { readonly startedAt?: number };
+
 /** One worker, as its leader sees it. */
 export class WorkerLink extends Link {
   readonly #writable: Writable<WorkerLink> = this;
@@ -32,7 +35,7 @@ export class WorkerLink extends Link {
   /** Whether it asks for jobs, apart from those that it is assigned. */
   readonly claims: boolean = false;
   /** The attempts that occupy its slots, by job id. */
-  readonly attempts = new Map<string, StateRecord | ResultRecord>();
+  readonly attempts = new Map<string, HeldAttempt>();
   readonly #replication: Replication;
   readonly #onResult: ResultListener;
   readonly #outbox = new Queue<QueueRecord>();
@@ -77,8 +80,9 @@ export class WorkerLink extends Link {
   }
 
   /** Sends a job whose state says that it runs at this worker. */
-  assign(job: StoredJob, id: string): void {
-    this.attempts.set(id, job.state!);
+  assign(job: StoredJob, id: string, startedAt: number): void {
+    const { producer, seq, version, attempts } = job.state!;
+    this.attempts.set(id, { producer, seq, version, attempts, startedAt });
     if (isSuspect(job)) this.#suspect = id;
     this.#outbox.push(currentRecordOf(job));
     this.#outbox.push(job.state!);

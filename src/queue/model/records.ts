@@ -233,10 +233,12 @@ export const outcomes = ["running", "completed", "error", "fatal", "returned", "
 
 /** How an attempt has ended, or that it goes on. */
 export type Outcome =
-  | { readonly outcome: "running" | "returned" | "crashed" }
+  | { readonly outcome: "returned" | "crashed" }
+  /** No record stores when an attempt has started, so its worker tells each new leader. */
+  | { readonly outcome: "running"; readonly startedAt?: number }
   /** `value`: what the handler has returned, as JSON. Empty if the queue does not keep it. */
   | { readonly outcome: "completed"; readonly value: string }
-  | { readonly outcome: "error" | "fatal"; readonly error: string }
+  | { readonly outcome: "error" | "fatal"; readonly error: string; readonly stack?: string | undefined }
   | { readonly outcome: "postponed"; readonly delayMs: number };
 
 /** What a worker says about the attempt that began with this version of a job's state. */
@@ -319,7 +321,7 @@ export function contentBytes(record: QueueRecord): number {
       return utf8Bytes(detail) + extensionBytes + utf8Bytes(extension.token) + utf8Bytes(extension.claimer);
     }
     case "result":
-      return utf8Bytes(textOf(record));
+      return utf8Bytes(textOf(record)) + ("stack" in record ? utf8Bytes(record.stack ?? "") : 0);
     case "calls":
       return utf8Bytes(record.sender) + utf8Bytes(record.results);
     case "vote":
@@ -346,9 +348,10 @@ function utf8Bytes(text: string): number {
   return text === "" ? 0 : Buffer.byteLength(text);
 }
 
-/** The value or the error of a result. Empty if it has neither. */
+/** The value, the error or the start time of a result. Empty if it has none of them. */
 export function textOf(result: Outcome): string {
-  return "value" in result ? result.value : "error" in result ? result.error : "";
+  if ("value" in result) return result.value;
+  return "error" in result ? result.error : "startedAt" in result ? String(result.startedAt) : "";
 }
 
 /** The result of the attempt that began with this state. */

@@ -148,6 +148,7 @@ export function returned(job: StoredJob): StateRecord {
 export interface Failure {
   readonly kind: "error" | "fatal" | "crash";
   readonly error: string;
+  readonly stack?: string | undefined;
 }
 
 /** Whether the job is listed as failed if the attempt that began with this state fails in this way. */

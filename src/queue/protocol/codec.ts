@@ -51,6 +51,7 @@ const codes = {
   calledState: 25,
   termEntry: 26,
   replicaCount: 27,
+  tracedResult: 28,
 } as const;
 
 class PageWriter {
@@ -121,12 +122,14 @@ export function encodePage(records: readonly QueueRecord[], headBytes: number): 
       producer = record.producer;
       to.uint(codes.producer).string(producer);
     }
-    // These two precede the code of the record that they extend.
+    // These three precede the code of the record that they extend.
     if (record.type === "state" && (record.retriedVersion || record.payloadVersion))
       to.uint(codes.calledState)
         .uint(record.retriedVersion ?? 0)
         .uint(record.payloadVersion ?? 0);
     else if (record.type === "entry" && record.term) to.uint(codes.termEntry).uint(record.term);
+    else if (record.type === "result" && "stack" in record && record.stack)
+      to.uint(codes.tracedResult).string(record.stack);
     if (record.type === "job" && record.key !== undefined)
       writeFields(to.uint(codes.extendedJob), record).string(record.key);
     else if (record.type === "state" && record.extension !== undefined)
@@ -223,6 +226,7 @@ function readOutcome(from: PageReader): Outcome {
   const text = from.string();
   if (outcome === "completed") return { outcome, value: text };
   if (outcome === "error" || outcome === "fatal") return { outcome, error: text };
+  if (outcome === "running" && text !== "") return { outcome, startedAt: Number(text) };
   // This is how format 2 encodes a postponement.
   return outcome === "returned" && text !== "" ? { outcome: "postponed", delayMs: Number(text) } : { outcome };
 }
@@ -362,6 +366,10 @@ function readFields(from: PageReader, code: number, producer: string): QueueReco
     case codes.termEntry: {
       const term = from.varint();
       return Object.assign(readFields(from, from.u8(), producer) as EntryRecord, { term });
+    }
+    case codes.tracedResult: {
+      const stack = from.string();
+      return Object.assign(readFields(from, from.u8(), producer), { stack });
     }
     default:
       throw new RangeError(`unknown record type ${code}`);

@@ -3,6 +3,7 @@
  * Strings that can be large travel as records, because JSON could multiply their size.
  */
 import type { Footprint } from "../model/footprint.js";
+import type { Activity } from "../model/activity.js";
 import type { JobKey, QueueRecord } from "../model/records.js";
 import type { Timing } from "../model/timing.js";
 import type { JobListState, QueueSettings, QueueStatus, RateLimit, Retention } from "../types.js";
@@ -164,15 +165,24 @@ interface Signatures {
 
   /** `now`: the queue's clock. */
   status: [object, { status: QueueStatus; now: number }];
+  /** Release 0.6 does not know it. */
+  activity: [object, Activity];
   /** Replies with a page of jobs and their states. */
   failed: [{ cursor: FailedCursor | undefined; doubtful: boolean }, { cursor: FailedCursor | undefined; now: number }];
   /** Replies with a page of entries and jobs. The cursor is undefined after the last one. */
   export: [{ after: ExportCursor | undefined }, { cursor: ExportCursor | undefined }];
   /** Replies with the job's view, unless `isBrief`. */
-  get: [OfJob & { isBrief?: boolean }, { state: JobListState; priority: number; skewMs: number }];
-  /** Replies with a page of views. */
-  list: [{ state: JobListState; cursor: Cursor | undefined }, { cursor: Cursor | undefined; skewMs: number }];
-  names: [{ selection: Selection; range: Range }, RangePage & { names: string[] }];
+  get: [
+    OfJob & { isBrief?: boolean },
+    { state: JobListState; priority: number; skewMs: number; startedAt?: number | undefined },
+  ];
+  /** Replies with a page of views. `starts`: when each running job has started, if the leader knows it. */
+  list: [
+    { state: JobListState; cursor: Cursor | undefined },
+    { cursor: Cursor | undefined; skewMs: number; starts?: (number | null)[] | undefined },
+  ];
+  /** Release 0.6 ignores `areIds`, and names the jobs that have keys by them. */
+  names: [{ selection: Selection; range: Range; areIds?: boolean | undefined }, RangePage & { names: string[] }];
   count: [{ selections: readonly Selection[] }, number[]];
   /** Replies with the lines as attributes. */
   logs: [OfJob & { range: Range }, RangePage];
@@ -346,6 +356,7 @@ export const lanes: Readonly<Record<CommandName, LaneName>> = {
   addBulk: "add",
   bulkVerdicts: "add",
   status: "status",
+  activity: "status",
   failed: "read",
   export: "read",
   get: "read",

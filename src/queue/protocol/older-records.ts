@@ -37,6 +37,8 @@ function olderEntry({ term: _term, ...entry }: EntryRecord): EntryRecord {
 
 function olderResult(result: ResultRecord): ResultRecord {
   if (result.outcome === "crashed") return resultOf(result, { outcome: "error", error: closedWorkerError });
+  if (result.outcome === "running") return resultOf(result, { outcome: "running" });
+  if ("stack" in result) return resultOf(result, { outcome: result.outcome, error: result.error });
   if (result.outcome !== "postponed") return result;
   // The delay takes the place of the error.
   return Object.assign(resultOf(result, { outcome: "returned" }), { error: String(result.delayMs) });

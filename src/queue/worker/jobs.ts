@@ -3,7 +3,19 @@ import { type MessageHeaders, noHeaders } from "../../api/messages/message-note.
 import { type Bytes, WithPayload } from "../../api/messages/payload.js";
 import { ReceivedMessage } from "../../api/messages/received-message.js";
 import type { BatchHead } from "../../core/model/batch.js";
-import { failureOf, idOf, isFinished, type JobRecord, type StateRecord, settingsOf } from "../model/records.js";
+import {
+  defaultAttempts,
+  failureOf,
+  idOf,
+  isFinished,
+  isOfBullmq,
+  type JobRecord,
+  type JobSettings,
+  processOf,
+  type StateRecord,
+  settingsOf,
+} from "../model/records.js";
+import { workerOf } from "../model/transitions.js";
 import type { JobView } from "../model/views.js";
 import type { FailedJob, Job, JobInfo, JobListState } from "../types.js";
 
@@ -68,6 +80,7 @@ export class RunningJob extends ReceivedMessage implements Job {
 /** An entry of the dead-letter list. */
 export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<Value> {
   readonly id: string;
+  readonly name: string | undefined;
   readonly payload: Bytes;
   readonly headers: MessageHeaders;
   readonly attempts: number;
@@ -78,9 +91,11 @@ export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<V
   /** @param skewMs - how far the queue's clock is ahead of this machine's */
   constructor(record: JobRecord, state: StateRecord, skewMs: number) {
     super();
+    const { label, headers = noHeaders } = settingsOf(record);
     this.id = idOf(record);
+    this.name = label;
     this.payload = Buffer.from(record.payload, "latin1");
-    this.headers = settingsOf(record).headers ?? noHeaders;
+    this.headers = headers;
     this.attempts = state.attempts;
     this.error = failureOf(state)!;
     this.addedAt = record.addedAt - skewMs;
@@ -88,37 +103,61 @@ export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<V
   }
 }
 
+/** The latest of the stacks in a `trace` attribute. An import can have put any JSON there. */
+function lastStackOf(trace: string | undefined): string | undefined {
+  const stacks: unknown = trace && JSON.parse(trace);
+  const stack: unknown = Array.isArray(stacks) ? stacks.at(-1) : undefined;
+  return typeof stack === "string" ? stack : undefined;
+}
+
 /** A stored job, at the time when it was read. */
 export class JobSnapshot<Value> extends WithPayload<Value> implements JobInfo<Value> {
   readonly id: string;
   readonly key: string | undefined;
+  readonly name: string | undefined;
   readonly state: JobListState;
   readonly payload: Bytes;
   readonly headers: MessageHeaders;
   readonly priority: number;
   readonly attempts: number;
+  readonly maxAttempts: number;
   readonly addedAt: number;
   readonly dueAt: number | undefined;
+  readonly startedAt: number | undefined;
+  readonly worker: string | undefined;
   readonly finishedAt: number | undefined;
   readonly error: string | undefined;
+  readonly stack: string | undefined;
   readonly progress: unknown;
   readonly result: unknown;
 
-  /** @param skewMs - how far the queue's clock is ahead of the leader's machine's */
-  constructor({ record, state, attributes }: JobView, listState: JobListState, skewMs: number) {
+  /**
+   * @param skewMs - how far the queue's clock is ahead of the leader's machine's
+   * @param startedAt - of an assigned attempt, on the queue's clock
+   */
+  constructor({ record, state, attributes }: JobView, listState: JobListState, skewMs: number, startedAt?: number) {
     super();
+    const { label, headers = noHeaders, attempts = defaultAttempts, adapter } = settingsOf(record);
+    const worker = workerOf({ state });
+    const { claimedAt = -1, leaseMs = 0 } = state?.extension ?? {};
     const at = (state?.at ?? record.dueAt) - skewMs;
     this.id = idOf(record);
     this.key = record.key || undefined;
+    this.name = label;
     this.state = listState;
     this.payload = Buffer.from(record.payload, "latin1");
-    this.headers = settingsOf(record).headers ?? noHeaders;
+    this.headers = headers;
     this.priority = (state?.extension ?? record).priority;
     this.attempts = state?.attempts ?? 0;
+    this.maxAttempts = isOfBullmq(record) ? Math.max(1, Number((adapter as JobSettings).attempts) || 1) : attempts;
     this.addedAt = record.addedAt - skewMs;
     this.dueAt = isFinished(state) ? undefined : at;
+    if (worker !== undefined && leaseMs > 0 && claimedAt >= 0) this.startedAt = claimedAt;
+    else this.startedAt = startedAt === undefined ? undefined : startedAt - skewMs;
+    this.worker = worker && processOf(worker).id;
     this.finishedAt = isFinished(state) ? at : undefined;
-    this.error = failureOf(state);
+    this.error = failureOf(state) ?? (listState === "completed" ? undefined : attributes.error);
+    this.stack = this.error === undefined || listState === "doubtful" ? undefined : lastStackOf(attributes.trace);
     this.progress = attributes.progress && JSON.parse(attributes.progress);
     this.result = attributes.result && JSON.parse(attributes.result);
   }

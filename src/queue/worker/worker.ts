@@ -10,7 +10,6 @@ import { failureEventOf } from "../model/failure-event.js";
 import { takePage } from "../model/pages.js";
 import {
   contentBytes,
-  errorCharactersMax,
   idOf,
   type JobRecord,
   type Outcome,
@@ -28,6 +27,7 @@ import { Claims } from "./claims.js";
 import { jobActions, jsonOf } from "./job-actions.js";
 import type { JobStarter } from "./job-starter.js";
 import { type JobActions, RunningJob } from "./jobs.js";
+import { messageOf, stackOf } from "./thrown.js";
 
 /** How long a draining worker with unreported results waits for a replica, if there is none. */
 const leaderlessMs = 5_000;
@@ -40,6 +40,8 @@ interface Attempt {
   readonly job: RunningJob;
   readonly record: JobRecord;
   readonly state: StateRecord;
+  /** On the queue's clock. */
+  readonly startedAt: number;
   cancelTimeout: (() => void) | undefined;
   /** Set if the handler has asked to run again after this delay. */
   postponeMs: number | undefined;
@@ -53,17 +55,6 @@ interface Session {
   /** Whether a reply is about to take the results along. */
   isReplying: boolean;
   isReporting: boolean;
-}
-
-function messageOf(error: unknown): string {
-  try {
-    const { message, errors } = Object(error) as Partial<AggregateError>;
-    // A refused connection to a host with several addresses is an AggregateError without a message.
-    const text = String(message || (errors?.[0] instanceof Error ? errors.join("; ") : error));
-    return (text === "[object Object]" ? JSON.stringify(error) : text).slice(0, errorCharactersMax);
-  } catch {
-    return "the handler threw a value that can't be converted to a string";
-  }
 }
 
 /** The worker of one queue in one process. */
@@ -211,7 +202,7 @@ export class Worker {
     }
     if (records.length > 0) {
       session.isReplying = true;
-      this.#take(records, now - schedule.clockMs());
+      this.#take(records, now, now - schedule.clockMs());
       // Quick jobs need no message of their own for their results.
       await this.#starter.started();
       if (this.running > 0) await schedule.runner.nextTurn();
@@ -239,14 +230,15 @@ export class Worker {
   #attach(name: string): void {
     const unsent = new Queue<ResultRecord>();
     for (const result of this.#results.values()) unsent.push(result);
-    for (const { state } of this.#attempts.values()) unsent.push(resultOf(state, { outcome: "running" }));
+    for (const { state, startedAt } of this.#attempts.values())
+      unsent.push(resultOf(state, { outcome: "running", startedAt }));
     for (const claim of this.claims.states) unsent.push(resultOf(claim, { outcome: "running" }));
     this.#session = { name, unsent, isAttaching: true, isReplying: false, isReporting: false };
   }
 
-  #take(records: readonly QueueRecord[], skewMs: number): void {
+  #take(records: readonly QueueRecord[], now: number, skewMs: number): void {
     records.forEach((record, index) => {
-      if (record.type === "job") this.#accept(record, records[index + 1] as StateRecord, skewMs);
+      if (record.type === "job") this.#accept(record, records[index + 1] as StateRecord, now, skewMs);
       else if (record.type === "cancel") {
         this.claims.handBack(idOf(record));
         this.#attempts
@@ -260,7 +252,7 @@ export class Worker {
     });
   }
 
-  #accept(record: JobRecord, state: StateRecord, skewMs: number): void {
+  #accept(record: JobRecord, state: StateRecord, startedAt: number, skewMs: number): void {
     const { queue } = this.#group;
     const active = this.#active;
     if (active === undefined || this.#attempts.size >= active.slots) {
@@ -274,6 +266,7 @@ export class Worker {
       job: new RunningJob(head, queue, record, state.attempts, headers, this.#actions),
       record,
       state,
+      startedAt,
       cancelTimeout: undefined,
       postponeMs: undefined,
     };
@@ -298,7 +291,7 @@ export class Worker {
     if (timeoutMs !== undefined) {
       attempt.cancelTimeout = schedule.after(timeoutMs, () => {
         const error = new HearsayError("timeout", `the attempt timed out after ${timeoutMs} ms`);
-        this.#fail(attempt, error);
+        this.#fail(attempt, error, undefined);
         job.abort(error);
       });
     }
@@ -312,7 +305,7 @@ export class Worker {
           value: this.#keepsResults ? this.#resultOf(attempt, value) : "",
         });
     } catch (error) {
-      this.#fail(attempt, error);
+      this.#fail(attempt, error, stackOf(error));
     }
   }
 
@@ -328,13 +321,13 @@ export class Worker {
     }
   }
 
-  #fail(attempt: Attempt, error: unknown): void {
+  #fail(attempt: Attempt, error: unknown, stack: string | undefined): void {
     const { job, record } = attempt;
     const { origin, topic, payload, signal } = job;
     const { hooks } = this.#group;
     const kind = detailOf(error) === undefined ? "error" : "fatal";
     const text = messageOf(error);
-    this.#finish(attempt, { outcome: kind, error: text });
+    this.#finish(attempt, { outcome: kind, error: text, stack });
     // The attempt has timed out or been handed back before, or its job is gone.
     if (signal.aborted) return;
     const reason = redactPayload(text, payload);
@@ -342,7 +335,7 @@ export class Worker {
     hooks.emit(failureEventOf({ queue: topic, jobId: job.id, attempt: job.attempt, isLast, error }, reason));
     if (kind === "fatal") return;
     const message = `the worker for the queue ${JSON.stringify(topic)} has failed: ${reason}`;
-    hooks.emit({ type: "handler-error", kind: "work", topic, origin, error, message });
+    hooks.emit({ type: "handler-error", kind: "work", topic, origin, jobId: job.id, error, message });
   }
 
   #finish(attempt: Attempt, outcome: Outcome): void {

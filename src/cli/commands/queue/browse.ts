@@ -1,12 +1,11 @@
 /** `hearsay queue jobs`, `show` and `schedules`. */
 import { printable } from "../../../observe/format.js";
 import type { JobListState, ScheduleInfo } from "../../../queue/index.js";
-import { exitFailed, exitFine } from "../../exit-codes.js";
-import { Failure } from "../../failure.js";
+import { exitFine } from "../../exit-codes.js";
 import type { ObserverOptions } from "../../observer.js";
 import { tableLines } from "../../terminal/table.js";
 import { jobFields, jobText, timeText, valueLine } from "./job-print.js";
-import { withObserverQueue } from "./observer-queue.js";
+import { missingFailure, withObserverQueue } from "./observer-queue.js";
 
 /** Prints the jobs in a state as they are fetched, or their number. Resolves with the exit code. */
 export function runJobList(
@@ -15,7 +14,7 @@ export function runJobList(
   options: ObserverOptions & { readonly limit?: number; readonly count?: boolean },
 ): Promise<number> {
   const call = { waitMs: options.timeout };
-  return withObserverQueue(name, options, async (queue, output) => {
+  return withObserverQueue(name, options, async (queue, output, peer) => {
     if (options.count) {
       const count = await queue.count(state, call);
       output.line(String(count));
@@ -25,7 +24,7 @@ export function runJobList(
     let printed = 0;
     for await (const job of queue.list(state, call)) {
       output.jsonLine(jobFields(job));
-      for (const line of jobText(job)) output.line(line);
+      for (const line of jobText(job, peer)) output.line(line);
       if (++printed === options.limit) break;
       await output.waitForDrain();
     }
@@ -37,16 +36,14 @@ export function runJobList(
 /** Prints one job with its log. Resolves with the exit code. */
 export function runShow(name: string, keyOrId: string, options: ObserverOptions): Promise<number> {
   const call = { waitMs: options.timeout };
-  return withObserverQueue(name, options, async (queue, output) => {
+  return withObserverQueue(name, options, async (queue, output, peer) => {
     const job = await queue.get(keyOrId, call);
-    if (job === undefined) {
-      const message = `the queue ${JSON.stringify(name)} has no job with the key or ID ${JSON.stringify(keyOrId)}`;
-      output.jsonLine({ error: "no-job", message });
-      throw new Failure(message, exitFailed);
-    }
+    if (job === undefined) throw missingFailure(output, name, "job", keyOrId);
     const log = await queue.logs(job.id, call);
     output.jsonLine({ ...jobFields(job), log });
-    for (const line of jobText(job)) output.line(line);
+    for (const line of jobText(job, peer)) output.line(line);
+    for (const [index, line] of (job.stack?.split("\n") ?? []).entries())
+      output.line(valueLine(index === 0 ? "stack" : "", printable(line)));
     for (const line of log) {
       output.line(valueLine("log", printable(line)));
       await output.waitForDrain();

@@ -1,13 +1,16 @@
-/** `hearsay queue add`, `retry`, `remove`, `pause` and `resume`. */
+/** The subcommands of `hearsay queue` that change jobs and schedules, and `pause` and `resume`. */
 import { counted, printable } from "../../../observe/format.js";
+import { addJob } from "../../../observe/queue-pages.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
 import { usageFailure } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";
 import { wholeInput } from "../../terminal/whole-input.js";
-import { withObserverQueue } from "./observer-queue.js";
+import { missingFailure, withObserverQueue } from "./observer-queue.js";
 
 /** The options of `hearsay queue add`. Times are in milliseconds. */
 export interface AddCommandOptions extends ObserverOptions {
+  readonly key?: string;
+  readonly name?: string;
   readonly delay?: number;
   readonly priority?: number;
   readonly dedupeKey?: string;
@@ -17,19 +20,35 @@ export interface AddCommandOptions extends ObserverOptions {
   readonly attemptTimeout?: number;
 }
 
-/** Jobs that are retried or removed at a time. */
+/** Jobs that are changed at a time. */
 const batchSize = 1_000;
+
+const wordsOf = {
+  retry: { wanted: "failed job", done: "Retried" },
+  promote: { wanted: "delayed or waiting job", done: "Promoted" },
+  remove: { wanted: "job", done: "Removed" },
+} as const;
 
 /** Adds a job and prints its id. Resolves with the exit code. */
 export async function runAdd(name: string, text: string | undefined, options: AddCommandOptions): Promise<number> {
   const { delay: delayMs, priority, dedupeKey, attempts, attemptTimeout: timeoutMs, timeout: waitMs } = options;
   const backoff = { initialMs: options.backoff, maxMs: options.maxBackoff };
-  const payload = text === "-" ? await wholeInput() : (text ?? "");
+  const payload = text === "-" ? await wholeInput() : (text ?? (options.name === undefined ? "" : "{}"));
   return withObserverQueue(
     name,
     options,
-    async (queue, output) => {
-      const id = await queue.add(payload, { delayMs, priority, dedupeKey, attempts, backoff, timeoutMs, waitMs });
+    async (queue, output, peer) => {
+      const given = {
+        name: options.name,
+        key: options.key,
+        delayMs,
+        priority,
+        dedupeKey,
+        attempts,
+        backoff,
+        timeoutMs,
+      };
+      const id = await addJob(peer, queue, payload, { ...given, waitMs });
       output.line(printable(id));
       output.jsonLine({ id });
       return exitFine;
@@ -38,9 +57,43 @@ export async function runAdd(name: string, text: string | undefined, options: Ad
   );
 }
 
-/** Retries or removes jobs, and prints the id of each. Resolves with the exit code. */
+/** Replaces a job's payload. Resolves with the exit code. */
+export async function runUpdate(name: string, job: string, text: string, options: ObserverOptions): Promise<number> {
+  const payload = text === "-" ? await wholeInput() : text;
+  return withObserverQueue(name, options, async (queue, output) => {
+    if (!(await queue.update(job, { payload }, { waitMs: options.timeout })))
+      throw missingFailure(output, name, "job", job);
+    output.note(`Updated ${job}`);
+    output.jsonLine({ id: job, done: true });
+    return exitFine;
+  });
+}
+
+/** Adds an extra run of a schedule, and prints its id. Resolves with the exit code. */
+export function runExtraRun(name: string, schedule: string, options: ObserverOptions): Promise<number> {
+  return withObserverQueue(name, options, async (queue, output) => {
+    const id = await queue.runSchedule(schedule, { waitMs: options.timeout });
+    if (id === undefined) throw missingFailure(output, name, "schedule", schedule);
+    output.line(printable(id));
+    output.jsonLine({ id });
+    return exitFine;
+  });
+}
+
+/** Deletes a schedule. Resolves with the exit code. */
+export function runUnschedule(name: string, schedule: string, options: ObserverOptions): Promise<number> {
+  return withObserverQueue(name, options, async (queue, output) => {
+    if (!(await queue.unschedule(schedule, { waitMs: options.timeout })))
+      throw missingFailure(output, name, "schedule", schedule);
+    output.note(`Removed the schedule ${schedule}`);
+    output.jsonLine({ schedule, done: true });
+    return exitFine;
+  });
+}
+
+/** Retries, promotes or removes jobs, and prints the id of each. Resolves with the exit code. */
 export async function runJobs(
-  action: "retry" | "remove",
+  action: keyof typeof wordsOf,
   name: string,
   given: readonly string[],
   options: ObserverOptions & { readonly allFailed?: boolean; readonly allDoubtful?: boolean },
@@ -63,13 +116,13 @@ export async function runJobs(
       if (done) {
         changed++;
         output.line(printable(id));
-      } else output.warning(`there is no ${action === "retry" ? "failed job" : "job"} ${JSON.stringify(id)}`);
+      } else output.warning(`there is no ${wordsOf[action].wanted} ${JSON.stringify(id)}`);
     };
     for (let from = 0; from < ids.length; from += batchSize) {
       await Promise.all(ids.slice(from, from + batchSize).map(apply));
       await output.waitForDrain();
     }
-    output.note(`${action === "retry" ? "Retried" : "Removed"} ${counted(changed, "job")}`);
+    output.note(`${wordsOf[action].done} ${counted(changed, "job")}`);
     return isAll || changed === ids.length ? exitFine : exitFailed;
   });
 }

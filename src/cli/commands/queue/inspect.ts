@@ -78,9 +78,10 @@ export function runFailed(
   return withObserverQueue(name, options, async (queue, output) => {
     let printed = 0;
     for await (const job of queue.failed({ waitMs: options.timeout, doubtful: options.doubtful })) {
-      const { id, attempts, error, addedAt, failedAt, headers } = job;
-      output.jsonLine({ id, attempts, error, addedAt, failedAt, headers, ...payloadFields(job) });
+      const { id, name: jobName, attempts, error, addedAt, failedAt, headers } = job;
+      output.jsonLine({ id, name: jobName, attempts, error, addedAt, failedAt, headers, ...payloadFields(job) });
       output.line(`${printable(id)}  ${new Date(failedAt).toISOString()}  ${counted(attempts, "attempt")}`);
+      if (jobName) output.line(`  name:    ${printable(jobName)}`);
       output.line(`  error:   ${printable(error)}`);
       output.line(`  payload: ${previewOf(job)}`);
       if (++printed === options.limit) break;

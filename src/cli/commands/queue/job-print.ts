@@ -1,5 +1,6 @@
 /** Jobs as the command line prints them. */
 import type { WithPayload } from "../../../api/messages/payload.js";
+import type { Peer } from "../../../api/peer.js";
 import { counted, printable, textOf } from "../../../observe/format.js";
 import type { JobInfo } from "../../../queue/index.js";
 import { payloadFields } from "../../terminal/message-print.js";
@@ -22,16 +23,22 @@ export function timeText(at: number): string {
 /** A job for `--json`. */
 export function jobFields(job: JobInfo): object {
   const { id, key, state, priority, attempts, addedAt, dueAt, finishedAt, error, progress, result, headers } = job;
+  const { name, maxAttempts, startedAt, worker, stack } = job;
   return {
     id,
     key,
+    name,
     state,
     priority,
     attempts,
+    maxAttempts,
     addedAt,
     dueAt,
+    startedAt,
     finishedAt,
+    worker,
     error,
+    stack,
     progress,
     result,
     headers,
@@ -40,13 +47,16 @@ export function jobFields(job: JobInfo): object {
 }
 
 /** A job for people: a heading, and a line for each value that it has. */
-export function jobText(job: JobInfo): string[] {
+export function jobText(job: JobInfo, peer: Peer): string[] {
   const { id, key, state, priority, attempts, dueAt, finishedAt, error, progress, result } = job;
   const json = (value: unknown): string | undefined =>
     value === undefined ? undefined : shortened(JSON.stringify(value));
   const values = {
     key: key && printable(key),
+    name: job.name && shortened(job.name),
     priority: priority || undefined,
+    worker: job.worker && printable(workerText(job.worker, peer)),
+    started: job.startedAt && timeText(job.startedAt),
     error: error && printable(error),
     payload: previewOf(job),
     progress: json(progress),
@@ -59,9 +69,14 @@ export function jobText(job: JobInfo): string[] {
   ];
 }
 
-/** One line below a job's heading. */
+/** One line below a job's heading. Without a label, it continues the previous one. */
 export function valueLine(label: string, value: number | string): string {
-  return `  ${`${label}:`.padEnd(10)}${value}`;
+  return `  ${(label && `${label}:`).padEnd(10)}${value}`;
+}
+
+function workerText(id: string, peer: Peer): string {
+  const worker = peer.peers().find((one) => one.id === id);
+  return worker === undefined ? id : [worker.tags.name, worker.address, `(${id})`].filter(Boolean).join(" ");
 }
 
 function shortened(text: string, bytes: number = Buffer.byteLength(text)): string {

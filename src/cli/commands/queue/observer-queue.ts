@@ -6,7 +6,7 @@ import { knownQueues, withQueue } from "../../../observe/queue-survey.js";
 import { openQueue, type Queue } from "../../../queue/index.js";
 import { checkName } from "../../../queue/options.js";
 import { DirectoryStorage } from "../../../queue/storage/directory-storage.js";
-import { exitAlone } from "../../exit-codes.js";
+import { exitAlone, exitFailed } from "../../exit-codes.js";
 import { Failure } from "../../failure.js";
 import { type ObserverOptions, withObserver } from "../../observer.js";
 import { type Output, withProgress } from "../../terminal/output.js";
@@ -44,6 +44,14 @@ export function withObserverQueue(
     },
     creates ? "create" : "open",
   );
+}
+
+/** The failure for a job or schedule that a queue does not have. With `--json`, it is also printed as a result. */
+export function missingFailure(output: Output, queue: string, kind: "job" | "schedule", name: string): Failure {
+  const what = kind === "job" ? "job with the key or ID" : kind;
+  const message = `the queue ${JSON.stringify(queue)} has no ${what} ${JSON.stringify(name)}`;
+  output.jsonLine({ error: `no-${kind}`, message });
+  return new Failure(message, exitFailed);
 }
 
 /** A backup is restored, or a first job is added, before the application has opened the queue. */

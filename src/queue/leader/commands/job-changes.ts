@@ -7,6 +7,7 @@ import {
   type AttributeRecord,
   failureOf,
   isFinished,
+  isOfBullmq,
   nameOf,
   type QueueRecord,
   settingsOf,
@@ -14,6 +15,7 @@ import {
 import { amended, done, extensionOf, isRetriedSince, requeued, retried } from "../../model/transitions.js";
 import { whyViewTooLarge } from "../../model/views.js";
 import type { ArgsOf, CommandResult, Handlers } from "../../protocol/commands.js";
+import { failureDeletions, forgetFailure } from "../last-failure.js";
 import type { LeaderParts } from "../leader-parts.js";
 import { nameBytes, visit } from "./selections.js";
 
@@ -26,6 +28,16 @@ function lastActivityOf(job: StoredJob, skewMs: number): number {
   const { finishedAt, claimedAt } = extensionOf(job);
   if (isFinished(state)) return finishedAt >= 0 ? finishedAt : state!.at - skewMs;
   return claimedAt >= 0 ? claimedAt : (settingsOf(record).createdAt ?? record.addedAt - skewMs);
+}
+
+/** BullMQ parses a job's data outside of the processor, so it would never finish a job whose data is not JSON. */
+function isReadable({ record }: StoredJob, payload: string): boolean {
+  try {
+    if (isOfBullmq(record) && payload !== "") JSON.parse(Buffer.from(payload, "latin1").toString());
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Their handlers for one term. */
@@ -45,8 +57,13 @@ export function jobChanges({
 
   function annotate(job: StoredJob | undefined, records: readonly QueueRecord[]): CommandResult<never> {
     if (job === undefined) return { refusal: "missing" };
-    const attributes = records as readonly AttributeRecord[];
-    const reason = whyViewTooLarge(job, attributes, group.jobMaxBytes);
+    let attributes = records as readonly AttributeRecord[];
+    let reason = whyViewTooLarge(job, attributes, group.jobMaxBytes);
+    // The last failure gives way to what the application stores.
+    if (reason !== undefined && !isOfBullmq(job.record)) {
+      attributes = [...failureDeletions(job), ...attributes];
+      reason = whyViewTooLarge(job, attributes, group.jobMaxBytes);
+    }
     if (reason !== undefined) return { refusal: "too-large", reason };
     const growth = attributes.reduce(
       (sum, { name, value }) => sum + value.length - (job.attributes?.get(name)?.value.length ?? 0),
@@ -114,6 +131,7 @@ export function jobChanges({
       if (job === undefined || failureOf(job.state) === undefined || isRetriedSince(job, unlessRetriedSince))
         return { value: false };
       writer.requeue(job, retried(job, copy.now));
+      forgetFailure(writer, job);
       return { value: true };
     },
 
@@ -131,6 +149,8 @@ export function jobChanges({
       const state = store.index.listStateOf(job);
       const hasStarted = state !== "waiting" && state !== "delayed";
       if ((from ?? state) !== state || (delayMs !== undefined && hasStarted)) return { refusal: "wrong-state" };
+      if (records.length > 0 && !isReadable(job, (records[0] as AttributeRecord).value))
+        return { refusal: "bad-option", reason: "the payload of a BullMQ job must be JSON" };
       const result = records.length === 0 ? {} : annotate(job, records);
       if (result.refusal !== undefined) return result;
       const { now } = copy;

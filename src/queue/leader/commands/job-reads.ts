@@ -2,7 +2,7 @@
 
 import { compareFailures, priorityOf } from "../../model/job-index.js";
 import { sourceOf, takePage } from "../../model/pages.js";
-import { nameOf, type QueueRecord, recordBytes, type StateRecord } from "../../model/records.js";
+import { idOf, type JobRecord, nameOf, type QueueRecord, recordBytes, type StateRecord } from "../../model/records.js";
 import { currentRecordOf, viewRecordsOf } from "../../model/views.js";
 import { itemBytes } from "../../protocol/batch.js";
 import type { Handlers } from "../../protocol/commands.js";
@@ -14,6 +14,7 @@ export function jobReads({
   term,
   writer,
   ranges,
+  startOf,
 }: LeaderParts): Handlers<"failed" | "get" | "list" | "names" | "count" | "logs"> {
   const { group } = term;
   const { store } = term.copy;
@@ -21,7 +22,8 @@ export function jobReads({
     get({ job: name, by, isBrief }) {
       const job = store.find(name, by);
       if (job === undefined) return { refusal: "missing" };
-      const value = { state: store.index.listStateOf(job), priority: priorityOf(job), skewMs: writer.skewMs };
+      const state = store.index.listStateOf(job);
+      const value = { state, priority: priorityOf(job), skewMs: writer.skewMs, startedAt: startOf(job) };
       return { value, records: isBrief ? [] : viewRecordsOf(job, group.jobMaxBytes) };
     },
 
@@ -44,27 +46,30 @@ export function jobReads({
 
     list({ state, cursor: from }) {
       const records: QueueRecord[] = [];
+      const starts: (number | null)[] | undefined = state === "running" ? [] : undefined;
       let bytes = 0;
       const cursor = visit(term, { state }, from, (job) => {
         const view = viewRecordsOf(job, group.jobMaxBytes);
         bytes += itemBytes(undefined, view);
         if (bytes > group.pageBytes && records.length > 0) return false;
         records.push(...view);
+        starts?.push(startOf(job) ?? null);
         return true;
       });
-      return { value: { cursor, skewMs: writer.skewMs }, records };
+      return { value: { cursor, skewMs: writer.skewMs, starts }, records };
     },
 
-    names({ selection, range }) {
+    names({ selection, range, areIds }) {
+      const shownName: (job: JobRecord) => string = areIds ? idOf : nameOf;
       const { items, ...page } = ranges.page(
         {
           total: countOf(term, selection),
           slice: (from, to) => sliceOf(term, selection, from, to),
-          bytesOf: ({ record }) => nameBytes(nameOf(record)),
+          bytesOf: ({ record }) => nameBytes(shownName(record)),
         },
         range,
       );
-      return { value: { ...page, names: items.map(({ record }) => nameOf(record)) } };
+      return { value: { ...page, names: items.map(({ record }) => shownName(record)) } };
     },
 
     count: ({ selections }) => ({ value: selections.map((selection) => countOf(term, selection)) }),

@@ -150,8 +150,10 @@ export class QueueApp<File> implements Application {
     if (signal.aborted) host.record({ event: "threw", run, isAborted: true });
     else host.record({ event: attempt <= throws || refuses ? "threw" : "returned", run });
     signal.throwIfAborted();
-    if (attempt <= throws) throw new Error(`error of run ${run}`);
-    if (refuses) throw new host.AnswerError(`error of run ${run}`);
+    // A stack is stored with the job, and a real one has the paths of this machine, on which no history may depend.
+    const stack = "Error\n    at handler";
+    if (attempt <= throws) throw Object.assign(new Error(`error of run ${run}`), { stack });
+    if (refuses) throw Object.assign(new host.AnswerError(`error of run ${run}`), { stack });
     return run;
   }
 

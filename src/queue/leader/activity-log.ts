@@ -1,0 +1,37 @@
+/** Samples a queue while its leader works anyway, so that an idle queue needs no timer. */
+import { type Activity, type ActivitySample, activityStepsMs, thinned } from "../model/activity.js";
+import type { Term } from "../replication/term.js";
+
+/** The samples of one term. */
+export class ActivityLog {
+  readonly #term: Term;
+  #samples: ActivitySample[] = [];
+  #stepEndsAt = Number.NEGATIVE_INFINITY;
+
+  constructor(term: Term) {
+    this.#term = term;
+  }
+
+  /** Call it after each change. A sample replaces the previous one of its step. */
+  sample(): void {
+    const { copy, totals } = this.#term;
+    const { now } = copy;
+    const { waiting, delayed } = copy.store.index.counts;
+    const sample: ActivitySample = [now, waiting, delayed, totals.completed, totals.failed];
+    if (now < this.#stepEndsAt && this.#samples.length > 1) this.#samples[this.#samples.length - 1] = sample;
+    else {
+      this.#samples = thinned([...this.#samples, sample], now);
+      this.#stepEndsAt = now - (now % activityStepsMs.fine) + activityStepsMs.fine;
+    }
+  }
+
+  read(): Activity {
+    this.sample();
+    const { copy, group } = this.#term;
+    // A replica that starts may lead by itself for a moment, until it hears of the others. That is no failover.
+    const { history } = copy.store;
+    const own = history.find(({ leader }) => leader === group.self)?.term ?? Number.POSITIVE_INFINITY;
+    const hasPredecessor = history.some(({ term }) => term < own);
+    return { leader: group.self, hasPredecessor, now: copy.now, samples: [...this.#samples] };
+  }
+}

@@ -1,0 +1,49 @@
+/**
+ * Keeps the error and the stack of a job's last failed attempt, in the attributes that BullMQ's workers also use.
+ *
+ * During an outage every job fails, and a stack is many times as large as a small job. They would fill the queue just
+ * when it must buffer new jobs. So they are stored only while it has capacity to spare, and stacks give way first.
+ */
+import { attributeRecords } from "../model/attributes.js";
+import { footprintOfText } from "../model/footprint.js";
+import type { StoredJob } from "../model/job-index.js";
+import { type AttributeRecord, isOfBullmq } from "../model/records.js";
+import { whyViewTooLarge } from "../model/views.js";
+import type { Capacity } from "./capacity.js";
+import type { JobWriter } from "./job-writer.js";
+
+/** The shares of the capacity up to which each is stored. Both stay below the warning for a nearly full queue. */
+const shares = { error: 0.75, trace: 0.25 } as const;
+
+/** Replaces the last failure of a job. What is undefined or does not fit is deleted, because it would be outdated. */
+export function noteFailure(
+  writer: JobWriter,
+  capacity: Capacity,
+  job: StoredJob,
+  { error, stack }: { readonly error: string | undefined; readonly stack: string | undefined },
+): void {
+  for (const [name, value = ""] of [
+    ["error", error],
+    ["trace", stack && JSON.stringify([stack])],
+  ] as const) {
+    const old = job.attributes?.get(name)?.value ?? "";
+    if (value === old) continue;
+    const growth = Buffer.byteLength(value) - Buffer.byteLength(old);
+    const fits =
+      growth <= 0 ||
+      (capacity.staysWithin(shares[name], footprintOfText(growth)) &&
+        whyViewTooLarge(job, attributeRecords({ [name]: value }), writer.term.group.jobMaxBytes) === undefined);
+    if (fits || old !== "") writer.annotate(job, name, fits ? value : "");
+  }
+}
+
+/** The attributes that delete a job's last failure. BullMQ keeps the stacks of all attempts, so its jobs keep them too. */
+export function failureDeletions({ record, attributes }: StoredJob): AttributeRecord[] {
+  const deletionOf = (name: keyof typeof shares): "" | undefined => (attributes?.get(name)?.value ? "" : undefined);
+  return attributeRecords({ error: deletionOf("error"), trace: isOfBullmq(record) ? undefined : deletionOf("trace") });
+}
+
+/** Deletes a job's last failure. */
+export function forgetFailure(writer: JobWriter, job: StoredJob): void {
+  if (job.attributes !== undefined) for (const { name } of failureDeletions(job)) writer.annotate(job, name, "");
+}

@@ -1,0 +1,32 @@
+/** The recent past of a queue, for charts. It is kept only in memory. */
+
+/** A queue at one time. The values hold until the next sample. `completed` and `failed` are the leader's totals. */
+export type ActivitySample = [at: number, waiting: number, delayed: number, completed: number, failed: number];
+
+/** What a leader has seen in its term. Times are on the queue's clock. */
+export interface Activity {
+  /** Its name as a member. */
+  readonly leader: string;
+  /** Whether another process has led before it. */
+  readonly hasPredecessor: boolean;
+  readonly now: number;
+  /** The first one is from the beginning of the term. */
+  readonly samples: readonly ActivitySample[];
+}
+
+/** The resolution of the latest samples, and of the older ones. */
+export const activityStepsMs = { fine: 5_000, coarse: 60_000 } as const;
+/** The number of steps that are kept at each resolution. */
+export const activitySteps = 60;
+
+/** Of samples in order of time, keeps the first one, and the last one of each step. That leaves about 120 at most. */
+export function thinned(samples: readonly ActivitySample[], now: number): ActivitySample[] {
+  const { fine, coarse } = activityStepsMs;
+  const stepOf = ([at]: ActivitySample): number => {
+    const stepMs = now - at <= (activitySteps + 1) * fine ? fine : coarse;
+    return now - at > (activitySteps + 1) * coarse ? Number.NEGATIVE_INFINITY : at - (at % stepMs);
+  };
+  return samples.filter(
+    (sample, i) => i === 0 || i === samples.length - 1 || stepOf(sample) !== stepOf(samples[i + 1]!),
+  );
+}

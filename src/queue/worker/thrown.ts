@@ -1,0 +1,33 @@
+/** Describes what a handler has thrown, which can be any value. */
+import { errorCharactersMax } from "../model/records.js";
+
+const stackCharactersMax = 2_000;
+/** A stack begins with the message, and a long one would leave no space for the frames. */
+const headCharactersMax = 200;
+
+/** The message, up to the limit for a stored error. */
+export function messageOf(error: unknown): string {
+  try {
+    const { message, errors } = Object(error) as Partial<AggregateError>;
+    // A refused connection to a host with several addresses is an AggregateError without a message.
+    const text = String(message || (errors?.[0] instanceof Error ? errors.join("; ") : error));
+    return (text === "[object Object]" ? JSON.stringify(error) : text).slice(0, errorCharactersMax);
+  } catch {
+    return "the handler threw a value that can't be converted to a string";
+  }
+}
+
+/** The stack, followed by the message of the cause, without which "fetch failed" says nothing. Undefined if it has none. */
+export function stackOf(error: unknown): string | undefined {
+  try {
+    const { stack, message, cause } = Object(error) as Partial<Error>;
+    if (typeof stack !== "string" || stack === "") return undefined;
+    const isLong = typeof message === "string" && message.length > headCharactersMax;
+    const frames = isLong ? stack.replace(message, () => `${message.slice(0, headCharactersMax)}…`) : stack;
+    const tail = cause === undefined ? "" : `\nCaused by: ${messageOf(cause).slice(0, headCharactersMax)}`;
+    return frames.slice(0, stackCharactersMax - tail.length) + tail;
+  } catch {
+    // A getter has thrown. The attempt must still end.
+    return undefined;
+  }
+}
