@@ -28,14 +28,6 @@ try {
   await shoot(page, "dashboard-dark.png");
   await page.locator(".message").first().click();
 
-  const queues = await opened(url, 1280, 800, "dark");
-  await queues.getByRole("tab", { name: "Queues" }).click();
-  await queues.getByRole("button", { name: "Failed jobs" }).click();
-  // A rate needs two readings.
-  await queues.locator(".queue dl div", { hasText: /^Completed[1-9]/ }).waitFor();
-  await shoot(queues, "queues-dark.png");
-  await queues.close();
-
   const light = await opened(url, 1280, 800, "light");
   await page.click('.directory [data-peer="p6"] button');
   await page.getByRole("button", { name: "Kill", exact: true }).click();
@@ -53,6 +45,18 @@ try {
 
   const phone = await opened(url, 390, 844, "dark");
   await shoot(phone, "phone-dark.png");
+  await Promise.all([page.close(), light.close(), phone.close()]);
+
+  const queues = await browser.newPage({ viewport: { width: 1280, height: 800 }, colorScheme: "dark" });
+  const shop = workshop.run(["up", "--demo", "--every", "1h", "--random-seed", "7", "--http", "0"]);
+  network.child.kill();
+  await until(() => shop.stdout().includes("leads the queue"), "the demo runs", shop);
+  await queues.goto(`${/dashboard: (\S+)/.exec(shop.stdout())![1]}#/queues?queue=mail&list=failed`);
+  // The charts cover five minutes, and should be half full.
+  await queues.waitForTimeout(100_000);
+  await queues.getByRole("button", { name: "Kill the leader" }).click();
+  await queues.waitForTimeout(50_000);
+  await shoot(queues, "queues-dark.png");
 } finally {
   await browser.close();
   workshop.close();

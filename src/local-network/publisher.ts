@@ -4,7 +4,7 @@ import type { LocalNetwork } from "./local-network.js";
 
 /** How much to publish, and how often. */
 export interface PublisherOptions {
-  /** Messages of each peer. */
+  /** Messages of each peer. It can be Infinity. */
   readonly messages: number;
   /** Milliseconds between two messages of a peer. */
   readonly intervalMs: number;
@@ -69,7 +69,8 @@ export class Publisher {
       return;
     }
     turn.left--;
-    // Counted from the planned time, so that late timers do not make the run longer.
-    turn.at += this.#options.intervalMs;
+    // Counted from the planned time, so that late timers do not make the run longer. A run without an end must not
+    // catch up on a night in which the machine has slept.
+    turn.at = (turn.left === Number.POSITIVE_INFINITY ? at : turn.at) + this.#options.intervalMs;
   }
 }

@@ -1,7 +1,14 @@
 /** The demo may run for days, so its queue must stay small whatever the user does. */
 import { expect, test } from "vitest";
 import { createPeer, type Peer } from "../../src/index.js";
-import { failedJobsMax, mailQueue, placeOrder, serveShop, waitingJobsMax } from "../../src/local-network/demo/shop.js";
+import {
+  failedJobsMax,
+  mailQueue,
+  placeOrder,
+  serveShop,
+  setUpShop,
+  waitingJobsMax,
+} from "../../src/local-network/demo/shop.js";
 import { openQueue, type Queue } from "../../src/queue/index.js";
 import { addFailedJobs } from "../support/api/queues.js";
 import { closedAtEnd } from "../support/cleanup.js";
@@ -33,4 +40,13 @@ test("only the latest failed jobs stay", async () => {
   const left: string[] = [];
   for await (const job of mail.failed()) left.push(job.text());
   expect(left).toEqual(payloads.slice(5));
+});
+
+test("the shop has a schedule, and keeps a limited number of completed jobs", async () => {
+  const { mail } = await emptyQueue();
+  await setUpShop(mail);
+  expect([await mail.schedules(), await mail.settings()]).toMatchObject([
+    [{ name: "digest" }],
+    { keepCompleted: { count: 100 } },
+  ]);
 });

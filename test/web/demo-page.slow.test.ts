@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { type Running, until, Workshop } from "../cli/running.js";
+import { expectAccessible } from "./accessibility.js";
 import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
 
 const workshop = new Workshop();
@@ -17,7 +18,7 @@ describe.skipIf(!hasBrowser())("the demo", () => {
 
   beforeAll(async () => {
     const start: string = JSON.parse(readFileSync("package.json", "utf8")).scripts.start;
-    up = workshop.run(start.split(" ").slice(2));
+    up = workshop.run([...start.split(" ").slice(2), "--every", "1s"]);
     await until(() => up.stdout().includes("leads the queue"), "the demo runs", up);
     browser = await launchBrowser();
     ({ page } = await watchedPage(browser));
@@ -31,33 +32,48 @@ describe.skipIf(!hasBrowser())("the demo", () => {
     await shows(".topics", /price .*called by .*answered by/);
   });
 
-  test("shows running, delayed and failed jobs, and does not warn of the planned failures", async () => {
+  test("shows jobs in every state and a schedule, and does not warn of the planned failures", async () => {
     await page.getByRole("tab", { name: "Queues" }).click();
-    await shows(".queues", /Delayed [1-9]\d* Running [1-9]\d* Failed [1-9]/);
-    await page.getByRole("button", { name: "Failed jobs" }).click();
+    await page.getByRole("link", { name: "mail", exact: true }).click();
+    await shows(".queues", /Delayed [1-9]\d* Running [1-9]\d* Completed [1-9]\d* Failed [1-9]/);
+    await page.getByRole("link", { name: /^Failed/ }).click();
     await shows(".queues", /on purpose.*@example\.invalid/);
+    await page.getByRole("link", { name: "Schedules" }).click();
+    await shows(".queues", /digest every 15 s/);
     expect(up.stderr()).not.toContain("on purpose");
   });
 
   test.each([1, 2, 3])("completes jobs after leader %i is killed", async () => {
     const killed = await leader();
     await page.getByRole("button", { name: "Kill the leader" }).click();
+    await page.getByText(`${killed} was killed without`).waitFor();
+    expect(await textOf(".queues")).not.toContain(`${killed} leader`);
     await shows(
       ".queues",
-      new RegExp(`Completed [1-9].* 3 replicas, 2 required:(?!.*(${killed} |not synced)).* leader`),
+      new RegExp(`Completed [1-9][\\d.]*/s.* 3 replicas, 2 required:(?!.*(${killed} |not synced)).* leader`),
     );
     expect(up.stdout()).toContain(`${killed} was killed`);
     expect(up.stdout()).toContain(`${await leader()} leads the queue`);
+    await shows(".charts", new RegExp(`Failover to ${await leader()} `));
+  });
+
+  test("keeps publishing", async () => {
+    // Without the demo, each of the eleven peers would stop after ten messages.
+    await expect
+      .poll(async () => Number(/(\d+) messages ·[^·]*$/.exec(up.stdout())?.[1]), { timeout: 60_000 })
+      .toBeGreaterThan(110);
   });
 
   test("opens the panel of a replica", async () => {
+    await expectAccessible(page, ".queues");
     await page.locator(".replicas button").first().click();
     await page.locator(".panel").getByRole("button", { name: "Freeze" }).waitFor();
+    await page.keyboard.press("Escape");
   });
 
   test("fits a phone", async () => {
     await page.setViewportSize({ width: 360, height: 740 });
-    await page.locator(".views button", { hasText: "Queues" }).click();
-    expect(await page.evaluate('document.querySelector(".queue-list").scrollWidth')).toBe(360);
+    await page.getByRole("button", { name: "Kill the leader" }).waitFor();
+    await expectAccessible(page, ".queues");
   });
 });

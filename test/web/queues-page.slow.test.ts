@@ -4,36 +4,59 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Peer } from "../../src/index.js";
 import type { Queue } from "../../src/queue/index.js";
 import { addCompletedJob, addFailedJobs } from "../support/api/queues.js";
-import { atEnd, closedAtEnd } from "../support/cleanup.js";
+import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { expectAccessible } from "./accessibility.js";
 import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
 
 const token = "correct-horse-battery-staple";
 const markup = "<img src=x>\u202e";
 const shownMarkup = "<img src=x>\\x202e";
+const hourMs = 3_600_000;
+const listen = { host: "127.0.0.1" };
+const screens = [
+  ["a desktop", { viewport: { width: 1280, height: 800 }, colorScheme: "dark" }],
+  ["a phone", { viewport: { width: 360, height: 740 }, colorScheme: "light" }],
+] as const;
 
-describe.skipIf(!hasBrowser())("the Queues tab", () => {
+describe.skipIf(!hasBrowser()).each(screens)("the Queues tab on %s", (_screen, options) => {
   let browser: Browser;
   let page: Page;
   let complaints: string[];
+  let web: Peer;
   let store: Peer;
   let mail: Queue;
+  let createPeer: typeof import("../../src/index.js").createPeer;
   let openQueue: typeof import("../../src/queue/index.js").openQueue;
-  const card = (name: string) => page.getByRole("article", { name });
-  const textOf = async (name: string) => (await card(name).innerText()).replace(/\s+/g, " ");
-  const click = (queue: string, name: string) => card(queue).getByRole("button", { name, exact: true }).first().click();
+  let serveAdmin: typeof import("../../src/admin/index.js").serveAdmin;
+  const network = `queues-page-${process.pid}`;
+  const textOf = async (selector = ".queues") => (await page.locator(selector).innerText()).replace(/\s+/g, " ");
+  const shows = (wanted: RegExp | string) => expect.poll(textOf).toMatch(wanted);
+  const click = (name: string) => page.locator(".queues").getByRole("button", { name, exact: true }).first().click();
+  const follow = (name: string | RegExp) =>
+    page.locator(".queues").getByRole("link", { name, exact: true }).first().click();
+  const goTo = (fragment: string) => page.goto(new URL(fragment, page.url()).href);
+  const openPage = (queue: string) => goTo(`#/queues?${new URLSearchParams({ queue })}`);
+  const confirmNext = () => page.once("dialog", (dialog) => void dialog.accept());
+  const dismissNext = () => page.once("dialog", (dialog) => void dialog.dismiss());
+  const check = () => expectAccessible(page, ".queues");
+  const newQueue = (name: string) => openQueue(store, name, { store: true, copies: 1 });
+  /** A browser logs each response with an error status. */
+  const expectRefusals = (status: number) =>
+    expect(new Set(complaints.splice(0).map((text) => /status of (\d+)/.exec(text)?.[1]))).toEqual(
+      new Set([`${status}`]),
+    );
 
   beforeAll(async () => {
     // Only the built entry has the dashboard's files.
     const built = (path: string) => import(new URL(`../../lib/${path}`, import.meta.url).href);
-    const { createPeer }: typeof import("../../src/index.js") = await built("index.js");
-    const { serveAdmin }: typeof import("../../src/admin/index.js") = await built("admin/index.js");
+    ({ createPeer } = await built("index.js"));
+    ({ serveAdmin } = await built("admin/index.js"));
     ({ openQueue } = await built("queue/index.js"));
-    const listen = { host: "127.0.0.1" };
-    const web = closedAtEnd(await createPeer({ listen, tags: { name: "web" } }));
-    store = closedAtEnd(await createPeer({ listen, tags: { name: "store" }, peers: [web.address] }));
+    web = closedAtEnd(await createPeer({ network, listen, tags: { name: "web" } }));
+    store = closedAtEnd(await createPeer({ network, listen, tags: { name: "store" }, peers: [web.address] }));
     store.on("handler-error", () => {});
     browser = await launchBrowser();
-    ({ page, complaints } = await watchedPage(browser));
+    ({ page, complaints } = await watchedPage(browser, options));
     await page.goto((await serveAdmin(web, { token })).url);
     await page.fill(".token input", token);
     await page.keyboard.press("Enter");
@@ -43,80 +66,197 @@ describe.skipIf(!hasBrowser())("the Queues tab", () => {
   });
   afterAll(() => browser?.close());
 
-  test("starts empty, and then shows depth, the oldest job, replicas and what is wrong", async () => {
+  test("starts empty, and then lists the queues with their failures and what is wrong, in any order", async () => {
     await page.keyboard.press("q");
     await page.getByText("No peer stores or processes a queue").waitFor();
-    mail = await openQueue(store, "mail", { store: true, copies: 1 });
+    mail = await newQueue("mail");
     await addFailedJobs(
       mail,
       Array.from({ length: 22 }, (_, index) => `{"to":"user-${index}"}`),
       "connection refused",
     );
-    await Promise.all([mail.add("now"), mail.add("later", { delayMs: 3_600_000 })]);
+    await Promise.all([mail.add("now"), mail.add("later", { delayMs: hourMs })]);
     await openQueue(store, "reports", { store: true });
     (await openQueue(store, "thumbnails")).work(() => {});
-    await expect
-      .poll(() => textOf("mail"))
-      .toMatch(/No workers .* Waiting 1 Oldest \d+ s Delayed 1 Running 0 Failed 22 .* store leader, memory/);
-    await expect.poll(() => textOf("reports")).toContain("Unavailable: needs 1 more replica");
-    await expect.poll(() => textOf("thumbnails")).toContain("Unavailable: no replica is running");
+    await newQueue("audit");
+    await shows(/mail connection refused 1 attempt · failed .* Total 1 .*22 .*audit .* mail No workers 1 .*22/);
+    await shows(/reports Unavailable: needs 1 more replica.* thumbnails Unavailable: no replica is running/);
+    await follow("Failed");
+    await shows(/Total [^a-z]*(\/s )?mail .* audit/);
+    await check();
   });
 
-  test("pages through failed jobs, retries them, and removes one only after confirmation", async () => {
-    await click("mail", "Failed jobs");
-    await click("mail", "Next");
-    await expect.poll(() => textOf("mail")).toMatch(/21–22 of 22.* connection refused \{"to":"user-20"\}/);
-    page.once("dialog", (dialog) => void dialog.dismiss());
-    await click("mail", "Remove");
-    await click("mail", "Retry");
-    await expect.poll(() => textOf("mail")).toMatch(/Waiting 2 .* 21–21 of 21/);
-    page.once("dialog", (dialog) => void dialog.accept());
-    await click("mail", "Remove");
-    await expect.poll(() => textOf("mail")).toContain("1–20 of 20");
-    await click("mail", "Retry this page");
+  test("gives a queue the whole page, with its depth, its chart and its replicas", async () => {
+    await follow("mail");
+    await shows(
+      /No workers .* Waiting 1 Oldest \d+ s .* 1 waiting 1 delayed .* 22 failed 0 completed .* store leader, memory/,
+    );
+    await shows("Waiting 1 Delayed 1 Running 0 Completed 0 Failed 22");
+    expect((await page.locator(".queues").boundingBox())?.width).toBe(options.viewport.width);
+    expect(await page.locator(".dock").isVisible()).toBe(false);
+    await follow("1 hour");
+    await shows(/Finished per minute 22 failed/);
+    expect(await page.locator('rect[data-series="failed"]').count()).toBeGreaterThan(0);
+    await check();
+  });
+
+  test("pages through failed jobs, also after a reload, retries them, and removes one only after confirmation", async () => {
+    await click("Last");
+    await page.waitForURL(/page=2/);
+    await page.reload();
+    await shows(/per minute.* 21–22 of 22, newest first.* connection refused \{"to":"user-1"\}/);
+    dismissNext();
+    await click("Remove");
+    await click("Retry");
+    await shows(/Waiting 2 .* 21–21 of 21(?!.*"user-1")/);
+    confirmNext();
+    await click("Remove");
+    await shows(/1–20 of 20.*"user-21"/);
+    await click("Retry this page");
     await page.getByText("No failed jobs.").waitFor();
     expect(await mail.counts()).toMatchObject({ waiting: 22, failed: 0 });
   });
 
   test("pauses and resumes, and shows the throughput", async () => {
-    await click("mail", "Pause");
-    await card("mail").getByText("Paused").waitFor();
+    await click("Pause");
+    await page.locator(".warning", { hasText: "Paused" }).waitFor();
     expect((await mail.status()).isPaused).toBe(true);
     mail.work(() => {});
     const timer = setInterval(() => void mail.add("tick").catch(() => {}), 50);
     atEnd(() => clearInterval(timer));
-    await click("mail", "Resume");
-    await expect.poll(() => textOf("mail")).toMatch(/Added [1-9][\d.]*\/s Completed [1-9][\d.]*\/s/);
+    await click("Resume");
+    await shows(/Added [1-9][\d.]*\/s Completed [1-9][\d.]*\/s/);
   });
 
-  test("shows names, payloads and errors as text, and acts on the exact name", async () => {
-    const queue = await openQueue(store, markup, { store: true, copies: 1 });
-    await addFailedJobs(queue, [markup, "x".repeat(5_000)], markup);
-    await click(shownMarkup, "Failed jobs");
-    await expect.poll(() => textOf(shownMarkup)).toContain(`${shownMarkup} ${shownMarkup}`);
-    expect(await page.locator(".queues img").count()).toBe(0);
-    await click(shownMarkup, "Retry");
+  test("finds a job that retries, shows its error and stack, edits its whole payload, and runs it now", async () => {
+    const queue = await newQueue("orders");
+    const runs: string[] = [];
+    const stop = queue.work((job) => {
+      if (runs.push(job.text()) === 1) throw new Error("the bank is closed");
+      return new Promise((resolve) => job.signal.addEventListener("abort", resolve));
+    });
+    const payload = `{"order":12345678901234567890,"note":"${"x".repeat(2_000)}end"}`;
+    await queue.add(payload, { key: "order 42", backoff: { initialMs: hourMs, maxMs: hourMs } });
+    await goTo("#/queues");
+    await shows(/orders the bank is closed 1 of 20 attempts · next attempt in/);
+    await follow("orders");
+    await page.getByLabel("Key or ID of a job").fill("order 42");
+    await click("Find");
+    await page.waitForURL(/job=order/);
+    await page.reload();
+    await shows(/order 42 delayed .* the bank is closed at .*queues-page.* "order": 12345678901234567890, .*xend"/);
+    await check();
+    await click("Edit");
+    expect(await page.getByLabel("New payload").inputValue()).toBe(payload);
+    await page.getByLabel("New payload").fill("");
+    // These letters are also shortcuts.
+    await page.keyboard.type("quiet Zoë");
+    await check();
+    await click("Save");
+    await shows("Payload 10 B Edit quiet Zoë");
+    await click("Run now");
+    await shows(/running .* 2 of 20 attempts Worker store .* Started \d+ s ago .* the bank is closed/);
+    expect(runs).toEqual([payload, "quiet Zoë"]);
+    confirmNext();
+    await click("Remove");
+    await shows("The queue has no job with this key or ID");
+    await page.goBack();
+    await shows("Add a job");
+    expectRefusals(404);
+    stop();
+  });
+
+  test("adds a job, and keeps the form if it is refused", async () => {
+    const queue = await newQueue("bull:sms");
+    await openPage("bull:sms");
+    await click("Add a job");
+    const values = {
+      Payload: "{",
+      "BullMQ name": markup,
+      Key: "k",
+      "Delay in seconds": "3600",
+      Priority: "2",
+      Attempts: "3",
+    };
+    for (const [name, value] of Object.entries(values)) await page.getByLabel(name, { exact: true }).fill(value);
+    await click("Add");
+    await page.getByText("The payload of a BullMQ job must be JSON.").waitFor();
+    expectRefusals(400);
+    await check();
+    await page.getByLabel("Payload").fill('{"to":1}');
+    await click("Add");
+    await follow("Delayed 1");
+    await shows(`${shownMarkup} k due in 60 min · priority 2 {"to":1}`);
+    await click("Run now");
+    await expect.poll(() => queue.get("k")).toMatchObject({ state: "waiting", name: markup, maxAttempts: 3 });
+  });
+
+  test("shows names, payloads, errors and stacks as text, and acts on the exact name", async () => {
+    const queue = await newQueue(markup);
+    await addFailedJobs(queue, ["x".repeat(5_000), markup], markup);
+    await goTo(`#/queues?${new URLSearchParams({ queue: markup, list: "failed" })}`);
+    await shows(`${shownMarkup} ${shownMarkup} Retry`);
+    await check();
+    await page.locator(".job-title a").first().click();
+    await shows(`Last error ${shownMarkup} Error: ${shownMarkup} at`);
+    expect([await page.locator(".queues img").count(), (await textOf()).includes("\u202e")]).toEqual([0, false]);
+    await click("Retry");
     await expect.poll(() => queue.counts()).toMatchObject({ waiting: 1, failed: 1 });
   });
 
-  test("browses every state and the schedules, shows a result and a log as text, and purges after confirmation", async () => {
-    const queue = await openQueue(store, "invoices", { store: true, copies: 1 });
+  test("shows a result and a log as text, and purges after confirmation", async () => {
+    const queue = await newQueue("invoices");
     await addCompletedJob(queue, markup, markup, [`sent ${markup}`]);
-    await Promise.all([queue.add("first"), queue.add("second"), queue.schedule("daily", "", { everyMs: 86_400_000 })]);
-    await click("invoices", "Browse");
-    await expect.poll(() => textOf("invoices")).toMatch(/1–2 of 2, next first .* first .* second/);
-    page.once("dialog", (dialog) => void dialog.accept());
-    await click("invoices", "Purge");
+    await Promise.all([queue.add("first"), queue.add("second")]);
+    await openPage("invoices");
+    await follow("Waiting 2");
+    await shows(/1–2 of 2, next first .* first .* second/);
+    confirmNext();
+    await click("Purge");
     await page.getByText("No waiting jobs.").waitFor();
-    await click("invoices", "Schedules");
-    await expect.poll(() => textOf("invoices")).toContain("daily every 86400 s");
-    await click("invoices", "Completed 1");
-    page.once("dialog", (dialog) => void dialog.dismiss());
-    await click("invoices", "Purge");
-    await click("invoices", "Log");
-    await expect.poll(() => textOf("invoices")).toContain(`sent ${shownMarkup}`);
-    expect(await textOf("invoices")).toContain(`Progress: 50 Result: "${shownMarkup}"`);
+    await follow("Completed 1");
+    await shows("1–1 of 1");
+    dismissNext();
+    await click("Purge");
+    await follow(shownMarkup);
+    await shows(`Progress 50 Result "${shownMarkup}" Log sent ${shownMarkup}`);
     expect([await page.locator(".queues img").count(), await queue.count("completed")]).toEqual([0, 1]);
+  });
+
+  test("runs a schedule, and removes it after confirmation", async () => {
+    const queue = await newQueue("nightly");
+    await queue.schedule(markup, "", { everyMs: 24 * hourMs });
+    await openPage("nightly");
+    await follow("Schedules");
+    await shows(`${shownMarkup} every 1 d next run in 24 h`);
+    await check();
+    dismissNext();
+    await click("Remove");
+    await click("Run now");
+    await shows("Waiting 1 Delayed 1");
+    confirmNext();
+    await click("Remove");
+    await shows("No schedules.");
+    expect(await queue.counts()).toMatchObject({ waiting: 1, delayed: 0 });
+  });
+
+  test("marks a failover, and stops showing a dead leader even before it has a new status", async () => {
+    const first = closedAtEnd(await createPeer({ network, listen, tags: { name: "first" }, peers: [web.address] }));
+    const queue = await openQueue(first, "moving", { store: true, copies: 1 });
+    await queue.add("kept");
+    await newQueue("moving");
+    await openPage("moving");
+    await shows(/first leader.* store (follower|standby)/);
+    const stale = await page.evaluate<string>(
+      `fetch("api/v1/queues", { headers: { Authorization: "Bearer ${token}" } }).then((r) => r.text())`,
+    );
+    await page.route("**/api/v1/queues", (route) => route.fulfill({ body: stale }));
+    await first.drain();
+    await shows(/its leader has just stopped.* No leader is known.* kept/);
+    await page.unrouteAll({ behavior: "wait" });
+    await shows(/Failover to store at .* store leader/);
+    expect(await page.locator("line.failover").count()).toBe(2);
+    await check();
   });
 
   test("lists only the failed jobs of a leader of release 0.5", async () => {
@@ -124,16 +264,14 @@ describe.skipIf(!hasBrowser())("the Queues tab", () => {
       const body = (await (await route.fetch()).text()).replace(/"completedJobs":\d+/g, '"completedJobs":null');
       await route.fulfill({ body });
     });
-    await expect.poll(() => card(shownMarkup).getByRole("button", { name: "Browse" }).isDisabled()).toBe(true);
-    await Promise.all([page.waitForResponse(/queues\/failed/), click(shownMarkup, "Failed jobs")]);
-    await expect.poll(() => textOf(shownMarkup)).toContain("1–1 of 1");
-    expect(await textOf(shownMarkup)).not.toMatch(/Purge|Log/);
+    await Promise.all([page.waitForResponse(/queues\/failed/), openPage(markup)]);
+    await shows("1–1 of 1, oldest first");
+    expect(await textOf()).not.toMatch(/Purge|Schedules/);
     await page.unrouteAll({ behavior: "wait" });
-    await click("invoices", "Browse");
   });
 
   test("the Incidents page names queues in trouble with the remedy, until they recover", async () => {
-    await page.locator(".stage").getByText("Incidents").first().click();
+    await goTo("#/incidents");
     const troubles = page.getByRole("list", { name: "Queues in trouble" });
     const text = async () => ((await troubles.count()) === 0 ? "" : await troubles.innerText());
     await expect.poll(text, { timeout: 30_000 }).toMatch(/“reports” has only 1 of the 2 replicas.*Do: start more/s);
@@ -145,11 +283,41 @@ describe.skipIf(!hasBrowser())("the Queues tab", () => {
     await expect.poll(text, { timeout: 30_000 }).not.toContain("thumbnails");
   });
 
-  test("fits a phone, and had no errors", async () => {
-    await page.setViewportSize({ width: 360, height: 740 });
-    await page.locator(".views button", { hasText: "Queues" }).click();
-    const widths = '[".queue-list", ".views"].map((s) => document.querySelector(s).scrollWidth)';
-    expect(await page.evaluate(widths)).toEqual([360, 360]);
+  test("every view has a URL that survives a reload, and Back returns to the previous one", async () => {
+    const views = { o: "topics", l: "timeline", v: "values", m: "messages", d: "directory" };
+    for (const [key, view] of Object.entries(views)) {
+      const before = page.url();
+      await page.keyboard.press(key);
+      await page.waitForURL((url) => url.href !== before);
+      await page.reload();
+      await page.locator(`.page[data-view="${view}"] .${view}`).waitFor();
+    }
+    await page.goBack();
+    await page.locator('.page[data-view="messages"]').waitFor();
+    await goTo(`#/incidents?peer=${store.id}`);
+    await page.reload();
+    await page.locator(".panel h2", { hasText: "store" }).waitFor();
+  });
+
+  test("had no errors", () => {
     expect(complaints).toEqual([]);
+  });
+
+  test("a process that runs alone begins with its queues and their failures, and counts no finished tools", async () => {
+    const shared = { network: `${network}-alone`, dataDir: tempFolder() };
+    const alone = closedAtEnd(await createPeer(shared));
+    await addFailedJobs(await openQueue(alone, "mail"), ["a"], "mailbox full");
+    const tool = await createPeer({ ...shared, observer: true });
+    await expect.poll(() => alone.peers().length).toBe(2);
+    await tool.close();
+    await expect.poll(() => alone.peers().some(({ status }) => status === "left")).toBe(true);
+    await page.goto((await serveAdmin(alone)).url);
+    await shows("mail mailbox full");
+    expect(await textOf(".totals")).not.toContain("left");
+    await follow("mailbox full");
+    await shows("Last error mailbox full");
+    await goTo("#/incidents");
+    await page.getByRole("heading", { name: "This is the only running peer" }).waitFor();
+    expect(await textOf(".wall")).not.toContain("left");
   });
 });

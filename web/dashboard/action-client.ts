@@ -1,6 +1,8 @@
 import type {
   ActionName,
+  AddedJobAnswer,
   AddedPeersAnswer,
+  AddJobRequest,
   ChangedJobsAnswer,
   DoneAnswer,
   JobAnswer,
@@ -21,6 +23,15 @@ const done: Readonly<Record<PeerAction, string>> = {
   freeze: "is frozen",
   thaw: "has resumed",
   leave: "leaves the network",
+};
+
+/** The actions on some jobs. */
+export type JobAction = "retry" | "promote" | "remove";
+
+const jobWords: Readonly<Record<JobAction, { done(jobs: string): string; none: string }>> = {
+  retry: { done: (jobs) => `Retried ${jobs}.`, none: "Already retried or removed." },
+  promote: { done: (jobs) => `Moved ${jobs} to the front.`, none: "Already started or removed." },
+  remove: { done: (jobs) => `Removed ${jobs}.`, none: "Already completed or removed." },
 };
 
 /** Sends actions to the endpoint, and shows a note with the result. Each resolves to whether it worked. */
@@ -81,11 +92,28 @@ export class ActionClient {
     return this.#attempt(`queues/${action}`, { queue }, () => `${verb} ${printableText(queue)}.`);
   }
 
-  async jobs(action: "retry" | "remove", queue: string, ids: readonly string[]): Promise<boolean> {
-    return this.#attempt(`queues/${action}`, { queue, ids }, ({ changed }: ChangedJobsAnswer) => {
-      if (changed === 0) return "Already retried or removed.";
-      return `${action === "retry" ? "Retried" : "Removed"} ${counted(changed, "job")}.`;
-    });
+  async jobs(action: JobAction, queue: string, ids: readonly string[]): Promise<boolean> {
+    return this.#attempt(`queues/${action}`, { queue, ids }, ({ changed }: ChangedJobsAnswer) =>
+      changed === 0 ? jobWords[action].none : jobWords[action].done(counted(changed, "job")),
+    );
+  }
+
+  async addJob(request: AddJobRequest): Promise<boolean> {
+    const mayBeKnown = request.key === undefined ? "" : ", unless its key was taken";
+    return this.#attempt("queues/add", request, ({ id }: AddedJobAnswer) => `Added the job ${id}${mayBeKnown}.`);
+  }
+
+  async updateJob(queue: string, job: string, text: string): Promise<boolean> {
+    return this.#attempt("queues/update", { queue, job, text }, () => "Saved the payload for the next attempt.");
+  }
+
+  async schedule(action: "run" | "remove", queue: string, schedule: string): Promise<boolean> {
+    const verb = action === "run" ? "Added a run of" : "Removed the schedule";
+    return this.#attempt(
+      `queues/schedules/${action}`,
+      { queue, schedule },
+      () => `${verb} ${printableText(schedule)}.`,
+    );
   }
 
   async purge(queue: string, state: JobAnswer["state"]): Promise<boolean> {

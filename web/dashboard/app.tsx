@@ -14,23 +14,22 @@ import { listenToKeys } from "./keys.js";
 import { MessagesView } from "./messages-view.js";
 import { now } from "./now.js";
 import { PeerPanel } from "./peer-panel.js";
-import { QueuesView } from "./queues-view.js";
+import { docks, stages, type View } from "./place.js";
+import { QueuesView } from "./queues/queues-view.js";
 import {
   connection,
   counters,
   dock,
   hasWall,
   isHelpOpen,
-  isOnStage,
   nameOf,
   notes,
   registrations,
   selected,
   self,
+  show,
   stage,
-  stages,
   totals,
-  type View,
   view,
 } from "./state.js";
 import { TimelineView } from "./timeline-view.js";
@@ -102,17 +101,8 @@ function Parts({ endpoint, actionClient }: Pick<AppProps, "endpoint" | "actionCl
         <Stage endpoint={endpoint} />
         <div class="dock" data-dock={dock.value}>
           <div class="tabs" role="tablist" aria-label="Under the graph">
-            {(["directory", "timeline", "values"] as const).map((tab) => (
-              <button
-                type="button"
-                role="tab"
-                key={tab}
-                aria-selected={dock.value === tab}
-                onClick={() => {
-                  dock.value = tab;
-                  view.value = tab;
-                }}
-              >
+            {docks.map((tab) => (
+              <button type="button" role="tab" key={tab} aria-selected={dock.value === tab} onClick={() => show(tab)}>
                 {tabLabel(tab)}
               </button>
             ))}
@@ -139,8 +129,7 @@ function Parts({ endpoint, actionClient }: Pick<AppProps, "endpoint" | "actionCl
               key={name}
               aria-current={view.value === name ? "page" : undefined}
               onClick={() => {
-                view.value = name;
-                if (isOnStage(name)) stage.value = name;
+                show(name);
                 selected.value = undefined;
               }}
             >
@@ -168,16 +157,7 @@ function Stage({ endpoint }: Pick<AppProps, "endpoint">) {
     <div class="stage">
       <div class="tabs" role="tablist" aria-label="The network">
         {stages.map((tab) => (
-          <button
-            type="button"
-            role="tab"
-            key={tab}
-            aria-selected={stage.value === tab}
-            onClick={() => {
-              stage.value = tab;
-              view.value = tab;
-            }}
-          >
+          <button type="button" role="tab" key={tab} aria-selected={stage.value === tab} onClick={() => show(tab)}>
             {views.find(([name]) => name === tab)![1]}
           </button>
         ))}

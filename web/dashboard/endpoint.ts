@@ -40,8 +40,8 @@ export class Endpoint {
   }
 
   /** Like {@link read}, for names that are sent back and so must stay exact. Show its strings with `printableText`. */
-  async readExact<Answer>(path: string): Promise<Answer> {
-    const response = await this.#send(this.#address(path, {}), { method: "GET" }, undefined);
+  async readExact<Answer>(path: string, query: Query = {}, signal?: AbortSignal): Promise<Answer> {
+    const response = await this.#send(this.#address(path, query), { method: "GET" }, signal);
     return (await response.json()) as Answer;
   }
 

@@ -14,15 +14,17 @@ import type {
   NetworkAnswer,
   OverviewAnswer,
   PeerRef,
+  QueuesAnswer,
   RegistrationAnswer,
   RegistrationsAnswer,
   SelfAnswer,
   StreamEvent,
 } from "../../src/http/schemas.js";
-import { keyOf } from "../graph/picture.js";
+import { isEnded, keyOf } from "../graph/picture.js";
 import { type Endpoint, RequestError } from "./endpoint.js";
 import { EventText, type ReceivedEvent } from "./event-text.js";
 import { emitHop } from "./hops.js";
+import { hasLocation } from "./location.js";
 import { Messages } from "./messages.js";
 import { changedBy } from "./network-changes.js";
 import { Poller } from "./poller.js";
@@ -227,7 +229,7 @@ export class EndpointFollower {
 
   #showEntries(): void {
     const { value } = state.directory;
-    if (value !== undefined) state.directory.value = { ...value, entries: [...this.#entries.values()] };
+    if (value !== undefined) state.directory.value = directoryOf(value.observer, [...this.#entries.values()]);
   }
 
   async #readStructure(): Promise<void> {
@@ -237,7 +239,7 @@ export class EndpointFollower {
       this.#messages.answer(answer.messages);
       batch(() => {
         // A test network opens with the overlay: it has no incidents yet.
-        if (state.self.value === undefined) state.stage.value = "graph";
+        if (this.#choosesFirstPage) state.show("graph");
         state.self.value = this.#self;
         state.network.value = answer;
         state.messages.value = this.#messages.latest;
@@ -245,8 +247,9 @@ export class EndpointFollower {
     } else if (kind === "peer") {
       const answer = await this.#endpoint.read<NeighborsAnswer>("neighbors");
       this.#self = await this.#endpoint.read<SelfAnswer>("self");
+      const firstPage = this.#choosesFirstPage ? await this.#firstPageOfPeer() : undefined;
       batch(() => {
-        if (state.self.value === undefined) state.view.value = "wall";
+        if (firstPage !== undefined) state.show(firstPage);
         state.self.value = this.#self;
         state.neighbors.value = answer;
       });
@@ -265,6 +268,22 @@ export class EndpointFollower {
         state.registrations.value = { ...answer, registrations: all };
         state.timeline.value = this.#timeline.latest;
       });
+    }
+  }
+
+  get #choosesFirstPage(): boolean {
+    return state.self.value === undefined && !hasLocation();
+  }
+
+  /** A process that runs alone has no incidents with other peers, so its queues say more. */
+  async #firstPageOfPeer(): Promise<"wall" | "queues"> {
+    const entries = state.directory.value?.entries;
+    if (entries === undefined || entries.some(({ isSelf, isObserver }) => !isSelf && !isObserver)) return "wall";
+    try {
+      return (await this.#endpoint.read<QueuesAnswer>("queues")).total > 0 ? "queues" : "wall";
+    } catch {
+      // The peer is still joining.
+      return "wall";
     }
   }
 
@@ -289,7 +308,7 @@ export class EndpointFollower {
     const entries = [...all.values()];
     this.#timeline.recall(entries.map((entry) => lastChange(entry, answer.observer)));
     batch(() => {
-      state.directory.value = { observer: answer.observer, entries };
+      state.directory.value = directoryOf(answer.observer, entries);
       state.timeline.value = this.#timeline.latest;
     });
   }
@@ -316,6 +335,14 @@ export class EndpointFollower {
     this.#counters.stop();
     this.#overview.stop();
   }
+}
+
+function directoryOf(observer: PeerRef, all: readonly DirectoryEntryAnswer[]): state.DirectoryState {
+  return {
+    observer,
+    entries: all.filter(({ isObserver, status }) => !isObserver || !isEnded(status)),
+    endedIds: new Set(all.filter(({ status }) => isEnded(status)).map(({ id }) => id)),
+  };
 }
 
 /** Whether an event is from before the connection. Such events have no id. */

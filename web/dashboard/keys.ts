@@ -1,6 +1,7 @@
 import { toggleTheme } from "../graph/theme.js";
 import { open } from "./action-client.js";
-import { dock, hasWall, isHelpOpen, isOnStage, selected, stage, traced, type View, view } from "./state.js";
+import type { View } from "./place.js";
+import { hasWall, isHelpOpen, selected, show, traced } from "./state.js";
 
 /** The keys that work everywhere on the page, and what they do. */
 export const keys: readonly (readonly [key: string, does: string])[] = [
@@ -23,9 +24,8 @@ export const keys: readonly (readonly [key: string, does: string])[] = [
 export function listenToKeys(): () => void {
   const listener = (event: KeyboardEvent) => {
     if (event.ctrlKey || event.metaKey || event.altKey) return;
-    const isTyping = event.target instanceof HTMLInputElement;
     if (event.key === "Escape") close(event.target);
-    else if (!isTyping && press(event.key)) event.preventDefault();
+    else if (!isField(event.target) && press(event.key)) event.preventDefault();
   };
   addEventListener("keydown", listener);
   return () => removeEventListener("keydown", listener);
@@ -67,17 +67,19 @@ function press(key: string): boolean {
 
 /** Shows a part of the page, and moves the focus to an element in it. */
 function go(part: View, place: string): boolean {
-  view.value = part;
-  if (isOnStage(part)) stage.value = part;
-  if (part === "directory" || part === "timeline" || part === "values") dock.value = part;
+  show(part);
   // Only an element that is already on the page can get the focus.
   requestAnimationFrame(() => document.querySelector<HTMLElement>(place)?.focus());
   return true;
 }
 
+function isField(target: EventTarget | null): target is HTMLInputElement | HTMLTextAreaElement {
+  return target instanceof HTMLInputElement || target instanceof HTMLTextAreaElement;
+}
+
 function close(target: EventTarget | null): void {
   if (isHelpOpen.value) isHelpOpen.value = false;
-  else if (target instanceof HTMLInputElement) target.blur();
+  else if (isField(target)) target.blur();
   else if (selected.value !== undefined) open(undefined);
   else traced.value = undefined;
 }

@@ -3,6 +3,7 @@ import { ActionClient } from "./action-client.js";
 import { App } from "./app.js";
 import { Endpoint } from "./endpoint.js";
 import { EndpointFollower } from "./follow.js";
+import { followLocation } from "./location.js";
 import { connection } from "./state.js";
 import { storedToken, storeToken } from "./token.js";
 
@@ -21,5 +22,6 @@ function follow(token: string | undefined): void {
 
 const page = document.getElementById("page")!;
 page.replaceChildren();
+followLocation();
 render(<App endpoint={endpoint} actionClient={actionClient} onToken={follow} />, page);
 follow(endpoint.token);

@@ -1,5 +1,5 @@
 /** The state of the page, as signals. `follow.ts` and the user's actions write them, and the views read them. */
-import { computed, signal } from "@preact/signals";
+import { batch, computed, signal } from "@preact/signals";
 import type {
   ActionName,
   CountersAnswer,
@@ -26,6 +26,7 @@ import {
 import { shortIdOf } from "./incidents.js";
 import type { Message } from "./messages.js";
 import { labelsOf } from "./names.js";
+import { type Place, type QueuePlace, stages, type View } from "./place.js";
 import type { TimelineLine } from "./timeline.js";
 
 /** The state of the connection to the endpoint. */
@@ -35,18 +36,6 @@ export type Connection =
   | { readonly type: "live" }
   | { readonly type: "lost"; readonly reason: string; readonly retryAt: number }
   | { readonly type: "failed"; readonly reason: string };
-
-/** Parts of the page. Narrow screens show one at a time. */
-export type View =
-  | "wall"
-  | "graph"
-  | "topics"
-  | "queues"
-  | "messages"
-  | "directory"
-  | "timeline"
-  | "values"
-  | "actions";
 
 /** A short message to the user, for example the result of an action. */
 export interface Note {
@@ -58,7 +47,10 @@ export interface Note {
 /** The directory of one peer: the endpoint's own, or one of its network. */
 export interface DirectoryState {
   readonly observer: PeerRef;
+  /** Without the observers that have ended. Each call of the command line is one. */
   readonly entries: readonly DirectoryEntryAnswer[];
+  /** The ids of all that are dead or have left, also of observers. */
+  readonly endedIds: ReadonlySet<string | null>;
 }
 
 /** The current connection. */
@@ -112,18 +104,28 @@ export const hasWall = computed(
 );
 /** The visible part on narrow screens. */
 export const view = signal<View>("graph");
-/** The tabs in the middle, on wide screens. */
-export const stages = ["wall", "graph", "topics", "queues"] as const;
 /** The selected tab in the middle. */
-export const stage = signal<(typeof stages)[number]>("wall");
+export const stage = signal<Place["stage"]>("wall");
+/** What the Queues tab shows. */
+export const inQueues = signal<QueuePlace>({});
 
 /** Whether a part is one of {@link stages}. */
-export function isOnStage(part: View): part is (typeof stages)[number] {
+export function isOnStage(part: View): part is Place["stage"] {
   return stages.some((one) => one === part);
 }
 
+/** Shows a part of the page. The Queues tab begins with the list of all queues. */
+export function show(part: View): void {
+  batch(() => {
+    view.value = part;
+    if (isOnStage(part)) stage.value = part;
+    if (part === "directory" || part === "timeline" || part === "values") dock.value = part;
+    if (part === "queues") inQueues.value = {};
+  });
+}
+
 /** The tab at the bottom, on wide screens. */
-export const dock = signal<"directory" | "timeline" | "values">("directory");
+export const dock = signal<Place["dock"]>("directory");
 /** Whether the list of keys is open. */
 export const isHelpOpen = signal(false);
 /** The visible notes. */

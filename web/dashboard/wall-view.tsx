@@ -17,7 +17,8 @@ import {
   isLate,
   type PeerCondition,
 } from "./overview.js";
-import { QueueTroubles, queueTroubles } from "./queue-troubles.js";
+import { queueTroubles, useQueues } from "./queues/queue-state.js";
+import { QueueTroubles } from "./queues/queue-troubles.js";
 import { labels, overview, overviewBefore, self } from "./state.js";
 
 const signs: Readonly<Record<IncidentKind, Marker>> = {
@@ -42,6 +43,7 @@ const nameOf = (peer: string) => labels.value.get(peer) ?? peer;
 
 /** The incidents of the whole network, and the state of all peers. Any peer can show them. */
 export function WallView({ endpoint }: { readonly endpoint: Endpoint }) {
+  useQueues(endpoint);
   const { value } = overview;
   if (value === undefined) {
     return (
@@ -59,7 +61,7 @@ export function WallView({ endpoint }: { readonly endpoint: Endpoint }) {
           Save
         </button>
       </header>
-      <QueueTroubles endpoint={endpoint} />
+      <QueueTroubles />
       <Incidents />
       <Disagreements />
       <Peers />
@@ -76,9 +78,10 @@ function verdict(): string {
     wanted.reduce((sum, condition) => sum + (counts.get(condition) ?? 0), 0);
   const alive = count("alive", "late");
   const gone = (["killed", "frozen", "unreachable", "suspected"] as const).filter((condition) => counts.has(condition));
-  if (gone.length === 0) return `All ${counted(alive, "peer")} are alive`;
+  if (gone.length === 0)
+    return alive === 1 ? "This is the only running peer" : `All ${counted(alive, "peer")} are alive`;
   const total = alive + count(...gone);
-  return `${formatNumber(alive)} of ${counted(total, "peer")} are alive: ${gone.map((condition) => `${count(condition)} ${condition}`).join(", ")}`;
+  return `${formatNumber(alive)} of ${counted(total, "peer")} ${alive === 1 ? "is" : "are"} alive: ${gone.map((condition) => `${count(condition)} ${condition}`).join(", ")}`;
 }
 
 /** Warns of late processes: they suspect others wrongly, and their times are wrong. */

@@ -18,7 +18,10 @@ export function upCommand(): Command {
   return new Command("up")
     .summary("run a whole network on this machine, and watch it")
     .description("Runs seeds and peers in one process, which only this machine can reach. A terminal shows them live.")
-    .option("--demo", "also run requests, and a queue with running, delayed and failed jobs, on the native peers")
+    .option(
+      "--demo",
+      "also run requests, and a queue with a schedule and with jobs in every state, on the native peers",
+    )
     .option("--seeds <count>", "number of seeds", countValue(1, 50), 3)
     .option("--peers <count>", "number of peers", countValue(1, 500), 8)
     .option(
@@ -31,7 +34,11 @@ export function upCommand(): Command {
       "exit after this time, counted from when all peers are linked (default: run until stopped)",
       durationValue(100, day),
     )
-    .option("--messages <count>", "number of messages that each peer publishes", countValue(0, messagesMax), 10)
+    .option(
+      "--messages <count>",
+      "number of messages that each peer publishes (default: 10; no limit for a --demo without --for)",
+      countValue(0, messagesMax),
+    )
     .addOption(everyOption("interval between messages of a peer (default: 5s, or less if --for is short)"))
     .addOption(
       new Option("--dialect <name>", "protocol of the peers; with mixed, every second peer is classic")

@@ -3,7 +3,7 @@ import { HearsayError } from "../../api/errors.js";
 import type { Peer } from "../../api/peer.js";
 import { localQueues, openQueue, type Queue } from "../../queue/index.js";
 import type { LocalNetwork, RunningPeer } from "../local-network.js";
-import { mailQueue, placeOrder, priceTopic, serveShop } from "./shop.js";
+import { mailQueue, placeOrder, priceTopic, serveShop, setUpShop } from "./shop.js";
 
 /** All peers share one process, so in a large network only the oldest ones run the shop. */
 const instancesMax = 16;
@@ -29,6 +29,8 @@ export class Demo {
   #instances: readonly Instance[] = [];
   #orders = 0;
   #leader: string | undefined;
+  /** It happens only once, so that a schedule which the user removes stays away. */
+  #isSetUp = false;
 
   /** Runs until {@link stop}. */
   constructor(network: LocalNetwork) {
@@ -36,6 +38,7 @@ export class Demo {
     this.#copies = this.#nativePeers().length > 1 ? 2 : 1;
     this.#timer = setInterval(() => {
       this.#assignRoles();
+      this.#setUp();
       this.#announceLeader();
       this.#order();
     }, orderIntervalMs);
@@ -60,6 +63,16 @@ export class Demo {
       instance.isReplica = true;
       openQueue(instance.peer, mailQueue, { store: true, copies: this.#copies }).catch(ignoreFault);
     }
+  }
+
+  #setUp(): void {
+    const [first] = this.#instances;
+    if (this.#isSetUp || first === undefined) return;
+    this.#isSetUp = true;
+    first.mail.then(setUpShop).catch((error: unknown) => {
+      ignoreFault(error);
+      this.#isSetUp = false;
+    });
   }
 
   #announceLeader(): void {

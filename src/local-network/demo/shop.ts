@@ -13,12 +13,16 @@ export const waitingJobsMax = 200;
 /** Failed jobs stay until somebody removes them, so the shop keeps only this many. */
 export const failedJobsMax = 10;
 
+/** The shop keeps this many completed jobs. */
+export const completedJobsMax = 100;
+
 /** The timeout of each call. It is long enough for a failover. */
 const waitMs = 10_000;
 /** A mail takes this long, so that a few jobs are running whenever the dashboard looks. */
 const sendingMs = 1_500;
 const reminderDelayMs = 20_000;
 const retries: AddOptions = { attempts: 3, backoff: { initialMs: 500, maxMs: 2_000 } };
+const digestIntervalMs = 15_000;
 const unknownDomain = "@example.invalid";
 const plannedFailure = "unknown recipient (the demo fails this job on purpose)";
 
@@ -26,6 +30,13 @@ const plannedFailure = "unknown recipient (the demo fails this job on purpose)";
 export function serveShop(peer: Peer, mail: Queue): void {
   peer.answer(priceTopic, () => "19.90");
   mail.work(sendMail, { concurrency: 8 });
+}
+
+/** Stores the retention and the schedule of the shop. @throws HearsayError as a rejection */
+export async function setUpShop(mail: Queue): Promise<void> {
+  await mail.configure({ keepCompleted: { count: completedJobsMax } }, { waitMs });
+  const payload = json({ to: "team@example.com", subject: "digest" });
+  await mail.schedule("digest", payload, { ...retries, everyMs: digestIntervalMs, waitMs });
 }
 
 /**
@@ -50,10 +61,12 @@ export function isPlannedFailure(warning: string): boolean {
   return warning.includes(plannedFailure);
 }
 
-async function sendMail(job: Job): Promise<void> {
+async function sendMail(job: Job): Promise<{ accepted: boolean }> {
+  void job.log(`attempt ${job.attempt}: connecting to the mail server`);
   // Users can add jobs of their own, so the payload need not be JSON.
   if (Buffer.from(job.payload).includes(unknownDomain)) throw new Error(plannedFailure);
   await sleep(sendingMs, undefined, { ref: false });
+  return { accepted: true };
 }
 
 async function removeOldFailures(mail: Queue): Promise<void> {

@@ -28,7 +28,7 @@ export interface UpCommandOptions extends OutputOptions, HttpOptions {
   /** The first port for Redis clients. 0: any free ports. */
   readonly redis?: number;
   readonly for?: number;
-  readonly messages: number;
+  readonly messages?: number;
   readonly every?: number;
   readonly dialect: NetworkDialect;
   readonly liveness?: number;
@@ -38,6 +38,7 @@ export interface UpCommandOptions extends OutputOptions, HttpOptions {
 
 /** At the end, `up` waits for missing messages until none arrives for this long. Native peers need time for repairs. */
 const settleQuietMs = { classic: 2_000, native: 6_000, mixed: 6_000 };
+const defaultMessages = 10;
 const settleLimitMs = 30_000;
 /** Peers link within seconds, but on a busy machine many peers take minutes. */
 const linkingLimitMs = 300_000;
@@ -81,7 +82,8 @@ async function runNetwork(
   shutdown: ShutdownSignal,
   reporter: Reporter,
 ): Promise<number> {
-  const { seeds, peers, messages, basePort, dialect, logDir, randomSeed } = options;
+  const { seeds, peers, basePort, dialect, logDir, randomSeed } = options;
+  const { messages = options.demo && options.for === undefined ? Number.POSITIVE_INFINITY : defaultMessages } = options;
   reporter.starting(seeds, peers);
   const network = await LocalNetwork.start({
     seeds,

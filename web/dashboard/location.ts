@@ -1,0 +1,52 @@
+/** Keeps the URL and the page in agreement, so that links, reloads and the Back button work. */
+import { batch, computed, effect } from "@preact/signals";
+import { fragmentOf, type Place, placeOf } from "./place.js";
+import { dock, hasWall, inQueues, isOnStage, selected, self, stage, view } from "./state.js";
+
+function currentPlace(): Place {
+  return { view: view.value, stage: stage.value, dock: dock.value, peer: selected.value, inQueues: inQueues.value };
+}
+
+function showLocation(): void {
+  const place = placeOf(location.hash);
+  if (place === undefined) return;
+  batch(() => {
+    view.value = place.view;
+    stage.value = place.stage;
+    dock.value = place.dock;
+    selected.value = place.peer;
+    inQueues.value = place.inQueues;
+  });
+}
+
+/** Whether the URL says what to show. Otherwise the first page depends on the endpoint. */
+export function hasLocation(): boolean {
+  return placeOf(location.hash) !== undefined;
+}
+
+/** Shows what the URL says, and from then on lets each follow the other. */
+export function followLocation(): void {
+  showLocation();
+  addEventListener("hashchange", showLocation);
+  effect(() => {
+    // A seed has none of the other tabs.
+    if (self.value !== undefined && !hasWall.value && isOnStage(view.value)) view.value = "graph";
+  });
+  // A link changes the URL before its event comes. Writing it for any other reason than a new place would undo that.
+  const shown = computed(() => self.value && fragmentOf(currentPlace()));
+  effect(() => {
+    // One click can change several signals, and must make one entry in the history.
+    if (shown.value !== undefined) queueMicrotask(writeLocation);
+  });
+}
+
+function writeLocation(): void {
+  const place = currentPlace();
+  const fragment = fragmentOf(place);
+  if (fragment === location.hash) return;
+  // The arrow keys walk through the peers, which would bury the previous view.
+  const before = placeOf(location.hash);
+  if (before === undefined || fragmentOf({ ...before, peer: place.peer }) === fragment)
+    history.replaceState(null, "", fragment);
+  else history.pushState(null, "", fragment);
+}

@@ -1,0 +1,97 @@
+/** What the page shows, and the fragment of its URL that says so. A fragment works under any path and behind any proxy. */
+
+/** Parts of the page, with their names in a URL. Narrow screens show one at a time. */
+const paths = {
+  wall: "incidents",
+  graph: "overlay",
+  topics: "topics",
+  queues: "queues",
+  messages: "messages",
+  directory: "directory",
+  timeline: "timeline",
+  values: "maps",
+  actions: "actions",
+} as const;
+
+/** The tabs in the middle, on wide screens. */
+export const stages = ["wall", "graph", "topics", "queues"] as const;
+/** The tabs at the bottom, on wide screens. */
+export const docks = ["directory", "timeline", "values"] as const;
+/** What the page of a queue can list. */
+export const listings = ["waiting", "delayed", "running", "completed", "failed", "doubtful", "schedules"] as const;
+
+/** The counts by which the list of all queues can be sorted. */
+export const sortings = ["waiting", "delayed", "running", "failed"] as const;
+
+/** A part of the page. */
+export type View = keyof typeof paths;
+/** One of {@link listings}. */
+export type Listing = (typeof listings)[number];
+
+/** Where the Queues tab is. Without a queue, it lists all of them. */
+export interface QueuePlace {
+  /** Of the list of all queues, highest first. Default: by name. */
+  readonly sort?: (typeof sortings)[number] | undefined;
+  readonly queue?: string | undefined;
+  readonly list?: Listing | undefined;
+  /** Counted from 1. */
+  readonly page?: number | undefined;
+  /** The time that the chart covers. Default: five minutes. */
+  readonly range?: "1h" | undefined;
+  /** A key or ID. That job is shown instead of the queue. */
+  readonly job?: string | undefined;
+}
+
+/** All that a URL says. */
+export interface Place {
+  readonly view: View;
+  readonly stage: (typeof stages)[number];
+  readonly dock: (typeof docks)[number];
+  /** The key of the peer or seed whose panel is open. */
+  readonly peer: string | undefined;
+  readonly inQueues: QueuePlace;
+}
+
+/** The fragment for a place, such as `#/queues?queue=mail&list=failed`. What follows from the view is left out. */
+export function fragmentOf({ view, stage, dock, peer, inQueues }: Place): string {
+  const { sort, queue, list, page, range, job } = stage === "queues" ? inQueues : ({} as QueuePlace);
+  const values = {
+    stage: stage === (stages.find((one) => one === view) ?? "wall") ? undefined : paths[stage],
+    dock: dock === (docks.find((one) => one === view) ?? "directory") ? undefined : paths[dock],
+    sort,
+    queue,
+    list,
+    page: page === 1 ? undefined : page,
+    range,
+    job,
+    peer,
+  };
+  const query = new URLSearchParams();
+  for (const [name, value] of Object.entries(values)) if (value !== undefined) query.set(name, String(value));
+  return `#/${paths[view]}${query.size === 0 ? "" : `?${query}`}`;
+}
+
+/** The link to a place in the Queues tab. */
+export function queueLink(inQueues: QueuePlace): string {
+  return fragmentOf({ view: "queues", stage: "queues", dock: "directory", peer: undefined, inQueues });
+}
+
+/** The reverse of {@link fragmentOf}. Undefined if it names no view. Values that make no sense are ignored. */
+export function placeOf(fragment: string): Place | undefined {
+  const [, path, rest] = /^#\/(\w+)(?:\?(.*))?$/.exec(fragment) ?? [];
+  const view = (Object.keys(paths) as View[]).find((one) => paths[one] === path);
+  if (view === undefined) return undefined;
+  const query = new URLSearchParams(rest);
+  const given = (name: string): string | undefined => query.get(name) || undefined;
+  const tabOf = <Tab extends View>(tabs: readonly Tab[], name: string): Tab =>
+    tabs.find((tab) => paths[tab] === given(name)) ?? tabs.find((tab) => tab === view) ?? tabs[0]!;
+  const inQueues: QueuePlace = {
+    sort: sortings.find((one) => one === given("sort")),
+    queue: given("queue"),
+    list: listings.find((one) => one === given("list")),
+    page: /^[1-9]\d{0,8}$/.test(given("page") ?? "") ? Number(given("page")) : undefined,
+    range: given("range") === "1h" ? "1h" : undefined,
+    job: given("job"),
+  };
+  return { view, stage: tabOf(stages, "stage"), dock: tabOf(docks, "dock"), peer: given("peer"), inQueues };
+}

@@ -1,0 +1,30 @@
+import type { JobAction } from "../action-client.js";
+import { printableText } from "../escapes.js";
+import type { ListedJob } from "./job-text.js";
+import type { QueueProps } from "./queue-state.js";
+
+/** The actions that a job's state allows. */
+export function JobButtons({ job, queue, actionClient }: QueueProps & { readonly job: ListedJob }) {
+  const { state, key } = "state" in job ? job : { state: "failed", key: null };
+  const act = (action: JobAction) => (): void => {
+    if (action !== "remove" || confirm(`Remove the job ${printableText(key ?? job.id)}? This can’t be undone.`))
+      void actionClient.jobs(action, queue, [job.id]);
+  };
+  return (
+    <div class="queue-buttons">
+      {state === "waiting" || state === "delayed" ? (
+        <button type="button" title="Start it before the other jobs of its priority" onClick={act("promote")}>
+          Run now
+        </button>
+      ) : null}
+      {state === "failed" || state === "doubtful" ? (
+        <button type="button" onClick={act("retry")}>
+          Retry
+        </button>
+      ) : null}
+      <button type="button" onClick={act("remove")}>
+        Remove
+      </button>
+    </div>
+  );
+}

@@ -1,0 +1,105 @@
+import { useEffect, useState } from "preact/hooks";
+import type { JobAnswer, QueueStatusAnswer } from "../../../src/http/schemas.js";
+import { printableText } from "../escapes.js";
+import { formatNumber } from "../format.js";
+import { type Listing, listings, queueLink } from "../place.js";
+import { inQueues } from "../state.js";
+import { JobRow } from "./job-row.js";
+import type { ListedJob } from "./job-text.js";
+import { ListNotice, offsetIn, Pager, pageSize } from "./list-parts.js";
+import { canBrowse, type QueueProps } from "./queue-state.js";
+import { ScheduleList } from "./schedule-list.js";
+import { useAnswer } from "./use-answer.js";
+
+type State = JobAnswer["state"];
+type ListProps = QueueProps & { readonly status: QueueStatusAnswer };
+
+/** Without a choice, the first of these states that has jobs is listed. */
+const byInterest = ["failed", "waiting", "delayed", "running", "completed"] as const;
+
+/** The jobs of one queue in one state, or its schedules. */
+export function JobList(props: ListProps) {
+  const { status } = props;
+  const place = inQueues.value;
+  const [usual] = useState(() => byInterest.find((state) => countOf(status, state) > 0) ?? "waiting");
+  const shown = canBrowse(status) ? (place.list ?? usual) : "failed";
+  const isOffered = (list: Listing): boolean =>
+    list === shown || (canBrowse(status) && (list !== "doubtful" || countOf(status, list) > 0));
+  return (
+    <section class="job-list" aria-label="Jobs">
+      <nav aria-label="What to list">
+        {listings.filter(isOffered).map((list) => (
+          <a key={list} href={queueLink({ ...place, list, page: undefined })} aria-current={list === shown}>
+            {list[0]!.toUpperCase() + list.slice(1)}{" "}
+            {list === "schedules" ? null : (
+              <span class={list === "failed" && countOf(status, list) > 0 ? "bad" : ""}>
+                {formatNumber(countOf(status, list))}
+              </span>
+            )}
+          </a>
+        ))}
+      </nav>
+      {shown === "schedules" ? <ScheduleList {...props} /> : <Jobs key={shown} state={shown} {...props} />}
+    </section>
+  );
+}
+
+function countOf({ counts, completedJobs, doubtfulJobs }: QueueStatusAnswer, state: State): number {
+  return { ...counts, completed: completedJobs, doubtful: doubtfulJobs }[state] ?? 0;
+}
+
+function Jobs({ state, status, ...props }: ListProps & { readonly state: State }) {
+  const { queue, endpoint, actionClient } = props;
+  const total = countOf(status, state);
+  const offset = offsetIn(total);
+  const isNewestFirst = canBrowse(status) && (state === "completed" || state === "failed");
+  const query = canBrowse(status) ? { state, order: isNewestFirst ? "desc" : "asc" } : {};
+  const path = canBrowse(status) ? "queues/jobs" : "queues/failed";
+  const { answer, failure, poller } = useAnswer<{ jobs: ListedJob[] }>(endpoint, path, {
+    queue,
+    ...query,
+    offset,
+    limit: pageSize,
+  });
+  // Jobs can come and go while their number and the rates stay the same.
+  const isMoving = state === "failed" ? status.failedPerS : status.completedPerS || status.retriedPerS;
+  useEffect(() => poller.soon(), [poller, total, isMoving ? status : undefined]);
+  const jobs = answer?.jobs ?? [];
+  const purge = (): void => {
+    if (confirm(`Remove all ${state} jobs of ${printableText(queue)}, on every page? This can’t be undone.`))
+      void actionClient.purge(queue, state);
+  };
+  const order = isNewestFirst ? "newest" : state === "waiting" || state === "delayed" ? "next" : "oldest";
+  return (
+    <>
+      <Pager list={state} offset={offset} total={total} order={`${order} first`}>
+        {state === "failed" ? (
+          <button
+            type="button"
+            disabled={jobs.length === 0}
+            onClick={() =>
+              void actionClient.jobs(
+                "retry",
+                queue,
+                jobs.map(({ id }) => id),
+              )
+            }
+          >
+            Retry this page
+          </button>
+        ) : null}
+        {canBrowse(status) ? (
+          <button type="button" onClick={purge}>
+            Purge
+          </button>
+        ) : null}
+      </Pager>
+      <ListNotice what={`${state} jobs`} count={answer?.jobs.length} failure={failure} />
+      <ol>
+        {jobs.map((job) => (
+          <JobRow key={job.id} job={job} {...props} />
+        ))}
+      </ol>
+    </>
+  );
+}

@@ -1,0 +1,33 @@
+/** Words about a job. */
+import type { FailedJobAnswer, JobAnswer } from "../../../src/http/schemas.js";
+import { counted, formatDuration, formatNumber } from "../format.js";
+import { now } from "../now.js";
+
+/** A leader of release 0.5 lists only failed jobs, with fewer fields. */
+export type ListedJob = JobAnswer | FailedJobAnswer;
+
+/** BullMQ's applications say "forever" with a huge number. */
+const shownAttemptsMax = 1_000_000;
+
+/** `in 3 min`, `12 s ago`. */
+export function relativeTime(at: number): string {
+  return at > now.value + 1_000 ? `in ${formatDuration(at - now.value)}` : `${formatDuration(now.value - at)} ago`;
+}
+
+/** The time that matters in a job's state: `failed 3 min ago`, `next attempt in 12 s`. */
+export function timeText(job: ListedJob): string {
+  if (!("state" in job)) return `failed ${relativeTime(job.failedAt)}`;
+  const { state, finishedAt, startedAt, dueAt, error } = job;
+  if (finishedAt !== null) return `${state === "doubtful" ? "set aside" : state} ${relativeTime(finishedAt)}`;
+  if (state === "running") return startedAt ? `started ${relativeTime(startedAt)}` : "running";
+  if (state === "waiting" || error === null) return `due ${relativeTime(dueAt!)}`;
+  return `next attempt ${dueAt! > now.value + 1_000 ? relativeTime(dueAt!) : "now"}`;
+}
+
+/** `12 of 20 attempts`. */
+export function attemptsText(job: ListedJob): string {
+  const most = "state" in job ? job.maxAttempts : undefined;
+  if (most === undefined || most === job.attempts || most < job.attempts || most > shownAttemptsMax)
+    return counted(job.attempts, "attempt");
+  return `${formatNumber(job.attempts)} of ${counted(most, "attempt")}`;
+}

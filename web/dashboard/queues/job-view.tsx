@@ -1,0 +1,112 @@
+import type { ComponentChildren } from "preact";
+import type { JobDetailsAnswer } from "../../../src/http/schemas.js";
+import { printableText } from "../escapes.js";
+import { counted } from "../format.js";
+import { queueLink } from "../place.js";
+import { inQueues } from "../state.js";
+import { indentedJson } from "./indented-json.js";
+import { JobButtons } from "./job-buttons.js";
+import { JobPayload } from "./job-payload.js";
+import { attemptsText, relativeTime } from "./job-text.js";
+import { PeerLink } from "./peer-link.js";
+import type { QueueProps } from "./queue-state.js";
+import { QueueTroubles } from "./queue-troubles.js";
+import { useAnswer } from "./use-answer.js";
+
+const restMs = 2_500;
+
+/** One job, by its key or ID, with all that is known of it. */
+export function JobView({ job: wanted, ...props }: QueueProps & { readonly job: string }) {
+  const { queue, endpoint } = props;
+  const { answer, failure } = useAnswer<JobDetailsAnswer>(endpoint, "queues/job", { queue, job: wanted }, restMs);
+  const isGone = failure?.code === "no-job";
+  const job = isGone ? undefined : answer;
+  return (
+    <article class="queue-page job-view" aria-label="Job">
+      <header>
+        <a href={queueLink({})}>Queues</a>
+        <a href={queueLink({ ...inQueues.value, job: undefined })}>{printableText(queue)}</a>
+        <h2 tabIndex={-1}>{printableText([answer?.name, answer?.key ?? wanted].filter(Boolean).join(" "))}</h2>
+        {job === undefined ? null : (
+          <>
+            <span class="job-state" data-series={job.state}>
+              {job.state}
+            </span>
+            <JobButtons job={job} {...props} />
+          </>
+        )}
+      </header>
+      {isGone ? (
+        <p class="empty" role="status">
+          The queue has no job with this key or ID. A completed job is deleted unless the queue retains it.
+        </p>
+      ) : failure !== undefined ? (
+        <p class="bad" role="alert">
+          The job can’t be read: {printableText(failure.message)}
+        </p>
+      ) : job === undefined ? (
+        <p class="empty">Loading …</p>
+      ) : null}
+      {job?.finishedAt === null ? <QueueTroubles queue={queue} /> : null}
+      {job === undefined ? null : <Details job={job} {...props} />}
+    </article>
+  );
+}
+
+function Details(props: QueueProps & { readonly job: JobDetailsAnswer }) {
+  const { job } = props;
+  const time = (at: number | null | undefined): ComponentChildren =>
+    at ? (
+      <>
+        {relativeTime(at)} <span class="why">{new Date(at).toLocaleString()}</span>
+      </>
+    ) : null;
+  const facts: readonly (readonly [label: string, value: ComponentChildren])[] = [
+    ["Attempts", attemptsText(job)],
+    ["Worker", job.worker && <PeerLink peer={job.worker} />],
+    ["Added", time(job.addedAt)],
+    [job.error === null ? "Due" : "Next attempt", job.state !== "running" && time(job.dueAt)],
+    ["Started", time(job.startedAt)],
+    ["Finished", time(job.finishedAt)],
+    ["Priority", String(job.priority)],
+    ["ID", job.id],
+  ];
+  const omitted = job.logLines - job.log.length;
+  return (
+    <>
+      <dl class="job-facts">
+        {facts
+          .filter(([, value]) => value)
+          .map(([label, value]) => (
+            <div key={label}>
+              <dt>{label}</dt>
+              <dd>{value}</dd>
+            </div>
+          ))}
+      </dl>
+      {job.error === null ? null : (
+        <section class="job-part" aria-label="Last error">
+          <h3>Last error</h3>
+          <p class="bad">{printableText(job.error)}</p>
+          {job.stack ? <pre>{printableText(job.stack)}</pre> : null}
+        </section>
+      )}
+      <JobPayload {...props} />
+      <Part title="Progress" text={job.progress && indentedJson(job.progress)} />
+      <Part title="Result" text={job.result && indentedJson(job.result)} />
+      <Part
+        title="Log"
+        text={[...(omitted > 0 ? [`(${counted(omitted, "earlier line")})`] : []), ...job.log].join("\n")}
+      />
+    </>
+  );
+}
+
+function Part({ title, text }: { readonly title: string; readonly text: string | null }) {
+  return text ? (
+    <section class="job-part" aria-label={title}>
+      <h3>{title}</h3>
+      <pre>{printableText(text)}</pre>
+    </section>
+  ) : null;
+}

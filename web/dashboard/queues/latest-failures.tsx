@@ -1,0 +1,63 @@
+import { useEffect } from "preact/hooks";
+import type { JobsAnswer, QueueAnswer, QueueStatusAnswer } from "../../../src/http/schemas.js";
+import type { Endpoint } from "../endpoint.js";
+import { printableText } from "../escapes.js";
+import { queueLink } from "../place.js";
+import { attemptsText, timeText } from "./job-text.js";
+import { canBrowse } from "./queue-state.js";
+import { useAnswer } from "./use-answer.js";
+
+/** For each of the two states. Each queue costs requests, and the table below has the numbers of all. */
+const queuesMax = 3;
+/** A job in backoff is due soon, so it is among the first delayed ones. */
+const queries = { delayed: { limit: 10 }, failed: { order: "desc", limit: 1 } } as const;
+
+interface FailureProps {
+  readonly queue: string;
+  readonly state: keyof typeof queries;
+  readonly status: QueueStatusAnswer;
+  readonly endpoint: Endpoint;
+}
+
+/** One error each from the queues whose jobs are being retried, and from those with the most failed jobs. */
+export function LatestFailures({
+  queues,
+  endpoint,
+}: {
+  readonly queues: readonly QueueAnswer[];
+  readonly endpoint: Endpoint;
+}) {
+  const known = queues.flatMap(({ name, status }) =>
+    status !== null && canBrowse(status) ? [{ queue: name, status }] : [],
+  );
+  const worstIn = (state: FailureProps["state"]) =>
+    known
+      .filter(({ status }) => status.counts[state] > 0 && (state === "failed" || status.hasRetried))
+      .sort((one, other) => other.status.counts[state] - one.status.counts[state])
+      .slice(0, queuesMax)
+      .map((one) => <Failure key={`${state} ${one.queue}`} {...one} state={state} endpoint={endpoint} />);
+  return (
+    <ul class="failures" aria-label="Latest failures">
+      {worstIn("delayed")}
+      {worstIn("failed")}
+    </ul>
+  );
+}
+
+function Failure({ queue, state, status, endpoint }: FailureProps) {
+  const { answer, poller } = useAnswer<JobsAnswer>(endpoint, "queues/jobs", { queue, state, ...queries[state] });
+  useEffect(() => poller.soon(), [poller, status.counts[state], status.retriedPerS, status.failedPerS]);
+  const job = answer?.jobs.find(({ error }) => error !== null);
+  if (job === undefined) return null;
+  return (
+    <li>
+      <strong>{printableText(queue)}</strong>
+      <a class="bad" href={queueLink({ queue, list: job.state, job: job.id })}>
+        {printableText(job.error || "(no message)")}
+      </a>
+      <span class="why">
+        {attemptsText(job)} · {timeText(job)}
+      </span>
+    </li>
+  );
+}

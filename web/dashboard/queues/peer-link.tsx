@@ -1,0 +1,21 @@
+import type { PeerRef } from "../../../src/http/schemas.js";
+import { keyOf } from "../../graph/picture.js";
+import { open } from "../action-client.js";
+import { printableText } from "../escapes.js";
+import { shortIdOf } from "../incidents.js";
+import { nameOf } from "../state.js";
+import { localNameOf } from "./queue-state.js";
+
+/** The name of a replica or a worker. Of one that the directory has forgotten, only the id is known. */
+export function peerName(peer: PeerRef): string {
+  return printableText(localNameOf(peer) ?? (nameOf(peer) || shortIdOf(peer.id ?? "")));
+}
+
+/** A button that opens its panel. */
+export function PeerLink({ peer }: { readonly peer: PeerRef }) {
+  return (
+    <button type="button" class="link" onClick={() => open(localNameOf(peer) ?? keyOf(peer))}>
+      {peerName(peer)}
+    </button>
+  );
+}

@@ -1,0 +1,145 @@
+import { useRef, useState } from "preact/hooks";
+import type { QueueStatusAnswer } from "../../../src/http/schemas.js";
+import { keyOf } from "../../graph/picture.js";
+import { ActionButton } from "../actions-view.js";
+import { printableText } from "../escapes.js";
+import { counted, formatDuration, formatNumber, formatRate } from "../format.js";
+import { queueLink } from "../place.js";
+import { inQueues } from "../state.js";
+import { AddJobForm } from "./add-job-form.js";
+import { JobList } from "./job-list.js";
+import { PeerLink } from "./peer-link.js";
+import { QueueChart } from "./queue-chart.js";
+import { isCurrent, leaderOf, localNameOf, type QueueProps, queues, queuesAnswer } from "./queue-state.js";
+import { QueueTroubles } from "./queue-troubles.js";
+import { QueueWarnings } from "./queue-warnings.js";
+
+/** One queue: its figures, its chart, its replicas and its jobs. */
+export function QueuePage(props: QueueProps) {
+  const { queue: name, actionClient } = props;
+  const queue = queues.value.find((one) => one.name === name);
+  const status = queue?.status ?? undefined;
+  // A failover is what the operator has come to watch, so the chart and the list stay during one.
+  const lastStatus = useRef<QueueStatusAnswer>(undefined);
+  lastStatus.current = status ?? lastStatus.current;
+  const [isAdding, setAdding] = useState(false);
+  const isKnown = (queue ?? lastStatus.current) !== undefined;
+  return (
+    <article class="queue-page" aria-label={printableText(name)}>
+      <header>
+        <a href={queueLink({})}>Queues</a>
+        <h2 tabIndex={-1}>{printableText(name)}</h2>
+        {queue === undefined ? null : <QueueWarnings queue={queue} />}
+        {isKnown ? (
+          <div class="queue-buttons">
+            <FindJob />
+            <button type="button" aria-expanded={isAdding} onClick={() => setAdding(!isAdding)}>
+              Add a job
+            </button>
+            <button
+              type="button"
+              disabled={status === undefined}
+              onClick={() => void actionClient.queue(status?.isPaused ? "resume" : "pause", name)}
+            >
+              {lastStatus.current?.isPaused ? "Resume" : "Pause"}
+            </button>
+          </div>
+        ) : null}
+      </header>
+      {queue === undefined ? (
+        <p class="empty">
+          {queuesAnswer.value === undefined ? "Loading …" : "No running peer stores or processes this queue."}
+        </p>
+      ) : null}
+      <QueueTroubles queue={name} />
+      {isAdding ? <AddJobForm {...props} close={() => setAdding(false)} /> : null}
+      {lastStatus.current === undefined ? null : (
+        <>
+          <Figures status={status} />
+          <QueueChart {...props} />
+          <Replicas {...props} status={status} />
+          <JobList {...props} status={lastStatus.current} />
+        </>
+      )}
+    </article>
+  );
+}
+
+function FindJob() {
+  const [job, setJob] = useState("");
+  const onSubmit = (event: Event): void => {
+    event.preventDefault();
+    if (job.trim() !== "") inQueues.value = { ...inQueues.value, job: job.trim() };
+  };
+  return (
+    <form class="find-job" onSubmit={onSubmit}>
+      <input
+        type="search"
+        aria-label="Key or ID of a job"
+        placeholder="Key or ID of a job"
+        required
+        maxLength={1_024}
+        autocapitalize="off"
+        spellcheck={false}
+        value={job}
+        onInput={({ currentTarget }) => setJob(currentTarget.value)}
+      />
+      <button type="submit">Find</button>
+    </form>
+  );
+}
+
+const figures: readonly (readonly [label: string, valueOf: (status: QueueStatusAnswer) => string])[] = [
+  ["Waiting", ({ counts }) => formatNumber(counts.waiting)],
+  ["Oldest", ({ counts, oldestWaitingMs }) => (counts.waiting === 0 ? "–" : formatDuration(oldestWaitingMs))],
+  ["Workers", ({ workers }) => formatNumber(workers)],
+  ["Full", ({ usage }) => `${Math.floor(100 * usage)}%`],
+  ["Added", ({ addedPerS }) => formatRate(addedPerS)],
+  ["Completed", ({ completedPerS }) => formatRate(completedPerS)],
+  ["Retried", ({ retriedPerS }) => formatRate(retriedPerS)],
+  ["Failed", ({ failedPerS }) => formatRate(failedPerS)],
+];
+
+function Figures({ status }: { readonly status: QueueStatusAnswer | undefined }) {
+  return (
+    <dl class="figures">
+      {figures.map(([label, read]) => (
+        <div key={label}>
+          <dt>{label}</dt>
+          <dd>{status === undefined ? "–" : read(status)}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+function Replicas({ status, actionClient }: QueueProps & { readonly status: QueueStatusAnswer | undefined }) {
+  if (status === undefined || !isCurrent.value) return <p class="replicas">No leader is known at the moment.</p>;
+  const leader = leaderOf(status);
+  // Only the peers of `hearsay up` can be killed.
+  const leaderName = leader && localNameOf(leader);
+  return (
+    <div class="replicas">
+      <ul aria-label="Replicas">
+        <li>
+          {counted(status.replicas.length, "replica")}, {status.copies} required:
+        </li>
+        {status.replicas.map(({ peer, role, hasFile, isSynced, isDraining }) => (
+          <li key={keyOf(peer)}>
+            <PeerLink peer={peer} /> {role}, {hasFile ? "file" : "memory"}
+            {isDraining ? ", draining" : ""}
+            {isSynced || role === "standby" ? null : <span class="bad">, not synced</span>}
+          </li>
+        ))}
+      </ul>
+      {leaderName === undefined ? null : (
+        <ActionButton
+          action="kill"
+          label="Kill the leader"
+          title={`Terminate ${leaderName} immediately, like SIGKILL`}
+          run={() => actionClient.peer("kill", leaderName)}
+        />
+      )}
+    </div>
+  );
+}

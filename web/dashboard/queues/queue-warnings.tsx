@@ -1,0 +1,29 @@
+import type { QueueAnswer, QueueStatusAnswer } from "../../../src/http/schemas.js";
+import { printableText } from "../escapes.js";
+import { counted } from "../format.js";
+
+/** As in the alert HearsayQueueAlmostFull. */
+const almostFull = 0.8;
+
+/** What is wrong with a queue at this moment, in a few words each. */
+export function QueueWarnings({ queue: { status, error } }: { readonly queue: QueueAnswer }) {
+  const warnings = status === null ? [`Unavailable: ${printableText(error ?? "")}`] : warningsOf(status);
+  return (
+    <>
+      {warnings.map((warning) => (
+        <span class="warning" key={warning}>
+          {warning}
+        </span>
+      ))}
+    </>
+  );
+}
+
+function warningsOf({ missingCopies, isPaused, workers, usage }: QueueStatusAnswer): string[] {
+  const warnings: string[] = [];
+  if (missingCopies > 0) warnings.push(`Unavailable: needs ${counted(missingCopies, "more replica")}`);
+  if (isPaused) warnings.push("Paused");
+  if (workers === 0) warnings.push("No workers");
+  if (usage > almostFull) warnings.push(`${Math.floor(100 * usage)}% full`);
+  return warnings;
+}

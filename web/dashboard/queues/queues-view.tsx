@@ -1,0 +1,39 @@
+import { useEffect, useMemo, useRef } from "preact/hooks";
+import { ActionClient } from "../action-client.js";
+import type { Endpoint } from "../endpoint.js";
+import { printableText } from "../escapes.js";
+import { inQueues } from "../state.js";
+import { JobView } from "./job-view.js";
+import { QueuePage } from "./queue-page.js";
+import { changeCount, queuesFailure, useQueues } from "./queue-state.js";
+import { QueueTable } from "./queue-table.js";
+
+/** The Queues tab: all durable queues of the network, one of them, or one job. */
+export function QueuesView({ endpoint }: { readonly endpoint: Endpoint }) {
+  useQueues(endpoint);
+  const actionClient = useMemo(() => new ActionClient(endpoint, () => changeCount.value++), [endpoint]);
+  const { queue, job } = inQueues.value;
+  const section = useRef<HTMLElement>(null);
+  useEffect(() => {
+    section.current!.scrollTop = 0;
+    // The link that had the focus is gone, and a keyboard would begin again at the top of the page.
+    if (queue !== undefined) section.current!.querySelector("h2")?.focus({ preventScroll: true });
+  }, [queue, job]);
+  const props = { endpoint, actionClient };
+  return (
+    <section class="queues" aria-label="Queues" ref={section}>
+      {queuesFailure.value === undefined ? null : (
+        <p class="banner" role="alert">
+          The queues can’t be refreshed: {printableText(queuesFailure.value)}
+        </p>
+      )}
+      {queue === undefined ? (
+        <QueueTable endpoint={endpoint} />
+      ) : job === undefined ? (
+        <QueuePage key={queue} queue={queue} {...props} />
+      ) : (
+        <JobView key={JSON.stringify([queue, job])} queue={queue} job={job} {...props} />
+      )}
+    </section>
+  );
+}

@@ -1,0 +1,68 @@
+import { useEffect, useState } from "preact/hooks";
+import type { SchedulesAnswer } from "../../../src/http/schemas.js";
+import { printableText } from "../escapes.js";
+import { relativeTime } from "./job-text.js";
+import { ListNotice, offsetIn, Pager, pageSize } from "./list-parts.js";
+import type { QueueProps } from "./queue-state.js";
+import { useAnswer } from "./use-answer.js";
+
+const restMs = 5_000;
+const units = [
+  ["d", 86_400_000],
+  ["h", 3_600_000],
+  ["min", 60_000],
+] as const;
+
+/** The schedules of a queue, with their buttons. */
+export function ScheduleList({ queue, endpoint, actionClient }: QueueProps) {
+  const [total, setTotal] = useState(Number.POSITIVE_INFINITY);
+  const offset = offsetIn(total);
+  const { answer, failure } = useAnswer<SchedulesAnswer>(
+    endpoint,
+    "queues/schedules",
+    { queue, offset, limit: pageSize },
+    restMs,
+  );
+  useEffect(() => answer && setTotal(answer.total), [answer]);
+  const remove = (name: string): void => {
+    if (confirm(`Remove the schedule ${printableText(name)}? An application that sets it at its start brings it back.`))
+      void actionClient.schedule("remove", queue, name);
+  };
+  return (
+    <>
+      <Pager list="schedules" offset={offset} total={answer?.total ?? 0} order="by name" />
+      <ListNotice what="schedules" count={answer?.total} failure={failure} />
+      <ol>
+        {answer?.schedules.map((schedule) => (
+          <li key={schedule.name}>
+            <p class="job job-title">
+              <strong>{printableText(schedule.name)}</strong>
+              <span>{printableText(timingText(schedule))}</span>
+              <span class="why">
+                next run {relativeTime(schedule.nextAt)}, at {new Date(schedule.nextAt).toLocaleString()}
+              </span>
+            </p>
+            <div class="queue-buttons">
+              <button
+                type="button"
+                title="Add an extra run. The next one keeps its time"
+                onClick={() => void actionClient.schedule("run", queue, schedule.name)}
+              >
+                Run now
+              </button>
+              <button type="button" onClick={() => remove(schedule.name)}>
+                Remove
+              </button>
+            </div>
+          </li>
+        ))}
+      </ol>
+    </>
+  );
+}
+
+function timingText({ everyMs, cron, timeZone }: SchedulesAnswer["schedules"][number]): string {
+  if (everyMs === null) return cron === null ? "set by BullMQ" : `${cron} (${timeZone})`;
+  const [unit, unitMs] = units.find(([, ms]) => everyMs % ms === 0) ?? ["s", 1_000];
+  return `every ${everyMs / unitMs} ${unit}`;
+}
