@@ -9,7 +9,7 @@ import { declarations } from "./tools/build/declarations.js";
 import { embedDashboard } from "./tools/build/embed-dashboard.js";
 import { minifyPackages } from "./tools/build/minify-packages.js";
 import { isPackage, isRequireShim, licenses, packageNameOf, withoutUnusedParts } from "./tools/build/packages.js";
-import { shortenInternals } from "./tools/build/shorten-internals.js";
+import { commandLineOnly, shortenInternals } from "./tools/build/shorten-internals.js";
 
 /** All that one module needs at run time, itself included: what its imports lead to, but for those of types. */
 function reach(entry: string, reached = new Set<string>()): ReadonlySet<string> {
@@ -78,6 +78,7 @@ export default [
       esmExternalRequirePlugin({ external: [/^node:/, ...builtinModules] }),
       embedDashboard(),
       withoutUnusedParts(),
+      shortenInternals(commandLineOnly),
       minifyPackages(),
       asciiOnly(library),
       licenses(),

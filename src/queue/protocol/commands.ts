@@ -2,8 +2,9 @@
  * The commands that a process can send to the leader. Many travel in one request. `job` is a job's key or ID.
  * Strings that can be large travel as records, because JSON could multiply their size.
  */
-import type { Footprint } from "../model/footprint.js";
+
 import type { Activity } from "../model/activity.js";
+import type { Footprint } from "../model/footprint.js";
 import type { JobKey, QueueRecord } from "../model/records.js";
 import type { Timing } from "../model/timing.js";
 import type { JobListState, QueueSettings, QueueStatus, RateLimit, Retention } from "../types.js";
