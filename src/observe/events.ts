@@ -1,6 +1,6 @@
 /** The list of a native peer's events, and how operators see each: in the log, and in the endpoint's event stream. */
 
-import { HearsayError } from "../api/errors.js";
+import { detailOf, HearsayError } from "../api/errors.js";
 import type { PeerEventMap } from "../api/events/peer-events.js";
 import type { Peer } from "../api/peer.js";
 import type { Address } from "../core/model/address.js";
@@ -103,9 +103,9 @@ const events: { readonly [Type in keyof PeerEventMap]: EventTexts<PeerEventMap[T
   unsent: { warning: ({ message }) => printable(message) },
   "attempt-failed": {
     warning({ message, error }) {
-      // The frames of a timeout or a crash are Hearsay's own.
+      // The frames of a timeout or a crash are Hearsay's own, and an `AnswerError` is no bug that needs them.
       const isOwn = error instanceof HearsayError && (error.code === "timeout" || error.code === "gone");
-      return printable([message, ...(isOwn ? [] : framesOf(error))].join(" "));
+      return printable([message, ...(isOwn || detailOf(error) !== undefined ? [] : framesOf(error))].join(" "));
     },
   },
   "handler-error": {

@@ -1,7 +1,8 @@
 /** The calls that the tools need beyond those of a queue's handle. The queue must be open. */
+
 import { HearsayError } from "../api/errors.js";
 import type { Peer } from "../api/peer.js";
-import { readLog, readNames, type Send, sweep } from "../queue/client/paging.js";
+import { readLog, readNames, readRange, type Send, sweep } from "../queue/client/paging.js";
 import type { Endpoint } from "../queue/endpoint.js";
 import type {
   AddOptions,
@@ -14,7 +15,10 @@ import type {
 } from "../queue/index.js";
 import { registryOf } from "../queue/local-queues.js";
 import type { Activity } from "../queue/model/activity.js";
+import { type JobView, viewsOf } from "../queue/model/views.js";
 import { checkedKey, jobOf } from "../queue/options.js";
+import type { Range } from "../queue/protocol/commands.js";
+import { JobSnapshot } from "../queue/worker/jobs.js";
 
 /** Jobs that are read at a time. Each comes with its whole payload. */
 const readsMax = 50;
@@ -61,18 +65,46 @@ export function logTail(
   return readLog(senderOf(peer, queue, call), job, { start: -count, end: -1, isReversed: false });
 }
 
-/** A part of `queue.list`, which does not fetch the jobs before it. Jobs that leave the state meanwhile are left out. */
+/** A part of `queue.list`, as it is at one moment. It does not fetch the jobs before it. */
 export async function* listRange(
   peer: Peer,
   queue: Queue,
   state: JobListState,
   { offset, limit, isReversed, ...call }: QueueCallOptions & { offset: number; limit: number; isReversed: boolean },
 ): AsyncIterable<JobInfo> {
-  const range = { start: offset, end: offset + limit - 1, isReversed };
-  const ids = await readNames(senderOf(peer, queue, call), { state }, range, true);
-  while (ids.length > 0) {
-    const jobs = await Promise.all(ids.splice(0, readsMax).map((id) => queue.get(id, call)));
-    for (const job of jobs) if (job?.state === state) yield job;
+  const send = senderOf(peer, queue, call);
+  const wanted = { start: offset, end: offset + limit - 1, isReversed };
+  let isOlder = false;
+  const { items } = await readRange(wanted, async (range) => {
+    const { value, records } = await send("list", { state, range });
+    const { skewMs, starts, page } = value!;
+    isOlder = page === undefined;
+    const snapshotOf = (view: JobView, i: number): JobInfo =>
+      new JobSnapshot(view, state, skewMs, starts?.[i] ?? undefined);
+    return [page ?? { total: 0, rest: undefined }, viewsOf(records).map(snapshotOf)];
+  });
+  yield* isOlder ? olderRange(send, queue, state, wanted, call) : items;
+}
+
+/** A leader of release 0.6 lists whole jobs only from the front. Elsewhere, those that move on meanwhile are left out. */
+async function* olderRange(
+  send: Send,
+  queue: Queue,
+  state: JobListState,
+  range: Range,
+  call: QueueCallOptions,
+): AsyncIterable<JobInfo> {
+  if (range.isReversed) {
+    for (const names = await readNames(send, { state }, range); names.length > 0; ) {
+      const jobs = await Promise.all(names.splice(0, readsMax).map((name) => queue.get(name, call)));
+      for (const job of jobs) if (job?.state === state) yield job;
+    }
+    return;
+  }
+  let index = 0;
+  for await (const job of queue.list(state, call)) {
+    if (index >= range.start) yield job;
+    if (index++ >= range.end) return;
   }
 }
 

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
 import { type CreateAdminOptions, createAdmin, serveAdmin } from "../../src/admin/index.js";
 import { routesFor } from "../../src/http/routes.js";
+import { followTokens } from "../../src/net/security/endpoint-tokens.js";
 import { createSecret } from "../../src/net/security/secret.js";
 import { Workshop } from "../cli/running.js";
 import { startTestPeer } from "../support/api/loopback.js";
@@ -117,4 +118,14 @@ test("a command takes the metrics token from a file, and refuses one that is the
   expect((await fetch(`${urlOf()}api/v1/counters`, bearer(metricsToken))).status).toBe(401);
   expect(await workshop.run([...words, "--http=0"], "", { HEARSAY_HTTP_TOKEN: metricsToken }).exit()).toBe(10);
   expect(await workshop.run(words, "").exit()).toBe(2);
+});
+
+test("a token file that comes to hold the other token is ignored", async () => {
+  const [admin, metrics] = [token, metricsToken].map((text) => ({ text, file: fileWith(text) }));
+  const warnings: string[] = [];
+  const followed = followTokens({ admin, metrics }, (message) => warnings.push(message));
+  atEnd(() => followed.close());
+  writeFileSync(admin!.file, metricsToken);
+  await until(() => warnings.length > 0, "the file is read again");
+  expect([followed.token!(), warnings]).toEqual([token, [expect.stringContaining("equals the admin token")]]);
 });

@@ -133,7 +133,9 @@ describe.runIf(hasRelease(releases["0.6"]))("with a process of release 0.6", () 
     const texts = [];
     for await (const job of listRange(peer, queue, "waiting", { offset: 0, limit: 5, isReversed: true }))
       texts.push(job.text());
-    expect(texts).toEqual(["extra", "later"]);
+    for await (const job of listRange(peer, queue, "waiting", { offset: 1, limit: 1, isReversed: false }))
+      texts.push(job.text());
+    expect(texts).toEqual(["extra", "later", "extra"]);
     await expect(activityAtLeader(peer, queue, {})).rejects.toThrow("upgrade all replicas");
     queue.work(() => Promise.reject(new Error("down")));
     await expect.poll(() => queue.get("k")).toMatchObject({ state: "failed", error: "down", stack: undefined });

@@ -1,7 +1,7 @@
 /** Finds the two tokens of an admin endpoint in the environment, and keeps those from files current. */
 import { HearsayError } from "../../api/errors.js";
 import { warnOfQuotes } from "./quotes.js";
-import { followTokenFile, readTokenFileSync, tokenIn } from "./token.js";
+import { type FollowedToken, followTokenFile, readTokenFileSync, tokenIn } from "./token.js";
 
 /** The variable with the admin token. With the suffix `_FILE`, it names a file. */
 export const adminTokenVariable = "HEARSAY_HTTP_TOKEN";
@@ -66,8 +66,12 @@ export function checkDistinct({ admin, metrics }: FoundTokens): void {
  * @param warn - called once when a file becomes unusable. Its earlier token stays
  */
 export function followTokens({ admin, metrics }: FoundTokens, warn: (message: string) => void): FollowedTokens {
-  const followed = [admin, metrics].map((found) => {
-    if (found?.file !== undefined) return followTokenFile(found.file, found.text, warn);
+  const followed = [admin, metrics].map((found, index): FollowedToken | undefined => {
+    const check = (text: string): void => {
+      const other = followed[1 - index];
+      checkDistinct({ admin: { text }, metrics: other && { text: other.current() } });
+    };
+    if (found?.file !== undefined) return followTokenFile(found.file, found.text, warn, check);
     return found && { current: () => found.text, close() {} };
   });
   return {

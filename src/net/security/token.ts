@@ -71,15 +71,23 @@ export interface FollowedToken {
  *
  * @param used - the token that was read at the start
  * @param warn - called once when the file becomes unusable. The earlier token stays, so the endpoint is never open
+ * @param check - throws if a new token must not be used
  */
-export function followTokenFile(file: string, used: string, warn: (message: string) => void): FollowedToken {
+export function followTokenFile(
+  file: string,
+  used: string,
+  warn: (message: string) => void,
+  check: (token: string) => void = () => {},
+): FollowedToken {
   let token = used;
   let fault: string | undefined;
   const close = pollPeriodically(async () => {
     const before = fault;
     fault = undefined;
     try {
-      token = await readTokenFile(file);
+      const read = await readTokenFile(file);
+      check(read);
+      token = read;
     } catch (error) {
       fault = (error as Error).message;
       if (fault !== before) warn(`the earlier token stays in use: ${fault}`);

@@ -12,7 +12,7 @@ export type Send = <Name extends CommandName>(
 ) => Promise<ResultOf<Name>>;
 
 /** The items of a range, as they were at one moment. If the leader changes in between, it begins again. */
-async function readRange<Item>(
+export async function readRange<Item>(
   wanted: Range,
   read: (range: Range) => Promise<[page: RangePage, items: readonly Item[]]>,
 ): Promise<{ items: Item[]; total: number }> {
@@ -39,10 +39,10 @@ export async function readLog(
   return { lines: items, total };
 }
 
-/** The keys or IDs of some jobs of a selection. @param areIds - whether jobs with keys are named by their IDs too */
-export async function readNames(send: Send, selection: Selection, wanted: Range, areIds?: true): Promise<string[]> {
+/** The keys or IDs of some jobs of a selection. */
+export async function readNames(send: Send, selection: Selection, wanted: Range): Promise<string[]> {
   const { items } = await readRange(wanted, async (range) => {
-    const { value } = await send("names", { selection, range, areIds });
+    const { value } = await send("names", { selection, range });
     return [value!, value!.names];
   });
   return items;

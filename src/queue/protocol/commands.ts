@@ -177,13 +177,12 @@ interface Signatures {
     OfJob & { isBrief?: boolean },
     { state: JobListState; priority: number; skewMs: number; startedAt?: number | undefined },
   ];
-  /** Replies with a page of views. `starts`: when each running job has started, if the leader knows it. */
+  /** Replies with a page of views. `starts`: when each running job has started, if the leader knows it. Release 0.6 ignores `range`. */
   list: [
-    { state: JobListState; cursor: Cursor | undefined },
-    { cursor: Cursor | undefined; skewMs: number; starts?: (number | null)[] | undefined },
+    { state: JobListState; cursor?: Cursor | undefined; range?: Range },
+    { cursor?: Cursor | undefined; skewMs: number; starts?: (number | null)[] | undefined; page?: RangePage },
   ];
-  /** Release 0.6 ignores `areIds`, and names the jobs that have keys by them. */
-  names: [{ selection: Selection; range: Range; areIds?: boolean | undefined }, RangePage & { names: string[] }];
+  names: [{ selection: Selection; range: Range }, RangePage & { names: string[] }];
   count: [{ selections: readonly Selection[] }, number[]];
   /** Replies with the lines as attributes. */
   logs: [OfJob & { range: Range }, RangePage];

@@ -77,6 +77,11 @@ export class RunningJob extends ReceivedMessage implements Job {
   }
 }
 
+/** BullMQ takes any value for a name, such as the number of an enum. */
+function nameIn(label: unknown): string | undefined {
+  return typeof label === "string" ? label : JSON.stringify(label ?? undefined);
+}
+
 /** An entry of the dead-letter list. */
 export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<Value> {
   readonly id: string;
@@ -93,7 +98,7 @@ export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<V
     super();
     const { label, headers = noHeaders } = settingsOf(record);
     this.id = idOf(record);
-    this.name = label;
+    this.name = nameIn(label);
     this.payload = Buffer.from(record.payload, "latin1");
     this.headers = headers;
     this.attempts = state.attempts;
@@ -143,7 +148,7 @@ export class JobSnapshot<Value> extends WithPayload<Value> implements JobInfo<Va
     const at = (state?.at ?? record.dueAt) - skewMs;
     this.id = idOf(record);
     this.key = record.key || undefined;
-    this.name = label;
+    this.name = nameIn(label);
     this.state = listState;
     this.payload = Buffer.from(record.payload, "latin1");
     this.headers = headers;

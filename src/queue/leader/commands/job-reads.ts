@@ -1,11 +1,12 @@
 /** The commands that read jobs. */
 
-import { compareFailures, priorityOf } from "../../model/job-index.js";
+import { compareFailures, priorityOf, type StoredJob } from "../../model/job-index.js";
 import { sourceOf, takePage } from "../../model/pages.js";
-import { idOf, type JobRecord, nameOf, type QueueRecord, recordBytes, type StateRecord } from "../../model/records.js";
+import { nameOf, type QueueRecord, recordBytes, type StateRecord } from "../../model/records.js";
 import { currentRecordOf, viewRecordsOf } from "../../model/views.js";
 import { itemBytes } from "../../protocol/batch.js";
-import type { Handlers } from "../../protocol/commands.js";
+import type { Handlers, Range, ResultOf } from "../../protocol/commands.js";
+import type { JobListState } from "../../types.js";
 import type { LeaderParts } from "../leader-parts.js";
 import { countOf, nameBytes, sliceOf, visit } from "./selections.js";
 
@@ -18,6 +19,23 @@ export function jobReads({
 }: LeaderParts): Handlers<"failed" | "get" | "list" | "names" | "count" | "logs"> {
   const { group } = term;
   const { store } = term.copy;
+
+  function listRange(state: JobListState, range: Range): ResultOf<"list"> {
+    const viewOf = (job: StoredJob): QueueRecord[] => viewRecordsOf(job, group.jobMaxBytes);
+    const { items, ...page } = ranges.page(
+      {
+        total: countOf(term, { state }),
+        slice: (from, to) => sliceOf(term, { state }, from, to),
+        bytesOf: (job) => itemBytes(undefined, viewOf(job)),
+      },
+      range,
+    );
+    // The jobs of a later page may have moved on.
+    const jobs = items.filter((job) => job.list !== undefined && store.index.listStateOf(job) === state);
+    const starts = state === "running" ? jobs.map((job) => startOf(job) ?? null) : undefined;
+    return { value: { skewMs: writer.skewMs, starts, page }, records: jobs.flatMap(viewOf) };
+  }
+
   return {
     get({ job: name, by, isBrief }) {
       const job = store.find(name, by);
@@ -44,7 +62,8 @@ export function jobReads({
       return { value: { cursor: next, now: term.copy.now }, records };
     },
 
-    list({ state, cursor: from }) {
+    list({ state, cursor: from, range }) {
+      if (range !== undefined) return listRange(state, range);
       const records: QueueRecord[] = [];
       const starts: (number | null)[] | undefined = state === "running" ? [] : undefined;
       let bytes = 0;
@@ -59,17 +78,16 @@ export function jobReads({
       return { value: { cursor, skewMs: writer.skewMs, starts }, records };
     },
 
-    names({ selection, range, areIds }) {
-      const shownName: (job: JobRecord) => string = areIds ? idOf : nameOf;
+    names({ selection, range }) {
       const { items, ...page } = ranges.page(
         {
           total: countOf(term, selection),
           slice: (from, to) => sliceOf(term, selection, from, to),
-          bytesOf: ({ record }) => nameBytes(shownName(record)),
+          bytesOf: ({ record }) => nameBytes(nameOf(record)),
         },
         range,
       );
-      return { value: { ...page, names: items.map(({ record }) => shownName(record)) } };
+      return { value: { ...page, names: items.map(({ record }) => nameOf(record)) } };
     },
 
     count: ({ selections }) => ({ value: selections.map((selection) => countOf(term, selection)) }),
