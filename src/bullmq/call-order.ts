@@ -8,7 +8,8 @@ import { deferred } from "../api/scheduling/waiting.js";
 import { waitMsOf } from "../queue/options.js";
 import type { Connection } from "./connection.js";
 
-type Kind = "add" | "remove";
+/** A call of the kind `alone` shares its turn with no other. */
+type Kind = "add" | "remove" | "alone";
 
 /** Consecutive calls of one kind. */
 interface Run {
@@ -28,13 +29,18 @@ export class CallOrder {
     this.#connection = connection;
   }
 
+  get isIdle(): boolean {
+    return this.#last === undefined;
+  }
+
   /** Makes a method wait for its turn. */
   of<Args extends unknown[], Value>(
     kind: Kind,
     method: (...args: Args) => Promise<Value>,
   ): (...args: Args) => Promise<Value> {
     return async (...args) => {
-      if (this.#last?.kind !== kind) this.#last = { kind, start: this.#last?.end.promise, end: deferred(), open: 0 };
+      if (this.#last?.kind !== kind || kind === "alone")
+        this.#last = { kind, start: this.#last?.end.promise, end: deferred(), open: 0 };
       const run = this.#last;
       const { start } = run;
       run.open++;

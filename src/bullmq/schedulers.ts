@@ -251,10 +251,27 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
     },
   };
 
-  const order = new CallOrder(connection);
+  // An upsert reads before it writes, so a later change of the same scheduler could overtake it.
+  const orders = new Map<string, CallOrder>();
+  function inOrder<Args extends [name: string, ...rest: unknown[]], Value>(
+    method: (...args: Args) => Promise<Value>,
+  ): (...args: Args) => Promise<Value> {
+    return (...args) => {
+      const name = String(args[0]);
+      const order = orders.get(name) ?? new CallOrder(connection);
+      orders.set(name, order);
+      return order
+        .of(
+          "alone",
+          method,
+        )(...args)
+        .finally(() => order.isIdle && orders.get(name) === order && orders.delete(name));
+    };
+  }
+
   return {
     ...methods,
-    addJobScheduler: order.of("add", methods.addJobScheduler),
-    removeJobScheduler: order.of("remove", methods.removeJobScheduler),
+    addJobScheduler: inOrder(methods.addJobScheduler),
+    removeJobScheduler: inOrder(methods.removeJobScheduler),
   };
 }

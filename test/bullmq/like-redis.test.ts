@@ -56,11 +56,15 @@ test("a page of job schedulers follows their next runs, as those change", async 
   expect([await page(0, -1, true), await until(queue.getJobSchedulersCount())]).toEqual([["a", "b", "c"], 3]);
 });
 
-test("an upsert and a removal of a scheduler keep their order, even if neither is awaited", async () => {
+test("the upserts and removals of a scheduler keep their order, even if none is awaited", async () => {
   const { until, start } = await virtualWorld();
   const queue = (await start(alone)).queue();
   await until(Promise.all([queue.upsertJobScheduler("s", { every: 60_000 }), queue.removeJobScheduler("s")]));
   expect(await until(queue.getJobSchedulersCount())).toBe(0);
+  await until(
+    Promise.all([1, 2, 3, 4].map((data) => queue.upsertJobScheduler("s", { every: data * 60_000 }, { data }))),
+  );
+  expect(await until(queue.getJobSchedulers())).toMatchObject([{ every: 240_000, template: { data: 4 } }]);
 });
 
 test("each event has its own ID", async () => {
