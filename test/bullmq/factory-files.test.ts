@@ -51,12 +51,14 @@ test("the file of an obliterated queue is deleted, and written again for a clien
   const mail = bullOf(peer, { dataDir, copies: 1 }).queue();
   await mail.add("job", 1);
   // Until it opens a queue, nothing tells it from a peer of release 0.6.
-  const silent = await startPeer({ peers: [peer.address] });
+  const before = await startPeer({ peers: [peer.address] });
+  await until(() => peer.peers().some(({ id }) => id === before.id), "the peers have met");
+  await before.close();
   await mail.obliterate();
   await mail.close();
   await until(() => filesIn(dataDir).length === 0, "the file is deleted");
   expect(stores(peer)).toBe(true);
-  await (await openQueue(silent, "bull:mail")).add("2");
+  await (await openQueue(await startPeer({ peers: [peer.address] }), "bull:mail")).add("2");
   await peer.close();
   expect(
     await bullOf(await startPeer(), { dataDir, copies: 1 })

@@ -211,11 +211,17 @@ export class StoredQueues {
     this.#leaving.delete(queue.name);
   }
 
-  /** Peers of release 0.6 publish no requests, and still need a factory's replica. Any peer without one may be such. */
+  /**
+   * Peers of release 0.6 publish no requests, and still need a factory's replica. Any peer without one may be such, and
+   * one that has just ended may be restarting.
+   */
   get #mayHaveSilentClients(): boolean {
     const { peer, requests } = this.#context;
-    const others = peer.peers({ where: { status: ["alive", "suspect"], dialect: "native" } });
-    return others.some(({ id, isSelf }) => !isSelf && !requests.hasPublished(id!));
+    const others = peer.peers({ where: { dialect: "native" } });
+    return others.some(
+      ({ id, isSelf, isObserver, status }) =>
+        !isSelf && !(isObserver && status === "left") && !requests.hasPublished(id!),
+    );
   }
 
   async #leave(queue: StoredQueue): Promise<void> {
