@@ -1,8 +1,9 @@
 /** The files of factories: those in a `dataDir` of their own, and those in the directory of their peer. */
 import { readdirSync } from "node:fs";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { type BackendOptions, createBackendFactory } from "../../src/bullmq/index.js";
 import { createPeer, type Peer, type PeerOptions } from "../../src/index.js";
+import { DiskFile } from "../../src/queue/file/disk-file.js";
 import { localQueues, openQueue } from "../../src/queue/index.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
@@ -65,6 +66,23 @@ test("the file of an obliterated queue is deleted, and written again for a clien
       .queue()
       .getWaitingCount(),
   ).toBe(1);
+});
+
+test("a failure to close the deleted file of an obliterated queue is reported", async () => {
+  const peer = await startPeer();
+  const reports = [];
+  peer.on("storage", (report) => reports.push(report.message));
+  const mail = bullOf(peer, { dataDir: tempFolder(), copies: 1 }).queue();
+  await mail.add("job", 1);
+  await startPeer({ peers: [peer.address] });
+  await until(() => peer.peers().some(({ isSelf }) => !isSelf), "the peers have met");
+  const close = vi.spyOn(DiskFile.prototype, "close").mockRejectedValueOnce(new Error("the disk has failed"));
+  onTestFinished(() => close.mockRestore());
+  await mail.obliterate();
+  await mail.close();
+  await until(() => close.mock.calls.length > 0, "the file is closed");
+  await peer.close();
+  expect(reports).toEqual([expect.stringMatching(/cannot close .*the disk has failed/)]);
 });
 
 test("nothing remains of an obliterated queue that no peer can be using, and its name can be used again", async () => {

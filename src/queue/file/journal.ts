@@ -170,8 +170,7 @@ export class Journal {
       if (this.#locked?.delete === undefined) return;
       this.#locked.delete();
       this.#state = "deleted";
-      // The next `open` closes it again, and reports what fails.
-      this.#released = this.#storage.close().catch(() => {});
+      this.#released = this.#storage.close().catch((error) => this.#reportUnclosed(error));
     } catch {
       // Windows can't delete an open file, and a write reports any other cause.
     }
@@ -195,7 +194,11 @@ export class Journal {
     if (this.#writing !== undefined) await this.#writing;
     this.#state = "closed";
     this.#cancelRetry?.();
-    await this.#watchdog.close().catch((error) => this.#owner.report(this.#failure("close", error).message));
+    await this.#watchdog.close().catch((error) => this.#reportUnclosed(error));
+  }
+
+  #reportUnclosed(error: Error): void {
+    this.#owner.report(this.#failure("close", error).message);
   }
 
   get #hasWork(): boolean {
