@@ -28,7 +28,7 @@ const [glance] = blocksOf(readme, "js");
 const [shop] = blocksOf(gettingStarted, "js");
 const [listen, tell] = blocksOf(readFileSync("docs/operate/network.md", "utf8"), "js");
 const [, service] = blocksOf(redisGuide, "js");
-const [calls] = blocksOf(readFileSync("docs/guides/choosing.md", "utf8"), "js");
+const [calls] = blocksOf(readFileSync("docs/guarantees.md", "utf8"), "js");
 
 test("docs/start.md has the same installation commands", () => {
   expect(blocksOf(gettingStarted, "sh")[0]).toBe(blocksOf(readme, "sh")[0]);
