@@ -1,6 +1,5 @@
 # An application that stores its own queues: three pods, each with a volume, and no seeds or other servers.
 # Replace the image and `command` with your program. It needs the secret `hearsay`: see docs/operate/deploy.md.
-# This manifest has never run on a cluster. Try it in staging first.
 apiVersion: v1
 kind: Service
 metadata:
@@ -38,6 +37,7 @@ spec:
   # Otherwise the second pod would wait for the first, which is not ready alone. Updates still go one by one.
   podManagementPolicy: Parallel
   # A restarted pod catches up in this time, before the next one stops.
+  # Kubernetes before 1.34 ignores it with `Parallel`: see docs/operate/queues.md.
   minReadySeconds: 15
   selector:
     matchLabels: { app: shop }

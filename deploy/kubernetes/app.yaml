@@ -1,7 +1,6 @@
 # An application without volumes, next to seeds.yaml and queue.yaml. To run without those, use ../app/kubernetes.yaml.
 # This example prints what is published on `news`.
 # Replace the image and `args` with your program. The variables and the secret's file are the same for it.
-# This manifest has never run on a cluster. Try it in staging first.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,6 +1,6 @@
 # Three replicas of the queue `mail`, each with its own volume. They store jobs and run none.
-# Your application opens the queue without `store`, so it needs no volume. See docs/operate/queues.md.
-# This manifest has never run on a cluster. Try it in staging first.
+# They are for an application that autoscales or has no volumes. Any other stores its own queues: ../app/kubernetes.yaml.
+# See docs/operate/queues.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -25,6 +25,7 @@ spec:
   # After an outage, any of the files may be the newest, so all pods start together. Updates still go one by one.
   podManagementPolicy: Parallel
   # A restarted replica catches up in this time, before the next one stops.
+  # Kubernetes before 1.34 ignores it with `Parallel`: see docs/operate/queues.md.
   minReadySeconds: 15
   selector:
     matchLabels: { app: hearsay-queue }

@@ -1,6 +1,5 @@
 # Three seeds, each with a name that stays: hearsay-seed-0.hearsay-seed:5001, and so on.
-# They need the secret `hearsay` and an image: see docs/operate/deploy.md.
-# This manifest has never run on a cluster. Try it in staging first.
+# They need the secret `hearsay` and an image: see docs/operate/deploy.md. ../app/kubernetes.yaml needs no seeds.
 apiVersion: v1
 kind: Service
 metadata:
@@ -25,6 +24,7 @@ spec:
   serviceName: hearsay-seed
   # Seeds don't wait for each other at the first start. In an update the next one waits: peers register with a new seed within 10 seconds.
   podManagementPolicy: Parallel
+  # Kubernetes before 1.34 ignores it with `Parallel`: see docs/operate/queues.md.
   minReadySeconds: 15
   selector:
     matchLabels: { app: hearsay-seed }

@@ -1,4 +1,4 @@
-# Apply this together with kubernetes.yaml. It has never run on a cluster.
+# Apply this together with kubernetes.yaml.
 # `kubectl drain` ignores the rollout strategy, and would otherwise evict all pods of a node at once.
 apiVersion: policy/v1
 kind: PodDisruptionBudget

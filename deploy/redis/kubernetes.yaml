@@ -1,7 +1,6 @@
 # A program that speaks Redis, with a peer as its sidecar. It needs Kubernetes 1.29, and ../kubernetes/seeds.yaml.
 # Replace the container `app` with your program. It connects to loopback, and never sees the secret.
 # Apply disruption-budget.yaml too.
-# This manifest has never run on a cluster. Try it in staging first.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
