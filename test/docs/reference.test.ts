@@ -100,7 +100,7 @@ describe("docs/api", () => {
       expect(wrong(section("api/tunables", `\`${name}\`:`), defaults), name).toEqual([]);
     }
     expect(wrong(page("api/tunables"), { maxPayloadBytes })).toEqual([]);
-    expect(wrong(section("api/seed", "Tunables"), api.seedDefaults)).toEqual([]);
+    expect(wrong(section("operate/seeds", "`createSeed`"), api.seedDefaults)).toEqual([]);
     expect(wrong(section("classic", "`ClassicPeer`"), api.classicPeerDefaults)).toEqual([]);
   });
 });
@@ -132,6 +132,7 @@ test("docs/cli has each flag of a command in that command's reference, or among 
     queue: page("cli/queue") + shared,
     doctor: page("cli/doctor") + shared,
     secret: section("cli/README", "hearsay secret"),
+    seed: section("operate/seeds", "hearsay seed"),
     peers: section("cli/peers", "hearsay peers"),
     top: section("cli/peers", "hearsay top"),
     sim: section("internals/simulator", "hearsay sim\n"),
