@@ -1,6 +1,6 @@
 /** Virtual time must not pass while the application has microtasks pending, or it would continue in a frozen process. */
 import { expect, test } from "vitest";
-import { simulate } from "../../src/sim/checker/virtual-cluster.js";
+import { simulatePeers } from "../../src/sim/checker/virtual-cluster.js";
 import { createTestNetwork } from "../../src/sim/test-network.js";
 
 test.each([
@@ -29,7 +29,7 @@ test.each([
 test("the checker's application does not continue in a process that was suspended after a flush", async () => {
   const track = [{ kind: "track", key: "a", bytes: 1 }];
   const slot = { concurrency: 0, startMs: 0 };
-  const { violations } = await simulate({
+  const { violations } = await simulatePeers({
     randomSeed: 1,
     latencyMaxMs: 1,
     bytesPerS: 12_500_000,

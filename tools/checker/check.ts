@@ -1,6 +1,6 @@
 /** `npm run checker` without `--compare`: checks each run against the guarantees. */
 import type { Plan } from "../../src/sim/checker/plan.js";
-import { shrinkPlan } from "../../src/sim/checker/shrink.js";
+import { shrinkPlan } from "./shrink.js";
 import { type Options, plansOf } from "./options.js";
 import { plantedBugs } from "./planted-bugs.js";
 import {

@@ -1,14 +1,15 @@
 /** The worker thread that simulates plans for `simulator.ts`. */
 import { parentPort, workerData } from "node:worker_threads";
-import { isDirectoryPlan } from "../../src/sim/checker/directories/plan.js";
-import { simulateDirectories } from "../../src/sim/checker/directories/simulate.js";
-import { harmOf } from "../../src/sim/checker/harm.js";
+import { isDirectoryPlan } from "./directories/plan.js";
+import { simulateDirectories } from "./directories/simulate.js";
+import { harmOf } from "./compare/harm.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
-import { simulate } from "../../src/sim/checker/virtual-cluster.js";
+import type { SimulatedReport } from "../../src/sim/checker/virtual-cluster.js";
+import { simulate } from "./simulate.js";
 import { isBullPlan } from "./bullmq/plan.js";
 import { simulateBullmq } from "./bullmq/simulate.js";
 import { exhausted } from "./rate-limits.js";
-import { type Outcome, writeHistory } from "./report.js";
+import { type Outcome, type Tally, writeHistory } from "./report.js";
 import type { OtherLibrary } from "./simulator.js";
 
 interface Task {
@@ -23,7 +24,7 @@ setInterval(() => Atomics.add(heartbeats, 0, 1), 100);
 parentPort!.on("message", async ({ plan, trace, library }: Task) => {
   exhausted.clear();
   const other = library && { ...(await import(library.url)), release: library.release };
-  const { violations, history, jobs, coverage, excusedCalls } = await (isBullPlan(plan)
+  const { violations, history, jobs, coverage, excusedCalls }: SimulatedReport & Tally = await (isBullPlan(plan)
     ? simulateBullmq(plan)
     : isDirectoryPlan(plan)
       ? simulateDirectories(plan)

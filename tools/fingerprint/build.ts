@@ -1,6 +1,6 @@
 /** Bundles the simulator of a commit or of the working tree, straight from the sources. */
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -9,6 +9,8 @@ import { applyEdits, type Edit } from "../checker/edits.js";
 import { simulatorExports } from "./record.js";
 
 const root = fileURLToPath(new URL("../..", import.meta.url));
+/** Where exports are looked for. Up to release 0.6, the checker's plans with a queue were in `src`. */
+const sourceFolders = ["src", "tools/checker"];
 
 /** The name of an export. If several files export that name, the name of the right file comes with it. */
 export type Export = string | { readonly name: string; readonly file: string };
@@ -22,7 +24,9 @@ export function bundleWorkingTree(edits: readonly Edit[] = []): Promise<string> 
 export async function bundleCommit(commit: string, exports: readonly Export[] = simulatorExports): Promise<string> {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), "hearsay-sources-")));
   try {
-    const paths = ["src", "package.json", "tsconfig.json"];
+    // `git archive` refuses a path that the commit lacks.
+    const listing = ["ls-tree", "--name-only", commit, ...sourceFolders, "package.json", "tsconfig.json"];
+    const paths = execFileSync("git", listing, { cwd: root, encoding: "utf8" }).trim().split("\n");
     execFileSync("git", ["archive", "--output", join(folder, "sources.tar"), commit, ...paths], { cwd: root });
     execFileSync("tar", ["-xf", "sources.tar"], { cwd: folder });
     return await bundleSources(folder, exports, []);
@@ -58,9 +62,11 @@ async function bundleSources(folder: string, exports: readonly Export[], edits: 
 
 /** Finds each export by its name, because its file may have moved between the two commits. */
 function entryOf(folder: string, exports: readonly Export[]): string {
-  const files = readdirSync(join(folder, "src"), { recursive: true, encoding: "utf8" })
-    .filter((name) => name.endsWith(".ts"))
-    .map((name) => join(folder, "src", name))
+  const files = sourceFolders
+    .map((name) => join(folder, name))
+    .filter((path) => existsSync(path))
+    .flatMap((path) => readdirSync(path, { recursive: true, encoding: "utf8" }).map((name) => join(path, name)))
+    .filter((path) => path.endsWith(".ts"))
     .map((path) => ({ path, source: readFileSync(path, "utf8") }));
   const lines = exports.map((wanted) => {
     const { name, file } = typeof wanted === "string" ? { name: wanted, file: undefined } : wanted;
@@ -68,7 +74,8 @@ function entryOf(folder: string, exports: readonly Export[]): string {
     const found = files.filter(
       ({ path, source }) => (file === undefined || file === basename(path)) && declaration.test(source),
     );
-    if (found.length !== 1) throw new Error(`exactly one file in src/ must export ${name}, but ${found.length} do`);
+    if (found.length !== 1)
+      throw new Error(`exactly one file in ${sourceFolders.join(" or ")} must export ${name}, but ${found.length} do`);
     return `export { ${name} } from ${JSON.stringify(found[0]!.path)};`;
   });
   return lines.join("\n");

@@ -2,8 +2,8 @@
 
 type Sources = typeof import("../../src/sim/index.js") &
   typeof import("../../src/sim/checker/draw-plan.js") &
-  typeof import("../../src/sim/checker/queues/draw-plan.js") &
-  typeof import("../../src/sim/checker/virtual-cluster.js") &
+  typeof import("../checker/queues/draw-plan.js") &
+  typeof import("../checker/simulate.js") &
   typeof import("../../src/wire/native.js") &
   typeof import("../../src/wire/native/messages.js");
 

@@ -2,14 +2,23 @@
 import type { History } from "./history.js";
 import type { Command } from "./host.js";
 import type { Entry } from "./lines.js";
-import type { Outage } from "./plan.js";
-import type { Disk } from "./queues/disk.js";
+import type { DiskFault, Outage } from "./plan.js";
+
+/** Carries out the steps of a plan that concern files. */
+export interface DiskFaults {
+  /** Copies the file on the volume that a slot has mounted, for a later fault `stale` of that slot. */
+  backUp(slot: number, volume: number): void;
+  /** Changes the file on a volume before the slot's next process starts. */
+  inject(fault: DiskFault, slot: number, volume: number, randomSeed: number): void;
+}
 
 /** Runs the processes of one plan, which are numbered from 1 in the order of their start. */
 export interface Cluster {
   readonly history: History;
   /** Milliseconds since the start. */
   readonly now: number;
+  /** Only a back end whose processes store files has this. */
+  readonly diskFaults?: DiskFaults;
   /** Appends to the history in the name of a process, or with 0 of the checker. */
   record(process: number, entry: Entry): void;
   /** Starts a process, and records `spawned`. */
@@ -17,8 +26,6 @@ export interface Cluster {
   /** The command waits while the process starts, computes or is frozen. */
   sendCommand(process: number, command: Command): void;
   kill(process: number): void;
-  /** The queue's file on a volume. Each slot has one with its number. */
-  diskOf(volume: number): Disk;
   /** Replaces the outages that are in effect. */
   setOutages(outages: readonly Outage[]): void;
   /** Lets time pass, and brings the history up to date. */

@@ -2,8 +2,6 @@
 import { AnswerError } from "../../api/errors.js";
 import { ownTags } from "../../api/membership/peer-filter.js";
 import { peerConfig } from "../../core/config.js";
-import { localQueues } from "../../queue/local-queues.js";
-import { openQueue } from "../../queue/open-queue.js";
 import { SeedCore, seedDefaults } from "../../seed/seed-core.js";
 import { virtualClassicSide } from "../classic-side.js";
 import { messageBytes } from "../message-bytes.js";
@@ -18,8 +16,6 @@ export interface Library {
   readonly AnswerError: typeof AnswerError;
   readonly ownTags: typeof ownTags;
   readonly peerConfig: typeof peerConfig;
-  readonly openQueue: typeof openQueue;
-  readonly localQueues: typeof localQueues;
   readonly SeedCore: typeof SeedCore;
   readonly seedDefaults: typeof seedDefaults;
   readonly virtualClassicSide: typeof virtualClassicSide;
@@ -33,8 +29,6 @@ export const ownLibrary: Library = {
   AnswerError,
   ownTags,
   peerConfig,
-  openQueue,
-  localQueues,
   SeedCore,
   seedDefaults,
   virtualClassicSide,

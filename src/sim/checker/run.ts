@@ -20,8 +20,6 @@ import type { Check, Eventually, Phase, Violation } from "./checks/violation.js"
 import type { Cluster } from "./cluster.js";
 import type { History } from "./history.js";
 import type { Call } from "./plan.js";
-import type { JobTally } from "./queues/durability.js";
-import type { Coverage } from "./queues/model/single-server.js";
 import { Supervisor } from "./supervisor.js";
 
 /** These must hold for every history. */
@@ -69,30 +67,34 @@ export interface CheckReport {
   readonly lastedMs: number;
   /** Number of calls by `resolved`, or by the code of their error. */
   readonly outcomes: Readonly<Record<string, number>>;
-  /** Only for a plan without a queue: the number of calls whose failure an outage would have excused. */
-  readonly excusedCalls?: number;
-  /** Only for a plan with a queue. */
-  readonly jobs?: JobTally;
-  readonly coverage?: Coverage;
 }
 
-/** What is checked in one kind of plan. */
-export interface WorkloadChecks {
+/** What is checked in one kind of plan. `Tally` has the counts that this workload adds to the report. */
+export interface WorkloadChecks<Tally extends object = object> {
   readonly safety: readonly Check[];
   /** The phases between the last fault and the final drain. */
   recovery(cluster: Cluster, eventually: Eventually): Phase[];
-  tally(history: History): Pick<CheckReport, "excusedCalls" | "jobs" | "coverage">;
+  tally(history: History): Tally;
 }
 
-/** The checks of a plan without a queue. */
-export const peerChecks: WorkloadChecks = {
+/** The counts of the workload `peers`. */
+export interface PeerTally {
+  /** The number of calls whose failure an outage would have excused. */
+  readonly excusedCalls: number;
+}
+
+/** The checks of the workload `peers`. */
+export const peerChecks: WorkloadChecks<PeerTally> = {
   safety,
   recovery,
   tally: (history) => ({ excusedCalls: [...history.calls.values()].filter((call) => isExcused(history, call)).length }),
 };
 
 /** Plays the steps, waits for recovery, verifies that everything works again, and drains all processes. */
-export async function runPlan(cluster: Cluster, checks: WorkloadChecks): Promise<CheckReport> {
+export async function runPlan<Tally extends object>(
+  cluster: Cluster,
+  checks: WorkloadChecks<Tally>,
+): Promise<CheckReport & Tally> {
   const { history } = cluster;
   const supervisor = new Supervisor(cluster);
   const eventually: Eventually = (awaited, limitMs = stallMs) =>

@@ -1,9 +1,7 @@
 /** Carries out the steps of a plan, and restarts processes as systemd or Kubernetes would. */
 import type { Cluster } from "./cluster.js";
-import { Dice } from "./dice.js";
 import type { ProcessRecord } from "./history.js";
 import { type DiskFault, type Ending, keepsAddress, type Outage, type Step } from "./plan.js";
-import { contentAfter } from "./queues/disk.js";
 
 /** The delay before the restart of a process that its own handler has crashed. */
 const restartMs = 300;
@@ -22,7 +20,6 @@ export class Supervisor {
   readonly #outages = new Map<Outage, number>();
   /** Outages that will recur during their recovery, and when they ended. */
   readonly #remissions = new Map<Outage, number>();
-  readonly #backups = new Map<number, Uint8Array>();
   /** The volume that each slot's next process mounts. */
   readonly #volumes: number[];
 
@@ -97,10 +94,8 @@ export class Supervisor {
     const cluster = this.#cluster;
     const [before, volume] = [this.#current.get(slot), this.#volumes[slot]!];
     this.#starts.delete(slot);
-    if (before?.ending?.disk !== undefined) {
-      const [disk, dice] = [cluster.diskOf(volume), new Dice(cluster.history.plan.randomSeed + before.number)];
-      disk.overwrite(contentAfter(before.ending.disk, disk, this.#backups.get(slot), dice));
-    }
+    if (before?.ending?.disk !== undefined)
+      cluster.diskFaults?.inject(before.ending.disk, slot, volume, cluster.history.plan.randomSeed + before.number);
     cluster.spawn(slot, volume);
     this.#current.set(slot, cluster.history.processes.at(-1)!);
     this.#applyOutages();
@@ -149,7 +144,7 @@ export class Supervisor {
     const process = this.#current.get(step.slot);
     if (process === undefined || process.ending !== undefined) return;
     if (step.do === "calls") cluster.sendCommand(process.number, step);
-    else if (step.do === "backup") this.#backups.set(step.slot, cluster.diskOf(this.#volumes[step.slot]!).content);
+    else if (step.do === "backup") cluster.diskFaults?.backUp(step.slot, this.#volumes[step.slot]!);
     else if (step.do === "swap") this.#swap(step.slot, step.other);
     else {
       this.#end(process, step.do, step.disk);

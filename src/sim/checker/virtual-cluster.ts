@@ -10,17 +10,14 @@ import { VirtualNetwork } from "../network.js";
 import { peerIdOf } from "../test-network.js";
 import type { AnyMessage } from "../virtual-peer.js";
 import { App } from "./app.js";
+import { clockAheadMsOf } from "./clocks.js";
 import type { Cluster } from "./cluster.js";
 import { History } from "./history.js";
 import type { Application, Command } from "./host.js";
 import { type Library, ownLibrary } from "./library.js";
 import type { Entry } from "./lines.js";
 import { keepsAddress, type Outage, type Plan, type Slot, tuningOf } from "./plan.js";
-import { QueueApp } from "./queues/app.js";
-import { clockAheadMsOf } from "./queues/clocks.js";
-import { queueChecks } from "./queues/phases.js";
-import { VirtualDisk } from "./queues/virtual-disk.js";
-import { type CheckReport, peerChecks, runPlan, type WorkloadChecks } from "./run.js";
+import { type CheckReport, type PeerTally, peerChecks, runPlan, type WorkloadChecks } from "./run.js";
 import { VirtualHost, type VirtualHostOptions } from "./virtual-host.js";
 
 const networkName = "checker";
@@ -34,30 +31,19 @@ export interface SimulatedReport extends CheckReport {
   readonly counts: { readonly events: number; readonly delivered: number; readonly duplicates: number };
 }
 
-/** Runs a plan in the simulator. */
-export function simulate(plan: Plan, library: Library = ownLibrary): Promise<SimulatedReport> {
-  if (plan.queue === undefined) return simulatePeers(plan, library);
-  const settings = { ...plan.queue, features: plan.features };
-  const startApp: StartApp = (peer, own, slot, disk) =>
-    new QueueApp(peer, own, slot, { ...settings, file: disk.storageFor(own) }, library);
-  return runCluster(new VirtualCluster(plan, library, startApp), queueChecks);
-}
-
-/** Runs a plan without a queue. The CLI needs only these, so the queue's checks stay out of the package. */
-export function simulatePeers(plan: Plan, library: Library = ownLibrary): Promise<SimulatedReport> {
+/** Runs a plan of the workload `peers` in the simulator. The other workloads are in `tools/checker/`. */
+export function simulatePeers(plan: Plan, library: Library = ownLibrary): Promise<SimulatedReport & PeerTally> {
   return runCluster(new VirtualCluster(plan, library, (peer, own, slot) => new App(peer, own, slot)), peerChecks);
 }
 
-/** Runs a plan with another application, such as one that needs a package. */
-export function simulateApp(plan: Plan, checks: WorkloadChecks, startApp: StartApp): Promise<SimulatedReport> {
-  return runCluster(new VirtualCluster(plan, ownLibrary, startApp), checks);
-}
+/** Starts the application of one process, once its peer has joined. */
+export type StartApp = (peer: Peer, host: VirtualHost, slot: Slot) => Application;
 
-/** Starts the application of one process. `nowMs` counts from the start of the history. */
-export type StartApp = (peer: Peer, host: VirtualHost, slot: Slot, disk: VirtualDisk, nowMs: number) => Application;
-
-/** Runs the plan of a cluster. */
-export async function runCluster(cluster: VirtualCluster, checks: WorkloadChecks): Promise<SimulatedReport> {
+/** Runs the plan of a cluster, and adds the simulator's hash and counts to the report. */
+export async function runCluster<Tally extends object>(
+  cluster: VirtualCluster,
+  checks: WorkloadChecks<Tally>,
+): Promise<SimulatedReport & Tally> {
   const report = await runPlan(cluster, checks);
   const { traceHash, counters } = cluster.network;
   const total = (name: "delivered" | "duplicates"): number =>
@@ -77,7 +63,6 @@ export class VirtualCluster implements Cluster {
   readonly #ids: Random;
   readonly #identities: readonly PeerId[];
   readonly #seeds: readonly Address[];
-  readonly #disks: readonly VirtualDisk[];
   /** The last epoch of each slot that keeps its identity, as in its epoch file. */
   readonly #epochs = new Map<number, number>();
   #running: VirtualHost[] = [];
@@ -96,7 +81,6 @@ export class VirtualCluster implements Cluster {
     this.#startedAt = this.network.now;
     this.#ids = seededRandom(randomSeed);
     this.#identities = plan.slots.map(() => peerIdOf(this.#ids));
-    this.#disks = plan.slots.map(({ syncMs = 1 }) => new VirtualDisk(syncMs));
     this.#seeds = Array.from({ length: plan.seeds }, (_none, index) => joinAddress(`10.1.0.${index + 1}`, port)!);
     for (const address of this.#seeds) {
       const self = { contact: { id: peerIdOf(this.#ids), address }, epoch: this.network.now, network: networkName };
@@ -133,10 +117,7 @@ export class VirtualCluster implements Cluster {
       number,
       slot,
       clockAheadMs,
-      startApp: (peer, own) => {
-        if (plan.queue !== undefined) this.#isActive = true;
-        return this.#startApp(peer, own, plan.slots[slot]!, this.diskOf(volume), this.now);
-      },
+      startApp: (peer, own) => this.#startApp(peer, own, plan.slots[slot]!),
       self: {
         contact,
         epoch,
@@ -169,10 +150,6 @@ export class VirtualCluster implements Cluster {
     this.hosts[process - 1]!.kill();
   }
 
-  diskOf(volume: number): VirtualDisk {
-    return this.#disks[volume]!;
-  }
-
   setOutages(outages: readonly Outage[]): void {
     const { network } = this;
     this.#outages = outages;
@@ -181,8 +158,6 @@ export class VirtualCluster implements Cluster {
       ...new Set(this.hosts.flatMap(({ slot, virtual }) => (wanted.includes(slot) ? virtual.process.address : []))),
     ];
     const all = [...addressesOf(...slots), ...this.#seeds];
-    for (const slot of slots)
-      this.diskOf(slot).isFull = outages.some((one) => one.slot === slot && one.do === "full-disk");
     network.heal();
     network.setBandwidth(undefined, all);
     for (const address of all) network.setIncomingLoss(address, 0);

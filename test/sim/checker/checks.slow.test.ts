@@ -13,8 +13,8 @@ import { FinalSync } from "../../../src/core/history/final-sync.js";
 import { broadcastLimits } from "../../../src/core/session/lane.js";
 import { drawPlan, isCheckerRun } from "../../../src/sim/checker/draw-plan.js";
 import { type Call, isSubscribed, type Plan } from "../../../src/sim/checker/plan.js";
-import { shrinkPlan } from "../../../src/sim/checker/shrink.js";
-import { simulate } from "../../../src/sim/checker/virtual-cluster.js";
+import { shrinkPlan } from "../../../tools/checker/shrink.js";
+import { simulatePeers } from "../../../src/sim/checker/virtual-cluster.js";
 import { VirtualHost } from "../../../src/sim/checker/virtual-host.js";
 import { seededRuns } from "../../support/seeded.js";
 
@@ -24,17 +24,17 @@ const numbers = Array.from({ length: 200 }, (_none, index) => index + 1);
 const callsOf = ({ steps }: Plan) => steps.flatMap((step) => (step.do === "calls" ? step.stages.flat() : []));
 
 seededRuns("random plans keep the guarantees", 9, async (randomSeed) => {
-  expect((await simulate(drawPlan(randomSeed))).violations).toEqual([]);
+  expect((await simulatePeers(drawPlan(randomSeed))).violations).toEqual([]);
 });
 
 test("a plan determines its run, also after a round trip through JSON", async () => {
-  const [one, other] = [await simulate(drawPlan(1)), await simulate(JSON.parse(JSON.stringify(drawPlan(1))))];
+  const [one, other] = [await simulatePeers(drawPlan(1)), await simulatePeers(JSON.parse(JSON.stringify(drawPlan(1))))];
   expect([other.hash, other.history.lines]).toEqual([one.hash, one.history.lines]);
 });
 
 test("an application listens before it records its start", async () => {
   const [listen, record] = [vi.spyOn(Peer.prototype, "listen"), vi.spyOn(VirtualHost.prototype, "record")];
-  await simulate({ randomSeed: 1, latencyMaxMs: 1, seeds: 0, contacts: 1, slots: [{ concurrency: 1 }], steps: [] });
+  await simulatePeers({ randomSeed: 1, latencyMaxMs: 1, seeds: 0, contacts: 1, slots: [{ concurrency: 1 }], steps: [] });
   const started = record.mock.calls.findIndex(([{ event }]) => event === "started");
   expect(listen.mock.invocationCallOrder[0]).toBeLessThan(record.mock.invocationCallOrder[started]);
 });
@@ -81,7 +81,7 @@ test("after a stall, a process reads only as much of a burst as its receive buff
   // The first burst opens the sender's window.
   const warmUp = { atMs: 3_500, slot: 0, do: "calls", stages: [burst, burst, burst] } as const;
   const plan = planOf([0, 0], [...burst]);
-  const { history } = await simulate({ ...plan, bytesPerS: 125_000_000, steps: [warmUp, stall, ...plan.steps] });
+  const { history } = await simulatePeers({ ...plan, bytesPerS: 125_000_000, steps: [warmUp, stall, ...plan.steps] });
   const read = history.processes[1]!.arrivals.filter(({ at }) => at === 5_000).length;
   expect(read).toBeGreaterThan(10);
   expect(read).toBeLessThan(16);
@@ -229,13 +229,13 @@ const bugs = [
 ];
 
 test.each(bugs)("the checker finds that $bug", async ({ plan, plant, promise }) => {
-  expect((await simulate(plan)).violations).toEqual([]);
+  expect((await simulatePeers(plan)).violations).toEqual([]);
   plant();
-  expect((await simulate(plan)).violations.map((violation) => violation.promise)).toContain(promise);
+  expect((await simulatePeers(plan)).violations.map((violation) => violation.promise)).toContain(promise);
 });
 
 test("the checker finds a peer that is declared dead while it computes", async () => {
-  const { violations } = await simulate(planOf([0, 1, 1], [{ computeMs: 15_000, attempts: 1 }]));
+  const { violations } = await simulatePeers(planOf([0, 1, 1], [{ computeMs: 15_000, attempts: 1 }]));
   expect(violations.map(({ promise }) => promise)).toContain("alive means alive");
 });
 
@@ -252,9 +252,9 @@ test("it is a violation if a drain ends before an acknowledged message has cross
       { atMs: 6_050, slot: 2, do: "drain", downMs: 100 },
     ],
   };
-  expect((await simulate(plan)).violations).toEqual([]);
+  expect((await simulatePeers(plan)).violations).toEqual([]);
   vi.spyOn(FinalSync.prototype, "begin").mockReturnValue({ isDone: () => true, limitMs: 5_000 });
-  expect((await simulate(plan)).violations).toContainEqual(expect.objectContaining({ promise: "no silent loss" }));
+  expect((await simulatePeers(plan)).violations).toContainEqual(expect.objectContaining({ promise: "no silent loss" }));
 });
 
 test("it is a violation if a freeze just after a restart causes a gap", async () => {
@@ -275,7 +275,7 @@ test("it is a violation if a freeze just after a restart causes a gap", async ()
   );
   const violated = async () => {
     const promises = new Set();
-    for (const plan of plans) for (const { promise } of (await simulate(plan)).violations) promises.add(promise);
+    for (const plan of plans) for (const { promise } of (await simulatePeers(plan)).violations) promises.add(promise);
     return [...promises];
   };
   expect(await violated()).toEqual([]);

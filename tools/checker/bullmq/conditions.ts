@@ -1,7 +1,7 @@
 /** When the guarantees of this workload apply. */
 import { hadOutage, listedSince } from "../../../src/sim/checker/checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
-import { replicasOf } from "../../../src/sim/checker/queues/conditions.js";
+import { replicasOf } from "../queues/conditions.js";
 import { type Confirmed, isConfirmed, type Operation } from "./operations.js";
 
 /** The number of replicas beyond `copies`. */

@@ -1,14 +1,17 @@
-/** Runs the plans of the workload `bullmq`. It lives here, because `src/sim` imports no package. */
+/** Runs the plans of the workload `bullmq`. */
 import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
-import { type SimulatedReport, simulateApp } from "../../../src/sim/checker/virtual-cluster.js";
+import { ownLibrary } from "../../../src/sim/checker/library.js";
+import { runCluster, type SimulatedReport } from "../../../src/sim/checker/virtual-cluster.js";
+import { QueueCluster } from "../queues/cluster.js";
 import { BullApp } from "./app.js";
 import { bullChecks } from "./phases.js";
 import type { BullPlan } from "./plan.js";
 
 /** Runs a plan in the simulator. */
 export function simulateBullmq(plan: BullPlan): Promise<SimulatedReport> {
-  return simulateApp(plan, bullChecks, (peer, host, slot, disk, nowMs) => {
+  const cluster = new QueueCluster(plan, ownLibrary, (peer, host, slot, disk, nowMs) => {
     const { schedule }: ExtensionHooks = Reflect.get(peer, extensionKey);
     return new BullApp(peer, host, { plan, slot, file: disk.storageFor(host), originMs: schedule.clockMs() - nowMs });
   });
+  return runCluster(cluster, bullChecks);
 }

@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import type { Library } from "../../../src/sim/checker/library.js";
+import type { LibraryWithQueues } from "../queues/simulate.js";
 import type { Plan } from "../../../src/sim/checker/plan.js";
 import { isAtLeast } from "../../../src/sim/checker/release.js";
 import { bundleCommit } from "../../fingerprint/build.js";
@@ -10,7 +10,7 @@ import { resolveCommit } from "../../fingerprint/commits.js";
 import type { OtherLibrary } from "../simulator.js";
 
 /** The names of a library. A name that several files export comes with the right one. */
-const files: Readonly<Record<Exclude<keyof Library, "release">, string | undefined>> = {
+const files: Readonly<Record<Exclude<keyof LibraryWithQueues, "release">, string | undefined>> = {
   VirtualPeer: undefined,
   AnswerError: undefined,
   ownTags: undefined,

@@ -1,5 +1,5 @@
 /** Runs the same plans with another commit and with the working tree. */
-import { measures } from "../../../src/sim/checker/harm.js";
+import { measures } from "./harm.js";
 import type { Plan } from "../../../src/sim/checker/plan.js";
 import type { Outcome } from "../report.js";
 import type { SimulatorPool } from "../simulator-pool.js";

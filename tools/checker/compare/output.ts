@@ -1,5 +1,5 @@
 /** Prints a comparison. */
-import type { Measure } from "../../../src/sim/checker/harm.js";
+import type { Measure } from "./harm.js";
 import type { Base } from "./base.js";
 import type { Comparison } from "./comparison.js";
 import { type Change, repeatsNeeded } from "./verdict.js";

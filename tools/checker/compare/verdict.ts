@@ -5,7 +5,7 @@
  * count may differ by any amount, and one burst of calls can dominate a total. But between equally good versions,
  * either is as likely to be the worse one. The verdict therefore counts only directions: it is a sign test.
  */
-import type { Harm, Measure } from "../../../src/sim/checker/harm.js";
+import type { Harm, Measure } from "./harm.js";
 import type { Plan } from "../../../src/sim/checker/plan.js";
 
 /** A result is taken for a regression if noise would produce it at most this often. */

@@ -6,7 +6,7 @@ import type { CreateSeedOptions, PeerOptions } from "../../../src/index.js";
 import { App } from "../../../src/sim/checker/app.js";
 import type { Application, Command, Host } from "../../../src/sim/checker/host.js";
 import type { Outage, Plan } from "../../../src/sim/checker/plan.js";
-import { QueueApp } from "../../../src/sim/checker/queues/app.js";
+import { QueueApp } from "../queues/app.js";
 import { Firewall } from "./firewall.js";
 import { HistoryFile } from "./history-file.js";
 import { watchSyncs } from "./real-disk.js";

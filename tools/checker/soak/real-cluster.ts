@@ -10,8 +10,10 @@ import type { Cluster } from "../../../src/sim/checker/cluster.js";
 import { History } from "../../../src/sim/checker/history.js";
 import type { Entry } from "../../../src/sim/checker/lines.js";
 import { keepsAddress, type Outage, type Plan, type Step } from "../../../src/sim/checker/plan.js";
-import { clockAheadMsOf } from "../../../src/sim/checker/queues/clocks.js";
-import { queueChecks } from "../../../src/sim/checker/queues/phases.js";
+import { clockAheadMsOf } from "../../../src/sim/checker/clocks.js";
+import { diskFaultsOf } from "../queues/disk.js";
+import type { Tally } from "../report.js";
+import { queueChecks } from "../queues/phases.js";
 import { isAtLeast } from "../../../src/sim/checker/release.js";
 import { type CheckReport, peerChecks, runPlan } from "../../../src/sim/checker/run.js";
 import { freePorts } from "../../../test/support/ports.js";
@@ -39,7 +41,7 @@ export function hasQueues(version: string): boolean {
 }
 
 /** Runs a plan in real processes, with a secret. Without a queue, a machine that is cut off is frozen instead. */
-export async function runInProcesses(plan: Plan, programs: Programs): Promise<CheckReport> {
+export async function runInProcesses(plan: Plan, programs: Programs): Promise<CheckReport & Tally> {
   const onLoopback = (step: Step): Step[] => {
     if (!("forMs" in step)) return [step];
     if (plan.queue !== undefined && [...firewallFaults, "full-disk", "clock", "skip"].includes(step.do)) return [step];
@@ -55,7 +57,7 @@ export async function runInProcesses(plan: Plan, programs: Programs): Promise<Ch
   process.on("exit", cluster.close);
   try {
     await cluster.startSeeds();
-    return await runPlan(cluster, cluster.history.plan.queue === undefined ? peerChecks : queueChecks);
+    return await runPlan<Tally>(cluster, cluster.history.plan.queue === undefined ? peerChecks : queueChecks);
   } finally {
     process.off("exit", cluster.close);
     cluster.close();
@@ -71,6 +73,7 @@ function isLoneSurvivor({ slots, steps }: Plan, slot: number): boolean {
 
 class RealCluster implements Cluster {
   readonly history: History;
+  readonly diskFaults = diskFaultsOf((volume) => this.#diskOf(volume));
   readonly #programs: Programs;
   /** One for each slot, then one for each seed. */
   readonly #addresses: readonly string[];
@@ -143,7 +146,7 @@ class RealCluster implements Cluster {
           ...(plan.queue && { queue: plan.queue }),
           ...(plan.features && { features: plan.features }),
         },
-        queueFile: this.diskOf(volume).path,
+        queueFile: this.#diskOf(volume).path,
         clockAheadMs: clockAheadMsOf(this.history, slot, this.#outages),
         hasFirewall: this.#hasFirewalls,
         history,
@@ -159,10 +162,6 @@ class RealCluster implements Cluster {
 
   kill(process: number): void {
     this.#peers[process - 1]!.kill("SIGKILL");
-  }
-
-  diskOf(volume: number): RealDisk {
-    return new RealDisk(join(this.#folder, `queue-${volume}`));
   }
 
   setOutages(outages: readonly Outage[]): void {
@@ -207,6 +206,10 @@ class RealCluster implements Cluster {
     if ((number + plan.randomSeed) % 2 !== 0 || (store === "file" && isUpgraded)) return [];
     // Today's replicas refuse those of release 0.5.
     return since(store === undefined ? "0.5" : "0.6");
+  }
+
+  #diskOf(volume: number): RealDisk {
+    return new RealDisk(join(this.#folder, `queue-${volume}`));
   }
 
   #read(): void {

@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Disk } from "../../../src/sim/checker/queues/disk.js";
+import type { Disk } from "../queues/disk.js";
 
 const syncLogOf = (path: string): string => `${path}-syncs`;
 

@@ -1,0 +1,197 @@
+/** What the checker's rules for queues accept and reject, shown with short histories. */
+import { describe, expect, test } from "vitest";
+import { earlinessMs } from "../../../tools/checker/queues/clocks.js";
+import { unexplainedCopy } from "../../../tools/checker/queues/copies.js";
+import { drainReportsLosses, noJobLost } from "../../../tools/checker/queues/durability.js";
+import { fileHasOneOwner, finishedStaysFinished } from "../../../tools/checker/queues/files.js";
+import { gracefulStopRepeatsNothing, interruptionIsFree } from "../../../tools/checker/queues/graceful-stops.js";
+import { eachJobIsSentOnce, reportNamesOnlyLosses } from "../../../tools/checker/queues/handover.js";
+import { dueJobsStart } from "../../../tools/checker/queues/stalls.js";
+import { Story } from "../../sim/checker/histories.js";
+
+const [memory, file] = [{ store: "memory" }, { store: "file" }];
+const hourMs = 3_600_000;
+
+/** Process 1 adds the job `j` at 20 s. */
+class QueueStory extends Story {
+  #processes: number;
+  #added: string;
+
+  constructor(slots, copies, job = {}) {
+    super(slots, { queue: { copies } });
+    this.#processes = slots.length;
+    this.#added = this.call(20_000, 1, { kind: "add", ...job }, { at: 20_010, code: "resolved", job: "j" });
+  }
+
+  stores(at, peer, receivedBytes = 0) {
+    return this.add(at, peer, { event: "holds", stored: ["j"], deleted: [], receivedBytes });
+  }
+
+  deletes(at, peer) {
+    return this.add(at, peer, { event: "holds", stored: [], deleted: ["j"], receivedBytes: 0 });
+  }
+
+  kills(at, peer, disk?) {
+    return this.add(at, peer, { event: "ending", how: "crash", disk }).add(at, peer, { event: "exited" });
+  }
+
+  drains(at, peer, forMs, code = "resolved") {
+    this.add(at, peer, { event: "ending", how: "drain" });
+    if (code === "storage") this.add(at + forMs, peer, { event: "storage", text: "", unsaved: ["j"] });
+    return this.add(at + forMs, peer, { event: "closed", code }).add(at + forMs, peer, { event: "exited" });
+  }
+
+  /** Starts the next process, which knows these others. */
+  starts(at, slot, ...known) {
+    const peer = ++this.#processes;
+    this.add(at, peer, { event: "spawned", slot }).add(at, peer, { event: "started", name: `p${peer}` });
+    for (const other of known) this.add(at, peer, { event: "join", subject: `p${other}` });
+    return this.add(at, peer, { event: "ready" });
+  }
+
+  runs(at, peer, attempt, endAt, end = { event: "returned" }) {
+    const run = `${peer}/${at}`;
+    this.add(at, peer, { event: "began", call: this.#added, run, reader: "worker", job: "j", attempt });
+    return this.add(endAt, peer, { run, ...end });
+  }
+
+  /** Reads the failed list at the end. */
+  audits(...entries) {
+    const failed = entries.map((entry) => ({ job: "j", call: this.#added, attempts: 0, error: "", ...entry }));
+    this.add(200_000, 0, { event: "phase", phase: "probe" });
+    this.call(200_001, 1, { kind: "failed" }, { at: 200_010, code: "resolved", failed });
+    return this;
+  }
+
+  get unexplainedHolder() {
+    const { history } = this;
+    return unexplainedCopy(history, "j", history.last)?.holder.number;
+  }
+}
+
+function heldByAll(slots, copies) {
+  const story = new QueueStory(slots, copies);
+  for (const slot of slots.keys()) story.stores(20_100, slot + 1);
+  return story;
+}
+
+describe("a lost job", () => {
+  test("is excused if all its holders were killed", () => {
+    const story = heldByAll([memory, memory, memory], 2).kills(30_000, 1).kills(30_000, 2).kills(30_000, 3);
+    expect(story.audits().violates(noJobLost)).toBe(false);
+  });
+
+  test("is not excused by `copies` kills while a third holder survives", () => {
+    const story = heldByAll([memory, memory, memory], 2).kills(30_000, 1).kills(30_000, 2);
+    expect(story.audits().violates(noJobLost)).toBe(true);
+  });
+
+  test("is not excused if the sole survivor deletes it and is killed later", () => {
+    const story = heldByAll([memory, memory, memory], 2).kills(30_000, 1).kills(30_000, 2);
+    expect(story.deletes(30_100, 3).kills(31_000, 3).unexplainedHolder).toBe(3);
+  });
+
+  test("is excused if a standby had dropped it while the leader and all followers held it", () => {
+    const story = heldByAll([memory, memory, memory], 1).deletes(25_000, 3);
+    expect(story.kills(30_000, 1).kills(30_000, 2).unexplainedHolder).toBeUndefined();
+  });
+
+  test("is not excused if the queue has made too few copies", () => {
+    const story = new QueueStory([memory, memory], 2).stores(20_100, 1).kills(30_000, 1);
+    expect(story.audits().violates(noJobLost)).toBe(true);
+  });
+
+  test.each([
+    [true, undefined],
+    [false, 1],
+  ])("is excused after a drain only if that has handed it over: %s", (isHandedOver, holder) => {
+    const story = new QueueStory([memory, memory], 1).stores(20_100, 1).drains(30_000, 1, 100);
+    if (isHandedOver) story.stores(30_050, 2);
+    expect(story.kills(40_000, 2).unexplainedHolder).toBe(holder);
+  });
+
+  test.each([
+    ["stale", undefined],
+    ["power-loss", 1],
+    [undefined, 1],
+  ])("may be missing from a file only after damage: %s", (disk, holder) => {
+    expect(heldByAll([file], 1).kills(30_000, 1, disk).starts(31_000, 0).unexplainedHolder).toBe(holder);
+  });
+});
+
+test.each([
+  [100, 38_000, true],
+  [100, 60_000, false],
+  [25_000, 56_000, false],
+])("a last replica that gives up after %i ms, with a replacement at %i ms, is wrong: %s", (forMs, startMs, isWrong) => {
+  const story = new QueueStory([memory, {}], 1).drains(30_000, 1, forMs, "storage").starts(startMs, 0);
+  story.drains(290_000, 3, 100, "storage");
+  expect(story.violates(drainReportsLosses)).toBe(isWrong);
+});
+
+test("a loss report must not name a job that a running replica keeps", () => {
+  const story = new QueueStory([memory, memory], 1).stores(20_100, 1).drains(30_000, 1, 100, "storage");
+  expect(story.violates(reportNamesOnlyLosses)).toBe(false);
+  expect(story.stores(20_100, 2).violates(reportNamesOnlyLosses)).toBe(true);
+});
+
+test.each([
+  [1, false],
+  [2, true],
+])("a new replica that receives the backlog %i times is wrong: %s", (times, isWrong) => {
+  const story = new QueueStory([memory], 1, { bytes: 1_000_000 }).starts(30_000, 0, 1);
+  expect(story.stores(31_000, 2, times * 1_000_000).violates(eachJobIsSentOnce)).toBe(isWrong);
+});
+
+test.each([
+  [1, false],
+  [2, true],
+])("after a drain has interrupted attempt 1, attempt %i is wrong: %s", (attempt, isWrong) => {
+  const story = new QueueStory([memory, { drainMs: 3_000 }], 1).drains(30_000, 2, 3_000, "timeout");
+  story.runs(29_000, 2, 1, 33_000, { event: "threw", isAborted: true }).runs(34_000, 1, attempt, 40_000);
+  expect(story.violates(interruptionIsFree)).toBe(isWrong);
+});
+
+test.each([
+  ["resolved", true],
+  ["timeout", false],
+])(
+  "a job that finishes after its replicas have stopped must not run again if the drain has %s: %s",
+  (code, isWrong) => {
+    const story = new QueueStory([file, {}], 1).drains(21_000, 1, 2_000).drains(22_000, 2, 5_000, code);
+    story.runs(20_100, 2, 1, 26_000).starts(30_000, 0).runs(35_000, 3, 2, 36_000);
+    expect(story.violates(gracefulStopRepeatsNothing)).toBe(isWrong);
+  },
+);
+
+test.each([
+  [true, false],
+  [false, true],
+])("days later, a finished job may be listed only as doubtful: %s", (isDoubtful, isWrong) => {
+  const story = new QueueStory([file], 1).runs(20_100, 1, 1, 20_200).audits({ isDoubtful });
+  story.outage(50_000, { do: "skip", slot: 0, byMs: 48 * hourMs, forMs: 0 });
+  expect(story.violates(finishedStaysFinished)).toBe(isWrong);
+});
+
+test.each([
+  [30_500, false],
+  [33_000, true],
+])("a lone process whose file was taken over at 30 s and that starts a job at %i ms is wrong: %s", (atMs, isWrong) => {
+  const story = new QueueStory([{ ...file, volume: 0 }], 1).starts(30_000, 0).runs(atMs, 1, 1, atMs + 10);
+  expect(story.violates(fileHasOneOwner)).toBe(isWrong);
+});
+
+test.each([
+  [{ do: "full-disk" }, true],
+  [{ do: "clock", byMs: hourMs }, true],
+  [{ do: "freeze" }, false],
+])("a due job that waits next to an idle worker during %o is wrong: %s", (fault, isWrong) => {
+  const story = heldByAll([file, file], 2).outage(19_000, { ...fault, slot: 1, forMs: 20_000 });
+  expect(story.runs(40_000, 1, 1, 40_010).violates(dueJobsStart)).toBe(isWrong);
+});
+
+test("the correction of a clock excuses an early start only if the process did not start with the error", () => {
+  const story = new QueueStory([file], 1).outage(30_000, { do: "clock", slot: 0, byMs: -hourMs, forMs: 8_000 });
+  expect(earlinessMs(story.history, 20_000, 40_000)).toBeGreaterThan(hourMs);
+  expect(earlinessMs(story.drains(30_000, 1, 100).starts(31_000, 0).history, 20_000, 40_000)).toBeLessThan(10);
+});

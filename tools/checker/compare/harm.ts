@@ -1,0 +1,55 @@
+/** Counts what an application has suffered in a run, whether or not a fault excuses it. */
+import { type CallRecord, type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import { isKind, isSubscribed, messageKinds, modelOf } from "../../../src/sim/checker/plan.js";
+import { lostJobsOf } from "../queues/durability.js";
+import { isSuccess, jobsOf } from "../queues/jobs.js";
+
+/** The kinds of harm. `docs/internals/checker.md` defines each. */
+export const measures = ["failedCalls", "gaps", "lostMessages", "falseDeaths", "repeatedJobs", "lostJobs"] as const;
+
+/** One of the {@link measures}. */
+export type Measure = (typeof measures)[number];
+
+/** The counts of one run, or of several. */
+export type Harm = Readonly<Record<Measure, number>>;
+
+/** Undefined if the run has stalled or crashed before its shutdown, because it would then seem to have done less harm. */
+export function harmOf(history: History): Harm | undefined {
+  const { plan, phases, failures, processes } = history;
+  if (phases.shutdown === undefined || failures.length > 0) return undefined;
+  const calls = [...history.calls.values()];
+  const isQueue = plan.queue !== undefined;
+  const jobs = isQueue ? jobsOf(history) : calls.filter((call) => call.plan.kind === "job");
+  const failedDrains = processes.filter(({ closed }) => closed !== undefined && closed.code !== "resolved");
+  return {
+    failedCalls: calls.filter(hasFailed).length + failedDrains.length,
+    gaps: processes.flatMap(({ gaps }) => gaps).length,
+    lostMessages: calls.flatMap((call) => readersWithout(history, call)).length,
+    falseDeaths: history.lines.filter((line) => isFalseDeath(history, line)).length,
+    repeatedJobs: jobs.filter(({ runs }) => runs.filter(isSuccess).length > 1).length,
+    lostJobs: isQueue ? lostJobsOf(history).length : 0,
+  };
+}
+
+/** An error that the handler's script asks for is the right result. */
+function hasFailed({ plan, settled }: CallRecord): boolean {
+  return settled !== undefined && settled.code !== "resolved" && settled.code !== modelOf(plan).outcome;
+}
+
+function isFalseDeath({ byName }: History, line: LineOf): boolean {
+  const subject = line.event === "dead" ? byName.get(line.subject) : undefined;
+  return subject !== undefined && isBefore(line, subject.ending);
+}
+
+/** The processes that have listened from before a confirmed message until the shutdown, and have not got it. */
+function readersWithout({ processes, phases }: History, { plan, called, settled, runs }: CallRecord): ProcessRecord[] {
+  if (!isKind(plan, ...messageKinds) || settled?.code !== "resolved") return [];
+  return processes.filter(
+    (one) =>
+      isSubscribed(one.slot, plan) &&
+      (called.to === undefined || called.to === one.started?.name) &&
+      isBefore(one.ready, called) &&
+      isBefore(phases.shutdown, one.ending) &&
+      !runs.some(({ process, began }) => process === one && began.reader === "listener"),
+  );
+}

@@ -1,0 +1,104 @@
+/** The simulator's back end for processes with data directories. */
+import { processName } from "../../../src/api/data-directory.js";
+import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
+import type { Peer } from "../../../src/api/peer.js";
+import { type Address, joinAddress, splitAddress } from "../../../src/core/model/address.js";
+import { DirectoryStorage } from "../../../src/queue/storage/directory-storage.js";
+import { VirtualDirectory, type VirtualDirectoryUser } from "./virtual-directory.js";
+import { virtualFolder } from "./virtual-folder.js";
+import { VirtualVolume } from "./virtual-volume.js";
+import { ownLibrary } from "../../../src/sim/checker/library.js";
+import type { Outage } from "../../../src/sim/checker/plan.js";
+import { type StartApp, VirtualCluster } from "../../../src/sim/checker/virtual-cluster.js";
+import { VirtualHost, type VirtualHostOptions } from "../../../src/sim/checker/virtual-host.js";
+import { type DirectoryPlan, defaultMaxPauseMs, directoryOf } from "./plan.js";
+
+/** The ports of processes that were given none. */
+const ephemeralPortMin = 40_000;
+
+const hooksOf = (peer: Peer): ExtensionHooks => Reflect.get(peer, extensionKey);
+
+/** Each process starts as `createPeer` starts one with `dataDir`. A partition or a disk fault strikes a whole machine. */
+export class DirectoryCluster extends VirtualCluster {
+  readonly volumes: readonly VirtualVolume[];
+  readonly #plan: DirectoryPlan;
+  /** By the number of the process. */
+  readonly #directories = new Map<number, VirtualDirectory>();
+  readonly #addressesBySecret = { generated: new Set<Address>(), given: new Set<Address>() };
+  readonly #deletions = new Set<Outage>();
+
+  constructor(plan: DirectoryPlan, startApp: StartApp) {
+    super(plan, ownLibrary, startApp);
+    this.#plan = plan;
+    this.volumes = plan.directories.map((syncMs, index) => new VirtualVolume(`/data${index}`, syncMs));
+  }
+
+  override kill(process: number): void {
+    super.kill(process);
+    this.#directories.get(process)!.kill();
+  }
+
+  override setOutages(outages: readonly Outage[]): void {
+    const { slots } = this.#plan;
+    const volumeOf = (slot: number): VirtualVolume => this.volumes[directoryOf(slots[slot]!)]!;
+    const machineOf = (slot: number): number[] => [...slots.keys()].filter((one) => volumeOf(one) === volumeOf(slot));
+    super.setOutages(
+      outages.flatMap((outage): Outage[] => {
+        if (!("others" in outage)) return outage.do === "full-disk" ? [] : [outage];
+        const others = outage.others.flatMap(machineOf).filter((other) => volumeOf(other) !== volumeOf(outage.slot));
+        return machineOf(outage.slot).map((slot) => ({ ...outage, slot, others }));
+      }),
+    );
+    for (const volume of this.volumes)
+      volume.isFull = outages.some((one) => one.do === "full-disk" && volumeOf(one.slot) === volume);
+    for (const outage of outages.filter((one) => one.do === "delete" && !this.#deletions.has(one))) {
+      this.#deletions.add(outage);
+      volumeOf(outage.slot).delete();
+    }
+    for (const one of this.#addressesBySecret.generated) {
+      for (const other of this.#addressesBySecret.given) {
+        this.network.cut(one, other);
+        this.network.cut(other, one);
+      }
+    }
+  }
+
+  protected override createHost(options: VirtualHostOptions): VirtualHost {
+    const { number, slot, library } = options;
+    const { growth, slots } = this.#plan;
+    const { maxPauseMs = defaultMaxPauseMs } = slots[slot]!;
+    const volume = this.volumes[directoryOf(slots[slot]!)]!;
+    const isBeforeGrowth = this.now < (growth?.atMs ?? 0);
+    const secret = isBeforeGrowth && growth!.changesSecret ? "generated" : "given";
+    const { id, address: given } = options.self.contact;
+    const address = isBeforeGrowth ? joinAddress(splitAddress(given).ip, ephemeralPortMin + number)! : given;
+    const contact = { id, address };
+    const name = processName({ id, epoch: options.self.epoch });
+    const user: VirtualDirectoryUser = {
+      sleep: (forMs) => host.sleep(forMs),
+      record: (event) => options.record({ event: "disk", ...event }),
+      knows(other, { id: otherId }) {
+        const known = host.virtual.process.core.peer(otherId);
+        return (known?.status === "alive" || known?.status === "suspect") && processName(known) === other;
+      },
+      meet: (stranger) => host.virtual.process.call((core, now) => core.connect(now, stranger)),
+    };
+    const dataDirectory = new VirtualDirectory(volume, name, { contact, maxPauseMs, secret }, user);
+    const host: VirtualHost = new VirtualHost(this.network, {
+      ...options,
+      dataDirectory,
+      self: { ...options.self, contact, tags: library.ownTags({}, false, maxPauseMs) },
+      beginning: { seeds: [], peers: isBeforeGrowth ? [] : options.beginning.peers, contacts: dataDirectory.enter() },
+      startApp(peer, own) {
+        options.onActivity();
+        DirectoryStorage.start(peer, hooksOf(peer), virtualFolder(volume, name, user));
+        return options.startApp(peer, own);
+      },
+    });
+    hooksOf(host.virtual.peer).schedule.whenEnded(() => dataDirectory.close());
+    void dataDirectory.watch();
+    this.#directories.set(number, dataDirectory);
+    this.#addressesBySecret[secret].add(address);
+    return host;
+  }
+}

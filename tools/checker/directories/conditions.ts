@@ -1,0 +1,201 @@
+/** What the faults of a history explain. All of it follows from the faults and the disks, not from the queues' reports. */
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import { type DirectoryPlan, defaultMaxPauseMs, directoryOf } from "./plan.js";
+
+/** From one time to another, in milliseconds since the start. */
+export type Span = readonly [fromMs: number, toMs: number];
+
+/** A time in which the lock of a directory has named one process. */
+export interface Tenure {
+  readonly holder: ProcessRecord;
+  readonly from: LineOf;
+  /** The next change of the lock. Undefined if there was none. */
+  to?: LineOf;
+}
+
+/** How often a process checks its directory. */
+export const checkIntervalMs = 2_000;
+/** A journal that has failed tries again after at most this long. */
+const retryMaxMs = 10_000;
+/** After a partition, the replicas have this long to merge, once TCP has recovered. */
+const mergeMs = 10_000;
+/** See `src/core/maps/bootstrap.ts`. */
+const searchMs = 2_000;
+
+const never = Number.POSITIVE_INFINITY;
+
+/** The plan of a history of this workload. */
+export function planOf({ plan }: History): DirectoryPlan {
+  return plan as DirectoryPlan;
+}
+
+/** The guarantee for a takeover: a second, and the time to read, rewrite and append to a file on the slowest disk. */
+export function promptMs(history: History): number {
+  return 1_000 + 6 * Math.max(...planOf(history).directories);
+}
+
+/** The processes of a directory. */
+export function processesIn({ processes }: History, directory: number): ProcessRecord[] {
+  return processes.filter(({ slot }) => directoryOf(slot) === directory);
+}
+
+/** The lines of a directory's disk, and its deletions. */
+export function diskLinesOf(history: History, directory: number): LineOf<"disk" | "outage">[] {
+  const { lines, processes, plan } = history;
+  return lines.filter((line): line is LineOf<"disk" | "outage"> =>
+    line.event === "outage"
+      ? line.outage.do === "delete" && directoryOf(plan.slots[line.outage.slot]!) === directory
+      : line.event === "disk" && directoryOf(processes[line.peer - 1]!.slot) === directory,
+  );
+}
+
+/** Who has had the lock of a directory, in order. */
+export function tenuresOf(history: History, directory: number): Tenure[] {
+  const byName = new Map<string | undefined, ProcessRecord>();
+  const tenures: Tenure[] = [];
+  for (const line of diskLinesOf(history, directory)) {
+    if (line.event === "disk" && line.did === "enter") byName.set(line.name, history.processes[line.peer - 1]!);
+    if (line.event === "disk" && line.did !== "pass") continue;
+    if (tenures.length > 0) tenures.at(-1)!.to ??= line;
+    const holder = line.event === "disk" ? byName.get(line.to) : undefined;
+    if (holder !== undefined) tenures.push({ holder, from: line });
+  }
+  return tenures;
+}
+
+/** The tenures of all directories. */
+export function allTenures(history: History): Tenure[] {
+  return planOf(history).directories.flatMap((_syncMs, directory) => tenuresOf(history, directory));
+}
+
+/**
+ * A process that starts in a deleted directory can't know that another has its jobs. It serves empty queues, like a side
+ * of a partition, until the holder has taken the lock back and both have noticed that.
+ */
+export function splitsOf(history: History): Span[] {
+  return planOf(history).directories.flatMap((_syncMs, directory) =>
+    tenuresOf(history, directory).flatMap(({ from, to = history.last }, index, tenures): Span[] => {
+      const deletion = tenures.findLast((one, place) => place < index && one.to?.event === "outage");
+      if (deletion === undefined) return [];
+      const since = tenures.slice(tenures.indexOf(deletion) + 1, index + 1);
+      const areNew = since.every(({ holder }) => isBefore(deletion.to, holder.spawned));
+      // Without a later tenure of that holder, nobody else has had the jobs.
+      const isTakenBack = tenures.slice(index).some(({ holder }) => holder === deletion.holder);
+      return areNew && isTakenBack ? [[from.at, to.at + checkIntervalMs + promptMs(history)]] : [];
+    }),
+  );
+}
+
+/** When a process was frozen. Freezes that touch are joined. */
+export function freezesOf({ outages }: History, { spawned, exited }: ProcessRecord): Span[] {
+  const spans: Span[] = [];
+  for (const { at, outage } of outages.filter(({ outage }) => outage.do === "freeze" && outage.slot === spawned.slot)) {
+    const [fromMs, toMs] = [Math.max(at, spawned.at), Math.min(at + outage.forMs, exited?.at ?? never)];
+    const last = spans.at(-1);
+    if (last !== undefined && last[1] >= fromMs) spans[spans.length - 1] = [last[0], Math.max(last[1], toMs)];
+    else if (fromMs < toMs) spans.push([fromMs, toMs]);
+  }
+  return spans;
+}
+
+/** The parts of a process's freezes that come after its `maxPauseMs`. */
+export function overstaysOf(history: History, process: ProcessRecord): Span[] {
+  const { maxPauseMs = defaultMaxPauseMs } = process.slot;
+  return freezesOf(history, process).flatMap(([fromMs, toMs]): Span[] =>
+    toMs - fromMs >= maxPauseMs ? [[fromMs + maxPauseMs, toMs]] : [],
+  );
+}
+
+/** The outages of these kinds, each with the time that its recovery may take. */
+export function outagesOf({ outages }: History, ...kinds: ("partition" | "full-disk" | "delete" | "freeze")[]): Span[] {
+  return outages.flatMap(({ at, outage: { do: kind, forMs } }): Span[] => {
+    const recoveryMs = {
+      // TCP doubles its timeout, so it may wait as long again.
+      partition: forMs + mergeMs,
+      "full-disk": retryMaxMs,
+      // One check restores the directory, the next takes the lock back, and the journal tries every second.
+      delete: 2 * checkIntervalMs + 1_000,
+      freeze: checkIntervalMs,
+    };
+    const found = kinds.find((one) => one === kind);
+    return found === undefined ? [] : [[at, at + forMs + recoveryMs[found]]];
+  });
+}
+
+/** From the first process with peers until the last one without has exited, and the directories have merged. */
+export function growthOf(history: History): Span[] {
+  const { growth } = planOf(history);
+  if (growth === undefined) return [];
+  const earlier = history.processes.filter(({ spawned }) => spawned.at < growth.atMs);
+  return [[growth.atMs, Math.max(growth.atMs, ...earlier.map(({ exited }) => exited?.at ?? never)) + mergeMs]];
+}
+
+/** The moments at which a process has started or exited. */
+export function changesOf({ processes }: History): Span[] {
+  return processes.flatMap(({ started, exited }) =>
+    [started, exited].flatMap((at): Span[] => (at ? [[at.at, at.at]] : [])),
+  );
+}
+
+/** When fewer directories have had a process that stays than a call needs copies. */
+function shortagesOf(history: History): Span[] {
+  const { directories, growth } = planOf(history);
+  const times = history.processes.flatMap(({ started, ending }) => [started?.at ?? 0, ending?.at ?? 0]);
+  const sorted = [...new Set([0, ...times])].sort((one, other) => one - other);
+  return sorted.flatMap((atMs, index): Span[] => {
+    const running = history.processes.filter(
+      ({ started, ending }) => (started?.at ?? never) <= atMs && atMs < (ending?.at ?? never),
+    );
+    const copies = directories.length === 1 || atMs < (growth?.atMs ?? 0) ? 0 : 2;
+    return new Set(running.map(({ slot }) => directoryOf(slot))).size < copies
+      ? [[atMs, sorted[index + 1] ?? never]]
+      : [];
+  });
+}
+
+/**
+ * Processes that start together, with no earlier one to copy the shared maps from, first look for further neighbors.
+ * One that has neither peers nor a running process in its directory has nothing to look for.
+ */
+function searchesOf(history: History): Span[] {
+  const { contacts, growth } = planOf(history);
+  const syncedAt = new Map<ProcessRecord, number>();
+  const spans: Span[] = [];
+  for (const process of history.processes) {
+    const { spawned, started = spawned } = process;
+    const hasPeers = (one: ProcessRecord): boolean => contacts > 0 && one.spawned.at >= (growth?.atMs ?? 0);
+    const others = [...syncedAt].filter(([other]) => isBefore(spawned, other.exited));
+    const hasSource = others.some(
+      ([other, atMs]) => atMs <= spawned.at && isBefore(started, other.ending) && hasPeers(other) === hasPeers(process),
+    );
+    const searches = !hasSource && (hasPeers(process) || others.length > 0);
+    syncedAt.set(process, searches ? started.at + searchMs : spawned.at);
+    if (searches) spans.push([spawned.at, started.at + searchMs]);
+  }
+  return spans;
+}
+
+/** When no call needs to succeed, whichever process makes it. */
+export function disruptionsOf(history: History): Span[] {
+  return [
+    ...outagesOf(history, "partition", "full-disk", "delete"),
+    ...growthOf(history),
+    ...shortagesOf(history),
+    ...searchesOf(history),
+  ];
+}
+
+/** Whether any of the spans touches another. */
+export function overlaps(spans: readonly Span[], [fromMs, toMs]: Span): boolean {
+  return spans.some(([startMs, endMs]) => startMs <= toMs && endMs >= fromMs);
+}
+
+/** The longest part of a span that none of the others touches, in milliseconds. */
+export function longestCalmMs(disturbances: readonly Span[], [fromMs, toMs]: Span): number {
+  let [longestMs, sinceMs] = [0, fromMs];
+  for (const [startMs, endMs] of disturbances.toSorted((one, other) => one[0] - other[0])) {
+    longestMs = Math.max(longestMs, Math.min(startMs, toMs) - sinceMs);
+    sinceMs = Math.max(sinceMs, endMs);
+  }
+  return Math.max(longestMs, toMs - sinceMs);
+}

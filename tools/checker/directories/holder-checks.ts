@@ -1,0 +1,195 @@
+/** Checks of who holds a directory's files, read from what the processes have done on its disk. */
+import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import { queueOf } from "./app.js";
+import {
+  allTenures,
+  changesOf,
+  checkIntervalMs,
+  diskLinesOf,
+  disruptionsOf,
+  freezesOf,
+  longestCalmMs,
+  outagesOf,
+  overlaps,
+  overstaysOf,
+  planOf,
+  processesIn,
+  promptMs,
+  type Span,
+  type Tenure,
+  tenuresOf,
+} from "./conditions.js";
+import { directoryOf } from "./plan.js";
+
+/** A process that has run for this long is not a script. */
+const settledMs = 5_000;
+/** A queue with other copies replaces a stalled leader within this time. */
+const stalledLeaderMs = 5_000;
+
+type FileLine = LineOf<"disk"> & { readonly queue: string };
+
+/** A time in which a process has had a file open. */
+interface Use {
+  readonly process: ProcessRecord;
+  readonly opened: FileLine;
+  readonly closed: LineOf | undefined;
+}
+
+function fileLinesOf(history: History, directory: number): FileLine[] {
+  return diskLinesOf(history, directory).filter((line): line is FileLine => "queue" in line);
+}
+
+function usesOf(history: History, directory: number): Use[] {
+  const lines = fileLinesOf(history, directory).filter(({ did }) => did === "open" || did === "close");
+  return lines.flatMap((opened, index) => {
+    const process = history.processes[opened.peer - 1]!;
+    const next = lines.slice(index + 1).find(({ peer, queue }) => peer === opened.peer && queue === opened.queue);
+    return opened.did === "open" ? { process, opened, closed: next ?? process.exited } : [];
+  });
+}
+
+function hasWorker({ slot, calls }: ProcessRecord, atMs: number): boolean {
+  return slot.concurrency > 0 || calls.some(({ plan, called }) => plan.kind === "reload" && called.at <= atMs);
+}
+
+/** Once another process has read a file, the earlier one gets no write acknowledged, because nobody would read that. */
+export function* writesAreRead(history: History): Iterable<Violation> {
+  for (const directory of planOf(history).directories.keys()) {
+    const readers = new Map<string, FileLine>();
+    for (const line of fileLinesOf(history, directory)) {
+      if (line.did === "open") readers.set(line.queue, line);
+      const reader = readers.get(line.queue)!;
+      if (line.did !== "write" || reader.peer === line.peer) continue;
+      const message = `peer ${line.peer} wrote the file of ${line.queue} after peer ${reader.peer} had read it`;
+      yield violation("a file has one owner", message, reader, line);
+    }
+  }
+}
+
+/**
+ * Two processes have one file open only if the first has outlasted its pause, or the directory was deleted. The first
+ * then closes it at its next check.
+ */
+export function* oneProcessHoldsAFile(history: History): Iterable<Violation> {
+  const deletions = outagesOf(history, "delete");
+  for (const directory of planOf(history).directories.keys()) {
+    const uses = usesOf(history, directory);
+    for (const { process, opened, closed = history.last } of uses) {
+      const rival = uses.find(
+        (use) =>
+          use.process !== process &&
+          use.opened.queue === opened.queue &&
+          isBefore(opened, use.opened) &&
+          isBefore(use.opened, closed),
+      );
+      if (rival === undefined) continue;
+      const { at } = rival.opened;
+      const hasCause = overlaps([...overstaysOf(history, process), ...deletions], [at - promptMs(history), at]);
+      const sharedMs = longestCalmMs([...freezesOf(history, process), ...deletions], [at, closed.at]);
+      if (hasCause && sharedMs <= checkIntervalMs + promptMs(history)) continue;
+      const message = `peers ${process.number} and ${rival.process.number} both hold the file of ${opened.queue}`;
+      yield violation("a file has one owner", message, rival.opened, closed);
+    }
+  }
+}
+
+/** A holder loses the lock only by leaving, by outlasting its pause, or to a long-running process without workers. */
+export function* movesHaveCauses(history: History): Iterable<Violation> {
+  const deletions = outagesOf(history, "delete");
+  for (const directory of planOf(history).directories.keys()) {
+    const tenures = tenuresOf(history, directory);
+    for (const [index, { holder, from, to }] of tenures.entries()) {
+      if (to === undefined || isBefore(holder.exited, to) || overlaps(deletions, [to.at, to.at])) continue;
+      const next = tenures[index + 1]?.from === to ? tenures[index + 1]!.holder : undefined;
+      const isBetter =
+        next?.started !== undefined &&
+        hasWorker(holder, to.at) &&
+        !hasWorker(next, to.at - promptMs(history)) &&
+        to.at - next.started.at >= settledMs;
+      const hasCause =
+        to.peer === holder.number
+          ? isBetter || isBefore(holder.ending, to)
+          : overlaps(overstaysOf(history, holder), [to.at - promptMs(history), to.at]);
+      if (!hasCause) yield violation("files stay", `peer ${holder.number} lost the lock without a cause`, from, to);
+    }
+  }
+}
+
+function spanOf({ holder, from, to }: Tenure, last: LineOf): Span {
+  return [from.at, Math.min((to ?? last).at, (holder.exited ?? last).at)];
+}
+
+/** While a process of a directory runs and stays, its lock is never without a running holder for long. */
+export function* locksAreTaken(history: History): Iterable<Violation> {
+  const { last } = history;
+  for (const process of history.processes) {
+    const { started, ending = last, number, slot } = process;
+    if (started === undefined) continue;
+    const held = tenuresOf(history, directoryOf(slot)).map((tenure) => spanOf(tenure, last));
+    const excused = [...held, ...freezesOf(history, process), ...outagesOf(history, "delete")];
+    const vacantMs = longestCalmMs(excused, [started.at, ending.at]);
+    if (vacantMs > 1_000)
+      yield violation("prompt takeover", `peer ${number} left the lock free for ${vacantMs} ms`, started, ending);
+  }
+}
+
+/** A call that no outage affects ends within the time of a takeover, counted from the last start or exit. */
+export function* callsResume(history: History): Iterable<Violation> {
+  const { last } = history;
+  // The stall of a process that neither calls nor holds delays nobody.
+  const stalls = allTenures(history).flatMap((tenure) =>
+    freezesOf(history, tenure.holder).filter((span) => overlaps([spanOf(tenure, last)], span)),
+  );
+  const hasCopies = planOf(history).directories.length > 1;
+  const disturbances = [
+    ...disruptionsOf(history),
+    ...changesOf(history),
+    ...stalls.flatMap(([fromMs, toMs]): Span[] => [
+      [fromMs, hasCopies ? Math.min(toMs, fromMs + stalledLeaderMs) : toMs],
+      [toMs, toMs + checkIntervalMs],
+    ]),
+  ];
+  // A new leader takes only `add` until each worker has told it which jobs it runs.
+  const takeovers = allTenures(history).map(({ from }) => from.at);
+  const awaitedWorkers = history.processes
+    .filter(({ slot }) => slot.concurrency > 0)
+    .flatMap((worker) => freezesOf(history, worker))
+    .flatMap(([fromMs, toMs]) =>
+      takeovers.flatMap((atMs): Span[] => (atMs >= fromMs - promptMs(history) && atMs <= toMs ? [[atMs, toMs]] : [])),
+    );
+  for (const { name, plan, caller, called, settled = caller.exited ?? last } of history.calls.values()) {
+    if (settled.at - called.at <= promptMs(history)) continue;
+    const freezes = freezesOf(history, caller).map(([from, to]): Span => [from, to + checkIntervalMs]);
+    const workers = plan.kind === "add" ? [] : awaitedWorkers;
+    const waitedMs = longestCalmMs([...disturbances, ...freezes, ...workers], [called.at, settled.at]);
+    if (waitedMs > promptMs(history))
+      yield violation("prompt takeover", `${name} waited ${waitedMs} ms without a cause`, called, settled);
+  }
+}
+
+/** Each directory has the best holder, and that has a file open for each queue that is open or has a file anywhere. */
+export function* filesAreHeld(history: History): Iterable<Violation> {
+  const { last, survivors } = history;
+  const accepted = [...history.calls.values()].filter(({ settled }) => settled?.job !== undefined);
+  const queues = new Set([
+    ...accepted.map(({ plan }) => queueOf(plan)),
+    ...survivors.flatMap(({ state }) => state?.queues?.map(({ name }) => name) ?? []),
+  ]);
+  for (const directory of planOf(history).directories.keys()) {
+    const running = processesIn(history, directory).filter((one) => survivors.includes(one));
+    if (running.length === 0) continue;
+    const { holder, from = last, to } = tenuresOf(history, directory).at(-1) ?? {};
+    if (holder === undefined || to !== undefined || !running.includes(holder)) {
+      yield violation("no queue stranded", `directory ${directory} has no holder`, from, last);
+      continue;
+    }
+    if (hasWorker(holder, last.at) && running.some((one) => !hasWorker(one, last.at)))
+      yield violation("files stay", `the worker ${holder.number} keeps the files from a producer`, from, last);
+    for (const queue of queues) {
+      const local = holder.state?.queues?.find(({ name }) => name === queue);
+      if (local === undefined || local.role === "client" || local.fileError !== undefined)
+        yield violation("no queue stranded", `directory ${directory} does not store ${queue}`, from, last);
+    }
+  }
+}

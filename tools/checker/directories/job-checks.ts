@@ -1,0 +1,128 @@
+/** Checks of the jobs and calls in the workload `directories`. */
+import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
+import { type CallRecord, type HandlerRun, type History, isBefore, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import { contradictionIn, type Operation } from "../queues/model/linearize.js";
+import { queueOf } from "./app.js";
+import {
+  allTenures,
+  changesOf,
+  disruptionsOf,
+  longestCalmMs,
+  outagesOf,
+  overlaps,
+  overstaysOf,
+  promptMs,
+  type Span,
+  splitsOf,
+} from "./conditions.js";
+
+const absent = "absent";
+
+function jobsOf({ calls }: History): CallRecord[] {
+  return [...calls.values()].filter(({ plan }) => plan.kind === "add" && plan.key === undefined);
+}
+
+/** No plan destroys the last copy of a job, so nothing excuses a loss. */
+export function* noJobLost(history: History): Iterable<Violation> {
+  for (const { name, settled, runs } of jobsOf(history)) {
+    if (settled?.code === "resolved" && !runs.some(({ ended }) => ended?.event === "returned"))
+      yield violation("no job lost", `${name} was accepted, and has not succeeded`, settled, history.last);
+  }
+}
+
+/** All processes that have a queue open follow one leader, which has all its copies, and no job that is due. */
+export function* queuesFinish({ survivors }: History): Iterable<Violation> {
+  const all = survivors.flatMap(({ state }) => state?.queues ?? []);
+  for (const { number, spawned, state } of survivors) {
+    for (const { name, leader } of state?.queues ?? []) {
+      const status = all.find((other) => other.name === name && other.status)?.status;
+      if (status === undefined || status.leader !== leader)
+        yield violation("queue finishes", `peer ${number} does not know the leader of ${name}`, spawned, state!);
+      else if (status.missingCopies + status.counts.waiting + status.counts.running + status.counts.failed > 0)
+        yield violation("queue finishes", `${name} has not finished: ${JSON.stringify(status)}`, spawned, state!);
+    }
+  }
+}
+
+/** When a process was killed or closed without a drain, or has outlasted its pause. */
+function failuresOf(history: History, process: ProcessRecord): Span[] {
+  const { ending, killed, closed, exited = history.last } = process;
+  const isAbrupt = killed !== undefined || ending?.how === "close" || (closed && closed.code !== "resolved");
+  return [...overstaysOf(history, process), ...(isAbrupt ? [[ending!.at, exited.at] as const] : [])];
+}
+
+/** A job runs again only after a failure of its worker or of a holder, and never once its result has had time to be stored. */
+export function* repeatsHaveCauses(history: History): Iterable<Violation> {
+  const shared = [
+    ...outagesOf(history, "partition"),
+    ...splitsOf(history),
+    ...allTenures(history).flatMap(({ holder, from, to = history.last }) =>
+      failuresOf(history, holder).filter((span) => overlaps([span], [from.at, to.at])),
+    ),
+  ];
+  const disturbances = [...disruptionsOf(history), ...outagesOf(history, "freeze"), ...changesOf(history)];
+  const hasCause = ({ process, began, ended }: HandlerRun, next: HandlerRun): boolean =>
+    [...shared, ...failuresOf(history, process)].some(
+      (failure) =>
+        overlaps([failure], [began.at - promptMs(history), next.began.at]) &&
+        (ended?.event !== "returned" || longestCalmMs(disturbances, [ended.at, failure[0]]) <= promptMs(history)),
+    );
+  for (const { name, runs } of jobsOf(history)) {
+    for (const [index, run] of runs.slice(1).entries()) {
+      const before = runs[index]!;
+      // A worker that wakes late starts what it was sent before its stall, so either run may be the repeated one.
+      const isLate = overlaps(overstaysOf(history, run.process), [run.began.at - promptMs(history), run.began.at]);
+      if (!isLate && !hasCause(before, run))
+        yield violation("no job repeated", `${name} ran again without a cause`, before.began, run.began);
+    }
+  }
+}
+
+function operationOf({ name, plan, called, settled }: CallRecord): Operation<string> {
+  const to = settled?.code === "resolved" ? settled : undefined;
+  const base = { name, from: called, to };
+  if (plan.kind === "add") return { ...base, apply: () => [called.call] };
+  if (plan.kind === "remove")
+    return { ...base, apply: (state) => (to === undefined || to.isFound === (state !== absent) ? [absent] : []) };
+  return { ...base, isRead: true, apply: (state) => (state === (to?.sighting?.call ?? absent) ? [state] : []) };
+}
+
+/** The calls on each key are linearizable, so a confirmed `add` or `remove` is never undone. See also {@link splitsOf}. */
+export function* keysAreRegisters(history: History): Iterable<Violation> {
+  const byKey = new Map<string, CallRecord[]>();
+  for (const call of history.calls.values()) {
+    const key = `${queueOf(call.plan)} ${call.plan.key}`;
+    if (call.plan.key !== undefined) byKey.set(key, [...(byKey.get(key) ?? []), call]);
+  }
+  const splits = splitsOf(history);
+  for (const [key, calls] of byKey) {
+    if (calls.some(({ called, settled = called }) => overlaps(splits, [called.at, settled.at]))) continue;
+    const found = contradictionIn({ initial: [absent] }, calls.map(operationOf));
+    if (found === undefined) continue;
+    const { operation, state, previous = operation } = found;
+    const message = `${operation.name} contradicts the value ${state} of the key ${key}`;
+    yield violation("like a single server", message, previous.to ?? previous.from, operation.to!);
+  }
+}
+
+/** A call fails only with `timeout`, whose wait `prompt takeover` judges, or with `closed` as its process ends. */
+export function* errorsHaveCauses(history: History): Iterable<Violation> {
+  for (const { name, caller, called, settled } of history.calls.values()) {
+    if (settled === undefined || settled.code === "resolved" || settled.code === "timeout") continue;
+    if (settled.code !== "closed" || !isBefore(caller.ending, settled))
+      yield violation("result or stated error", `${name} failed with ${settled.code}`, called, settled);
+  }
+}
+
+/** A drain fails only next to an outage, or if calls have lacked copies. */
+export function* drainsSucceed(history: History): Iterable<Violation> {
+  const { shutdown } = history.phases;
+  const outages = [...outagesOf(history, "freeze"), ...disruptionsOf(history)];
+  for (const { number, ending, closed } of history.processes) {
+    if (ending?.how !== "drain" || closed === undefined || closed.code === "resolved") continue;
+    // The last drain has no work left, so it needs no copies.
+    const excuses = isBefore(shutdown, ending) ? [] : outages;
+    if (!overlaps(excuses, [ending.at, closed.at]))
+      yield violation("graceful shutdown", `the drain of peer ${number} failed: ${closed.text}`, ending, closed);
+  }
+}

@@ -1,0 +1,70 @@
+/** Runs the plans of the workload `directories`, and says what is checked after the last fault. */
+import { callsSettle } from "../../../src/sim/checker/checks/calls.js";
+import type { Eventually, Phase } from "../../../src/sim/checker/checks/violation.js";
+import type { Cluster } from "../../../src/sim/checker/cluster.js";
+import type { Call } from "../../../src/sim/checker/plan.js";
+import type { WorkloadChecks } from "../../../src/sim/checker/run.js";
+import { runCluster, type SimulatedReport } from "../../../src/sim/checker/virtual-cluster.js";
+import { DirectoryApp, queueOf } from "./app.js";
+import { DirectoryCluster } from "./cluster.js";
+import {
+  callsResume,
+  filesAreHeld,
+  locksAreTaken,
+  movesHaveCauses,
+  oneProcessHoldsAFile,
+  writesAreRead,
+} from "./holder-checks.js";
+import {
+  drainsSucceed,
+  errorsHaveCauses,
+  keysAreRegisters,
+  noJobLost,
+  queuesFinish,
+  repeatsHaveCauses,
+} from "./job-checks.js";
+import type { DirectoryPlan } from "./plan.js";
+
+/** The files must find a holder before any process asks for their queues. Then each queue gets a worker, and each key a read. */
+function recovery(cluster: Cluster, eventually: Eventually): Phase[] {
+  const { history } = cluster;
+  return [
+    () => eventually([callsSettle, filesAreHeld]),
+    () => {
+      const plans = [...history.calls.values()].map(({ plan }) => plan);
+      const calls = [...new Set(plans.map(queueOf))].flatMap((topic): Call[] => {
+        const keys = new Set(plans.flatMap((plan) => (queueOf(plan) === topic ? (plan.key ?? []) : [])));
+        return [{ kind: "reload", topic }, ...[...keys].map((key): Call => ({ kind: "get", topic, key }))];
+      });
+      const { survivors } = history;
+      const worker = survivors.find(({ slot }) => slot.concurrency > 0) ?? survivors[0];
+      cluster.record(0, { event: "phase", phase: "probe" });
+      if (worker !== undefined) cluster.sendCommand(worker.number, { do: "calls", stages: [calls] });
+      return eventually([callsSettle, filesAreHeld, noJobLost, queuesFinish]);
+    },
+  ];
+}
+
+const directoryChecks: WorkloadChecks = {
+  safety: [
+    writesAreRead,
+    oneProcessHoldsAFile,
+    keysAreRegisters,
+    repeatsHaveCauses,
+    movesHaveCauses,
+    locksAreTaken,
+    callsResume,
+    errorsHaveCauses,
+    drainsSucceed,
+  ],
+  recovery,
+  tally: () => ({}),
+};
+
+/** Runs a plan in the simulator. */
+export function simulateDirectories(plan: DirectoryPlan): Promise<SimulatedReport> {
+  return runCluster(
+    new DirectoryCluster(plan, (peer, host, slot) => new DirectoryApp(peer, host, slot)),
+    directoryChecks,
+  );
+}

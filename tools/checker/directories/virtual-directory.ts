@@ -1,0 +1,158 @@
+/** One process's use of a virtual data directory. It mirrors `DiskDirectory` and `DirectoryPeers`. */
+import type { DataDirectory, DirectoryLock, ProcessListener } from "../../../src/api/data-directory.js";
+import type { Contact } from "../../../src/core/model/identity.js";
+import type { ListedProcess, SocketClient, VirtualVolume, VolumeUser } from "./virtual-volume.js";
+
+const checkIntervalMs = 2_000;
+
+/** What a directory needs of its peer. */
+export interface VirtualDirectoryUser extends VolumeUser {
+  /** Whether the peer knows a process as a member of its network. */
+  knows(process: string, contact: Contact): boolean;
+  meet(stranger: Contact): void;
+}
+
+/** See {@link DataDirectory}. */
+export class VirtualDirectory implements DataDirectory {
+  readonly path: string;
+  readonly self: string;
+  readonly #volume: VirtualVolume;
+  readonly #entry: ListedProcess;
+  readonly #user: VirtualDirectoryUser;
+  readonly #listeners: (() => void)[] = [];
+  readonly #clients = new Set<SocketClient>();
+  #onAsk: (() => void) | undefined;
+  #hasEnded = false;
+  restores = 0;
+
+  constructor(volume: VirtualVolume, self: string, entry: ListedProcess, user: VirtualDirectoryUser) {
+    this.path = volume.path;
+    this.self = self;
+    this.#volume = volume;
+    this.#entry = entry;
+    this.#user = user;
+  }
+
+  /** Lists this process. @returns the peers to join through */
+  enter(): Contact[] {
+    this.#list();
+    this.#user.record({ did: "enter", name: this.self });
+    return this.#othersExcept(() => false);
+  }
+
+  /** Checks the directory until the process ends. Call it once the process has an event loop. */
+  async watch(): Promise<void> {
+    for (await this.#user.sleep(checkIntervalMs); !this.#hasEnded; await this.#user.sleep(checkIntervalMs)) {
+      await this.restore();
+      for (const stranger of this.#othersExcept((name, contact) => this.#user.knows(name, contact)))
+        this.#user.meet(stranger);
+      for (const listener of this.#listeners) listener();
+    }
+  }
+
+  get isListed(): boolean {
+    return this.#volume.sockets.has(this.self);
+  }
+
+  readLock(): DirectoryLock {
+    return this.#volume.lock;
+  }
+
+  passLock(lock: DirectoryLock, to: string | undefined): boolean {
+    const hasPassed = this.#volume.passLock(lock, to);
+    if (hasPassed) this.#user.record({ did: "pass", from: lock.holder, to });
+    return hasPassed;
+  }
+
+  maxPauseMsOf(process: string): number | undefined {
+    return this.#volume.processes.get(process)?.maxPauseMs;
+  }
+
+  connect(process: string, listener: ProcessListener): () => void {
+    let isWanted = true;
+    const later = (code: () => void): void => void this.#user.sleep(1).then(() => isWanted && code());
+    const socket = this.#volume.sockets.get(process);
+    if (socket === undefined) later(() => listener.onClose(true));
+    // The end of an open connection does not say why. Only the next attempt is refused.
+    socket?.accept({
+      answer: () => later(() => listener.onAnswer?.()),
+      close: () => later(() => listener.onClose(false)),
+    });
+    return () => {
+      isWanted = false;
+    };
+  }
+
+  askForLock(holder: string): () => void {
+    let isWanted = true;
+    const asker = (): string | undefined => (isWanted && !this.#hasEnded ? this.self : undefined);
+    this.#volume.sockets.get(holder)?.accept({ answer() {}, close() {}, asker });
+    return () => {
+      isWanted = false;
+    };
+  }
+
+  get askers(): readonly string[] {
+    return [...this.#clients].flatMap((client) => client.asker?.() ?? []);
+  }
+
+  onAsk(listener: () => void): void {
+    this.#onAsk = listener;
+  }
+
+  disconnectAll(): void {
+    for (const client of this.#clients) client.close();
+    this.#clients.clear();
+  }
+
+  async restore(): Promise<void> {
+    if (this.#hasEnded || this.isListed) return;
+    this.#list();
+    this.restores++;
+  }
+
+  onCheck(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** The peer has ended, and removes its entry. */
+  close(): void {
+    this.kill();
+    this.#volume.processes.delete(this.self);
+  }
+
+  /** The kernel closes the socket of a killed process. Its entry and its locks stay. */
+  kill(): void {
+    this.#hasEnded = true;
+    this.#volume.sockets.delete(this.self);
+    this.disconnectAll();
+  }
+
+  #list(): void {
+    this.disconnectAll();
+    this.#volume.processes.set(this.self, this.#entry);
+    this.#volume.sockets.set(this.self, { accept: (client) => void this.#accept(client) });
+  }
+
+  /** The kernel accepts the connection at once, but only a process that runs can answer. */
+  async #accept(client: SocketClient): Promise<void> {
+    this.#clients.add(client);
+    await this.#user.sleep(1);
+    if (!this.#clients.has(client)) return;
+    client.answer();
+    if (client.asker !== undefined) this.#onAsk?.();
+    if (this.readLock().holder === this.self) return;
+    this.#clients.delete(client);
+    client.close();
+  }
+
+  /** The other processes that run and can be joined. The entries of ended ones are removed. */
+  #othersExcept(isKnown: (name: string, contact: Contact) => boolean): Contact[] {
+    const { processes, sockets } = this.#volume;
+    const others = [...processes].filter(([name, { contact }]) => name !== this.self && !isKnown(name, contact));
+    for (const [name] of others) if (!sockets.has(name)) processes.delete(name);
+    return others.flatMap(([name, { contact, secret }]) =>
+      sockets.has(name) && secret === this.#entry.secret ? contact : [],
+    );
+  }
+}

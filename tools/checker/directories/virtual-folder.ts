@@ -1,0 +1,125 @@
+/** The queues' files in a virtual data directory. They mirror `DiskFolder` and `DiskFile`. */
+import { type LockedStorage, lockLostMessage } from "../../../src/queue/file/locked-storage.js";
+import type { QueueFolder, StoredFile } from "../../../src/queue/file/queue-folder.js";
+import type { Inode, VirtualVolume, VolumeUser } from "./virtual-volume.js";
+
+/** The folder as the process of this name sees it. */
+export function virtualFolder(volume: VirtualVolume, self: string, user: VolumeUser): QueueFolder {
+  return { queues: () => [...volume.files.keys()], fileOf: (queue) => new VirtualQueueFile(volume, self, user, queue) };
+}
+
+/** Each system call waits on the process's timers, so a kill or a freeze can come between any two. */
+class VirtualQueueFile implements LockedStorage, StoredFile {
+  readonly path: string;
+  readonly wasEmpty = false;
+  readonly #volume: VirtualVolume;
+  readonly #self: string;
+  readonly #user: VolumeUser;
+  readonly #queue: string;
+  #isOpen = false;
+  #deletesOnClose = false;
+  #inode: Inode | undefined;
+
+  constructor(volume: VirtualVolume, self: string, user: VolumeUser, queue: string) {
+    this.path = `${volume.path}/${queue}.queue`;
+    this.#volume = volume;
+    this.#self = self;
+    this.#user = user;
+    this.#queue = queue;
+  }
+
+  /** Only holders of the directory lock these files, and their successors need no preview. */
+  async peek(): Promise<undefined> {
+    return undefined;
+  }
+
+  isHeld(): boolean {
+    return this.#volume.fileLocks.get(this.#queue) === this;
+  }
+
+  isFree(): boolean {
+    return this.#volume.lock.holder === this.#self;
+  }
+
+  isDeleted(): boolean {
+    return this.#inode !== undefined && this.#inode !== this.#volume.files.get(this.#queue);
+  }
+
+  deleteOnClose(): void {
+    this.#deletesOnClose = true;
+  }
+
+  async open(): Promise<Uint8Array> {
+    await this.close();
+    if (!this.isFree()) throw new Error(lockLostMessage);
+    this.#volume.fileLocks.set(this.#queue, this);
+    this.#isOpen = true;
+    this.#record("open");
+    return await this.#read();
+  }
+
+  async append(bytes: Uint8Array): Promise<void> {
+    const { chunks } = this.#inode!;
+    await this.#user.sleep(1);
+    chunks.push(Uint8Array.from(this.#volume.isFull ? bytes.subarray(0, bytes.length >> 1) : bytes));
+    this.#checkSpace();
+    await this.#user.sleep(this.#volume.syncMs);
+    this.#checkLock();
+    if (this.isDeleted()) throw new Error("it was deleted or replaced");
+    this.#record("write");
+  }
+
+  async replace(source: AsyncIterable<Uint8Array>): Promise<void> {
+    this.#checkLock();
+    const draft: Inode = { chunks: [] };
+    for await (const chunk of source) {
+      await this.#user.sleep(1);
+      this.#checkSpace();
+      draft.chunks.push(Uint8Array.from(chunk));
+    }
+    await this.#user.sleep(this.#volume.syncMs);
+    this.#inode = undefined;
+    this.#checkLock();
+    this.#volume.files.set(this.#queue, draft);
+    this.#record("write");
+    await this.#user.sleep(1);
+    this.#inode = this.#volume.files.get(this.#queue);
+    if (this.#inode === undefined) throw Object.assign(new Error("no such file or directory"), { code: "ENOENT" });
+  }
+
+  async setAside(): Promise<string> {
+    this.#checkSpace();
+    return `${this.path}.damaged`;
+  }
+
+  async close(): Promise<void> {
+    if (this.#deletesOnClose && this.isHeld()) {
+      await this.#user.sleep(1);
+      if (this.isHeld() && this.#volume.files.delete(this.#queue)) this.#record("delete");
+    }
+    if (this.isHeld()) this.#volume.fileLocks.delete(this.#queue);
+    if (this.#isOpen) this.#record("close");
+    this.#isOpen = false;
+    this.#inode = undefined;
+    await this.#user.sleep(1);
+  }
+
+  async #read(): Promise<Uint8Array> {
+    await this.#user.sleep(1);
+    const content = Buffer.concat(this.#volume.files.get(this.#queue)?.chunks ?? []);
+    await this.#user.sleep(this.#volume.syncMs);
+    return content;
+  }
+
+  #record(did: "open" | "write" | "close" | "delete"): void {
+    this.#user.record({ did, queue: this.#queue });
+  }
+
+  #checkLock(): void {
+    if (!this.isHeld()) throw new Error(lockLostMessage);
+  }
+
+  #checkSpace(): void {
+    if (this.#volume.isFull) throw Object.assign(new Error("no space left on device"), { code: "ENOSPC" });
+  }
+}

@@ -1,0 +1,74 @@
+/** What a data directory contains in the simulator. It outlives the processes that use it. */
+import type { DirectoryLock } from "../../../src/api/data-directory.js";
+import type { Contact } from "../../../src/core/model/identity.js";
+import type { DiskEvent } from "../../../src/sim/checker/lines.js";
+
+/** The event loop of one process. */
+export interface VolumeUser {
+  /** It does not resolve while the process is frozen, or after its death. */
+  sleep(forMs: number): Promise<void>;
+  record(event: DiskEvent): void;
+}
+
+/** What a process tells the others of itself. */
+export interface ListedProcess {
+  readonly contact: Contact;
+  readonly maxPauseMs: number;
+  /** Processes with different secrets can't become members of one network. */
+  readonly secret: string;
+}
+
+/** One side of a connection to the socket of a process. */
+export interface SocketClient {
+  /** The process that asks for the lock over this connection, unless it has withdrawn that. */
+  asker?(): string | undefined;
+  answer(): void;
+  close(): void;
+}
+
+/** The socket of a process that runs. */
+export interface ProcessSocket {
+  accept(client: SocketClient): void;
+}
+
+/** The content of a file. A process that has it open keeps it after it was deleted or replaced. */
+export interface Inode {
+  readonly chunks: Uint8Array[];
+}
+
+/** One directory. */
+export class VirtualVolume {
+  readonly path: string;
+  /** How long a sync takes, and reading a file. */
+  readonly syncMs: number;
+  isFull = false;
+  readonly processes = new Map<string, ListedProcess>();
+  readonly sockets = new Map<string, ProcessSocket>();
+  /** By queue. */
+  readonly files = new Map<string, Inode>();
+  /** By queue, the handle that has created the lock file. It stays when its process is killed. */
+  readonly fileLocks = new Map<string, object>();
+  #lock: DirectoryLock = { generation: "1", holder: undefined };
+
+  constructor(path: string, syncMs: number) {
+    this.path = path;
+    this.syncMs = syncMs;
+  }
+
+  get lock(): DirectoryLock {
+    return this.#lock;
+  }
+
+  /** A compare-and-swap, as the rename of the real lock is. */
+  passLock({ generation, holder }: DirectoryLock, to: string | undefined): boolean {
+    if (generation !== this.#lock.generation || holder !== this.#lock.holder) return false;
+    this.#lock = { generation, holder: to };
+    return true;
+  }
+
+  /** Like `rm -r`. Open connections and open files stay, but can no longer be found. */
+  delete(): void {
+    for (const part of [this.processes, this.sockets, this.files, this.fileLocks]) part.clear();
+    this.#lock = { generation: `${Number(this.#lock.generation) + 1}`, holder: undefined };
+  }
+}

@@ -1,0 +1,184 @@
+/** The application of plans with a durable queue, on both back ends. Apart from claims, it uses the public API. */
+import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
+import type { Peer } from "../../../src/api/peer.js";
+import type { LocalQueue, Queue, QueueOptions } from "../../../src/queue/types.js";
+import { type Application, type Command, type Host, nameOf, rejectionOf } from "../../../src/sim/checker/host.js";
+import type { Snapshot } from "../../../src/sim/checker/lines.js";
+import type { Plan, Slot } from "../../../src/sim/checker/plan.js";
+import { type Attempt, ClaimingWorker } from "./claiming-worker.js";
+import { QueueClient } from "./client.js";
+import { jobLabelOf } from "./labels.js";
+import { watchHoldings } from "./watch-holdings.js";
+
+const reopenMs = 500;
+
+/** What the application needs of `hearsay/queue`. */
+export interface QueueLibrary<File> {
+  openQueue(peer: Peer, name: string, options: Omit<QueueOptions, "file"> & { file?: File }): Promise<Queue>;
+  localQueues(peer: Peer): LocalQueue[];
+}
+
+/** Produces, stores and runs jobs, as far as its slot says. */
+export class QueueApp<File> implements Application {
+  readonly #peer: Peer;
+  readonly #host: Host;
+  readonly #local: () => LocalQueue | undefined;
+  /** Undefined for a bystander. */
+  readonly #client: Promise<QueueClient | undefined>;
+  readonly #drainMs: number | undefined;
+  #runs = 0;
+  #isStopped = false;
+  /** In the simulator, the current microtasks still run after a kill. */
+  #isKilled = false;
+
+  /** Call it when the peer has joined. */
+  constructor(
+    peer: Peer,
+    host: Host,
+    slot: Slot,
+    { file, features, ...limits }: Omit<QueueOptions, "file"> & { file: File; features: Plan["features"] },
+    library: QueueLibrary<File>,
+  ) {
+    this.#peer = peer;
+    this.#host = host;
+    this.#drainMs = slot.drainMs;
+    this.#local = () => (slot.isBystander ? undefined : library.localQueues(peer)[0]);
+    host.record({ event: "started", name: nameOf(peer.peers().find(({ isSelf }) => isSelf)!), address: peer.address });
+    for (const event of ["join", "alive", "dead", "leave"] as const)
+      peer.on(event, (change) => host.record({ event, subject: nameOf(change.peer) }));
+    const open = async (): Promise<QueueClient | undefined> => {
+      if (slot.isBystander) return this.#strayFrom(slot, () => library.openQueue(peer, "jobs", { copies: 1, file }));
+      peer.on("storage", ({ message, lost }) =>
+        host.record({ event: "storage", text: message, unsaved: lost?.keys ?? [] }),
+      );
+      // The script's errors are expected, and are in the history already.
+      peer.on("handler-error", () => {});
+      const options = slot.store
+        ? { ...limits, ...slot.queue, store: true, ...(slot.store === "file" && { file }) }
+        : {};
+      const observe = slot.store && watchHoldings(peer, host, "jobs");
+      const queue = await this.#open(() => library.openQueue(peer, "jobs", options), slot.volume !== undefined);
+      if (queue === undefined) return undefined;
+      observe?.();
+      let stop: (() => void) | undefined;
+      const replaceWorker = (): void => {
+        stop?.();
+        if (slot.concurrency > 0 && !features?.claims)
+          stop = queue.work((job) => this.#handle(job), { concurrency: slot.concurrency });
+      };
+      replaceWorker();
+      if (features?.claims)
+        new ClaimingWorker(peer, host, features.settings, (job) => this.#handle(job)).start(slot.concurrency);
+      return new QueueClient(queue, host, {
+        replaceWorker,
+        settings: features?.settings ?? {},
+        clockMs: () => this.#clockMs,
+      });
+    };
+    this.#client = open();
+    void this.#client.then(() => host.record({ event: "ready" }));
+  }
+
+  execute(command: Command): void {
+    if (command.do === "report") this.#host.record({ event: "state", ...this.#snapshot() });
+    else if (command.do === "calls") void this.#client.then((client) => client?.run(command.stages));
+    else void this.#shutDown(command.do);
+  }
+
+  /** A volume that is still in use may be refused. The application then tries again until it is told to stop. */
+  async #open(open: () => Promise<Queue>, mayBeInUse: boolean): Promise<Queue | undefined> {
+    do {
+      try {
+        return await open();
+      } catch (error) {
+        if (!mayBeInUse || rejectionOf(error).code !== "storage") throw error;
+      }
+      await this.#host.sleep(reopenMs);
+    } while (!this.#isStopped);
+    return undefined;
+  }
+
+  /** One bystander may leave a paused queue with a job on its volume in another network, and another may mount that. */
+  async #strayFrom({ isForeign, volume }: Slot, open: () => Promise<Queue>): Promise<undefined> {
+    if (isForeign) {
+      const queue = await open();
+      await queue.add("from another network");
+      await queue.pause();
+    } else if (volume !== undefined) {
+      const outcome = await open().then(() => undefined, rejectionOf);
+      if (outcome === undefined) this.#host.record({ event: "adopted" });
+      else if (outcome.code !== "storage") this.#host.record({ event: "failure", text: outcome.text });
+    }
+    return undefined;
+  }
+
+  async #shutDown(how: "drain" | "close"): Promise<void> {
+    this.#isStopped = true;
+    (await this.#client)?.stop();
+    const closing = how === "drain" ? this.#peer.drain({ timeoutMs: this.#drainMs }) : this.#peer.close();
+    const outcome = await closing.then(() => ({ code: "resolved" }), rejectionOf);
+    this.#host.record({ event: "closed", ...outcome });
+    this.#host.exit();
+  }
+
+  /** @returns the id of the handler run */
+  async #handle(job: Attempt): Promise<string> {
+    const host = this.#host;
+    const { attempt, signal } = job;
+    const { id: call, writer, computeMs = 0, waitMs, crashes, throws = 0, refuses } = jobLabelOf(host, job);
+    const run = `${host.number}/${++this.#runs}`;
+    if (this.#isKilled) return run;
+    host.record({
+      event: "began",
+      call,
+      run,
+      reader: "worker",
+      job: job.id,
+      attempt,
+      ...(writer !== call && { writer }),
+      ...this.#dueOf(job),
+    });
+    host.compute(computeMs);
+    if (waitMs && !signal.aborted)
+      await Promise.race([host.sleep(waitMs), new Promise((resolve) => signal.addEventListener("abort", resolve))]);
+    if (crashes && !signal.aborted && !this.#isKilled) {
+      this.#isKilled = true;
+      host.record({ event: "ending", how: "poison" });
+      host.kill();
+    }
+    if (this.#isKilled) return new Promise(() => {});
+    if (signal.aborted) host.record({ event: "threw", run, isAborted: true });
+    else host.record({ event: attempt <= throws || refuses ? "threw" : "returned", run });
+    signal.throwIfAborted();
+    // A stack is stored with the job, and a real one has the paths of this machine, on which no history may depend.
+    const stack = "Error\n    at handler";
+    if (attempt <= throws) throw Object.assign(new Error(`error of run ${run}`), { stack });
+    if (refuses) throw Object.assign(new host.AnswerError(`error of run ${run}`), { stack });
+    return run;
+  }
+
+  #dueOf({ key }: Attempt): { due?: { at: number; agoMs: number } } {
+    if (!key?.startsWith("repeat:")) return {};
+    const at = Number(key.split(":")[2]);
+    return { due: { at, agoMs: this.#clockMs - at } };
+  }
+
+  get #clockMs(): number {
+    const { schedule }: ExtensionHooks = Reflect.get(this.#peer, extensionKey);
+    return schedule.clockMs();
+  }
+
+  /** It sends nothing, because traffic could wake a queue that has stalled. */
+  #snapshot(): Snapshot {
+    const owner = this.#peer.owner("leader");
+    return {
+      members: this.#peer.peers({ where: { status: ["alive", "suspect"] } }).map(nameOf),
+      owner: owner && nameOf(owner),
+      latest: {},
+      presence: [],
+      presenceByChanges: [],
+      inUse: {},
+      queue: this.#local(),
+    };
+  }
+}

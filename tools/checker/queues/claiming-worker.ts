@@ -1,0 +1,131 @@
+/**
+ * A worker that claims its jobs and says where each goes, as the BullMQ backend does. The public API has no such worker.
+ * It follows the retry policy of assigned jobs, so that the same checks apply to both.
+ */
+import type { Peer } from "../../../src/api/peer.js";
+import type { Endpoint } from "../../../src/queue/endpoint.js";
+import { registryOf } from "../../../src/queue/local-queues.js";
+import type { AttributeValues } from "../../../src/queue/model/attributes.js";
+import { idOf, nameOf, settingsOf } from "../../../src/queue/model/records.js";
+import type { JobView } from "../../../src/queue/model/views.js";
+import type { Destination } from "../../../src/queue/protocol/commands.js";
+import type { Job, QueueSettings } from "../../../src/queue/types.js";
+import type { Grant } from "../../../src/queue/worker/claims.js";
+import { type Host, rejectionOf } from "../../../src/sim/checker/host.js";
+import type { Labelled } from "../../../src/sim/checker/payloads.js";
+
+/** A job fails when it has lost more claims than this. */
+export const stallsMax = 2;
+/** The error of such a job. */
+export const stalledError = "stalled too often";
+const leaseMs = 30_000;
+
+/** What the application's handler needs of a job, whether it was assigned or claimed. */
+export type Attempt = Labelled & Pick<Job, "id" | "key" | "attempt" | "signal">;
+
+type Handler = (attempt: Attempt) => Promise<string>;
+type Verdict = readonly [Destination, AttributeValues];
+
+/** The claimer of one process. */
+export class ClaimingWorker {
+  readonly #peer: Peer;
+  readonly #host: Host;
+  readonly #endpoint: Endpoint;
+  readonly #settings: QueueSettings;
+  readonly #handler: Handler;
+  readonly #running = new Set<AbortController>();
+  #state: "working" | "draining" | "closed" = "working";
+  #tokens = 0;
+
+  /** The queue must be open. */
+  constructor(peer: Peer, host: Host, settings: QueueSettings, handler: Handler) {
+    this.#peer = peer;
+    this.#host = host;
+    this.#endpoint = registryOf<Endpoint>(peer).byName.get("jobs")!;
+    this.#settings = settings;
+    this.#handler = handler;
+  }
+
+  /** Works until the peer drains or closes. */
+  start(concurrency: number): void {
+    const { worker, group } = this.#endpoint;
+    const loops = Promise.all(Array.from({ length: concurrency }, () => this.#loop()));
+    this.#peer.onDrain(async () => {
+      this.#state = "draining";
+      worker.claims.changes.notify();
+      await loops;
+      worker.claims.close(this);
+    });
+    group.hooks.onClose(async () => {
+      this.#state = "closed";
+      for (const controller of this.#running) controller.abort();
+    });
+  }
+
+  readonly #wantsJobs = (): boolean => this.#state === "working" && !this.#endpoint.group.changes.isEnded;
+
+  async #loop(): Promise<void> {
+    const { claims } = this.#endpoint.worker;
+    let finishing: Promise<unknown> | undefined;
+    while (this.#wantsJobs()) {
+      const { wakeUps } = claims;
+      const token = `${this.#host.number}:${++this.#tokens}`;
+      const terms = { token, claimer: "", leaseMs, at: this.#clockMs, maxCrashes: stallsMax };
+      // A result and the next claim travel in one request.
+      const [grant] = await Promise.all([claims.claim(this, terms, this.#wantsJobs), finishing]);
+      const { job, limitedMs } = grant;
+      // BullMQ also polls. That would hide a lost wake-up, so this worker does not.
+      if (job === undefined)
+        await claims.changes.until(() => claims.wakeUps !== wakeUps || !this.#wantsJobs(), limitedMs);
+      else if (this.#state !== "closed") finishing = this.#finish(job, token, await this.#run(job, grant));
+    }
+    await finishing;
+  }
+
+  async #finish({ record }: JobView, token: string, verdict: Verdict): Promise<void> {
+    if (this.#state === "closed") return;
+    try {
+      await this.#endpoint.worker.claims.finish(nameOf(record), token, ...verdict);
+    } catch (error) {
+      if (rejectionOf(error).code !== "closed") throw error;
+    }
+  }
+
+  async #run({ record, state }: JobView, { isOverCrashLimit }: Grant): Promise<Verdict> {
+    if (isOverCrashLimit) return this.#failed(stalledError);
+    const { headers = {}, timeoutMs, attempts, backoff } = settingsOf(record);
+    const attempt = state!.attempts;
+    const payload = Uint8Array.from(record.payload, (letter) => letter.charCodeAt(0));
+    const controller = new AbortController();
+    const { signal } = controller;
+    this.#running.add(controller);
+    if (timeoutMs !== undefined) void this.#host.sleep(timeoutMs).then(() => controller.abort());
+    try {
+      const result = await this.#handler({
+        id: idOf(record),
+        key: record.key || undefined,
+        attempt,
+        signal,
+        payload,
+        headers,
+      });
+      const keep = this.#settings.keepCompleted ?? { count: 0 };
+      return [{ to: "completed", at: this.#clockMs, keep }, { result: JSON.stringify(result) }];
+    } catch (error) {
+      const { message } = error as Error;
+      if (error instanceof this.#host.AnswerError || attempt >= attempts!) return this.#failed(message);
+      const delayMs = Math.min(backoff!.maxMs, backoff!.initialMs * 2 ** (attempt - 1));
+      return [{ to: "waiting", delayMs, isFirst: false, usesAttempt: true }, { error: message }];
+    } finally {
+      this.#running.delete(controller);
+    }
+  }
+
+  #failed(error: string): Verdict {
+    return [{ to: "failed", at: this.#clockMs, keep: this.#settings.keepFailed ?? {} }, { error }];
+  }
+
+  get #clockMs(): number {
+    return Math.floor(this.#endpoint.group.schedule.clockMs());
+  }
+}

@@ -1,0 +1,152 @@
+/** Generates the faults of a plan with a queue. Most stay within what `copies` tolerates, so they excuse no loss. */
+import type { Dice } from "../../../src/sim/checker/dice.js";
+import { outagePatterns } from "../../../src/sim/checker/draw-faults.js";
+import type { Slot, Step } from "../../../src/sim/checker/plan.js";
+import { repairMs } from "./conditions.js";
+
+/** Numbers of slots. */
+interface Targets {
+  readonly all: readonly number[];
+  readonly withFile: readonly number[];
+  /** Those that may lose their copy. */
+  readonly expendable: readonly number[];
+  /** The expendable ones, and those that have no copy in memory alone. */
+  readonly killable: readonly number[];
+}
+
+/** Returns steps with times from the start of the pattern. */
+type Pattern = (dice: Dice, targets: Targets) => Step[];
+
+const crashLoop: Pattern = (dice, { killable }) => {
+  const victims = dice.oneIn(3) || killable.length === 0 ? killable : [dice.pick(killable)];
+  const [upMs, downMs] = [dice.pick([150, 500, 2_000]), dice.pick([0, 100, 1_000, 3_000])];
+  const how = dice.pick(["crash", "crash", "crash", "close"]);
+  const round = (index: number): Step[] =>
+    victims.map((slot) => ({ atMs: index * (upMs + downMs) + dice.between(0, 100), slot, do: how, downMs }));
+  return dice.repeat(1, 7, round).flat();
+};
+
+/** Kills all processes in turn, so the jobs survive only if lost copies are replaced. */
+const attrition: Pattern = (dice, { all }) => {
+  const downMs = dice.pick([300, repairMs + 5_000]);
+  return all.map((slot) => ({
+    atMs: slot * (repairMs + 2_000),
+    slot,
+    do: "crash",
+    downMs: all.length > 3 ? downMs : 300,
+  }));
+};
+
+const rollout: Pattern = (dice, { all }) => {
+  const [everyMs, downMs] = dice.pick([
+    [100, 0],
+    [300, 0],
+    [2_000, 0],
+    [2_000, 300],
+    [4_000, 1_500],
+  ]);
+  const order = dice.repeat(1, 2, () => (dice.oneIn(2) ? all : all.toReversed())).flat();
+  return order.map((slot, index) => ({ atMs: index * everyMs, slot, do: "drain", downMs }));
+};
+
+const scaleDown: Pattern = (dice, { all }) => {
+  const [survivor, spreadMs] = [dice.oneIn(4) ? undefined : dice.pick(all), dice.pick([0, 50, 2_000])];
+  const victims = all.filter((slot) => slot !== survivor);
+  return victims.map((slot) => ({
+    atMs: dice.between(0, spreadMs),
+    slot,
+    do: "drain",
+    downMs: dice.between(3_000, 10_000),
+  }));
+};
+
+const outage: Pattern = (dice, { all, killable }) =>
+  dice
+    .pick(outagePatterns)(dice, all)
+    .filter((step) => step.do !== "crash" || killable.includes(step.slot));
+
+/** A machine dies after it was cut off, with all that it alone knew. */
+const isolatedCrash: Pattern = (dice, { all, expendable }) =>
+  expendable.flatMap((slot): Step[] => {
+    const atMs = dice.pick([300, 2_000, 8_000]);
+    return [
+      { atMs: 0, slot, do: "partition", others: all.filter((other) => other !== slot), forMs: atMs + 1_000 },
+      { atMs, slot, do: "crash", downMs: 1_000, disk: "stale" },
+    ];
+  });
+
+const powerLoss: Pattern = (dice, { killable }) => {
+  const round = (index: number): Step[] =>
+    killable.map((slot) => ({
+      atMs: index * 5_000,
+      slot,
+      do: "crash",
+      downMs: dice.between(100, 3_000),
+      disk: "power-loss",
+    }));
+  return dice.repeat(1, 3, round).flat();
+};
+
+/** The bad file often starts first, and so it leads. */
+const badFiles: Pattern = (dice, { withFile, expendable }) => {
+  const [atMs, isTotal] = [dice.between(1_000, 8_000), dice.oneIn(2)];
+  return withFile.flatMap((slot): Step[] => {
+    if (!expendable.includes(slot))
+      return isTotal ? [{ atMs, slot, do: "crash", downMs: dice.between(100, 5_000) }] : [];
+    return [
+      { atMs: 0, slot, do: "backup" },
+      {
+        atMs,
+        slot,
+        do: "crash",
+        downMs: 500,
+        disk: dice.pick(["stale", "stale", "bit-flip", "bit-flip", "truncated"]),
+      },
+    ];
+  });
+};
+
+const longAbsence: Pattern = (dice, { withFile }) => [
+  { atMs: 0, slot: dice.pick(withFile), do: dice.pick(["crash", "drain"]), downMs: dice.between(10_000, 30_000) },
+];
+
+const fullDisk: Pattern = (dice, { withFile }) =>
+  (dice.oneIn(3) ? withFile : [dice.pick(withFile)]).map((slot) => ({
+    atMs: 0,
+    slot,
+    do: "full-disk",
+    forMs: dice.between(500, 12_000),
+  }));
+
+const patterns: readonly Pattern[] = [
+  crashLoop,
+  crashLoop,
+  rollout,
+  rollout,
+  scaleDown,
+  outage,
+  outage,
+  outage,
+  isolatedCrash,
+];
+const filePatterns: readonly Pattern[] = [powerLoss, powerLoss, badFiles, badFiles, longAbsence, fullDisk];
+
+/** Up to three patterns, which may overlap. */
+export function drawQueueFaults(dice: Dice, slots: readonly Slot[], copies: number): Step[] {
+  const all = [...slots.keys()];
+  const expendable = all.filter((slot) => slots[slot]!.store !== undefined);
+  // The queue must also work again after it has lost every copy.
+  if (!dice.oneIn(20)) while (expendable.length >= copies) expendable.splice(dice.between(0, expendable.length - 1), 1);
+  const withFile = all.filter((slot) => slots[slot]!.store === "file");
+  const killable = all.filter((slot) => slots[slot]!.store !== "memory" || expendable.includes(slot));
+  const possible = withFile.length > 0 ? [...patterns, ...filePatterns] : patterns;
+  const drawn = Array.from({ length: dice.pick([0, 1, 1, 1, 2, 2, 2, 3]) }, () => dice.pick(possible));
+  let startMs = 3_000;
+  return (dice.oneIn(8) ? [rollout] : copies > 1 && dice.oneIn(20) ? [attrition] : drawn).flatMap((pattern) => {
+    startMs += dice.between(0, 8_000);
+    return pattern(dice, { all, withFile, expendable, killable }).map((step) => ({
+      ...step,
+      atMs: startMs + step.atMs,
+    }));
+  });
+}

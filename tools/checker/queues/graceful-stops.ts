@@ -1,0 +1,58 @@
+/** Checks that a graceful stop costs a job nothing. */
+import { areCurrent, endedAbruptly, hadEnding } from "../../../src/sim/checker/checks/conditions.js";
+import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
+import { type HandlerRun, type History, isBefore, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import { copiesOf, drainMsOf, mayHaveDiverged, replicasOf, steadyReplicas, transitMs } from "./conditions.js";
+import { isSuccess, jobsOf } from "./jobs.js";
+import { hadOutage } from "./outages.js";
+import { isDamaged, volumeOf, volumesAt } from "./volumes.js";
+
+/** Whether the timeout of its worker's drain has cut a run short. */
+export function wasInterrupted({ process, ended, call }: HandlerRun): boolean {
+  const { ending, killed, closed } = process;
+  if (ending?.how !== "drain" || killed !== undefined || closed === undefined || call.plan.timeoutMs) return false;
+  return ended === undefined || (ended.isAborted === true && ended.at >= ending.at + drainMsOf(process) / 2);
+}
+
+/** A job that a draining worker gives up has not failed. It runs again, with the same number of its attempt. */
+export function* interruptionIsFree(history: History): Iterable<Violation> {
+  if (!areCurrent(...history.processes)) return;
+  const isKilled = ({ ending, killed }: ProcessRecord): boolean => killed !== undefined || ending!.how !== "drain";
+  for (const { name, runs, failed, retries } of jobsOf(history)) {
+    for (const [index, run] of runs.entries()) {
+      if (!wasInterrupted(run) || retries.length > 0) continue;
+      const [closed, next] = [run.process.closed!, runs[index + 1]];
+      const [fromMs, toMs] = [run.began.at, next?.began.at ?? closed.at];
+      const wasHeard = steadyReplicas(history, closed.at - transitMs(history), closed.at).length > 0;
+      if (!wasHeard || hadEnding(history, fromMs, toMs, isKilled) || mayHaveDiverged(history, fromMs, toMs)) continue;
+      if (next === undefined ? failed !== undefined : next.began.attempt !== run.began.attempt)
+        yield violation("attempts count", `a drain has cost ${name} an attempt`, run.began, next?.began ?? closed);
+    }
+  }
+}
+
+/**
+ * If all replicas have files and all drains resolve, no finished job runs again, even after a stop of everything. A
+ * leader can know that only when the file with the completion is back.
+ */
+export function* gracefulStopRepeatsNothing(history: History): Iterable<Violation> {
+  if (!areCurrent(...history.processes) || replicasOf(history).some(({ slot }) => slot.store !== "file")) return;
+  for (const { name, runs } of jobsOf(history)) {
+    const run = runs.find(isSuccess);
+    const next = runs.find(({ began }) => isBefore(run?.ended, began));
+    if (run === undefined || next === undefined) continue;
+    const toMs = next.began.at;
+    const hadFault =
+      hadOutage(history, 0, toMs) || hadEnding(history, 0, toMs, (one) => endedAbruptly(one) || isDamaged(one));
+    if (hadFault || mayHaveDiverged(history, runs[0]!.began.at, run.ended!.at)) continue;
+    const volumes = new Set(volumesAt(history, toMs));
+    const back = steadyReplicas(history, toMs - transitMs(history), toMs).filter(
+      (one) =>
+        next.process.memberEvents.some(
+          ({ subject, at }) => subject === one.started!.name && at <= toMs - transitMs(history),
+        ) || one === next.process,
+    );
+    if (volumes.size <= copiesOf(history).min || new Set(back.map(volumeOf)).size === volumes.size)
+      yield violation("no job repeated", `${name} ran again after a graceful stop`, run.began, next.began);
+  }
+}

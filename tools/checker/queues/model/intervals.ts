@@ -1,0 +1,73 @@
+/** Between which lines a call or the start of a job has taken effect. */
+import { detectionMs } from "../../../../src/sim/checker/checks/conditions.js";
+import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../../../../src/sim/checker/history.js";
+import { isKind } from "../../../../src/sim/checker/plan.js";
+import { farMs } from "../client.js";
+import { earlinessMs } from "../clocks.js";
+import { copiesOf, lagBeforeMs, steadyReplicas, transitMs } from "../conditions.js";
+import { hadOutage } from "../outages.js";
+import { contains, mayBeAnsweredAlone, type Period } from "./periods.js";
+
+/** Whether a call changes nothing. */
+export function isRead({ plan }: CallRecord): boolean {
+  return isKind(plan, "get", "count", "settings", "schedules");
+}
+
+/** Whether a call may take effect in a period. `busy` guarantees that it has none. */
+export function mayActIn({ fromMs, toMs }: Period, { called, settled }: CallRecord): boolean {
+  return called.at < toMs && settled?.code !== "busy" && (settled?.code !== "resolved" || settled.at >= fromMs);
+}
+
+/** The result of a call, if the guarantee applies to it. Otherwise its outcome counts as unknown. */
+export function resultIn(history: History, period: Period, call: CallRecord): LineOf<"settled"> | undefined {
+  const { called, settled } = call;
+  if (settled?.code !== "resolved" || !contains(period, called, settled)) return undefined;
+  return isRead(call) && (mayBeAnsweredAlone(history, called, settled) || mayShowUnconfirmed(history, settled))
+    ? undefined
+    : settled;
+}
+
+/**
+ * Without a spare replica, a leader that has lost a follower still answers reads. They show all that is confirmed, but
+ * also the changes that it has applied just before, and that another lone replica lacks.
+ */
+function mayShowUnconfirmed(history: History, line: LineOf): boolean {
+  const replicas = history.plan.slots.filter(({ store }) => store).length;
+  if (replicas > copiesOf(history).min || replicas === 1) return false;
+  const sinceMs = line.at - transitMs(history);
+  if (steadyReplicas(history, sinceMs, line.at).length === replicas && !hadOutage(history, sinceMs, line.at))
+    return false;
+  return [...history.calls.values()].some(
+    (call) =>
+      !isRead(call) &&
+      isBefore(call.called, line) &&
+      !(call.settled?.code === "resolved" && isBefore(call.settled, line)),
+  );
+}
+
+/**
+ * The earliest time at which a leader may have sent a job to its worker. The history shows only when the handler began,
+ * and an outage can hold the message back from its beginning until the sender's next retransmission.
+ */
+export function sentFromMs(history: History, { began, process, call }: HandlerRun): number {
+  const lagMs = lagBeforeMs(history, began);
+  let fromMs = began.at - lagMs;
+  for (const { at, outage } of history.outages.toReversed()) {
+    const slots = [outage.slot, ...("others" in outage ? outage.others : [])];
+    const isOnPath = slots.some((slot) => slot === process.spawned.slot || history.plan.slots[slot]!.store);
+    const recoveryMs = outage.do === "freeze" ? 0 : outage.forMs + detectionMs;
+    if (isOnPath && at <= began.at && fromMs <= at + outage.forMs + recoveryMs) fromMs = Math.min(fromMs, at - lagMs);
+  }
+  // Only a job with a key, or one that would outlast the run, is ever given another delay.
+  const { key, delayMs = 0 } = call.plan;
+  const waitMs = key === undefined && delayMs < farMs ? delayMs - earlinessMs(history, call.called.at, began.at) : 0;
+  return Math.max(fromMs, process.spawned.at, Math.min(began.at, call.called.at + Math.max(0, waitMs)));
+}
+
+/** The first line from {@link sentFromMs} on. */
+export function sentFrom(history: History, run: HandlerRun): LineOf {
+  const fromMs = sentFromMs(history, run);
+  let { index } = run.began;
+  while (index > 0 && history.lines[index - 1]!.at >= fromMs) index--;
+  return history.lines[index]!;
+}

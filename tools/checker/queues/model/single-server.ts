@@ -1,0 +1,47 @@
+/** Checks that a queue behaves like a single server wherever it guarantees that. */
+import type { Violation } from "../../../../src/sim/checker/checks/violation.js";
+import type { CallRecord, History } from "../../../../src/sim/checker/history.js";
+import { resultIn } from "./intervals.js";
+import { backlogSubjects, jobSubjects } from "./job-subjects.js";
+import { type Period, singleServerPeriods } from "./periods.js";
+import { registerSubject, registersOf } from "./registers.js";
+import type { Subject } from "./subject.js";
+
+/** How much of some runs the models have checked. */
+export interface Coverage {
+  /** The confirmed calls on keys, named jobs, registers and counted backlogs. */
+  confirmed: number;
+  /** Those of them to which the guarantee applied. */
+  checked: number;
+}
+
+function subjectsIn(history: History, period: Period): Subject[] {
+  return [
+    ...jobSubjects(history, period),
+    ...backlogSubjects(history, period),
+    ...registersOf(history).map((register) => registerSubject(history, period, register)),
+  ];
+}
+
+/** Each confirmed call takes effect once, returns its true result, is seen by every later read, and is never undone. */
+export function* likeASingleServer(history: History): Iterable<Violation> {
+  for (const period of singleServerPeriods(history)) {
+    for (const subject of subjectsIn(history, period)) {
+      const found = subject.check();
+      if (found !== undefined) yield found;
+    }
+  }
+}
+
+/** Shows how much {@link likeASingleServer} has left out. */
+export function coverageOf(history: History): Coverage {
+  const callsIn = (period: Period): CallRecord[] => subjectsIn(history, period).flatMap(({ calls }) => calls);
+  const all = callsIn({ fromMs: 0, toMs: Number.POSITIVE_INFINITY });
+  const checked = singleServerPeriods(history).flatMap((period) =>
+    callsIn(period).filter((call) => resultIn(history, period, call)),
+  );
+  return {
+    confirmed: new Set(all.filter(({ settled }) => settled?.code === "resolved")).size,
+    checked: new Set(checked).size,
+  };
+}

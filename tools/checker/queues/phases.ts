@@ -1,0 +1,228 @@
+/** What the checker does with a queue after the last fault. */
+
+import type { QueueStatus } from "../../../src/queue/types.js";
+import { callsSettle } from "../../../src/sim/checker/checks/calls.js";
+import { areCurrent } from "../../../src/sim/checker/checks/conditions.js";
+import { boundedConcurrency } from "../../../src/sim/checker/checks/jobs.js";
+import { membersConverge } from "../../../src/sim/checker/checks/members.js";
+import { type Check, type Eventually, type Phase, type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
+import type { Cluster } from "../../../src/sim/checker/cluster.js";
+import { type History, isBefore, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import type { Call } from "../../../src/sim/checker/plan.js";
+import type { WorkloadChecks } from "../../../src/sim/checker/run.js";
+import { attemptsCount, failedListIsTrue, noEarlyStart, noJobRepeated } from "./attempts.js";
+import { farMs } from "./client.js";
+import { deduplication, errorsHaveCauses, pauseHolds, resumeHolds, retryAndRemove } from "./commands.js";
+import { pauseRepeatsNoJob, stalledReplicaIsReplaced } from "./declared-pauses.js";
+import { drainFinishes, drainReportsLosses, type JobTally, noJobLost, tallyJobs } from "./durability.js";
+import { fileHasOneOwner, finishedStaysFinished } from "./files.js";
+import { gracefulStopRepeatsNothing, interruptionIsFree } from "./graceful-stops.js";
+import { eachJobIsSentOnce, reportNamesOnlyLosses } from "./handover.js";
+import { callsOf } from "./jobs.js";
+import { conflictsHaveOneWinner, keysFindTheirJobs } from "./keys.js";
+import { globalConcurrency, rateLimitHolds } from "./limits.js";
+import { noMixedCalls, sidesRemember } from "./model/merges.js";
+import { isOlderMember } from "./model/periods.js";
+import { type Coverage, coverageOf, likeASingleServer } from "./model/single-server.js";
+import { completedJobsAreKept, retentionIsBounded } from "./retention.js";
+import { oneRunEachTime, runsAreDue, schedulesGoOn, schedulesSurvive } from "./schedules.js";
+import { dueJobsStart } from "./stalls.js";
+
+/** These must hold for every history with a queue. */
+const queueSafety: readonly Check[] = [
+  likeASingleServer,
+  sidesRemember,
+  noMixedCalls,
+  noJobLost,
+  noJobRepeated,
+  noEarlyStart,
+  attemptsCount,
+  failedListIsTrue,
+  retryAndRemove,
+  pauseHolds,
+  deduplication,
+  errorsHaveCauses,
+  boundedConcurrency,
+  drainReportsLosses,
+  drainFinishes,
+  interruptionIsFree,
+  gracefulStopRepeatsNothing,
+  eachJobIsSentOnce,
+  reportNamesOnlyLosses,
+  finishedStaysFinished,
+  fileHasOneOwner,
+  dueJobsStart,
+  stalledReplicaIsReplaced,
+  pauseRepeatsNoJob,
+  keysFindTheirJobs,
+  conflictsHaveOneWinner,
+  retentionIsBounded,
+  completedJobsAreKept,
+  oneRunEachTime,
+  runsAreDue,
+  schedulesSurvive,
+  globalConcurrency,
+  rateLimitHolds,
+];
+
+/** Far more than the attempts and retries of any plan. A job that runs forever would otherwise count as progress. */
+const runsMax = 100;
+const dayMs = 86_400_000;
+
+/** Waits until the queue has done its work, adds a job from each process, and reads the failed list. */
+function queueRecovery(cluster: Cluster, eventually: Eventually): Phase[] {
+  const { history } = cluster;
+  const sendCommand = ({ number }: ProcessRecord, ...calls: Call[]): void =>
+    cluster.sendCommand(number, { do: "calls", stages: calls.map((call) => [call]) });
+  const settle = async (...more: Check[]): Promise<Violation[]> => {
+    const checks = [callsSettle, membersConverge, replicasConverge, ...more];
+    const stalled = await eventually([
+      () => (endlessJobs(history).length > 0 ? [] : checks.flatMap((check) => [...check(history)])),
+    ]);
+    return [...endlessJobs(history), ...stalled];
+  };
+  const isPaused = (): boolean => statusOf(history)?.isPaused === true;
+  // The work is never done while a schedule exists.
+  const endSchedules: Phase[] = [
+    () => settle(),
+    () => {
+      sendCommand(usersOf(history)[0]!, { kind: "schedules" });
+      return settle(() => (isPaused() ? [] : schedulesGoOn(history)));
+    },
+    async () => {
+      const names = callsOf(history, "schedules").at(-1)?.settled?.schedules ?? [];
+      sendCommand(usersOf(history)[0]!, ...names.map((key): Call => ({ kind: "unschedule", key })));
+      return [];
+    },
+  ];
+  // The last reads show what has become of each call. Then the jobs that would outlast the run are made due.
+  const endDelays: Phase[] = [
+    () => {
+      sendCommand(usersOf(history)[0]!, ...lastReadsOf(history));
+      return settle();
+    },
+    async () => {
+      const hasFarJobs = [...history.calls.values()].some(({ plan }) => (plan.delayMs ?? 0) >= farMs);
+      if (hasFarJobs) sendCommand(usersOf(history)[0]!, { kind: "update", delayMs: 0 });
+      return [];
+    },
+  ];
+  const { features } = history.plan;
+  return [
+    ...(features ? [...endSchedules, ...endDelays] : []),
+    () => settle(() => (isPaused() ? [] : workIsDone(history))),
+    async () => [...resumeHolds(history)],
+    async () => {
+      if (!isPaused()) return [];
+      sendCommand(usersOf(history)[0]!, { kind: "resume" });
+      return settle(workIsDone);
+    },
+    () => {
+      cluster.record(0, { event: "phase", phase: "probe" });
+      for (const process of usersOf(history)) sendCommand(process, { kind: "add" });
+      return settle(workIsDone);
+    },
+    () => {
+      // The delayed job is left for the last drains to save or report.
+      // Today's leader does not show its doubtful jobs to an earlier release.
+      const users = usersOf(history);
+      if (features) sendCommand(users[0]!, { kind: "completed" });
+      sendCommand(
+        users.find((one) => areCurrent(one)) ?? users[0]!,
+        { kind: "failed" },
+        { kind: "add", delayMs: dayMs },
+      );
+      return settle();
+    },
+  ];
+}
+
+function lastReadsOf(history: History): Call[] {
+  const keys = new Set(callsOf(history, "add").flatMap(({ plan }) => plan.key ?? []));
+  const counts = callsOf(history, "count").slice(0, 1);
+  return [
+    { kind: "settings" },
+    ...[...keys].map((key): Call => ({ kind: "get", key })),
+    ...counts.map(({ plan }): Call => ({ kind: "count", state: plan.state! })),
+  ];
+}
+
+function usersOf({ survivors }: History): ProcessRecord[] {
+  return survivors.filter(({ slot }) => !slot.isBystander);
+}
+
+function statusOf({ survivors }: History): QueueStatus | undefined {
+  return survivors.flatMap(({ state }) => state?.queue?.status ?? [])[0];
+}
+
+function endlessJobs({ calls }: History): Violation[] {
+  return [...calls.values()]
+    .filter(
+      ({ runs }) =>
+        runs.length > runsMax &&
+        runs.filter(({ began }) => !began.due || began.job === runs.at(-1)!.began.job).length > runsMax,
+    )
+    .map(({ name, called, runs }) =>
+      violation("attempts count", `${name} runs without end`, called, runs.at(-1)!.began),
+    );
+}
+
+/** All agree on one leader, which has all its copies and the spare one. */
+function* replicasConverge(history: History): Iterable<Violation> {
+  const users = usersOf(history);
+  const status = statusOf(history);
+  const lastResult = history.lines.findLast(({ event }) => event === "settled");
+  const replicas = users.filter(({ slot }) => slot.store).length;
+  for (const { number, spawned, state } of users) {
+    const wrong = (text: string): Violation =>
+      violation("queue finishes", `peer ${number} ${text}`, spawned, state ?? history.last);
+    if (status === undefined || state?.queue?.leader !== status.leader) yield wrong("does not know the leader");
+    else if (lastResult && isBefore(state, lastResult)) yield wrong("has not reported since the last call");
+    else if (state.queue.fileError !== undefined) yield wrong("does not write its file");
+    else if (state.queue.status) {
+      const synced = status.replicas.filter(({ isSynced }) => isSynced).length;
+      if (status.replicas.length !== replicas || synced < Math.min(replicas, status.copies + 1))
+        yield wrong("lacks copies");
+    }
+  }
+}
+
+/** A standby of release 0.6 calls itself a follower once it is sent the pause or a setting, so its leader is asked. */
+function roleOf(process: ProcessRecord, status: QueueStatus | undefined): string | undefined {
+  const { started, state } = process;
+  const listed = status?.replicas.find(({ id }) => started?.name.startsWith(id.slice(0, 8)));
+  return listed !== undefined && isOlderMember(process) ? listed.role : state?.queue?.role;
+}
+
+/** Only finished jobs remain, and each follower has as many as the leader. */
+function* workIsDone(history: History): Iterable<Violation> {
+  const users = usersOf(history);
+  const status = statusOf(history);
+  const finished = status && status.counts.failed + (status.doubtfulJobs ?? 0) + (status.completedJobs ?? 0);
+  for (const user of users) {
+    const { number, spawned, state } = user;
+    const { storedJobs, runningJobs } = state?.queue ?? {};
+    const role = roleOf(user, status);
+    const expected = role === "leader" || role === "follower" ? finished : 0;
+    if (storedJobs === expected && runningJobs === 0) continue;
+    yield violation(
+      "queue finishes",
+      `peer ${number} stores ${storedJobs} jobs and runs ${runningJobs}, with ${finished} finished`,
+      spawned,
+      state ?? history.last,
+    );
+  }
+}
+
+/** The counts of a run with a queue. */
+export interface QueueTally {
+  readonly jobs: JobTally;
+  readonly coverage: Coverage;
+}
+
+/** The checks of a plan with a queue. */
+export const queueChecks: WorkloadChecks<QueueTally> = {
+  safety: queueSafety,
+  recovery: queueRecovery,
+  tally: (history) => ({ jobs: tallyJobs(history), coverage: coverageOf(history) }),
+};

@@ -1,0 +1,29 @@
+/** Runs the plans of the workloads `queues` and `stalls`. */
+import { localQueues } from "../../../src/queue/local-queues.js";
+import { openQueue } from "../../../src/queue/open-queue.js";
+import { type Library, ownLibrary } from "../../../src/sim/checker/library.js";
+import type { Plan } from "../../../src/sim/checker/plan.js";
+import { runCluster, type SimulatedReport } from "../../../src/sim/checker/virtual-cluster.js";
+import { QueueApp } from "./app.js";
+import { QueueCluster } from "./cluster.js";
+import { type QueueTally, queueChecks } from "./phases.js";
+
+/** The code under test, including its queues. `--compare` finds the same names in another commit. */
+export interface LibraryWithQueues extends Library {
+  readonly openQueue: typeof openQueue;
+  readonly localQueues: typeof localQueues;
+}
+
+/** Runs a plan that has `queue` in the simulator. */
+export function simulateQueue(
+  plan: Plan,
+  library: LibraryWithQueues = { ...ownLibrary, openQueue, localQueues },
+): Promise<SimulatedReport & QueueTally> {
+  const settings = { ...plan.queue!, features: plan.features };
+  const cluster = new QueueCluster(
+    plan,
+    library,
+    (peer, host, slot, disk) => new QueueApp(peer, host, slot, { ...settings, file: disk.storageFor(host) }, library),
+  );
+  return runCluster(cluster, queueChecks);
+}

@@ -1,0 +1,100 @@
+/** Checks that one member in trouble does not keep jobs from the other workers. */
+
+import { areCurrent, computedMs, detectionMs } from "../../../src/sim/checker/checks/conditions.js";
+import { isDeclaredPause } from "../../../src/sim/checker/checks/outages.js";
+import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
+import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
+import { dueTimesOf, skewMs } from "./clocks.js";
+import { copiesOf, replicasOf, transitMs, wasDisturbed } from "./conditions.js";
+import { copiesOfJob } from "./copies.js";
+import { callsOf, type JobRecord, jobsOf } from "./jobs.js";
+import { mayBeLimited } from "./limits.js";
+import { withoutOutages } from "./outages.js";
+
+/** Half of the time for which a new leader waits for a member. */
+const stallMaxMs = detectionMs / 2;
+const never = Number.POSITIVE_INFINITY;
+
+/**
+ * A due job does not wait next to an idle worker. A full disk, a wrong clock and a worker in a declared pause excuse
+ * nothing, except for the jobs in that worker's own slots. Neither does the drain of the last replica.
+ */
+export function* dueJobsStart(history: History): Iterable<Violation> {
+  if (!areCurrent(...history.processes)) return;
+  const { slots } = history.plan;
+  const pauses = history.outages.filter((line) => isDeclaredPause(history, line) && !slots[line.outage.slot]!.store);
+  const strict = withoutOutages(
+    history,
+    (line) => ["full-disk", "clock"].includes(line.outage.do) || pauses.includes(line),
+  );
+  const stalls = jobsOf(history).flatMap((job) => stallOf(strict, job, pauses) ?? []);
+  yield* stalls.slice(pauses.reduce((sum, { outage }) => sum + slots[outage.slot]!.concurrency, 0));
+}
+
+function stallOf(history: History, job: JobRecord, pauses: readonly LineOf<"outage">[]): Violation | undefined {
+  const { name, id, adds, runs, removes, displacers } = job;
+  const dueMs = dueByMs(history, job);
+  if (dueMs === undefined || removes.length + displacers.length > 0) return undefined;
+  if (wasSentToDeadWorker(history, job, dueMs)) return undefined;
+  const end = runs[0]?.began ?? history.phases.shutdown ?? history.last;
+  if (callsOf(history, "pause").some(({ called }) => isBefore(called, end))) return undefined;
+  const boundMs = stallMaxMs + transitMs(history);
+  for (let fromMs = dueMs; fromMs + boundMs < end.at; fromMs += 1_000) {
+    const toMs = fromMs + boundMs + computedMs(history.processes, fromMs, fromMs + boundMs);
+    const isUp = ({ ready, closed, exited }: ProcessRecord): boolean =>
+      (ready?.at ?? never) <= fromMs && ((closed ?? exited)?.at ?? never) > toMs;
+    const replicas = replicasOf(history).filter(isUp);
+    const isPaused = ({ spawned }: ProcessRecord): boolean =>
+      pauses.some(({ at, outage }) => outage.slot === spawned.slot && at <= toMs && at + outage.forMs >= fromMs);
+    const worker = history.processes.find(
+      (one) => isUp(one) && !isPaused(one) && takesJobs(history, one, toMs) && isIdle(one, fromMs, toMs),
+    );
+    if (toMs >= end.at || worker === undefined || replicas.length < copiesOf(history).max) continue;
+    const isHeld = copiesOfJob(history, id).some(
+      ({ holder, from, until }) => replicas.includes(holder) && from.at <= fromMs && (until?.at ?? never) > toMs,
+    );
+    const heldSlots = history.processes.filter(isPaused).reduce((sum, { slot }) => sum + slot.concurrency, 0);
+    if (isHeld && !wasDisturbed(history, fromMs, toMs) && !mayBeLimited(history, fromMs, toMs, heldSlots))
+      return violation(
+        "no idle worker",
+        `${name} waits from ${fromMs} ms while peer ${worker.number} is idle`,
+        adds[0]?.settled ?? end,
+        end,
+      );
+  }
+  return undefined;
+}
+
+/** A leader assigns jobs to a crashed worker until it notices. If that was a job's last attempt, it fails without a run. */
+function wasSentToDeadWorker({ processes }: History, { runs, failed }: JobRecord, dueMs: number): boolean {
+  if (runs.length > 0 || !failed?.error.includes("crashed")) return false;
+  return processes.some(
+    ({ slot, exited }) => slot.concurrency > 0 && Math.abs((exited?.at ?? never) - dueMs) <= detectionMs,
+  );
+}
+
+/** When a job was due at the latest. Undefined if the history does not tell. */
+function dueByMs(history: History, { adds, runs }: JobRecord): number | undefined {
+  // A clock that is behind at a restart hides how long the queue was down.
+  const hasWrongClock = history.plan.steps.some((step) => step.do === "clock");
+  if (runs[0]?.began.due) return hasWrongClock ? undefined : Math.max(0, dueTimesOf(history, runs[0].began).latestMs);
+  if (adds.length === 0) return undefined;
+  const { settled, plan } = adds[0]!;
+  if ((plan.dedupeKey ?? plan.key) !== undefined || (plan.delayMs && hasWrongClock)) return undefined;
+  return settled!.at + (plan.delayMs ? plan.delayMs + skewMs(history) : 0);
+}
+
+/** A replica in memory may be reserved. One that drains keeps working only if it is the last, and is assigned its jobs. */
+function takesJobs(history: History, process: ProcessRecord, untilMs: number): boolean {
+  const { slot, ending } = process;
+  if (slot.concurrency === 0 || (slot.store === "memory" && copiesOf(history).max > 1)) return false;
+  if (ending === undefined || ending.at > untilMs) return true;
+  const isLast = replicasOf(history).every(
+    (one) => one === process || isBefore(one.exited, ending) || one.spawned.at > untilMs,
+  );
+  return slot.store === "memory" && isLast && !history.plan.features?.claims;
+}
+
+function isIdle({ runs }: ProcessRecord, fromMs: number, toMs: number): boolean {
+  return runs.every(({ began, ended }) => began.at > toMs || (ended?.at ?? never) < fromMs);
+}

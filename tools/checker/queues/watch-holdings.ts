@@ -1,0 +1,64 @@
+/** Records which jobs a replica holds and how much it receives. The public API shows neither. */
+
+import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js";
+import type { Peer } from "../../../src/api/peer.js";
+import type { Endpoint } from "../../../src/queue/endpoint.js";
+import { registryOf } from "../../../src/queue/local-queues.js";
+import type { Host } from "../../../src/sim/checker/host.js";
+import { isAtLeast } from "../../../src/sim/checker/release.js";
+
+/** How often a replica records its jobs. */
+export const pollMs = 100;
+
+/**
+ * Call it before the queue is opened. Release 0.5 does not show its jobs, so nothing is recorded for it.
+ *
+ * @returns a function that starts to record, once the queue is open
+ */
+export function watchHoldings(peer: Peer, host: Host, queue: string): () => void {
+  if (!isAtLeast("0.6", host.release)) return () => {};
+  const receivedBytes = countReceivedBytes(Reflect.get(peer, extensionKey));
+  const watch = async (): Promise<void> => {
+    const { byName } = registryOf<Endpoint>(peer);
+    let held = new Set<string>();
+    for (let endpoint = byName.get(queue); endpoint !== undefined; endpoint = byName.get(queue)) {
+      const ids = new Set(endpoint.storedIds());
+      const [stored, deleted] = [[...ids].filter((id) => !held.has(id)), [...held].filter((id) => !ids.has(id))];
+      if (stored.length + deleted.length > 0 || receivedBytes.isWorthReporting)
+        host.record({ event: "holds", stored, deleted, receivedBytes: receivedBytes.take() });
+      held = ids;
+      await host.sleep(pollMs);
+    }
+  };
+  return () => void watch();
+}
+
+/** Less than this is not worth a line of its own. */
+const reportMinBytes = 50_000;
+
+/** All of a queue's requests and replies pass through these two hooks. */
+function countReceivedBytes(hooks: ExtensionHooks): { readonly isWorthReporting: boolean; take(): number } {
+  const [answer, ask] = [hooks.answer.bind(hooks), hooks.ask.bind(hooks)];
+  let [bytes, takenBytes] = [0, 0];
+  hooks.answer = (topic, responder) =>
+    answer(topic, (question) => {
+      bytes += question.payload.length;
+      return responder(question);
+    });
+  hooks.ask = (...given) => {
+    const asking = ask(...given);
+    void asking.then((reply) => {
+      bytes += reply?.length ?? 0;
+    });
+    return asking;
+  };
+  return {
+    get isWorthReporting(): boolean {
+      return bytes - takenBytes >= reportMinBytes;
+    },
+    take(): number {
+      takenBytes = bytes;
+      return bytes;
+    },
+  };
+}

@@ -1,0 +1,76 @@
+/** Reduces a failing plan to one that a person can read, by delta debugging (Zeller and Hildebrandt, 2002). */
+import type { Call, Plan, Stages, Step } from "../../src/sim/checker/plan.js";
+
+/** Without these, a call would be invalid or endless. */
+const requiredFields: readonly string[] = [
+  "kind",
+  "to",
+  "key",
+  "everyMs",
+  "state",
+  "settings",
+  "reads",
+  "pieces",
+  "concurrency",
+  "store",
+  "volume",
+  "isForeign",
+  "directory",
+];
+
+/** Returns the smallest plan that it finds for which `fails` is true, in at most `runsMax` runs. */
+export async function shrinkPlan(plan: Plan, fails: (plan: Plan) => Promise<boolean>, runsMax = 600): Promise<Plan> {
+  let best = plan;
+  let runs = 0;
+  const accepts = async (candidate: Plan): Promise<boolean> => {
+    if (runs++ >= runsMax || !(await fails(candidate))) return false;
+    best = candidate;
+    return true;
+  };
+  for (let before: Plan | undefined; before !== best; ) {
+    before = best;
+    for (let size = Math.ceil(best.steps.length / 2); size >= 1; size = Math.floor(size / 2)) {
+      for (let end = best.steps.length; end > 0; end -= size) {
+        await accepts({ ...best, steps: best.steps.filter((_step, index) => index < end - size || index >= end) });
+      }
+    }
+    for (let index = 0, candidates = simplerPlans(best); index < candidates.length; ) {
+      if (await accepts(candidates[index]!)) candidates = simplerPlans(best);
+      else index++;
+    }
+  }
+  return best;
+}
+
+function simplerPlans(plan: Plan): Plan[] {
+  return [
+    ...variants(plan.steps, simplerSteps).map((steps) => ({ ...plan, steps })),
+    ...variants(plan.slots, withoutOneField).map((slots) => ({ ...plan, slots })),
+  ];
+}
+
+function simplerSteps(step: Step): Step[] {
+  if (step.do !== "calls") return [];
+  const simplerStage = (stage: readonly Call[]): Stages => [
+    ...withoutOneItem(stage),
+    ...variants(stage, withoutOneField),
+  ];
+  return [...withoutOneItem(step.stages), ...variants(step.stages, simplerStage)].map((stages) => ({
+    ...step,
+    stages,
+  }));
+}
+
+/** All lists in which one item is replaced by a simpler one. */
+function variants<Item>(items: readonly Item[], simpler: (item: Item) => readonly Item[]): Item[][] {
+  return items.flatMap((item, index) => simpler(item).map((other) => items.with(index, other)));
+}
+
+function withoutOneItem<Item>(items: readonly Item[]): Item[][] {
+  return items.length > 1 ? items.map((_item, index) => items.toSpliced(index, 1)) : [];
+}
+
+function withoutOneField<Item extends object>(item: Item): Item[] {
+  const optional = Object.keys(item).filter((name) => !requiredFields.includes(name));
+  return optional.map((left) => Object.fromEntries(Object.entries(item).filter(([name]) => name !== left)) as Item);
+}
