@@ -1,7 +1,7 @@
 /** Reduces a failing plan to one that a person can read, by delta debugging (Zeller and Hildebrandt, 2002). */
 import type { Call, Plan, Stages, Step } from "../../src/sim/checker/plan.js";
 
-/** Without these, a call would be invalid or endless. */
+/** The fields that are never removed, because a call or a slot would be invalid or endless without them. */
 const requiredFields: readonly string[] = [
   "kind",
   "to",

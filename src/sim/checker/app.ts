@@ -26,7 +26,7 @@ export class App {
   #readCount = 0;
   #arrivedCount = 0;
 
-  /** Call it when the peer has joined. */
+  /** The peer must have joined its network. */
   constructor(peer: Peer, host: Host, { concurrency, loop, topic, isBystander }: Slot) {
     this.#peer = peer;
     this.#host = host;
@@ -50,7 +50,8 @@ export class App {
     }
     if (concurrency > 0) peer.answer("question", (question) => this.#answer(question));
     this.#startWorker();
-    // Last, because the listener is owed every message after this line, and a real process takes time to get here.
+    // This comes last: the checks expect the listener to get every message after this line, and a real process takes
+    // time to get here.
     host.record({ event: "started", name: nameOf(peer.peers().find(({ isSelf }) => isSelf)!), address: peer.address });
   }
 
@@ -164,8 +165,9 @@ export class App {
   }
 
   /**
-   * A handler can't tell whether its message was late on the network, or has waited behind other handlers. But buffers
-   * fill on arrival, and a busy process runs a handler in each turn of its event loop, so each handler looks at them.
+   * Records how many messages have arrived. A handler can't tell whether its message was late on the network, or has
+   * waited behind other handlers. But buffers fill on arrival, and a busy process runs a handler in each turn of its
+   * event loop, so each handler looks at them.
    */
   #inspectBuffers(willCompute: boolean): void {
     const buffered = this.#subscription?.buffered ?? 0;

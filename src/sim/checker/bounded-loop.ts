@@ -1,4 +1,4 @@
-/** The reader of the checker's application that has a small buffer, and so meets its overflow policy. */
+/** The reader of the checker's application that has a small buffer, and so triggers its overflow policy. */
 import type { Peer } from "../../api/peer.js";
 import type { Subscription } from "../../api/subscribe/subscription.js";
 import { type Host, labelOf, rejectionOf } from "./host.js";

@@ -8,7 +8,7 @@ import { encode, type Labelled } from "./payloads.js";
 import { type Call, type Stages, topicOf } from "./plan.js";
 import { isAtLeast } from "./release.js";
 
-/** A loop that has blocked a timer for this many iterations of 1 ms counts as endless. */
+/** A polling loop counts as endless if it keeps a due timer from firing for this many iterations of 1 ms. */
 const pollsMax = 2_000;
 
 /** Makes the calls of one process. */
@@ -17,7 +17,7 @@ export class Client {
   readonly #host: Host;
   readonly #reload: () => Promise<void>;
   #count = 0;
-  /** An application stops its own sources of work before it shuts down. */
+  /** Set when the application shuts down. It then starts no further calls. */
   isStopped = false;
 
   /** @param reload - replaces the worker and a listener */

@@ -19,7 +19,7 @@ export interface Cluster {
   readonly now: number;
   /** Only a back end whose processes store files has this. */
   readonly diskFaults?: DiskFaults;
-  /** Appends to the history in the name of a process, or with 0 of the checker. */
+  /** Appends a line to the history. `process` is the number of a process, or 0 for the checker itself. */
   record(process: number, entry: Entry): void;
   /** Starts a process, and records `spawned`. */
   spawn(slot: number, volume: number): void;

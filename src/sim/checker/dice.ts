@@ -1,6 +1,6 @@
 import { type Random, seededRandom } from "../../core/random.js";
 
-/** The random choices of a plan. */
+/** Draws the random choices of a plan from one random seed. */
 export class Dice {
   readonly #random: Random;
 

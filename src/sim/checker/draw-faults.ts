@@ -3,7 +3,7 @@ import { detectionMs } from "./checks/conditions.js";
 import type { Dice } from "./dice.js";
 import type { Step } from "./plan.js";
 
-/** Returns steps with times from the start of the pattern. */
+/** Returns steps whose times count from the start of the pattern. */
 export type Pattern = (dice: Dice, slots: readonly number[]) => Step[];
 
 const crashLoop: Pattern = (dice, slots) => {
@@ -46,7 +46,7 @@ const repeatedOutage: Pattern = (dice, slots) => {
       how === "partition" ? { atMs, slot, do: how, others, forMs } : { atMs, slot, do: how, forMs },
     ];
     if (lagging.length > 0) steps.push({ atMs: atMs + forMs, slot, do: "cut", others: lagging, forMs: upMs });
-    // A process that starts meanwhile has never seen the absent one.
+    // A process that starts during the outage has never seen the absent process.
     if (hasRestarts)
       steps.push({ atMs: atMs + dice.between(0, forMs), slot: dice.pick(others) ?? slot, do: "crash", downMs: 300 });
     return steps;
@@ -67,7 +67,7 @@ const outageAfterRestart: Pattern = (dice, slots) => {
 const flapping: Pattern = (dice, slots) => {
   const [how, forMs] = [dice.pick(["freeze", "suspend", "suspend"]), dice.between(4_000, 20_000)];
   const [slot, relapses] = [dice.pick(slots), dice.between(1, 2)];
-  // These learn of each recovery by gossip, while their own path is still down.
+  // These slots learn of each recovery by gossip, while their own path to the slot is still down.
   const others = slots.filter((other) => other !== slot && dice.oneIn(2));
   return [
     { atMs: 0, slot, do: how, forMs, relapses },
@@ -127,7 +127,7 @@ export function crashLoopBehindNat(dice: Dice, slot: number): Step[] {
   return dice.repeat(4, 14, (index) => ({ atMs: startMs + index * (upMs + downMs), slot, do: "crash", downMs }));
 }
 
-/** Up to three patterns, which may overlap. */
+/** Draws up to three patterns of faults, which may overlap. */
 export function drawFaults(dice: Dice, slotCount: number): Step[] {
   const slots = Array.from({ length: slotCount }, (_none, slot) => slot);
   let startMs = 2_000;

@@ -11,7 +11,11 @@ export function isCheckerRun(randomSeed: number, without: readonly string[] = []
   return randomSeed % 8 === 0 && !without.includes("calls");
 }
 
-/** @param without - faults to remove, by their names in a scenario. `crash` includes handlers that crash */
+/**
+ * Draws a plan of the workload `peers`.
+ *
+ * @param without - faults to remove, by their names in a scenario. `crash` includes handlers that crash
+ */
 export function drawPlan(randomSeed: number, without: readonly string[] = []): Plan {
   const dice = new Dice(randomSeed * 523 + 17);
   // Some rules of the core apply only above 13 peers.

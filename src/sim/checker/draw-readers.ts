@@ -4,12 +4,15 @@ import { Dice } from "./dice.js";
 import { anySlot, fastBytesPerS, startOf } from "./draw-stress.js";
 import { type Call, isKind, messageKinds, type Plan, type Slot, type Step, topicOf } from "./plan.js";
 
-/** A publisher queues 32 MiB for each peer. What overflows is lost only if it has also left the retention. */
+/**
+ * A publisher queues 32 MiB for each peer, and a message beyond that is lost only if it is no longer retained. So the
+ * export is larger than that queue, and the retention smaller.
+ */
 const [retainedMaxBytes, exportBytes] = [16_777_216, 50_000_000];
 /** The size of the rows between two invalidations. */
 const roundBytes = 1_000_000;
 
-/** Changes about one plan in five. It has its own dice, so that the rest of a plan does not depend on it. */
+/** Changes about one plan in five. It uses its own dice, so that the rest of a plan does not depend on its draws. */
 export function withPartialReaders(plan: Plan, mayLimitBandwidth: boolean): Plan {
   const dice = new Dice(plan.randomSeed * 547 + 31);
   const narrowed = dice.oneIn(7) ? narrowSubscriptions(dice, plan) : plan;

@@ -5,10 +5,10 @@ import { type Call, type Loop, messageKinds, type Plan, type Slot, type Step } f
 /** Returns a plan with more steps, or with other settings. */
 type Stress = (dice: Dice, plan: Plan) => Plan;
 
-/** The longest is just below what failure detection tolerates without `maxPauseMs`. */
+/** How long handlers compute. The longest time is just below what failure detection tolerates without `maxPauseMs`. */
 const longHandlersMs = [300, 700, 1_200, 2_000] as const;
 const policies = ["error", "drop-oldest", "drop-oldest", "drop-newest"] as const;
-/** The simulator has flow control only on links with a limit. This one is a gigabit. */
+/** One gigabit per second. The simulator has flow control only on links with a limit, so even fast links need one. */
 export const fastBytesPerS = 125_000_000;
 
 /** Enough to fill every queue between a publisher and a slow peer, and less than peers retain. */

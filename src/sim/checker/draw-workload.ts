@@ -118,7 +118,7 @@ class CallGenerator {
     this.#slots = slots;
     const main = [...messageKinds, ...requestKinds];
     const weighted = main.flatMap((kind) => dice.repeat(1, dice.pick([2, 2, 12]), () => kind));
-    // Other traffic often repairs what a bug has broken, so some runs have only one or two kinds.
+    // Other traffic often hides the effects of a bug, so some runs have only one or two kinds of calls.
     this.isFocused = dice.oneIn(2);
     this.#kinds = this.isFocused
       ? dice.repeat(1, 2, () => dice.pick([...main, "live", "stream", "job", "track"]))

@@ -28,9 +28,9 @@ export interface ProcessRecord {
   adopted?: LineOf<"adopted">;
   started?: LineOf<"started">;
   ready?: LineOf<"ready">;
-  /** The latest one. */
+  /** The latest report of the process's state. */
   state?: LineOf<"state">;
-  /** The first one. A process that drains may still be `killed`. */
+  /** The first line that ends the process. One that drains may still be `killed` afterwards. */
   ending?: LineOf<"ending">;
   killed?: LineOf<"ending">;
   closed?: LineOf<"closed">;
@@ -39,7 +39,7 @@ export interface ProcessRecord {
 
 /** One use of the API, with all handler runs that it has caused. */
 export interface CallRecord {
-  /** Its kind and id, for messages. */
+  /** The call's kind and id, for the messages of violations. */
   readonly name: string;
   readonly plan: Call;
   readonly caller: ProcessRecord;
@@ -58,7 +58,7 @@ export interface HandlerRun {
   ended?: LineOf<"returned" | "threw">;
 }
 
-/** The history of one run. */
+/** The lines of one run, and indexes that are updated as lines are added. */
 export class History {
   readonly plan: Plan;
   readonly lines: LineOf[] = [];

@@ -4,13 +4,13 @@ import type { Entry, ProcessName } from "./lines.js";
 import { decode, type Label, type Labelled } from "./payloads.js";
 import type { Stages } from "./plan.js";
 
-/** The process of one application. */
+/** The process in which one application runs. */
 export interface Host {
-  /** From 1, in order of the start. */
+  /** The number of the process, from 1 in the order of their start. */
   readonly number: number;
   /** Set if this process runs an earlier release. */
   readonly release?: string | undefined;
-  /** The class from the release that this process runs. */
+  /** The class `AnswerError` of the release that this process runs. */
   readonly AnswerError: typeof AnswerError;
   /** Appends to the history. The line survives a kill. */
   record(entry: Entry): void;
@@ -37,7 +37,7 @@ export function nameOf({ id, epoch }: { readonly id: string | undefined; readonl
   return `${id?.slice(0, 8)}@${epoch}`;
 }
 
-/** Reads the label of a payload, and records it if the payload is damaged. */
+/** Reads the label of a payload. Records `damage` if the payload differs from what was sent. */
 export function labelOf(host: Host, received: Labelled): Label {
   const label = decode(received);
   if (label === undefined)
@@ -45,7 +45,7 @@ export function labelOf(host: Host, received: Labelled): Label {
   return label ?? { id: "damaged" };
 }
 
-/** The fields of a line for a rejection. */
+/** The `code` and `text` with which a history records a rejected call. */
 export function rejectionOf(error: unknown): { code: string; text: string } {
   const { code, message, stack } = error as Error & { readonly code?: string };
   return code === undefined ? { code: "unknown", text: `${stack ?? error}` } : { code, text: message };

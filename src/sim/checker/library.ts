@@ -10,7 +10,7 @@ import { VirtualPeer } from "../virtual-peer.js";
 
 /** What a simulated run takes from the version that it checks. `--compare` finds the same names in another commit. */
 export interface Library {
-  /** Set if it is an earlier release, to which the application and the checks must adapt. */
+  /** Set for an earlier release, to which the application and the checks must adapt. */
   readonly release?: string | undefined;
   readonly VirtualPeer: typeof VirtualPeer;
   readonly AnswerError: typeof AnswerError;
@@ -23,7 +23,7 @@ export interface Library {
   readonly trustingSignatures: typeof trustingSignatures;
 }
 
-/** The version that these sources belong to. */
+/** The code under test, taken from these sources. */
 export const ownLibrary: Library = {
   VirtualPeer,
   AnswerError,

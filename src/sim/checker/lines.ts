@@ -14,12 +14,12 @@ export interface Snapshot {
   readonly owner: ProcessName | undefined;
   readonly latest: Readonly<Record<string, string>>;
   readonly presence: readonly string[];
-  /** The same list, rebuilt from `changes()`. */
+  /** The presence list as rebuilt from `changes()`. */
   readonly presenceByChanges: readonly string[];
   /** Resources that are still in use, by name. */
   readonly inUse: Readonly<Record<string, number>>;
   readonly queue?: LocalQueue | undefined;
-  /** In a plan with several queues. */
+  /** Replaces `queue` in a plan with several queues. */
   readonly queues?: readonly LocalQueue[];
 }
 
@@ -36,12 +36,12 @@ export interface FailedEntry {
 /** A job as `get` has found it. */
 export interface Sighting {
   readonly job: string;
-  /** The calls that have added it, and that have written its payload. */
+  /** `call` is the call that has added the job, and `writer` the one that has written its payload. */
   readonly call: string;
   readonly writer: string;
   readonly state: JobListState;
   readonly priority: number;
-  /** By the caller's clock. Undefined if it has finished. */
+  /** The time until the job is due, by the caller's clock. Undefined if it has finished. */
   readonly dueInMs?: number | undefined;
 }
 
@@ -49,7 +49,7 @@ export interface Sighting {
 export interface Result {
   /** The sequence number of a published message. */
   readonly seq?: number;
-  /** The handler runs whose results it has. */
+  /** The handler runs whose results the call has received. */
   readonly runs?: readonly string[];
   /** The peers that have not answered `ask`, with the reasons. */
   readonly missing?: readonly (readonly [ProcessName, string])[];
@@ -68,7 +68,7 @@ export interface Result {
   readonly count?: number;
   readonly settings?: QueueSettings;
   readonly schedules?: readonly string[];
-  /** The interval of each of those schedules. */
+  /** The interval of each of the `schedules`, by its name. */
   readonly intervalsMs?: Readonly<Record<string, number>>;
 }
 
@@ -81,12 +81,12 @@ export type DiskEvent =
   /** `open` takes a file's lock and reads it, `write` is an acknowledged write, and `delete` removes one file. */
   | { readonly did: "open" | "write" | "close" | "delete"; readonly queue: string };
 
-/** What a line says. `call` and `run` are ids that are unique in a history. */
+/** The content of a line, without its time and process. `call` and `run` are ids that are unique in a history. */
 export type Entry =
-  /** `release` is set if the process runs an earlier one, and `volume` may differ from the slot's own. */
+  /** `release` is set if the process runs an earlier release, and `volume` may differ from the slot's own. */
   | { readonly event: "spawned"; readonly slot: number; readonly release: string | undefined; readonly volume?: number }
   | { readonly event: "started"; readonly name: ProcessName; readonly address: string }
-  /** Its subscriptions are `ready()`. */
+  /** The process's subscriptions are `ready()`, or its queues are open. */
   | { readonly event: "ready" }
   | {
       readonly event: "called";
@@ -134,7 +134,7 @@ export type Entry =
       readonly last: number;
       readonly count: number;
     }
-  /** `poison`: the handler of a job has killed it. */
+  /** The process begins to end. `poison` means that the handler of a job has killed it. */
   | { readonly event: "ending"; readonly how: Ending | "poison"; readonly disk?: DiskFault }
   /** The peer's `storage` event, with the ids of the jobs that it could not save. */
   | { readonly event: "storage"; readonly text: string; readonly unsaved: readonly string[] }

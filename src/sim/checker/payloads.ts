@@ -8,7 +8,7 @@ export interface Label extends Script {
   readonly piece?: number;
 }
 
-/** A payload, or for an empty one the header that has its label. */
+/** A payload that begins with its label. An empty payload has the label in a header instead. */
 export interface Labelled {
   readonly payload: Uint8Array;
   readonly headers?: Readonly<Record<string, string>>;

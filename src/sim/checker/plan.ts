@@ -60,7 +60,7 @@ export interface Script {
   readonly refuses?: boolean;
   /** The length of a stream. Default: endless. */
   readonly pieces?: number;
-  /** The size of the result, or of each chunk. */
+  /** The size of the result, or of each chunk of a stream. */
   readonly resultBytes?: number;
 }
 
@@ -104,7 +104,7 @@ export interface Call extends Script {
 /** The calls of a stage run concurrently. The next stage starts when they have settled. */
 export type Stages = readonly (readonly Call[])[];
 
-/** A way to end a process. */
+/** How a step ends a process: by a kill, by `drain` or by `close`. */
 export type Ending = "crash" | "drain" | "close";
 
 /**
@@ -122,7 +122,7 @@ export type DiskFault = "power-loss" | "stale" | "bit-flip" | "truncated";
 export type Outage = {
   readonly slot: number;
   readonly forMs: number;
-  /** How often it strikes again just as a peer has had the event `alive`, in the middle of the recovery. */
+  /** How often the outage recurs in the middle of its recovery, just as a peer has had the event `alive`. */
   readonly relapses?: number;
 } & (
   | { readonly do: "freeze" | "suspend" | "reset" | "full-disk" | "delete" }
@@ -135,7 +135,10 @@ export type Outage = {
 /** Each step includes its own recovery, so any subset of the steps is a valid plan. */
 export type Step = { readonly atMs: number; readonly slot: number } & (
   | { readonly do: "calls"; readonly stages: Stages }
-  /** The successor starts after `downMs`. If it keeps the address, the identity or a file, it also waits for the exit. */
+  /**
+   * Ends the slot's process. Its successor starts after `downMs`, and if it keeps the address, the identity or a file,
+   * not before the exit.
+   */
   | { readonly do: Ending; readonly downMs: number; readonly disk?: DiskFault }
   /** Drains the slot's process, and starts no other. Unless another slot mounts its volume, that is deleted. */
   | { readonly do: "retire" }
@@ -151,13 +154,16 @@ export interface Loop {
   readonly overflow: Overflow;
   readonly bufferMax?: number;
   readonly bufferMaxBytes?: number;
-  /** It reads only this topic, unless its slot names one. Default: all. */
+  /** The only topic that the loop reads, unless its slot names one. Default: all. */
   readonly kind?: (typeof messageKinds)[number];
-  /** How long its body awaits a timer. By default the loop is always idle. */
+  /** How long the loop's body awaits a timer. By default the loop is always idle. */
   readonly waitMs?: number;
 }
 
-/** A replica of the deployment. A supervisor keeps one process running in it. */
+/**
+ * A replica of the deployment. A supervisor keeps one process running in the slot, and the fields describe each of
+ * these processes.
+ */
 export interface Slot {
   /** The concurrency of its worker. With 0 it neither works nor answers. */
   readonly concurrency: number;
@@ -166,7 +172,7 @@ export interface Slot {
   readonly changesAddress?: boolean;
   readonly keepsIdentity?: boolean;
   readonly isBehindNat?: boolean;
-  /** The option of the same name. */
+  /** The option `maxPauseMs` of its peer. */
   readonly maxPauseMs?: number;
   /** The only topic of messages that it subscribes to. Default: all. */
   readonly topic?: string;
@@ -180,7 +186,7 @@ export interface Slot {
   readonly syncMs?: number;
   /** The slot whose volume it mounts, even while that is in use. Default: its own. */
   readonly volume?: number;
-  /** Whether it is alone in another network, where it fills its volume. It must also be a bystander. */
+  /** Whether the process is alone in another network, where it stores a queue on its volume. Needs `isBystander`. */
   readonly isForeign?: boolean;
   /** Its own options for the queue, where they differ from the plan's. */
   readonly queue?: Plan["queue"];
@@ -197,7 +203,7 @@ export interface Plan {
   readonly latencyMaxMs: number;
   /** The bandwidth of each uplink outside of outages. Default: unlimited. */
   readonly bytesPerS?: number;
-  /** The option of the same name. A low limit is reached with little traffic. */
+  /** The option `history.retainedMaxBytes` of all peers. A low limit is reached with little traffic. */
   readonly retainedMaxBytes?: number;
   readonly seeds: number;
   /** Processes join through the addresses of this many first slots. */
@@ -235,7 +241,7 @@ export function keepsAddress({ slots, contacts }: Plan, slot: number): boolean {
   return slot < contacts || slots[slot]!.changesAddress !== true;
 }
 
-/** How a request or job would end with one queue and no network. */
+/** How a request or job would end in a single process without faults, and after how many handler runs. */
 export function modelOf({ attempts = 1, throws = 0, refuses }: Omit<Call, "kind">): { outcome: string; runs: number } {
   if (throws >= attempts) return { outcome: "failed", runs: attempts };
   return { outcome: refuses ? "failed" : "resolved", runs: throws + 1 };

@@ -1,6 +1,6 @@
 /** Compares the releases that the processes of a soak run. */
 
-/** Whether a release is this version or a later one. Undefined stands for today's code. */
+/** Whether `release` is `version` or later. An undefined release stands for today's code. */
 export function isAtLeast(version: string, release: string | undefined): boolean {
   // Checks ask this millions of times, and a comparison by locale is slow.
   return release === undefined || release.localeCompare(version, "en", { numeric: true }) >= 0;

@@ -53,11 +53,14 @@ const liveness: readonly Check[] = [
   latestConverges,
 ];
 
-/** Liveness fails after this long without a handler that runs. The longest documented wait is two minutes, for a missing message. */
+/**
+ * A liveness check fails after this long without a handler run. The longest documented wait is two minutes, for a
+ * missing message.
+ */
 const stallMs = 180_000;
-/** Incomplete messages in parts are kept for up to 20 minutes, which takes a timer. */
+/** A peer keeps an incomplete message in parts for up to 20 minutes, and has a timer for that long. */
 const partsKeptMs = 1_200_000;
-/** Far longer than the round trips that find a free worker. */
+/** How long each job of the last phase runs: far longer than the round trips that find a free worker. */
 const probeJobMs = 3_000;
 
 /** The result of a run. */
@@ -176,7 +179,8 @@ function probe(cluster: Cluster): void {
   const calls = (["publish", "live", "request", "ask"] as const).map((kind): Call => ({ kind, allowAlone: true }));
   for (const { number } of survivors) cluster.sendCommand(number, { do: "calls", stages: [calls] });
   const times = survivors.reduce((sum, { slot }) => sum + slot.concurrency, 0);
-  // The answers show that no connection still waits for a retransmission, which would look like a lost slot.
+  // The `ask` comes first, to show that no connection still waits for a retransmission. A job that was held up by one
+  // would look like a leaked worker slot.
   const stages = [[{ kind: "ask" }], [{ kind: "job", times, waitMs: probeJobMs }]] as const;
   cluster.sendCommand(survivors.find(({ slot }) => !slot.isBystander)!.number, { do: "calls", stages });
 }

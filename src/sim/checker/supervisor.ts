@@ -8,7 +8,7 @@ const restartMs = 300;
 /** How often the supervisor looks for processes that have exited. */
 const pollMs = 50;
 
-/** The supervisor of one run. */
+/** Starts and ends the processes of one run, and begins and ends its outages. */
 export class Supervisor {
   readonly #cluster: Cluster;
   readonly #steps: Step[];
@@ -79,7 +79,10 @@ export class Supervisor {
     }
   }
 
-  /** A slot that has swapped its volume, or that mounts one from another network, waits until that is unused. */
+  /**
+   * Whether a slot must wait until its volume is unused. That applies to a swapped volume, and to one from another
+   * network.
+   */
   #awaitsVolume(slot: number): boolean {
     const { plan, processes } = this.#cluster.history;
     const volume = this.#volumes[slot]!;

@@ -27,7 +27,7 @@ const port = 5_000;
 export interface SimulatedReport extends CheckReport {
   /** A hash of all inputs of all cores. Equal hashes mean equal runs. */
   readonly hash: string;
-  /** As in the report of a scenario. */
+  /** The counts that the report of a scenario has too. */
   readonly counts: { readonly events: number; readonly delivered: number; readonly duplicates: number };
 }
 

@@ -25,8 +25,9 @@ export interface VirtualHostOptions
 }
 
 /**
- * `compute` moves the clock of this process ahead of the network's. When its microtasks have run, the process is frozen
- * until the network has caught up. So handlers use up their slices, and delay probes and timers, as real ones do.
+ * Runs one application on a virtual peer. `compute` moves the clock of this process ahead of the network's. When its
+ * microtasks have run, the process is frozen until the network has caught up. So handlers use up their time slices, and
+ * delay probes and timers, as real ones do.
  */
 export class VirtualHost implements Host {
   readonly number: number;
@@ -49,7 +50,7 @@ export class VirtualHost implements Host {
   #seenAheadMs: number;
   #busyUntil = 0;
   #mustExit = false;
-  /** Whether it has read its sockets since {@link endTurn}. */
+  /** Whether the process has read its sockets since {@link endTurn}. */
   #hasRead = true;
 
   constructor(network: VirtualNetwork<AnyMessage>, options: VirtualHostOptions) {
@@ -77,7 +78,7 @@ export class VirtualHost implements Host {
     this.virtual.events.hold();
   }
 
-  /** When it needs the next {@link turn}, unless the network has an input for it before. */
+  /** When the process needs its next {@link turn}, unless the network has an input for it before. */
   get dueAt(): number {
     if (this.isStopped) return Number.POSITIVE_INFINITY;
     if (this.#busyUntil > this.#network.now) return this.#busyUntil;
@@ -121,7 +122,10 @@ export class VirtualHost implements Host {
     this.#commands.push(command);
   }
 
-  /** Freezes, thaws or ends the process. Only while no microtask is pending: a real process never stops between two. */
+  /**
+   * Freezes, thaws or ends the process. Call it only while no microtask is pending, because a real process never stops
+   * between two microtasks.
+   */
   sync(): void {
     if (this.#mustExit && !this.hasExited) {
       this.hasExited = true;
@@ -133,7 +137,10 @@ export class VirtualHost implements Host {
     this.#hasRead ||= !this.#isBlocked;
   }
 
-  /** Call it before time passes. Data that has found a receive buffer full then moves, but only for the next turn. */
+  /**
+   * Ends a turn of the event loop, before time passes. Data that waited for a full receive buffer now moves into it,
+   * and is read in the next turn.
+   */
   endTurn(): void {
     if (this.#hasRead) this.#network.reportTurn(this.virtual.process, this.#isBlocked);
     this.#hasRead = !this.#isBlocked;

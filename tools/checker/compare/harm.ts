@@ -7,13 +7,16 @@ import { isSuccess, jobsOf } from "../queues/jobs.js";
 /** The kinds of harm. `docs/internals/checker.md` defines each. */
 export const measures = ["failedCalls", "gaps", "lostMessages", "falseDeaths", "repeatedJobs", "lostJobs"] as const;
 
-/** One of the {@link measures}. */
+/** The name of one kind of harm. */
 export type Measure = (typeof measures)[number];
 
 /** The counts of one run, or of several. */
 export type Harm = Readonly<Record<Measure, number>>;
 
-/** Undefined if the run has stalled or crashed before its shutdown, because it would then seem to have done less harm. */
+/**
+ * Counts the harm in a run. Undefined if the run has stalled or crashed before its shutdown, because it would then seem
+ * to have done less harm.
+ */
 export function harmOf(history: History): Harm | undefined {
   const { plan, phases, failures, processes } = history;
   if (phases.shutdown === undefined || failures.length > 0) return undefined;
@@ -31,7 +34,7 @@ export function harmOf(history: History): Harm | undefined {
   };
 }
 
-/** An error that the handler's script asks for is the right result. */
+/** Whether a call was rejected, other than with the error that its handler's script asks for. */
 function hasFailed({ plan, settled }: CallRecord): boolean {
   return settled !== undefined && settled.code !== "resolved" && settled.code !== modelOf(plan).outcome;
 }
@@ -41,7 +44,7 @@ function isFalseDeath({ byName }: History, line: LineOf): boolean {
   return subject !== undefined && isBefore(line, subject.ending);
 }
 
-/** The processes that have listened from before a confirmed message until the shutdown, and have not got it. */
+/** The processes that have missed a confirmed message, although they listened from before it until the shutdown. */
 function readersWithout({ processes, phases }: History, { plan, called, settled, runs }: CallRecord): ProcessRecord[] {
   if (!isKind(plan, ...messageKinds) || settled?.code !== "resolved") return [];
   return processes.filter(

@@ -10,15 +10,15 @@ import type { DirectorySlot } from "./plan.js";
 
 /** A job with a key stays for the whole run, so that the key acts as a register. */
 const parkedMs = 86_400_000;
-/** So that no series of kills moves a job to the failed list. */
+/** High enough that no series of kills moves a job to the failed list. */
 const maxCrashes = 1_000;
 
-/** The queue of a call. */
+/** The name of the queue that a call uses. */
 export function queueOf({ topic = "mail" }: Call): string {
   return topic;
 }
 
-/** Adds, reads, removes and runs jobs, as far as its slot says. */
+/** Adds, reads, removes and runs jobs. The process's slot says which of these it does. */
 export class DirectoryApp implements Application {
   readonly #peer: Peer;
   readonly #host: Host;
@@ -29,7 +29,7 @@ export class DirectoryApp implements Application {
   #count = 0;
   #isStopped = false;
 
-  /** Call it when the peer has joined. */
+  /** The peer must have joined its network. */
   constructor(peer: Peer, host: Host, slot: DirectorySlot) {
     this.#peer = peer;
     this.#host = host;
@@ -122,7 +122,7 @@ export class DirectoryApp implements Application {
     this.#host.exit();
   }
 
-  /** It sends nothing, because traffic could wake a queue that has stalled. */
+  /** Reads only local state, because a request could wake a queue that has stalled, and so hide the bug. */
   #report(): void {
     const unused = { members: [], owner: undefined, latest: {}, presence: [], presenceByChanges: [], inUse: {} };
     this.#host.record({ event: "state", ...unused, queues: localQueues(this.#peer) });

@@ -13,7 +13,7 @@ import { type StartApp, VirtualCluster } from "../../../src/sim/checker/virtual-
 import { VirtualHost, type VirtualHostOptions } from "../../../src/sim/checker/virtual-host.js";
 import { type DirectoryPlan, defaultMaxPauseMs, directoryOf } from "./plan.js";
 
-/** The ports of processes that were given none. */
+/** Before a deployment grows, its processes are given no port, and listen on one above this. */
 const ephemeralPortMin = 40_000;
 
 const hooksOf = (peer: Peer): ExtensionHooks => Reflect.get(peer, extensionKey);
@@ -22,7 +22,7 @@ const hooksOf = (peer: Peer): ExtensionHooks => Reflect.get(peer, extensionKey);
 export class DirectoryCluster extends VirtualCluster {
   readonly volumes: readonly VirtualVolume[];
   readonly #plan: DirectoryPlan;
-  /** By the number of the process. */
+  /** Each process's view of its directory, by the number of the process. */
   readonly #directories = new Map<number, VirtualDirectory>();
   readonly #addressesBySecret = { generated: new Set<Address>(), given: new Set<Address>() };
   readonly #deletions = new Set<Outage>();

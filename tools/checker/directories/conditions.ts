@@ -1,4 +1,7 @@
-/** What the faults of a history explain. All of it follows from the faults and the disks, not from the queues' reports. */
+/**
+ * What the faults of a history explain. It follows from the faults and the disks alone, because a queue with a bug may
+ * also report its own state wrongly.
+ */
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
 import { type DirectoryPlan, defaultMaxPauseMs, directoryOf } from "./plan.js";
 
@@ -19,12 +22,12 @@ export const checkIntervalMs = 2_000;
 const retryMaxMs = 10_000;
 /** After a partition, the replicas have this long to merge, once TCP has recovered. */
 const mergeMs = 10_000;
-/** See `src/core/maps/bootstrap.ts`. */
+/** How long the initial sync looks for further neighbors. See `src/core/maps/bootstrap.ts`. */
 const searchMs = 2_000;
 
 const never = Number.POSITIVE_INFINITY;
 
-/** The plan of a history of this workload. */
+/** The history's plan, with the type that it has in this workload. */
 export function planOf({ plan }: History): DirectoryPlan {
   return plan as DirectoryPlan;
 }
@@ -34,7 +37,7 @@ export function promptMs(history: History): number {
   return 1_000 + 6 * Math.max(...planOf(history).directories);
 }
 
-/** The processes of a directory. */
+/** All processes that have used a directory, including those that have ended. */
 export function processesIn({ processes }: History, directory: number): ProcessRecord[] {
   return processes.filter(({ slot }) => directoryOf(slot) === directory);
 }
@@ -49,7 +52,7 @@ export function diskLinesOf(history: History, directory: number): LineOf<"disk" 
   );
 }
 
-/** Who has had the lock of a directory, in order. */
+/** The holders of a directory's lock, in order. */
 export function tenuresOf(history: History, directory: number): Tenure[] {
   const byName = new Map<string | undefined, ProcessRecord>();
   const tenures: Tenure[] = [];
@@ -63,14 +66,15 @@ export function tenuresOf(history: History, directory: number): Tenure[] {
   return tenures;
 }
 
-/** The tenures of all directories. */
+/** The holders of the locks of all directories, one directory after the other. */
 export function allTenures(history: History): Tenure[] {
   return planOf(history).directories.flatMap((_syncMs, directory) => tenuresOf(history, directory));
 }
 
 /**
- * A process that starts in a deleted directory can't know that another has its jobs. It serves empty queues, like a side
- * of a partition, until the holder has taken the lock back and both have noticed that.
+ * The times in which a deleted directory has had two holders. A process that starts there can't know that another has
+ * the jobs. It serves empty queues, like a side of a partition, until the earlier holder has taken the lock back and
+ * both have noticed.
  */
 export function splitsOf(history: History): Span[] {
   return planOf(history).directories.flatMap((_syncMs, directory) =>
@@ -79,7 +83,7 @@ export function splitsOf(history: History): Span[] {
       if (deletion === undefined) return [];
       const since = tenures.slice(tenures.indexOf(deletion) + 1, index + 1);
       const areNew = since.every(({ holder }) => isBefore(deletion.to, holder.spawned));
-      // Without a later tenure of that holder, nobody else has had the jobs.
+      // Unless the earlier holder takes the lock back, only the new one has served the queues, which is no split.
       const isTakenBack = tenures.slice(index).some(({ holder }) => holder === deletion.holder);
       return areNew && isTakenBack ? [[from.at, to.at + checkIntervalMs + promptMs(history)]] : [];
     }),
@@ -122,7 +126,10 @@ export function outagesOf({ outages }: History, ...kinds: ("partition" | "full-d
   });
 }
 
-/** From the first process with peers until the last one without has exited, and the directories have merged. */
+/**
+ * The time in which a deployment grows: from the first process with peers until the last one without peers has exited,
+ * and the directories have merged.
+ */
 export function growthOf(history: History): Span[] {
   const { growth } = planOf(history);
   if (growth === undefined) return [];
@@ -137,7 +144,7 @@ export function changesOf({ processes }: History): Span[] {
   );
 }
 
-/** When fewer directories have had a process that stays than a call needs copies. */
+/** The times in which calls can't get their copies, because too few directories have a process that is not ending. */
 function shortagesOf(history: History): Span[] {
   const { directories, growth } = planOf(history);
   const times = history.processes.flatMap(({ started, ending }) => [started?.at ?? 0, ending?.at ?? 0]);
@@ -154,8 +161,9 @@ function shortagesOf(history: History): Span[] {
 }
 
 /**
- * Processes that start together, with no earlier one to copy the shared maps from, first look for further neighbors.
- * One that has neither peers nor a running process in its directory has nothing to look for.
+ * The times in which a process waits for the initial sync. Processes that start together, with no earlier one to copy
+ * the shared maps from, first look for further neighbors. A process with neither peers nor another running process in
+ * its directory does not wait.
  */
 function searchesOf(history: History): Span[] {
   const { contacts, growth } = planOf(history);
@@ -175,7 +183,7 @@ function searchesOf(history: History): Span[] {
   return spans;
 }
 
-/** When no call needs to succeed, whichever process makes it. */
+/** The times in which no call needs to succeed, whichever process makes it. */
 export function disruptionsOf(history: History): Span[] {
   return [
     ...outagesOf(history, "partition", "full-disk", "delete"),
@@ -185,12 +193,12 @@ export function disruptionsOf(history: History): Span[] {
   ];
 }
 
-/** Whether any of the spans touches another. */
+/** Whether any of the spans touches the given one. */
 export function overlaps(spans: readonly Span[], [fromMs, toMs]: Span): boolean {
   return spans.some(([startMs, endMs]) => startMs <= toMs && endMs >= fromMs);
 }
 
-/** The longest part of a span that none of the others touches, in milliseconds. */
+/** The longest part of a span that no disturbance touches, in milliseconds. */
 export function longestCalmMs(disturbances: readonly Span[], [fromMs, toMs]: Span): number {
   let [longestMs, sinceMs] = [0, fromMs];
   for (const [startMs, endMs] of disturbances.toSorted((one, other) => one[0] - other[0])) {

@@ -3,14 +3,14 @@ import type { Dice } from "../../../src/sim/checker/dice.js";
 import type { Call, Step } from "../../../src/sim/checker/plan.js";
 import { type DirectorySlot, directoryOf } from "./plan.js";
 
-/** The slots and steps so far. */
+/** Collects the slots and steps of one plan. */
 export class Draft {
   readonly dice: Dice;
   readonly slots: DirectorySlot[] = [];
   readonly steps: Step[] = [];
-  /** The slots of the long-running processes that have not retired. */
+  /** The slots of the *services*: long-running processes that have not retired. */
   readonly services: number[] = [];
-  /** The queues that all of those open. Each has one of its own too, and scripts have `chores`. */
+  /** The queues that all services open. A service may also have one of its own, and scripts use `chores`. */
   readonly #queues: readonly string[];
 
   constructor(dice: Dice) {
@@ -18,7 +18,7 @@ export class Draft {
     this.#queues = dice.oneIn(3) ? ["mail", "reports"] : ["mail"];
   }
 
-  /** The services of a directory. */
+  /** The slots of the services that use a directory. */
   servicesIn(directory: number): number[] {
     return this.services.filter((slot) => directoryOf(this.slots[slot]!) === directory);
   }

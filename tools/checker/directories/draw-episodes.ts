@@ -2,7 +2,7 @@
 import type { Draft } from "./draft.js";
 import { defaultMaxPauseMs, directoryOf } from "./plan.js";
 
-/** Adds its steps for one directory, from a time on. @returns how long it lasts, in milliseconds */
+/** Adds the steps of one fault or operation in one directory. @returns how long it lasts, in milliseconds */
 export type Episode = (draft: Draft, directory: number, atMs: number) => number;
 
 /** A deleted directory has been written again after this long. Until then, its holder has the only copy. */
@@ -50,7 +50,7 @@ const scripts: Episode = (draft, directory, atMs) => {
   return 7_000;
 };
 
-/** A process stalls for less or more than its pause. Meanwhile a script may start, or another process may be killed. */
+/** A process stalls for less or more than its `maxPauseMs`. Meanwhile a script may start, or a process be killed. */
 const freeze: Episode = (draft, directory, atMs) => {
   const { dice, steps, slots } = draft;
   const services = draft.servicesIn(directory);
@@ -65,7 +65,7 @@ const freeze: Episode = (draft, directory, atMs) => {
   if (dice.oneIn(4)) draft.addScript(directory, atMs + dice.between(0, forMs));
   if (dice.oneIn(4))
     steps.push({ atMs: atMs + dice.between(0, forMs), slot: dice.pick(services), do: "crash", downMs: 500 });
-  // These calls are waiting when it wakes.
+  // These calls are waiting when the process wakes.
   steps.push({ atMs: atMs + forMs - 1, slot, do: "calls", stages: [[{ kind: "add" }, { kind: "get", key: "a" }]] });
   return forMs + 2_000;
 };
@@ -107,7 +107,7 @@ const partition: Episode = (draft, directory, atMs) => {
   return 2 * forMs + 5_000;
 };
 
-/** What can happen to one directory. */
+/** The episodes of a plan with one directory. Those that should come more often are listed twice. */
 export const localEpisodes: readonly Episode[] = [
   endings,
   endings,
@@ -120,5 +120,5 @@ export const localEpisodes: readonly Episode[] = [
   deletion,
 ];
 
-/** What can happen to three. */
+/** The episodes of a plan with three directories. */
 export const networkEpisodes: readonly Episode[] = [...localEpisodes, partition, partition];

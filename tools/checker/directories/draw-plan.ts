@@ -56,7 +56,7 @@ function grow(draft: Draft, atMs: number): number {
   for (const [index, slot] of draft.servicesIn(0).entries())
     steps.push({ atMs: firstMs + index * gapMs, slot, do: "drain", downMs: 0 });
   draft.addCalls(20, settleMs, atMs - 2_000);
-  // Until they have met the first directory, the new ones are a queue of their own, which knows none of its keys.
+  // These calls use no keys: until the new directories have met the first, they form a separate queue without its keys.
   draft.addCalls(12, atMs - 2_000, atMs + settleMs, false);
   return atMs + 4 * settleMs;
 }

@@ -1,4 +1,4 @@
-/** Checks of who holds a directory's files, read from what the processes have done on its disk. */
+/** Checks of which process holds a directory's files, based on what the processes have done on its disk. */
 import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
 import { queueOf } from "./app.js";
@@ -53,7 +53,7 @@ function hasWorker({ slot, calls }: ProcessRecord, atMs: number): boolean {
   return slot.concurrency > 0 || calls.some(({ plan, called }) => plan.kind === "reload" && called.at <= atMs);
 }
 
-/** Once another process has read a file, the earlier one gets no write acknowledged, because nobody would read that. */
+/** Once another process has read a file, no write of the earlier holder is acknowledged, because it would be lost. */
 export function* writesAreRead(history: History): Iterable<Violation> {
   for (const directory of planOf(history).directories.keys()) {
     const readers = new Map<string, FileLine>();
@@ -68,8 +68,8 @@ export function* writesAreRead(history: History): Iterable<Violation> {
 }
 
 /**
- * Two processes have one file open only if the first has outlasted its pause, or the directory was deleted. The first
- * then closes it at its next check.
+ * Two processes have one file open only if the first has outlasted its `maxPauseMs`, or the directory was deleted. The
+ * first then closes the file at its next check.
  */
 export function* oneProcessHoldsAFile(history: History): Iterable<Violation> {
   const deletions = outagesOf(history, "delete");
@@ -94,7 +94,10 @@ export function* oneProcessHoldsAFile(history: History): Iterable<Violation> {
   }
 }
 
-/** A holder loses the lock only by leaving, by outlasting its pause, or to a long-running process without workers. */
+/**
+ * A holder loses the lock only by leaving, by outlasting its `maxPauseMs`, or as a worker to a long-running process
+ * without workers.
+ */
 export function* movesHaveCauses(history: History): Iterable<Violation> {
   const deletions = outagesOf(history, "delete");
   for (const directory of planOf(history).directories.keys()) {
@@ -137,7 +140,7 @@ export function* locksAreTaken(history: History): Iterable<Violation> {
 /** A call that no outage affects ends within the time of a takeover, counted from the last start or exit. */
 export function* callsResume(history: History): Iterable<Violation> {
   const { last } = history;
-  // The stall of a process that neither calls nor holds delays nobody.
+  // A stalled process delays the calls of others only if it holds the files.
   const stalls = allTenures(history).flatMap((tenure) =>
     freezesOf(history, tenure.holder).filter((span) => overlaps([spanOf(tenure, last)], span)),
   );
@@ -168,7 +171,10 @@ export function* callsResume(history: History): Iterable<Violation> {
   }
 }
 
-/** Each directory has the best holder, and that has a file open for each queue that is open or has a file anywhere. */
+/**
+ * Each directory has a holder, which is a process without workers if there is one. It stores every queue that is open
+ * or has accepted a job.
+ */
 export function* filesAreHeld(history: History): Iterable<Violation> {
   const { last, survivors } = history;
   const accepted = [...history.calls.values()].filter(({ settled }) => settled?.job !== undefined);

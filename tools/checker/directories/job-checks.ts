@@ -44,7 +44,7 @@ export function* queuesFinish({ survivors }: History): Iterable<Violation> {
   }
 }
 
-/** When a process was killed or closed without a drain, or has outlasted its pause. */
+/** The times in which a process was being killed or closed without a drain, or has outlasted its `maxPauseMs`. */
 function failuresOf(history: History, process: ProcessRecord): Span[] {
   const { ending, killed, closed, exited = history.last } = process;
   const isAbrupt = killed !== undefined || ending?.how === "close" || (closed && closed.code !== "resolved");
@@ -105,7 +105,9 @@ export function* keysAreRegisters(history: History): Iterable<Violation> {
   }
 }
 
-/** A call fails only with `timeout`, whose wait `prompt takeover` judges, or with `closed` as its process ends. */
+/**
+ * A call fails only with `timeout`, or with `closed` as its process ends. `callsResume` checks the cause of a timeout.
+ */
 export function* errorsHaveCauses(history: History): Iterable<Violation> {
   for (const { name, caller, called, settled } of history.calls.values()) {
     if (settled === undefined || settled.code === "resolved" || settled.code === "timeout") continue;

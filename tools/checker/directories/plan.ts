@@ -5,9 +5,9 @@ import type { Call, Plan, Slot } from "../../../src/sim/checker/plan.js";
 export interface DirectorySlot extends Slot {
   /** The number of its machine's data directory. Default: 0. */
   readonly directory?: number;
-  /** The queues that it opens at its start, and runs the jobs of if it has a `concurrency`. A call opens any other. */
+  /** The queues that the process opens at its start, and works on if it has a `concurrency`. A call opens any other. */
   readonly queues?: readonly string[];
-  /** Makes it a script: the calls that it awaits one by one before it ends. */
+  /** Makes the process a script, which awaits these calls one by one and then ends. */
   readonly script?: readonly Call[];
 }
 
@@ -20,7 +20,7 @@ export interface DirectoryPlan extends Plan {
   readonly growth?: { readonly atMs: number; readonly changesSecret: boolean };
 }
 
-/** The default of a peer with a data directory. */
+/** The default `maxPauseMs` of a peer with a data directory. */
 export const defaultMaxPauseMs = 30_000;
 
 /** Whether a plan belongs to this workload. */

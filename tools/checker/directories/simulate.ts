@@ -25,7 +25,10 @@ import {
 } from "./job-checks.js";
 import type { DirectoryPlan } from "./plan.js";
 
-/** The files must find a holder before any process asks for their queues. Then each queue gets a worker, and each key a read. */
+/**
+ * First the files must find a holder, before any process asks for their queues. Then each queue gets a worker, and each
+ * key is read.
+ */
 function recovery(cluster: Cluster, eventually: Eventually): Phase[] {
   const { history } = cluster;
   return [

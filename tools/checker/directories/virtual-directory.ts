@@ -12,7 +12,7 @@ export interface VirtualDirectoryUser extends VolumeUser {
   meet(stranger: Contact): void;
 }
 
-/** See {@link DataDirectory}. */
+/** The lock, the sockets and the process list of a {@link VirtualVolume}, as one process sees them. */
 export class VirtualDirectory implements DataDirectory {
   readonly path: string;
   readonly self: string;
@@ -33,7 +33,7 @@ export class VirtualDirectory implements DataDirectory {
     this.#user = user;
   }
 
-  /** Lists this process. @returns the peers to join through */
+  /** Adds this process to the directory's list. @returns the peers to join through */
   enter(): Contact[] {
     this.#list();
     this.#user.record({ did: "enter", name: this.self });
@@ -73,7 +73,7 @@ export class VirtualDirectory implements DataDirectory {
     const later = (code: () => void): void => void this.#user.sleep(1).then(() => isWanted && code());
     const socket = this.#volume.sockets.get(process);
     if (socket === undefined) later(() => listener.onClose(true));
-    // The end of an open connection does not say why. Only the next attempt is refused.
+    // A connection that closes does not show whether its process has ended. Only a refused attempt does.
     socket?.accept({
       answer: () => later(() => listener.onAnswer?.()),
       close: () => later(() => listener.onClose(false)),
@@ -115,7 +115,7 @@ export class VirtualDirectory implements DataDirectory {
     this.#listeners.push(listener);
   }
 
-  /** The peer has ended, and removes its entry. */
+  /** Ends gracefully, and removes this process from the directory's list. */
   close(): void {
     this.kill();
     this.#volume.processes.delete(this.self);

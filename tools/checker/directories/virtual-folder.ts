@@ -28,7 +28,7 @@ class VirtualQueueFile implements LockedStorage, StoredFile {
     this.#queue = queue;
   }
 
-  /** Only holders of the directory lock these files, and their successors need no preview. */
+  /** Returns nothing: only the directory's holder locks these files, so no process waits for another's lock on one. */
   async peek(): Promise<undefined> {
     return undefined;
   }

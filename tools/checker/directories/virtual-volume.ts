@@ -5,12 +5,12 @@ import type { DiskEvent } from "../../../src/sim/checker/lines.js";
 
 /** The event loop of one process. */
 export interface VolumeUser {
-  /** It does not resolve while the process is frozen, or after its death. */
+  /** The promise does not resolve while the process is frozen, or after its death. */
   sleep(forMs: number): Promise<void>;
   record(event: DiskEvent): void;
 }
 
-/** What a process tells the others of itself. */
+/** A process's entry in the list of its directory. */
 export interface ListedProcess {
   readonly contact: Contact;
   readonly maxPauseMs: number;
@@ -36,17 +36,17 @@ export interface Inode {
   readonly chunks: Uint8Array[];
 }
 
-/** One directory. */
+/** One directory, with its lock, its process list, its sockets and the files of its queues. */
 export class VirtualVolume {
   readonly path: string;
-  /** How long a sync takes, and reading a file. */
+  /** How long it takes to sync or to read a file. */
   readonly syncMs: number;
   isFull = false;
   readonly processes = new Map<string, ListedProcess>();
   readonly sockets = new Map<string, ProcessSocket>();
-  /** By queue. */
+  /** The files, by the name of their queue. */
   readonly files = new Map<string, Inode>();
-  /** By queue, the handle that has created the lock file. It stays when its process is killed. */
+  /** By queue, the handle that has created the lock file. The lock file stays when its process is killed. */
   readonly fileLocks = new Map<string, object>();
   #lock: DirectoryLock = { generation: "1", holder: undefined };
 

@@ -18,7 +18,7 @@ export interface QueueLibrary<File> {
   localQueues(peer: Peer): LocalQueue[];
 }
 
-/** Produces, stores and runs jobs, as far as its slot says. */
+/** Adds, stores and runs jobs. The process's slot says which of these it does. */
 export class QueueApp<File> implements Application {
   readonly #peer: Peer;
   readonly #host: Host;
@@ -31,7 +31,7 @@ export class QueueApp<File> implements Application {
   /** In the simulator, the current microtasks still run after a kill. */
   #isKilled = false;
 
-  /** Call it when the peer has joined. */
+  /** The peer must have joined its network. */
   constructor(
     peer: Peer,
     host: Host,
@@ -85,7 +85,7 @@ export class QueueApp<File> implements Application {
     else void this.#shutDown(command.do);
   }
 
-  /** A volume that is still in use may be refused. The application then tries again until it is told to stop. */
+  /** Opening fails while another process uses the volume. The application then retries until it is told to stop. */
   async #open(open: () => Promise<Queue>, mayBeInUse: boolean): Promise<Queue | undefined> {
     do {
       try {
@@ -98,7 +98,10 @@ export class QueueApp<File> implements Application {
     return undefined;
   }
 
-  /** One bystander may leave a paused queue with a job on its volume in another network, and another may mount that. */
+  /**
+   * A foreign bystander leaves a paused queue with one job on its volume. A bystander that mounts such a volume tries
+   * to open the file, and records `adopted` if that succeeds.
+   */
   async #strayFrom({ isForeign, volume }: Slot, open: () => Promise<Queue>): Promise<undefined> {
     if (isForeign) {
       const queue = await open();
@@ -150,7 +153,7 @@ export class QueueApp<File> implements Application {
     if (signal.aborted) host.record({ event: "threw", run, isAborted: true });
     else host.record({ event: attempt <= throws || refuses ? "threw" : "returned", run });
     signal.throwIfAborted();
-    // A stack is stored with the job, and a real one has the paths of this machine, on which no history may depend.
+    // A job's stack is stored with it. A real stack has file paths, which would make histories differ between machines.
     const stack = "Error\n    at handler";
     if (attempt <= throws) throw Object.assign(new Error(`error of run ${run}`), { stack });
     if (refuses) throw Object.assign(new host.AnswerError(`error of run ${run}`), { stack });
@@ -168,7 +171,7 @@ export class QueueApp<File> implements Application {
     return schedule.clockMs();
   }
 
-  /** It sends nothing, because traffic could wake a queue that has stalled. */
+  /** Reads only local state, because a request could wake a queue that has stalled, and so hide the bug. */
   #snapshot(): Snapshot {
     const owner = this.#peer.owner("leader");
     return {

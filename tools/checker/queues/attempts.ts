@@ -18,9 +18,9 @@ import { auditOf, isSuccess, type JobRecord, jobsOf, mayActBetween } from "./job
 import { mayBeContested } from "./keys.js";
 import { isSingleServer } from "./model/periods.js";
 
-/** The least that jitter leaves of a backoff. */
+/** Jitter shortens a backoff to this share at most. */
 const jitterMin = 0.75;
-/** The documented default of the option. */
+/** The documented default of the option `maxCrashes`. */
 const maxCrashes = 5;
 
 /** Consecutive runs of a job, where the leader that started the second must have known of the first. */
@@ -35,7 +35,7 @@ function* informedPairs(history: History): Iterable<readonly [JobRecord, Handler
         mayHaveForgotten(history, run.began, next.began.at)
       )
         continue;
-      // A worker that leaves while no replica runs has nobody to give its result to.
+      // A worker that leaves while no replica runs can't report its result.
       const { closed } = run.process;
       if (
         isBefore(closed, next.began) &&
@@ -122,7 +122,7 @@ export function* attemptsCount(history: History): Iterable<Violation> {
       mayHaveDiverged(history, began.at, last.at)
     )
       continue;
-    // Any other crash, also by another poison job, may take a leader and its count together with the worker.
+    // A crash with another cause, such as another poison job, may kill the worker and the leader with its count.
     const isVictim = (one: ProcessRecord): boolean =>
       one.ending!.how === "poison" && one.runs.every((run) => run.call === call || !run.call.plan.crashes);
     if (!hadEnding(history, began.at, last.at, (one) => endedAbruptly(one) && !isVictim(one)))
@@ -130,7 +130,10 @@ export function* attemptsCount(history: History): Iterable<Violation> {
   }
 }
 
-/** A merge sets a job aside if its completion may be forgotten, or if another leader has given its key to another job. */
+/**
+ * Whether a job may rightly be doubtful. A merge marks it so if its completion record may have expired, or if another
+ * leader has given its key to another job.
+ */
 function mayBeDoubtful(history: History, { plan, called, settled }: CallRecord, audit: LineOf): boolean {
   if (history.outages.some(({ outage }) => outage.do === "skip")) return true;
   const key = plan.key ?? plan.dedupeKey;

@@ -1,6 +1,6 @@
 /**
- * A worker that claims its jobs and says where each goes, as the BullMQ backend does. The public API has no such worker.
- * It follows the retry policy of assigned jobs, so that the same checks apply to both.
+ * A worker that claims its jobs and chooses their next state, as the BullMQ backend does. The public API has no such
+ * worker. It follows the retry policy of assigned jobs, so that the same checks apply to both.
  */
 import type { Peer } from "../../../src/api/peer.js";
 import type { Endpoint } from "../../../src/queue/endpoint.js";
@@ -16,7 +16,7 @@ import type { Labelled } from "../../../src/sim/checker/payloads.js";
 
 /** A job fails when it has lost more claims than this. */
 export const stallsMax = 2;
-/** The error of such a job. */
+/** The error of a job that has lost more than {@link stallsMax} claims. */
 export const stalledError = "stalled too often";
 const leaseMs = 30_000;
 
@@ -26,7 +26,7 @@ export type Attempt = Labelled & Pick<Job, "id" | "key" | "attempt" | "signal">;
 type Handler = (attempt: Attempt) => Promise<string>;
 type Verdict = readonly [Destination, AttributeValues];
 
-/** The claimer of one process. */
+/** Claims and runs jobs in one process. The queue must be open before it is constructed. */
 export class ClaimingWorker {
   readonly #peer: Peer;
   readonly #host: Host;
@@ -37,7 +37,6 @@ export class ClaimingWorker {
   #state: "working" | "draining" | "closed" = "working";
   #tokens = 0;
 
-  /** The queue must be open. */
   constructor(peer: Peer, host: Host, settings: QueueSettings, handler: Handler) {
     this.#peer = peer;
     this.#host = host;

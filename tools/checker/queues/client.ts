@@ -26,7 +26,7 @@ export function isLastAttempt({ call: { plan }, began }: HandlerRun): boolean {
   return began.attempt === retriesOf(plan).attempts || (plan.refuses === true && began.attempt! > (plan.throws ?? 0));
 }
 
-/** The inverse of what `schedule` makes of a plan's `everyMs`. */
+/** The `everyMs` of the call that has made a schedule, also if it was given as a cron expression. */
 function intervalMsOf({ everyMs, cron }: ScheduleInfo): number {
   return everyMs ?? 1_000 * Number.parseInt(cron!.slice("*/".length), 10);
 }
@@ -53,7 +53,7 @@ export class QueueClient {
     this.#context = context;
   }
 
-  /** An application stops its own sources of work before it shuts down. */
+  /** Makes no further calls, as an application stops its own sources of work before it shuts down. */
   stop(): void {
     this.#isStopped = true;
   }

@@ -12,8 +12,9 @@ export function skewMs({ plan }: History): number {
 }
 
 /**
- * How much a wait between two times may fall short. A lone replica can't tell a step forward from a sleep, so its steps
- * count. But one that started with its clock behind has made up for that, and must not count the correction as well.
+ * By how much clock errors may shorten a wait between two times. A lone replica can't tell a step forward from a sleep,
+ * so the steps of its clock count. The exception is a replica that restarted with its clock behind: it has made up for
+ * that error at its start, so the later correction must not shorten a wait.
  */
 export function earlinessMs(history: History, fromMs: number, toMs: number): number {
   let totalMs = skewMs(history);

@@ -20,7 +20,10 @@ import { mayBeTrimmed } from "./retention.js";
 const wrong = (text: string, one: LineOf, other: LineOf): Violation =>
   violation("commands take effect", text, one, other);
 
-/** Whether a run was started by a leader that knew of this resolved call, and was not already on its way. */
+/**
+ * Whether a run has started in spite of a resolved call: its leader must have known of the call, and can't have sent
+ * the job before.
+ */
 export function defies(history: History, { began }: HandlerRun, { called, settled }: CallRecord): boolean {
   const lateMs = began.at - settled!.at - transitMs(history);
   return (
@@ -30,7 +33,7 @@ export function defies(history: History, { began }: HandlerRun, { called, settle
   );
 }
 
-/** A removed job neither starts nor is listed, and a retried one runs again. */
+/** A removed job neither starts nor appears in the failed list, and a retried job runs again. */
 export function* retryAndRemove(history: History): Iterable<Violation> {
   const audit = auditOf(history);
   if (audit === undefined) return;
@@ -129,7 +132,7 @@ function hasCause(history: History, { caller, called }: CallRecord, settled: Lin
   );
 }
 
-/** How many jobs may have needed space during a call. Completed ones must make way, even if they are retained. */
+/** The most jobs that may have counted toward `maxJobs` during a call. Completed jobs never do, even if retained. */
 function unfinishedMax(history: History, called: LineOf, settled: LineOf): number {
   const calls = [...callsOf(history, "add"), ...callsOf(history, "schedule")].filter((call) =>
     isBefore(call.called, settled),

@@ -1,4 +1,7 @@
-/** When a queue's guarantees apply. All of it follows from the faults, and none from what the queue says about itself. */
+/**
+ * The conditions under which a queue's guarantees apply. They follow from the faults alone, because a queue with a bug
+ * may also report its own state wrongly.
+ */
 import {
   areCurrent,
   computedMs,
@@ -63,9 +66,9 @@ export function transitMs({ plan }: History): number {
 }
 
 /**
- * Whether faults between two lines could defeat a queue that keeps all its copies. That takes `copies` losses on
- * different machines, without time for a repair between them. A drain with too few heirs, or a poison job, can be among them, but
- * these alone must never take the last copy.
+ * Whether the faults between two lines could destroy a job even in a correct queue. That takes `copies` losses on
+ * different machines, without time for a repair between them. A drain with too few remaining replicas or a poison job
+ * can be among those losses, but these alone must never take the last copy.
  */
 export function mayHaveLostAllCopies(history: History, from: LineOf, to: LineOf): boolean {
   const copies = copiesOf(history).min;
@@ -104,7 +107,10 @@ export function losesCopy(history: History, process: ProcessRecord): boolean {
   return endedAbruptly(process) || handoverTargetsOf(history, process).length < copiesOf(history).max;
 }
 
-/** A replica that is down may have the only copy in its file, so a repair also needs all files. */
+/**
+ * Whether the queue has had time to replace lost copies between two times. A replica that is down may have the only
+ * copy in its file, so a repair also needs all files.
+ */
 export function hadRepair(history: History, fromMs: number, toMs: number): boolean {
   const copies = copiesOf(history).max;
   for (let atMs = fromMs; atMs + repairMs < toMs; atMs += 250) {
@@ -126,8 +132,8 @@ export function lagBeforeMs(history: History, { at }: LineOf): number {
 }
 
 /**
- * Whether a leader may have lacked something that another had known: there was an outage, or a replica started without
- * one that could tell it everything. A lone replica's intact file tells it everything.
+ * Whether one leader may have lacked what another knew. That needs an outage, or a replica that started without seeing
+ * an earlier one. A lone replica with a file can't diverge, because it reads its whole state from there.
  */
 export function mayHaveDiverged(history: History, fromMs: number, toMs: number): boolean {
   if (hadOutage(history, fromMs, toMs)) return true;
@@ -162,7 +168,8 @@ export function mayHaveForgotten(history: History, from: LineOf, toMs: number): 
   );
   const isTolerated =
     !absent.some(endedAbruptly) || new Set(absent.map(({ slot }) => slot)).size < copiesOf(history).min;
-  // A skip loses no message, so it matters only to what was under way. In release 0.5, it lets old files repeat jobs.
+  // A `skip` loses no message, so it affects only the calls that are under way. In release 0.5 it counts as an outage,
+  // because old files then repeat jobs.
   const withoutSkips = withoutOutages(
     history,
     ({ outage }) => outage.do === "skip" && areCurrent(...history.processes),

@@ -1,4 +1,4 @@
-/** Who has held a job, and what became of each copy. */
+/** Which replicas have held a job, and what became of each copy. */
 
 import { areCurrent, computedMs } from "../../../src/sim/checker/checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
@@ -11,7 +11,7 @@ import { pollMs } from "./watch-holdings.js";
 export interface Copy {
   readonly holder: ProcessRecord;
   readonly from: LineOf;
-  /** When the holder deleted it or exited. Undefined if it still has it. */
+  /** When the holder deleted the job or exited. Undefined if the holder still has the job. */
   readonly until: LineOf<"holds" | "exited"> | undefined;
 }
 
@@ -57,11 +57,14 @@ function isExitExplained(history: History, id: string, copy: Copy, copies: reado
   return !areCurrent(reader) || copies.some((one) => one.holder === reader);
 }
 
-/** A replica that stays is a standby only if the leader and `copies` followers have the job. One that drains needs an heir. */
+/**
+ * Whether a holder was entitled to give up its copy. A replica that stays may do so as a standby, once the leader and
+ * `copies` followers have the job. A draining replica needs only one other holder.
+ */
 function wasPassedOn(history: History, { holder, from, until }: Copy, copies: readonly Copy[]): boolean {
   const atMs = until!.at;
   const marginMs = lagMs(history, atMs - transitMs(history), atMs + transitMs(history));
-  // An outage can hold back the leader's permission for any time.
+  // An outage can delay the leader's permission to drop the copy for any time.
   const [fromMs, toMs] = [
     hadOutage(history, atMs, atMs) ? storedSinceMs(history, holder, from) : atMs - marginMs,
     atMs + marginMs,
@@ -77,7 +80,7 @@ function wasPassedOn(history: History, { holder, from, until }: Copy, copies: re
   return others.length > (isDraining ? 0 : copiesOf(history).min);
 }
 
-/** A process that is stopped between two polls records the jobs that it had before only when it runs again. */
+/** Since when a holder may have had a job. A frozen process records its new jobs only when it runs again. */
 function storedSinceMs({ outages }: History, { spawned }: ProcessRecord, from: LineOf): number {
   const stop = outages.find(
     ({ at, outage }) =>

@@ -8,7 +8,10 @@ import { copiesOf, replicasOf, steadyReplicas, transitMs, wasDisturbed } from ".
 import { callsOf } from "./jobs.js";
 import { withoutOutages } from "./outages.js";
 
-/** A call waits for a second before the replicas are pinged, and a ping for two. The rest is for the election. */
+/**
+ * The time to replace a stalled replica: a call waits 1 s until the replicas are pinged, the ping waits 2 s, and the
+ * rest is for the election.
+ */
 const replacementMs = 3_800;
 
 /** The declared pauses of replicas, apart from those that come close to an outage of another slot. */

@@ -2,7 +2,7 @@
 import type { Dice } from "../../../src/sim/checker/dice.js";
 import type { Call, Slot, Stages, Step } from "../../../src/sim/checker/plan.js";
 
-/** Jobs with random features, and commands. Most of them are close to one of the faults. */
+/** Adds jobs with random options, and calls other methods of the queue. Most calls come just before a fault. */
 export function drawCalls(dice: Dice, slots: readonly Slot[], faults: readonly Step[], mayPoison: boolean): Step[] {
   const { endMs, drawTime } = callTimesOf(dice, faults);
   const step = (stages: Stages, atMs = drawTime()): Step => ({
@@ -18,7 +18,7 @@ export function drawCalls(dice: Dice, slots: readonly Slot[], faults: readonly S
       ...features.filter(() => dice.oneIn(3)).map((feature) => feature(dice)),
     );
   const steps = dice.repeat(4, 12, () => step(dice.repeat(1, 3, () => [drawAdd()])));
-  // These wait in the queue through all faults.
+  // These jobs stay delayed through all faults.
   steps.push(step([[{ kind: "add", times: 3, delayMs: endMs }]], 2_000));
   if (dice.oneIn(25)) steps.push(step([[{ kind: "add", times: 600, delayMs: 3_000 }]]));
   if (dice.oneIn(15)) steps.push(step([[{ kind: "add", times: 8, bytes: 300_000, delayMs: 3_000 }]]));

@@ -1,4 +1,7 @@
-/** Generates the calls that compete for a few keys and registers. Each has its own values, so a read names its writer. */
+/**
+ * Generates the calls that compete for a few keys, the settings and the schedules. Each call writes unique values, so a
+ * read shows which call it has seen.
+ */
 import type { Dice } from "../../../src/sim/checker/dice.js";
 import type { Call } from "../../../src/sim/checker/plan.js";
 import { farMs } from "./client.js";
@@ -7,7 +10,7 @@ import { ampleAttempts } from "./model/job-subjects.js";
 /** More than a page, so that the records of one call travel in several messages. */
 const largeBytes = 300_000;
 
-/** The calls of one plan. */
+/** Makes the calls of one plan, and numbers their values. */
 export class Changes {
   readonly #dice: Dice;
   #count = 0;
@@ -16,7 +19,7 @@ export class Changes {
     this.#dice = dice;
   }
 
-  /** A delay that outlasts the run. */
+  /** A unique delay that outlasts the run. */
   far(): number {
     return ++this.#count * farMs;
   }
@@ -32,7 +35,7 @@ export class Changes {
     };
   }
 
-  /** Changes all three fields. */
+  /** Changes the payload, the priority and the delay. */
   update(key: string, delayMs: number): Call {
     return { kind: "update", key, bytes: 1, priority: ++this.#count, delayMs };
   }
@@ -65,7 +68,7 @@ export class Changes {
     return { kind: "purge", state, ...(dice.oneIn(2) && { limit: 1 }) };
   }
 
-  /** For a plan without other jobs. */
+  /** A call that changes or counts the delayed jobs. The count is predictable only in a plan without other jobs. */
   onBacklog(): Call {
     const dice = this.#dice;
     return dice.pick<Call>([
@@ -75,7 +78,7 @@ export class Changes {
     ]);
   }
 
-  /** The limits are too high to hold a job back. */
+  /** Stores unique limits, which are too high to hold a job back. */
   configure(): Call {
     const limit = 10_000 + ++this.#count;
     return { kind: "configure", settings: { concurrency: limit, rateLimit: { max: limit, perMs: 1_000 } } };

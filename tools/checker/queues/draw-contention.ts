@@ -1,4 +1,4 @@
-/** Generates plans in which several processes change the same keys and registers while leaders fail and return. */
+/** Generates plans in which several processes change the same keys and settings while leaders fail and return. */
 import { Dice } from "../../../src/sim/checker/dice.js";
 import { type Call, isKind, type Plan, type Slot, type Step } from "../../../src/sim/checker/plan.js";
 import { farMs } from "./client.js";
@@ -18,7 +18,7 @@ const keepFailed = { ageMs: 15_000 };
 
 /** What a plan's calls are about. Each topic is left out at random, because one can hide the bugs of another. */
 interface Topics {
-  /** With it, there are no other jobs. */
+  /** Whether all calls add, purge or count delayed jobs. The plan then has no other topic. */
   readonly backlog: boolean;
   readonly purges: boolean;
   readonly expiry: boolean;
@@ -33,12 +33,16 @@ interface Episode {
   readonly atMs: number;
   readonly forMs: number;
   readonly cast: Cast;
-  /** A leader with an unconfirmed change waits for its followers anyway. Only an idle one depends on its lease. */
+  /**
+   * Whether the leader has no calls around the fault. A leader with an unconfirmed change waits for its followers
+   * anyway, so only an idle one depends on its lease.
+   */
   readonly isIdle: boolean;
 }
 
 /**
- * Most plans have three replicas and two copies. Those with four or five and two copies can split.
+ * Most plans have three replicas and two copies. With four or five replicas and two copies, both sides of a partition
+ * can go on.
  *
  * @param isStalling - whether each fault is a stall of the leader, for replicas that will be given `maxPauseMs`
  */
@@ -70,7 +74,7 @@ export function drawContentionPlan(randomSeed: number, { isStalling = false } = 
     const faults = (isStalling ? stall : canSplit && !dice.oneIn(4) ? evenSplit : failover)(dice, cast, forMs);
     script.steps.push(...faults.map((step) => ({ ...step, atMs: atMs + step.atMs })));
     script.play({ number, atMs, forMs, cast, isIdle });
-    // A replica that was left out for a stall goes to the end of the line, like one that restarts.
+    // A replica that restarts, or is left out for a stall, becomes the last in the order of succession.
     const restarted = faults
       .filter((step) => "downMs" in step || (isStalling && count > copies))
       .map(({ slot }) => slot);
@@ -127,7 +131,7 @@ class Script {
     }
     const times = [
       ...dice.repeat(2, 3, () => atMs - dice.between(500, leadMs)),
-      // The fault strikes these between their steps: applying, replicating and replying.
+      // The fault strikes while the leader applies, replicates or answers these calls.
       ...dice.repeat(4, 6, () => atMs - dice.between(-2, cast.callMs)),
       ...dice.repeat(1, 3, () => atMs + dice.between(0, 1_500)),
       ...dice.repeat(3, 5, () => atMs + dice.between(1_500, forMs)),
@@ -141,7 +145,7 @@ class Script {
     if (this.#topics.pause) this.#pause(episode);
   }
 
-  /** A call, which is often followed by a read. Some time out while no leader answers. */
+  /** A call, often followed by a read of its result. Some get a short timeout, which ends while no leader answers. */
   #drawCalls({ number }: Episode): Call[] {
     const [dice, changes] = [this.#dice, this.#changes];
     const { backlog, purges, settings, schedules } = this.#topics;
@@ -155,11 +159,12 @@ class Script {
     return isKind(calls[0]!, calls[1]!.kind) || dice.oneIn(3) ? calls.slice(0, 1) : calls;
   }
 
-  /** The new leader postpones a job that the old one sees become due, and perhaps changes too. */
+  /** The new leader postpones a job that becomes due at the old leader. If contested, the old leader changes it too. */
   #postpone(episode: Episode, isContested: boolean): void {
     const { number, atMs, forMs, cast, isIdle } = episode;
     const [key, changes] = [`postponed-${number}`, this.#changes];
-    // Starting the job would be a change, so an idle leader often has none that becomes due.
+    // Starting a job is a change, after which a leader is no longer idle. So in half of the idle episodes, the job
+    // never becomes due.
     const dueMs = isIdle && this.#dice.oneIn(2) ? changes.far() : this.#dice.between(takeoverMs + 2_000, forMs);
     this.#call(atMs - leadMs, [changes.add(key, { delayMs: leadMs + dueMs })]);
     this.#call(atMs + takeoverMs, [changes.update(key, changes.far())], this.#survivorOf(episode));
@@ -175,7 +180,7 @@ class Script {
     this.#call(atMs + forMs + 2_500, [{ kind: "get", key }]);
   }
 
-  /** The leader fails between the pages of a replacement, and takes the caller along. */
+  /** The leader replaces a job by one of several pages, and fails between the pages. It is also the caller. */
   #replace({ number, atMs, cast }: Episode): void {
     const [key, changes] = [`replaced-${number}`, this.#changes];
     this.#call(atMs - leadMs, [changes.add(key, { delayMs: changes.far() })]);
@@ -183,7 +188,7 @@ class Script {
     this.#call(atMs + takeoverMs, [{ kind: "get", key }]);
   }
 
-  /** The new leader retries a job that the old one sees expire. */
+  /** The new leader retries a failed job while its retention ends at the old leader. */
   #retry(episode: Episode): void {
     const { number, atMs, forMs } = episode;
     const key = `retried-${number}`;
@@ -197,7 +202,7 @@ class Script {
     const dice = this.#dice;
     const { number, atMs, forMs, cast } = episode;
     const afterMs = dice.pick([-leadMs, -dice.between(0, cast.callMs), takeoverMs, takeoverMs]);
-    // Standbys can know only of a pause from before the first split.
+    // With standbys, the first pause comes before the fault, because a standby that is cut off would not learn of it.
     const pauseMs = atMs + (number === 0 && cast.replicas.length > 3 ? -leadMs : afterMs);
     this.#call(atMs - leadMs, [{ kind: "add", times: 2, delayMs: leadMs + dice.between(takeoverMs + 2_000, forMs) }]);
     this.#call(pauseMs, [{ kind: "pause" }], this.#survivorOf(episode));

@@ -1,4 +1,4 @@
-/** Generates the faults that make a leader lose its place, often without knowing it. */
+/** Generates the faults that replace a leader, often without its knowledge. */
 import type { Dice } from "../../../src/sim/checker/dice.js";
 import type { Step } from "../../../src/sim/checker/plan.js";
 
@@ -11,7 +11,7 @@ export interface Cast {
   readonly callMs: number;
 }
 
-/** Returns steps with times from the moment of the fault. The last of them ends after about `forMs`. */
+/** Returns steps whose times count from the fault. The last step ends after about `forMs`. */
 export type Failover = (dice: Dice, cast: Cast, forMs: number) => Step[];
 
 function split(side: readonly number[], { replicas, clients }: Cast, forMs: number): Step[] {
@@ -34,14 +34,14 @@ export const freeze: Failover = (dice, { replicas }, forMs) => [
   { atMs: 0, slot: replicas[0]!, do: dice.pick(["freeze", "freeze", "suspend"]), forMs },
 ];
 
-/** Unlike a suspended machine, its host still accepts connections, so `maxPauseMs` applies. */
+/** The leader freezes. Unlike a suspended machine, its host still accepts connections, so `maxPauseMs` applies. */
 export const stall: Failover = (_dice, { replicas }, forMs) => [{ atMs: 0, slot: replicas[0]!, do: "freeze", forMs }];
 
-/** The leader keeps its own worker and calls, and sometimes a client. */
+/** The leader is cut off. Its own worker and calls still reach it, and sometimes one client does. */
 const cutOff: Failover = (dice, cast, forMs) =>
   split([cast.replicas[0]!, ...cast.clients.slice(0, dice.between(0, 1))], cast, forMs);
 
-/** The clients still reach the leader, and some followers may too. */
+/** The leader is cut off from one follower or all. The clients still reach it. */
 const partialCut: Failover = (dice, { replicas: [leader, ...followers] }, forMs) => [
   { atMs: 0, slot: leader!, do: "partition", others: dice.oneIn(2) ? followers : [dice.pick(followers)], forMs },
 ];
@@ -85,7 +85,7 @@ export const evenSplit: Failover = (dice, cast, forMs) => {
   return split([...side, cast.clients[0]!], cast, forMs);
 };
 
-/** The more frequent ones are listed twice. */
+/** The failovers to draw from. Those that should come more often are listed twice. */
 export const failovers: readonly Failover[] = [
   crash,
   crash,

@@ -4,13 +4,13 @@ import { outagePatterns } from "../../../src/sim/checker/draw-faults.js";
 import type { Slot, Step } from "../../../src/sim/checker/plan.js";
 import { repairMs } from "./conditions.js";
 
-/** Numbers of slots. */
+/** The slots that a fault may strike, by their numbers. */
 interface Targets {
   readonly all: readonly number[];
   readonly withFile: readonly number[];
-  /** Those that may lose their copy. */
+  /** The replicas that may lose their copy. Usually they are fewer than `copies`. */
   readonly expendable: readonly number[];
-  /** The expendable ones, and those that have no copy in memory alone. */
+  /** The slots whose kill loses no further copy: the expendable ones, and those that store nothing or have a file. */
   readonly killable: readonly number[];
 }
 
@@ -65,7 +65,7 @@ const outage: Pattern = (dice, { all, killable }) =>
     .pick(outagePatterns)(dice, all)
     .filter((step) => step.do !== "crash" || killable.includes(step.slot));
 
-/** A machine dies after it was cut off, with all that it alone knew. */
+/** A machine is cut off, and then dies and loses its file. Changes that only it knew are gone. */
 const isolatedCrash: Pattern = (dice, { all, expendable }) =>
   expendable.flatMap((slot): Step[] => {
     const atMs = dice.pick([300, 2_000, 8_000]);
@@ -87,7 +87,7 @@ const powerLoss: Pattern = (dice, { killable }) => {
   return dice.repeat(1, 3, round).flat();
 };
 
-/** The bad file often starts first, and so it leads. */
+/** Some replicas restart with a stale or damaged file. They often start before the others, and so one of them leads. */
 const badFiles: Pattern = (dice, { withFile, expendable }) => {
   const [atMs, isTotal] = [dice.between(1_000, 8_000), dice.oneIn(2)];
   return withFile.flatMap((slot): Step[] => {
@@ -131,7 +131,7 @@ const patterns: readonly Pattern[] = [
 ];
 const filePatterns: readonly Pattern[] = [powerLoss, powerLoss, badFiles, badFiles, longAbsence, fullDisk];
 
-/** Up to three patterns, which may overlap. */
+/** Draws up to three patterns of faults, which may overlap. */
 export function drawQueueFaults(dice: Dice, slots: readonly Slot[], copies: number): Step[] {
   const all = [...slots.keys()];
   const expendable = all.filter((slot) => slots[slot]!.store !== undefined);

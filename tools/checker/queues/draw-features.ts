@@ -52,7 +52,7 @@ function drawSettings(dice: Dice, { steps }: Plan): QueueSettings {
   };
 }
 
-/** Stores the settings once, so that they must survive the faults, and adds enough jobs to reach each of them. */
+/** Stores the settings only once, so that they must survive the faults, and adds enough jobs to reach each limit. */
 function drawLoad(dice: Dice, step: DrawStep, { concurrency, rateLimit, keepFailed }: QueueSettings): Step[] {
   const bursts: Call[] = [];
   if (concurrency) bursts.push({ kind: "add", times: 4 * concurrency, waitMs: dice.pick([700, 2_000]) });
@@ -85,7 +85,7 @@ function drawKeys(dice: Dice, step: DrawStep, faults: readonly Step[]): Step[] {
   const drawCall = (key: string): Call => {
     const script = dice.pick([{}, { waitMs: 700 }, { delayMs: 4_000 }, { delayMs: 15_000 }, { throws: 1 }]);
     const add: Call = { kind: "add", key, ...script };
-    // A replacement or removal explains the loss of a job, so one key has neither.
+    // A replacement or removal would excuse the loss of a job, so the key `kept` gets neither.
     if (key === "kept") return add;
     return dice.pick([add, { ...add, replace: true }, { kind: "remove", key }]);
   };

@@ -6,8 +6,8 @@ import { drawCalls } from "./draw-calls.js";
 import { drawQueueFaults } from "./draw-faults.js";
 
 /**
- * A family without calls gets random ones. By default, the processes find each other through a seed, so that any of
- * them can retire.
+ * Draws one kind of plan. If it has no calls, it gets random ones. By default, the processes find each other through a
+ * seed, so that any of them can retire.
  */
 type Operation = (dice: Dice) => Pick<Plan, "queue" | "slots" | "steps"> & Partial<Pick<Plan, "seeds">>;
 
@@ -137,7 +137,7 @@ const fullStop: Operation = (dice) => {
   return { queue: { copies }, slots, steps: [...jobs, ...drains] };
 };
 
-/** Files return after their jobs have finished, and mostly after the completion records have expired. */
+/** Replicas return with old files after their jobs have finished, mostly after the completion records have expired. */
 const returningFiles: Operation = (dice) => {
   const [copies, absent] = [dice.pick([1, 2]), dice.pick([1, 2, 2])];
   const slots = drawReplicas(dice, copies + absent, "file");
@@ -223,7 +223,7 @@ const clockStep: Operation = (dice) => {
   return { queue: { copies }, slots, steps };
 };
 
-/** One worker computes for longer than a request to it may take, which it has declared. */
+/** One worker computes for longer than the timeout of a request to it, but within its `maxPauseMs`. */
 const computingWorker: Operation = (dice) => {
   const { count, copies } = drawSize(dice);
   const slots = [
@@ -268,14 +268,14 @@ const operations: readonly Operation[] = [
   fullDisk,
 ];
 
-/** A plan of the family whose turn it is, sometimes with random faults or calls. */
+/** A plan of the operation at position `turn` in the cycle, sometimes with random faults or calls added. */
 export function drawOperation(dice: Dice, turn: number): Omit<Plan, "randomSeed"> {
   const operation = operations[turn % operations.length]!;
   const plan = { latencyMaxMs: dice.pick([1, 1, 2, 5, 10, 40]), seeds: 1, contacts: 0, ...operation(dice) };
   const { slots, steps } = plan;
   const changes = steps.filter((step) => step.do !== "calls");
   const copies = Math.min(...slots.map(({ queue }) => (queue ?? plan.queue!).copies));
-  // Faults of a disk assume that it stays with its slot.
+  // Disk faults assume that each volume stays with its slot.
   const hasOwnVolumes =
     slots.every(({ volume }) => volume === undefined) && changes.every((step) => step.do !== "swap");
   const faults = hasOwnVolumes && dice.oneIn(4) ? drawQueueFaults(dice, slots, copies) : [];

@@ -9,8 +9,9 @@ import { withFeatures } from "./draw-features.js";
 import { drawOperation } from "./draw-operations.js";
 
 /**
- * Three seeds in ten have competing calls. None of them would rehearse an operation. Of the others, three in seven add
- * what release 0.5 lacks. Seven is coprime to the cycle of operations, so each gets both kinds.
+ * Three seeds in ten give a plan with competing calls, and never displace one that rehearses an operation. Of the other
+ * plans, three in seven add the features that release 0.5 lacks. Seven is coprime to the cycle of operations, so each
+ * operation runs with and without them.
  */
 export function drawQueuePlan(randomSeed: number): Plan {
   if ([0, 6, 7].includes(randomSeed % 10)) return drawContentionPlan(randomSeed);

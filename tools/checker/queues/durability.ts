@@ -12,13 +12,13 @@ import { mayBeTrimmed } from "./retention.js";
 /** What became of the accepted jobs of some runs. */
 export interface JobTally {
   accepted: number;
-  /** Faults may have destroyed all their copies while they were stored, so their loss would have been excused. */
+  /** The jobs whose loss would have been excused, because faults may have destroyed all their copies. */
   atRisk: number;
-  /** Those of them that were lost. */
+  /** The jobs at risk that were lost, and that no drain has named. */
   excused: number;
-  /** Lost, and named by a drain. */
+  /** The jobs that were lost, and that a drain has named. */
   reported: number;
-  /** They have succeeded more than once. */
+  /** The jobs that have succeeded more than once. */
   repeated: number;
 }
 
@@ -74,7 +74,7 @@ export function* noJobLost(history: History): Iterable<Violation> {
   }
 }
 
-/** Shows how much {@link noJobLost} has excused. */
+/** Counts what became of the accepted jobs, which shows how much {@link noJobLost} has excused. */
 export function tallyJobs(history: History): JobTally {
   const [jobs, audit] = [acceptedJobs(history), auditOf(history)!];
   const atRisk = jobs.filter((job) => isAtRisk(history, job, audit));
@@ -87,7 +87,10 @@ export function tallyJobs(history: History): JobTally {
   };
 }
 
-/** A drain gives up jobs only if it can't save them, and then it rejects. The last replicas without files name them all. */
+/**
+ * A drain gives up jobs only if it can't save them, and then it rejects. If no replica has a file, the final drains
+ * name every job that is left.
+ */
 export function* drainReportsLosses(history: History): Iterable<Violation> {
   const replicas = replicasOf(history);
   for (const process of replicas) {
@@ -129,7 +132,7 @@ function hasLeftEarly(history: History, process: ProcessRecord): boolean {
   );
 }
 
-/** A drain that resolves has finished its handlers and calls. One that times out had a reason. */
+/** A drain that resolves has finished its handlers and calls. A drain that times out needs a cause. */
 export function* drainFinishes(history: History): Iterable<Violation> {
   for (const process of history.processes) {
     const { number, ending, closed, runs, calls, slot } = process;
@@ -144,7 +147,7 @@ export function* drainFinishes(history: History): Iterable<Violation> {
         closed,
       );
     if (closed.code === "resolved" || closed.code === "storage" || hadOutage(history, ending.at, closed.at)) continue;
-    // Its calls and results may have found too few replicas, except at the end, when it has none.
+    // If another replica has ended, the process's calls and results may have waited for missing copies.
     const hadShortage = hadEnding(history, ending.at, closed.at, (one) => one.slot.store !== undefined);
     const leavesNoTime = ({ at }: { at: number }): boolean => at + transitMs(history) >= ending.at + drainMsOf(process);
     const hadCalls = calls.some(

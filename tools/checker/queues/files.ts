@@ -34,7 +34,7 @@ export function* fileHasOneOwner(history: History): Iterable<Violation> {
       );
   }
   for (const [first, { ready, ending }] of takeoversOf(history)) {
-    // If it knows other peers, the jobs may come from the new owner.
+    // A former owner that knows other peers may get its jobs from the new owner.
     if (ready === undefined || first.memberEvents.length > 0) continue;
     const late = first.runs.find(
       ({ began }) =>

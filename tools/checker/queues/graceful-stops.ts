@@ -14,7 +14,7 @@ export function wasInterrupted({ process, ended, call }: HandlerRun): boolean {
   return ended === undefined || (ended.isAborted === true && ended.at >= ending.at + drainMsOf(process) / 2);
 }
 
-/** A job that a draining worker gives up has not failed. It runs again, with the same number of its attempt. */
+/** A job that a draining worker gives up has not failed. It runs again, with the same attempt number. */
 export function* interruptionIsFree(history: History): Iterable<Violation> {
   if (!areCurrent(...history.processes)) return;
   const isKilled = ({ ending, killed }: ProcessRecord): boolean => killed !== undefined || ending!.how !== "drain";
@@ -32,8 +32,8 @@ export function* interruptionIsFree(history: History): Iterable<Violation> {
 }
 
 /**
- * If all replicas have files and all drains resolve, no finished job runs again, even after a stop of everything. A
- * leader can know that only when the file with the completion is back.
+ * If all replicas have files and all drains resolve, no finished job runs again, even after all processes have stopped.
+ * A leader can know of a completion only once the file that has it is back, so earlier starts are excused.
  */
 export function* gracefulStopRepeatsNothing(history: History): Iterable<Violation> {
   if (!areCurrent(...history.processes) || replicasOf(history).some(({ slot }) => slot.store !== "file")) return;

@@ -7,7 +7,7 @@ import { copiesOfJob } from "./copies.js";
 import { callsOf } from "./jobs.js";
 import { hadOutage } from "./outages.js";
 
-/** Generous for a job's other fields, its states and the heads of their messages, in each session. */
+/** Generous allowances: for each job's other fields, states and message headers, and for each session. */
 const overheadBytes = 2_000;
 const sessionBytes = 20_000;
 /** A job that is added during a rollout may be sent to each leader in turn, and then be replicated. */
@@ -51,7 +51,7 @@ function timesStored({ holdings }: ProcessRecord, id: string): number {
   return Math.max(1, holdings.filter(({ stored }) => stored.includes(id)).length);
 }
 
-/** An operator adds the jobs of a loss report again, so it must name none that a replica within reach keeps. */
+/** Operators add the jobs of a loss report again, so a report must name no job that a reachable replica keeps. */
 export function* reportNamesOnlyLosses(history: History): Iterable<Violation> {
   if (!areCurrent(...history.processes)) return;
   for (const process of replicasOf(history)) {

@@ -9,16 +9,16 @@ import { mayHaveForgotten } from "./conditions.js";
 export interface JobRecord {
   readonly name: string;
   readonly id: string;
-  /** The calls of `add` that have resolved with its id. Without one, the job was never accepted. */
+  /** The calls of `add` that have resolved with the job's id. Without one, the job was never accepted. */
   readonly adds: CallRecord[];
   readonly runs: HandlerRun[];
-  /** These two include the calls that have named its key, and may have found another job. */
+  /** `retries` and `updates` include the calls that have named the job's key, and so may have found another job. */
   readonly retries: CallRecord[];
   readonly updates: CallRecord[];
   readonly removes: CallRecord[];
-  /** The calls that may have purged it, or removed or replaced it by its key. */
+  /** The calls that may have purged the job, or removed or replaced it by its key. */
   readonly displacers: CallRecord[];
-  /** Its entry in the failed list at the end of the run. */
+  /** The job's entry in the failed list at the end of the run. */
   failed?: FailedEntry;
 }
 
@@ -27,7 +27,7 @@ export function callsOf({ calls }: History, kind: QueueKind): CallRecord[] {
   return [...calls.values()].filter(({ plan }) => plan.kind === kind);
 }
 
-/** The line with the final failed list. Undefined if the run has stalled before. */
+/** The *audit*: the line with the final failed list. Undefined if the run has stalled before that read. */
 export function auditOf(history: History): LineOf<"settled"> | undefined {
   const { called, settled } = callsOf(history, "failed").at(-1) ?? {};
   return settled?.failed && isBefore(history.phases.probe, called) ? settled : undefined;
@@ -86,7 +86,7 @@ function callsThatMayFind(history: History, { id, adds, runs }: JobRecord, calls
   });
 }
 
-/** Whether its handler has returned without an error. */
+/** Whether the handler of a run has returned without an error. */
 export function isSuccess({ ended }: HandlerRun): boolean {
   return ended?.event === "returned";
 }

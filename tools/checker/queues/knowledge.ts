@@ -1,4 +1,7 @@
-/** When a leader must know a setting or a schedule. These last for a whole run, so an old fault must not excuse them forever. */
+/**
+ * When a leader must know a setting or a schedule. Both last for a whole run, so one early fault must not excuse every
+ * later violation.
+ */
 import { type CallRecord, type History, isBefore, type LineOf } from "../../../src/sim/checker/history.js";
 import {
   copiesOf,
@@ -47,7 +50,10 @@ export function isConfigured(history: History, line: LineOf<"began">): boolean {
   return callsOf(history, "configure").some((call) => mustKnow(history, call, line));
 }
 
-/** Without standbys and restarts, each side of a later partition knows of the call. */
+/**
+ * Whether every replica has stored a call, so that each side of a later partition knows it. That is certain only
+ * without standbys and restarts.
+ */
 function isEverywhere(history: History, { called, settled }: CallRecord, line: LineOf): boolean {
   const replicas = replicasOf(history).filter(({ started }) => isBefore(started, line));
   return (

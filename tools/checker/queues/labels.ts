@@ -1,4 +1,7 @@
-/** The labels of a queue's jobs. `update` replaces a payload, so a job with a key has its `add` and script in a header. */
+/**
+ * The labels of a queue's jobs. `update` replaces a payload, so a job with a key also carries the label of its `add` in
+ * a header.
+ */
 import { type Host, labelOf } from "../../../src/sim/checker/host.js";
 import { encode, type Label, type Labelled } from "../../../src/sim/checker/payloads.js";
 

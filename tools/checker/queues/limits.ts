@@ -13,14 +13,14 @@ function endOf({ ended, process }: HandlerRun): LineOf | undefined {
 }
 
 /**
- * No more jobs run than `concurrency` allows, also across a failover. Each side of a partition has its own limit. The
- * history does not show the sides, but one process is always on one of them.
+ * No more jobs run than `concurrency` allows, also across a failover. Each side of a partition has its own limit, and
+ * the history does not show the sides. So during a possible split, only the runs within one process are counted.
  */
 export function* globalConcurrency(history: History): Iterable<Violation> {
   const { settings, claims } = history.plan.features ?? {};
   const limit = settings?.concurrency;
   if (limit === undefined) return;
-  // A claim has no signal, so its handler goes on when the job is removed, or is finished on the other side.
+  // A claim has no abort signal, so its handler goes on when the job is removed, or finishes across a partition.
   const removed = jobsOf(history).filter(({ removes, displacers }) => claims && removes.length + displacers.length > 0);
   let running: HandlerRun[] = [];
   for (const run of history.runs.values()) {
@@ -36,8 +36,8 @@ export function* globalConcurrency(history: History): Iterable<Violation> {
 }
 
 /**
- * No window has too many starts. A start that reaches no handler may open a window, so the history does not show where
- * they begin. But any series of starts needs a number of whole windows between its first and its last one.
+ * No window of the rate limit has too many starts. The history does not show where windows begin, because a start that
+ * reaches no handler may open one. So this checks that each series of starts spans as many whole windows as it needs.
  */
 export function* rateLimitHolds(history: History): Iterable<Violation> {
   const limit = history.plan.features?.settings.rateLimit;

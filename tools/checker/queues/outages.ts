@@ -14,7 +14,7 @@ export function hadOutage(history: History, fromMs: number, toMs: number): boole
   );
 }
 
-/** A view of a history, for a rule that these outages do not excuse. */
+/** A view of a history without some of its outages, for a rule that those outages do not excuse. */
 export function withoutOutages(history: History, isIgnored: (line: LineOf<"outage">) => boolean): History {
   return Object.create(history, { outages: { value: history.outages.filter((line) => !isIgnored(line)) } });
 }

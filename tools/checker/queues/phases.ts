@@ -65,7 +65,10 @@ const queueSafety: readonly Check[] = [
   rateLimitHolds,
 ];
 
-/** Far more than the attempts and retries of any plan. A job that runs forever would otherwise count as progress. */
+/**
+ * The most runs of one job: far more than any plan's attempts and retries. Without a limit, a job that runs forever
+ * would count as progress.
+ */
 const runsMax = 100;
 const dayMs = 86_400_000;
 
@@ -167,7 +170,7 @@ function endlessJobs({ calls }: History): Violation[] {
     );
 }
 
-/** All agree on one leader, which has all its copies and the spare one. */
+/** All processes agree on one leader, whose followers are in sync up to `copies` and one spare. */
 function* replicasConverge(history: History): Iterable<Violation> {
   const users = usersOf(history);
   const status = statusOf(history);
@@ -187,7 +190,10 @@ function* replicasConverge(history: History): Iterable<Violation> {
   }
 }
 
-/** A standby of release 0.6 calls itself a follower once it is sent the pause or a setting, so its leader is asked. */
+/**
+ * The role of a process. A standby of release 0.6 calls itself a follower once it is sent the pause or a setting, so
+ * its role is taken from the leader's status.
+ */
 function roleOf(process: ProcessRecord, status: QueueStatus | undefined): string | undefined {
   const { started, state } = process;
   const listed = status?.replicas.find(({ id }) => started?.name.startsWith(id.slice(0, 8)));

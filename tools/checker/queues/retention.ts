@@ -11,7 +11,7 @@ import { isConfigured, mayBeErased } from "./knowledge.js";
 const never = Number.POSITIVE_INFINITY;
 const wrong = (text: string, one: LineOf, other: LineOf): Violation => violation("retention holds", text, one, other);
 
-/** Whether a job may have failed, and then have expired or made way for other failed ones. */
+/** Whether a job may have failed, and then have been deleted by the age or count limit of `keepFailed`. */
 export function mayBeTrimmed(history: History, job: JobRecord): boolean {
   const { count, ageMs } = history.plan.features?.settings.keepFailed ?? {};
   if (count === undefined) return ageMs !== undefined && job.runs.some((run) => !isSuccess(run) && isLastAttempt(run));
@@ -70,13 +70,13 @@ export function* completedJobsAreKept(history: History): Iterable<Violation> {
     if (recordedBy.filter((atMs) => atMs >= sinceMs).length > (rule.count ?? never)) continue;
     // A merge deletes the completed job that has lost its key.
     if (call.plan.key !== undefined && wasDisturbed(history, 0, listing.at)) continue;
-    // A leader that lacks the job or the settings records only that it is done.
+    // A leader that lacks the job or the settings records only the completion, and retains nothing.
     if (wasDisturbed(history, began.at, ended!.at + detectionMs) || !isConfigured(history, began)) continue;
     if (!mayBeErased(history, began, listing)) yield wrong(`the completed ${name} is gone`, ended!, listing);
   }
 }
 
-/** When a leader has recorded the end of a run at the latest. A fault or a rollout can hold a result back. */
+/** The latest time at which a leader has recorded the end of a run. A fault or a rollout can delay the result. */
 function recordedByMs(history: History, ended: LineOf): number {
   const atMs = ended.at + lagBeforeMs(history, ended);
   const mayBeHeld = wasDisturbed(history, ended.at, atMs) || hadEnding(history, ended.at, atMs);

@@ -52,7 +52,7 @@ export function* oneRunEachTime(history: History): Iterable<Violation> {
     const gapMs = next.began.due!.at - began.due!.at;
     const { earliestMs, latestMs } = dueTimesOf(history, began);
     const text = `the schedule ${call.plan.key} of ${everyMs} ms has runs that are ${gapMs} ms apart`;
-    // A worker that ends may give a run back, which has then started earlier than its handler shows.
+    // A worker that ends may hand a run back. That run has then started earlier than its handler shows.
     const isMadeUp = latestMs + gapMs < sentFromMs(history, run) && !hadEnding(history, earliestMs, began.at);
     if (gapMs < everyMs || isMadeUp) yield violation("no run doubled", text, began, next.began);
     else if (
@@ -66,8 +66,8 @@ export function* oneRunEachTime(history: History): Iterable<Violation> {
 }
 
 /**
- * When the run before `next` started. That is usually the one with the previous time. But a leader whose clock is behind
- * its predecessor's runs a time that was passed over, after a later one.
+ * When the run before `next` started. That is usually the run with the previous due time. But a leader whose clock is
+ * behind its predecessor's may run a skipped time after a later one.
  */
 function previousStartMs(history: History, run: HandlerRun, next: HandlerRun): number {
   const earlier = scheduledRuns(history).filter(
@@ -77,7 +77,10 @@ function previousStartMs(history: History, run: HandlerRun, next: HandlerRun): n
   return Math.max(run.began.at, ...earlier.map(({ began }) => began.at));
 }
 
-/** A cron schedule follows its machine's clock, and does not make up the times that a step of that clock passes over. */
+/**
+ * Whether a clock step may explain a skipped run. A cron schedule follows its machine's clock, and does not make up the
+ * times that a step passes over.
+ */
 function mayHaveJumped({ outages, plan }: History, { began, call }: HandlerRun, next: HandlerRun): boolean {
   const [fromMs, toMs] = [Math.min(began.at, next.began.at), Math.max(began.at, next.began.at)];
   const isStep = ({ at, outage }: LineOf<"outage">): boolean =>
@@ -85,7 +88,7 @@ function mayHaveJumped({ outages, plan }: History, { began, call }: HandlerRun, 
   return call.plan.isCron === true && outages.some(isStep);
 }
 
-/** Crashes can use up the attempts of a run before any reaches a handler. */
+/** Whether a run of a schedule has failed without reaching a handler, because crashes have used up its attempts. */
 function hasUnseenFailure(history: History, { called, runs }: CallRecord): boolean {
   const failed = auditOf(history)?.failed ?? [];
   return failed.some(({ call, job }) => call === called.call && runs.every(({ began }) => began.job !== job));

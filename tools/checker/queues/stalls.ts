@@ -11,7 +11,7 @@ import { callsOf, type JobRecord, jobsOf } from "./jobs.js";
 import { mayBeLimited } from "./limits.js";
 import { withoutOutages } from "./outages.js";
 
-/** Half of the time for which a new leader waits for a member. */
+/** How long a due job may wait next to an idle worker: half of the time for which a new leader waits for a member. */
 const stallMaxMs = detectionMs / 2;
 const never = Number.POSITIVE_INFINITY;
 
@@ -65,7 +65,10 @@ function stallOf(history: History, job: JobRecord, pauses: readonly LineOf<"outa
   return undefined;
 }
 
-/** A leader assigns jobs to a crashed worker until it notices. If that was a job's last attempt, it fails without a run. */
+/**
+ * Whether a job has failed without a run. A leader assigns jobs to a crashed worker until it notices the crash, which
+ * can use up a job's last attempt.
+ */
 function wasSentToDeadWorker({ processes }: History, { runs, failed }: JobRecord, dueMs: number): boolean {
   if (runs.length > 0 || !failed?.error.includes("crashed")) return false;
   return processes.some(
@@ -75,7 +78,7 @@ function wasSentToDeadWorker({ processes }: History, { runs, failed }: JobRecord
 
 /** When a job was due at the latest. Undefined if the history does not tell. */
 function dueByMs(history: History, { adds, runs }: JobRecord): number | undefined {
-  // A clock that is behind at a restart hides how long the queue was down.
+  // A replica that restarts with its clock behind can't tell how long the queue was down, so delays may grow.
   const hasWrongClock = history.plan.steps.some((step) => step.do === "clock");
   if (runs[0]?.began.due) return hasWrongClock ? undefined : Math.max(0, dueTimesOf(history, runs[0].began).latestMs);
   if (adds.length === 0) return undefined;
@@ -84,7 +87,10 @@ function dueByMs(history: History, { adds, runs }: JobRecord): number | undefine
   return settled!.at + (plan.delayMs ? plan.delayMs + skewMs(history) : 0);
 }
 
-/** A replica in memory may be reserved. One that drains keeps working only if it is the last, and is assigned its jobs. */
+/**
+ * Whether a process must be given jobs. A replica in memory may be kept from jobs, to protect its copy from poison
+ * jobs. A draining replica keeps working only if it is the last one, and does not claim its jobs.
+ */
 function takesJobs(history: History, process: ProcessRecord, untilMs: number): boolean {
   const { slot, ending } = process;
   if (slot.concurrency === 0 || (slot.store === "memory" && copiesOf(history).max > 1)) return false;

@@ -9,7 +9,7 @@ export class VirtualDisk implements Disk {
   isFull = false;
   readonly #syncMs: number;
   #chunks: Uint8Array[] = [];
-  /** As between containers, the last process that has opened the file has its lock. */
+  /** The process that has the lock. As between containers, that is the last one that has opened the file. */
   #owner: VirtualHost | undefined;
 
   constructor(syncMs: number) {
@@ -31,7 +31,10 @@ export class VirtualDisk implements Disk {
     this.syncedBytes = this.#bytes;
   }
 
-  /** The access of one process. Each step waits on its timers, so none happens while it is frozen or after its death. */
+  /**
+   * The file as one process uses it. Each step waits on that process's timers, so none happens while it is frozen or
+   * dead.
+   */
   storageFor(host: VirtualHost): LockedStorage {
     // A process that has lost the lock still appends to the file that it had open.
     let opened: Uint8Array[] = [];

@@ -11,7 +11,7 @@ import { isAtLeast } from "../../../src/sim/checker/release.js";
 export const pollMs = 100;
 
 /**
- * Call it before the queue is opened. Release 0.5 does not show its jobs, so nothing is recorded for it.
+ * Must be called before the queue is opened. Release 0.5 does not show its jobs, so nothing is recorded for it.
  *
  * @returns a function that starts to record, once the queue is open
  */
@@ -33,10 +33,10 @@ export function watchHoldings(peer: Peer, host: Host, queue: string): () => void
   return () => void watch();
 }
 
-/** Less than this is not worth a line of its own. */
+/** Without a change of its jobs, a replica records a line only after it has received this many bytes. */
 const reportMinBytes = 50_000;
 
-/** All of a queue's requests and replies pass through these two hooks. */
+/** Wraps the hooks `answer` and `ask`, through which all of a queue's requests and replies pass. */
 function countReceivedBytes(hooks: ExtensionHooks): { readonly isWorthReporting: boolean; take(): number } {
   const [answer, ask] = [hooks.answer.bind(hooks), hooks.ask.bind(hooks)];
   let [bytes, takenBytes] = [0, 0];

@@ -8,7 +8,7 @@ import { type Violation, violation } from "./violation.js";
 
 /** The default `timeoutMs` of requests. */
 const requestTimeoutMs = 30_000;
-/** The payload that may wait to be published, or to be acknowledged by one receiver. */
+/** The most bytes of payload that may wait to be published, or to be acknowledged by one receiver. */
 const queueMaxBytes = 16_777_216;
 
 /** A request without `retry` runs at most once, as does a job with one attempt, and `ask` at each peer. */
@@ -186,7 +186,7 @@ function hasFailedOverUntil(runs: CallRecord["runs"], atMs: number): boolean {
   );
 }
 
-/** Unless a fault interferes, a call ends as it would with one queue and no network. A drain is not such a fault. */
+/** Unless a fault interferes, a call ends as it would in a single process. A drain is not such a fault. */
 function differenceFromModel(history: History, call: CallRecord): string | undefined {
   const { plan, runs } = call;
   const { code } = call.settled!;
@@ -197,7 +197,7 @@ function differenceFromModel(history: History, call: CallRecord): string | undef
   return `is ${code} after ${runs.length} runs without a fault, not ${model.outcome} after ${model.runs}`;
 }
 
-/** Each promise of a process settles, unless it is killed or exits first. */
+/** Each promise of a process settles, unless the process is killed or exits first. */
 export function* callsSettle({ processes, last }: History): Iterable<Violation> {
   for (const { number, calls, spawned, ready, ending, closed, exited } of processes) {
     if (exited !== undefined) continue;

@@ -3,7 +3,9 @@
 import { type HandlerRun, type History, isBefore, type LineOf, type ProcessRecord } from "../history.js";
 import { isAtLeast } from "../release.js";
 
-/** All peers must have noticed a kill after this time. It is several times what a frozen process takes. */
+/**
+ * All peers must have noticed a kill after this time. It is several times what they need to notice a frozen process.
+ */
 export const detectionMs = 10_000;
 /** Gossip has reached all connected peers after this time. */
 export const gossipMs = 3_000;
@@ -23,7 +25,7 @@ export function hadOutage({ outages }: Pick<History, "outages">, fromMs: number,
   return fromMs <= endMs;
 }
 
-/** Whether a process that matches has ended, or was ending, in this time or so shortly before that others may not know. */
+/** Whether a matching process was ending between two times, or had ended so shortly before that others may not know. */
 export function hadEnding(
   { processes }: History,
   fromMs: number,
@@ -60,7 +62,7 @@ export function steadyMembers(history: History, observer: ProcessRecord, from: L
   );
 }
 
-/** Whether a run is a call of a handler, and not an iteration of a loop. */
+/** Whether a run is a call of a handler, rather than an iteration of a loop. */
 export function isHandler({ began }: HandlerRun): boolean {
   return began.reader === "listener" || began.reader === "responder" || began.reader === "worker";
 }

@@ -19,12 +19,16 @@ const setupTrips = 4;
 
 /** If a broadcast tree misses a peer, the announcement that repairs it is batched for up to this long. */
 const announcementMs = 8_000;
-/** Timers that are 50 ms late multiply timeouts by four, and slow a large network down, until up to 8 s later. */
+/**
+ * Timers that are `lateMs` late make a peer count as overloaded for `lastsMs`. Its timeouts then grow by `factor`, and
+ * in a large network a message may take `pacingMs` and `fetchMs` longer.
+ */
 export const overload = { lateMs: 50, factor: 4, lastsMs: 8_000, pacingMs: 12_000, fetchMs: 20_000 } as const;
 
 /**
- * Of each process's first `count` runs, those that compute. Each late message needs them for each process on its path.
- * Searching all runs every time can take so long that the checker mistakes itself for an endless loop.
+ * A cache of the runs that compute, among each process's first `count` runs. The bound of each late message needs them
+ * for every process on its path. Searching all runs every time can take so long that the checker mistakes itself for an
+ * endless loop.
  */
 const computingRuns = new WeakMap<ProcessRecord, { readonly count: number; readonly runs: readonly HandlerRun[] }>();
 
@@ -119,8 +123,8 @@ export function transitMs(history: History, call: CallRecord, receiver: ProcessR
 }
 
 /**
- * The processes whose links may slow a publisher down. It waits for each one that subscribes to any of its topics, even
- * while it publishes others, because all of its messages reach that process in one sequence.
+ * The processes whose narrow links may slow a publisher down. A publisher waits for each process that subscribes to any
+ * of its topics, even while it publishes others, because all its messages reach that process in one sequence.
  */
 function pacersOf(history: History, call: CallRecord, toMs: number): ProcessRecord[] {
   if (!isPublished(call)) return [];
@@ -130,10 +134,13 @@ function pacersOf(history: History, call: CallRecord, toMs: number): ProcessReco
   );
 }
 
-/** Each receiver of a message needs the same result of {@link laggardsOf}. Delays are judged only after the run. */
+/**
+ * A cache for {@link laggardsOf}, which each receiver of a message needs. It stays valid, because delays are judged
+ * only after the run.
+ */
 const laggards = new WeakMap<CallRecord, ProcessRecord[]>();
 
-/** The subscribers that were so far behind when a message was published that it had to wait for their round trips too. */
+/** The subscribers that were so far behind when a message was published that the message had to wait for them too. */
 function laggardsOf(call: CallRecord): ProcessRecord[] {
   if (!isPublished(call)) return [];
   if (!laggards.has(call)) {
@@ -181,7 +188,10 @@ function uploadMs(history: History, path: readonly ProcessRecord[], fromMs: numb
   return (1_000 * bytes) / slowest;
 }
 
-/** How long a process on a narrow link may need for all traffic so far. It runs no handler that would show its progress. */
+/**
+ * How long a process on a narrow link may need to receive all traffic so far. It may run no handler meanwhile, so the
+ * liveness checks would see no progress.
+ */
 export function catchUpMs(history: History): number {
   const narrow = history.survivors.filter(({ slot }) => slot.bytesPerS !== undefined);
   return narrow.length === 0 ? 0 : uploadMs(history, narrow, 0, history.last.at);
@@ -189,7 +199,7 @@ export function catchUpMs(history: History): number {
 
 /** The payload of a call and of its results. */
 export function bytesOf({ plan }: CallRecord): number {
-  // A stream that is broken off has read ahead by two chunks.
+  // A stream whose reader breaks off has been read ahead by two chunks.
   const pieces = plan.pieces ?? (plan.reads === undefined ? 1 : plan.reads + 2);
   return (plan.bytes ?? 0) + pieces * (plan.resultBytes ?? 0);
 }

@@ -7,9 +7,12 @@ import { blockedMs, overload, wasOverloaded } from "./delays.js";
 import { affects, isStop, needsRelay, runningDuring, wasDisconnected } from "./outages.js";
 import { type Violation, violation } from "./violation.js";
 
-/** With too few accusers the grace period is 30 s, after the probe and the check. */
+/** The bound with too few accusers: a grace period of 30 s, after the probe and the check. */
 const unconfirmedMs = 35_000;
-/** An observer that hears neither a peer nor a seed may be the one that is cut off, so it lists the others for about 130 s. */
+/**
+ * The bound for an observer that hears neither a peer nor a seed. It may be the one that is cut off, so it keeps
+ * listing the others for about 130 s.
+ */
 const unheardMs = 135_000;
 /** The quorum of accusers that declares a peer dead at once. In a smaller network, all other peers form it. */
 const accusersMin = 3;
@@ -18,7 +21,7 @@ const withoutRelaysMs = 2_000;
 /** The timeouts of a probe and of the check that follows it, before an accusation. */
 const timeoutsMs = 1_800;
 
-/** A process fails, as one observer sees it. */
+/** The failure of a subject, as one observer should see it. */
 interface Failure {
   readonly observer: ProcessRecord;
   readonly subject: ProcessRecord;
@@ -69,7 +72,7 @@ function deadlineOf(history: History, failure: Failure, endMs: number): number {
   );
   const limitMs = limitOf(history, failure, reachable, endMs);
   const blockingMs = blockedMs(history, reachable, cause.at, endMs);
-  // Neither a pause nor overload causes a refusal, so they do not extend its deadline.
+  // A refused connection proves a kill, so neither a declared pause nor overload extends the deadline.
   if (isRefused(failure)) return cause.at + limitMs + blockingMs;
   // A large network allows for a slow newcomer only once a connection is accepted, which never happens after a kill.
   const mayBeSlowNewcomer = cause.event === "outage" && history.plan.slots.length > smallNetworkMax;
@@ -93,7 +96,8 @@ function limitOf(history: History, failure: Failure, reachable: readonly Process
   const { observer, subject, cause } = failure;
   const listed = history.processes.filter((one) => one !== subject && listedSince(observer, one, cause) !== undefined);
   const lasting = listed.filter((one) => reachable.includes(one) && (one.ending?.at ?? endMs) >= endMs);
-  // The processes of a crash loop are not waited for, but only a refused connection is evidence enough without them.
+  // The observer does not wait for the processes of a crash loop to accuse, but only if a refused connection proves the
+  // kill.
   const isKilled = cause.event === "ending";
   const possible = isKilled
     ? listed.filter(({ exited }) => (exited?.at ?? endMs) >= cause.at)

@@ -12,7 +12,7 @@ import { type Violation, violation } from "./violation.js";
 
 /** A peer reports a missing message after this long without progress. */
 const missingMaxMs = 30_000;
-/** A publisher waits for a slow subscriber with this backlog, unless that subscribes to most of it. */
+/** The backlog at which a publisher waits for a slow subscriber, unless the subscriber reads most of that backlog. */
 const waitAtBytes = 31_457_280;
 
 /** A `gap` occurs only if a fault or a documented limit explains the loss. */
@@ -58,9 +58,9 @@ function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap"
 }
 
 /**
- * Whether a publisher may outrun a narrow link. It waits for a subscriber that only other topics hold up, but not for a
- * process that reads nothing of it, nor for one that has asked for more than its link can carry. And it waits only
- * with direct fan-out, because a broadcast tree has no backpressure.
+ * Whether a publisher may outrun a reader on a narrow link. A publisher waits for a subscriber that is held up only by
+ * topics that it doesn't read. It does not wait for a process that reads none of its topics, or that has subscribed to
+ * more than its link can carry. And it waits only with direct fan-out, because a broadcast tree has no backpressure.
  */
 function isLeftBehind(
   history: History,
@@ -97,7 +97,10 @@ function firstLost(publisher: ProcessRecord, { first }: LineOf<"gap">): Pick<Cal
   return calls[before + 1] ?? calls[before]!;
 }
 
-/** A `gap` without a range says that no witness is left. That takes a process that joined while others were out of reach. */
+/**
+ * A `gap` without a range means that no peer knows what was lost. That needs a process that joined while others were
+ * out of reach.
+ */
 function explainsUnknownLoss(history: History, gap: LineOf<"gap">): boolean {
   const { processes } = history;
   const joinedApart = (one: ProcessRecord): boolean => {

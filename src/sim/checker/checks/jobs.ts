@@ -1,4 +1,4 @@
-/** Checks of the job queue. */
+/** Checks of the jobs of `dispatch` and `work`. */
 import {
   type CallRecord,
   type HandlerRun,
@@ -64,8 +64,8 @@ export function* noIdleWorker(history: History): Iterable<Violation> {
 }
 
 /**
- * Whether an outage kept a job from the worker that later ran it. The dispatcher can't tell whether it has started there,
- * so it must not send it elsewhere while it lists that worker.
+ * Whether an outage kept a job from the worker that later ran it. The dispatcher can't tell whether the job has started
+ * there, so it must not send the job elsewhere while it lists that worker.
  */
 function isHeldUpInTransit(history: History, { caller, runs }: CallRecord, fromMs: number, toMs: number): boolean {
   const worker = runs.find(({ began }) => began.at > fromMs)?.process;
@@ -98,7 +98,7 @@ export function* firstResultCounts(history: History): Iterable<Violation> {
       const outages = history.outages.filter(
         ({ at, outage }) => at <= taken.at && affects(history.plan, outage, caller, process),
       );
-      // After other outages, nobody knows when a connection works again.
+      // Only after a freeze is it known when the connection works again.
       if (outages.some(({ outage }) => outage.do !== "freeze")) return false;
       const thaws = outages.map(({ at, outage }) => at + outage.forMs);
       const reachableMs = Math.max(ended.at, listedSince(caller, process, taken) ?? taken.at, ...thaws);
@@ -114,7 +114,7 @@ export function* poisonFailsAlone(history: History): Iterable<Violation> {
     if (settled?.code !== "gone" || plan.crashes || (plan.attempts ?? 1) === 1 || runs.length === 0) continue;
     const { process, began } = runs.at(-1)!;
     const { killed } = process;
-    // Isolation lasts 10 s.
+    // A job is isolated for 10 s, so a later poison job may run next to it.
     if (killed?.how !== "poison" || killed.at - began.at >= detectionMs) continue;
     // After an outage, an overdue credit of either dispatcher may put a job next to an isolated one.
     const dispatchers = [caller, ...jobRunsOf(process).flatMap(({ call }) => (call.plan.crashes ? call.caller : []))];

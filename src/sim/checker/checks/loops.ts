@@ -42,7 +42,7 @@ export function* dropsAreReported({ survivors, last }: History): Iterable<Violat
     const offered = runs.flatMap(({ began, call }) =>
       began.reader === "subscriber" && (topic === undefined || topic === topicOf(call.plan)) ? call : [],
     );
-    // The loop asks for no replay.
+    // The loop asks for no replay, so it may lack the messages from before its start.
     const missed = offered.filter((call) => isBefore(started, call.called) && !read.has(call));
     if (missed.length > dropped) yield wrong(`has missed ${missed.length} messages, but counted ${dropped}`);
     else if (overflow === "drop-oldest" && missed.includes(offered.at(-1)!))

@@ -3,7 +3,10 @@ import type { CallRecord, History } from "../history.js";
 import { isKind } from "../plan.js";
 import { type Violation, violation } from "./violation.js";
 
-/** Timestamps have a resolution of 1 ms, and run ahead by that much for each write in a burst. */
+/**
+ * Two writes within this time may take effect in either order. Timestamps have a resolution of 1 ms, and run ahead by
+ * that much for each write in a burst.
+ */
 const concurrentMs = 20;
 
 /** Each survivor lists exactly what the survivors track, and its `changes()` add up to that list. */

@@ -70,7 +70,7 @@ export function* arrivalOrder(history: History): Iterable<Violation> {
 export function* noStarvation(history: History): Iterable<Violation> {
   for (const process of history.processes.filter((one) => areCurrent(one))) {
     const questions = process.runs.filter((run) => run.began.reader !== "listener" && costOf(run) > 0);
-    // A listener or a group of requests is not interrupted, and there is one at each end of the wait.
+    // Neither a listener nor a group of requests can be interrupted, and one of them may run at each end of the wait.
     const slackMs = 2 * Math.max(0, ...process.runs.map(costOf), ...questions.map((run) => groupMax * costOf(run)));
     for (const { call: send, began } of process.runs) {
       if (began.reader !== "listener" || !isConfirmedSend(send) || !isBefore(send.settled, began)) continue;
@@ -123,7 +123,7 @@ export function* noSilentLoss(history: History): Iterable<Violation> {
     if (settled?.code !== "resolved" || !isKind(call.plan, "publish", "live", "enqueue")) continue;
     // `enqueue` does not tell the sequence number.
     const { seq } = settled;
-    // Each part has a number of its own, and the loss of one is the loss of the message.
+    // Each part has its own sequence number, and a gap for any part reports the loss of the message.
     const parts = call.plan.inParts ? Math.ceil((call.plan.bytes ?? 1) / partBytesOf(Number.POSITIVE_INFINITY)) : 1;
     const covers = ({ subject, first, last, count }: LineOf<"gap">): boolean =>
       subject === caller.started!.name && (count === 0 || seq === undefined || (first < seq + parts && seq <= last));
@@ -142,7 +142,10 @@ export function* noSilentLoss(history: History): Iterable<Violation> {
   }
 }
 
-/** Whether a process's drain must fetch a message: it began after the ack, and could reach the publisher. */
+/**
+ * Whether a process's drain must fetch a message: the drain began after the acknowledgement, and could reach the
+ * publisher.
+ */
 function drainsAfter(history: History, { plan, caller, called, settled }: CallRecord, process: ProcessRecord): boolean {
   const { started, ending, closed } = process;
   if (plan.kind !== "publish" || ending === undefined || closed === undefined || endedAbruptly(process)) return false;
@@ -154,13 +157,16 @@ function drainsAfter(history: History, { plan, caller, called, settled }: CallRe
   return !wasDisconnected(history, caller, process, called.at, closed.at, counts);
 }
 
-/** A retained message needs a surviving witness. Only the subscriber asks for a replay of earlier ones. */
+/**
+ * Whether a reader must get a retained message or a gap. A surviving process must have had the message, and only the
+ * subscriber asks for a replay of earlier ones.
+ */
 function owesRetained(call: CallRecord, process: ProcessRecord, reader: Reader): boolean {
   if (reader === "listener" && !isBefore(process.started, call.called)) return false;
   return call.caller.ending === undefined || call.runs.some((run) => run.process.ending === undefined);
 }
 
-/** The publisher of a live message must reach the reader again to report a loss. */
+/** Whether a process must get an unretained message or a gap. The publisher must reach it again to report a loss. */
 function owesLive({ caller, called }: CallRecord, process: ProcessRecord): boolean {
   if (!isBefore(process.ready, called) || !areAtLeast("0.5", caller, process)) return false;
   const isLater = ({ call }: HandlerRun): boolean =>

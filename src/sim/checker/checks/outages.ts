@@ -1,4 +1,4 @@
-/** The reach of an outage. It excuses only the paths that it affects, and a declared pause is not an outage at all. */
+/** Which paths an outage affects. It excuses only those, and a declared pause excuses none. */
 import type { History, LineOf, ProcessRecord } from "../history.js";
 import type { Outage, Plan } from "../plan.js";
 import { areAtLeast, detectionMs, gossipMs, hadEnding, hadOutage } from "./conditions.js";
@@ -28,8 +28,8 @@ export function affects({ slots }: Plan, outage: Outage, one: ProcessRecord, oth
 }
 
 /**
- * Whether an outage is a freeze within its slot's `maxPauseMs`. Stops count as one if the process had no time to refute
- * its accusations in between. Releases before 0.5 ignore the option.
+ * Whether an outage is a freeze within its slot's `maxPauseMs`. Several stops count as one long one if the process had
+ * no time to refute its accusations in between. Releases before 0.5 ignore the option.
  */
 export function isDeclaredPause({ plan, outages, processes }: History, line: LineOf<"outage">): boolean {
   const { maxPauseMs } = plan.slots[line.outage.slot]!;
@@ -43,7 +43,7 @@ export function isDeclaredPause({ plan, outages, processes }: History, line: Lin
     }
     endMs = Math.max(endMs, at + outage.forMs);
   }
-  // The allowance holds only while the port accepts connections. Peers that can't reach it report a lost machine.
+  // `maxPauseMs` applies only while the port accepts connections. Peers that can't reach it report a lost machine.
   const hidesPort = ({ at, outage }: LineOf<"outage">): boolean =>
     at <= endMs && at + outage.forMs >= startMs && dropsPackets(outage, line.outage.slot);
   return endMs - startMs <= maxPauseMs && !outages.some(hidesPort);
@@ -74,7 +74,7 @@ export function wasDisconnected(
   return hadOutage({ outages }, fromMs, toMs) || (needsRelay(one, other) && lackedRelay(history, fromMs, toMs));
 }
 
-/** Whether no dialable process was running all the time, or one has ended that may have been a relay. */
+/** Whether a relay may have been missing: no dialable process ran the whole time, or one has ended. */
 function lackedRelay(history: History, fromMs: number, toMs: number): boolean {
   const isSteadyRelay = ({ slot, spawned, ending }: ProcessRecord): boolean =>
     !slot.isBehindNat && spawned.at + detectionMs <= fromMs && (ending?.at ?? Number.POSITIVE_INFINITY) > toMs;

@@ -20,7 +20,7 @@ export function* recordedFailures({ failures, processes }: History): Iterable<Vi
   }
 }
 
-/** A `drain` that resolves has finished all handlers, requests and jobs. One that times out had a reason. */
+/** A `drain` that resolves has finished all handlers, requests and jobs. A drain that times out needs a cause. */
 export function* gracefulShutdown(history: History): Iterable<Violation> {
   for (const process of history.processes.filter((one) => areCurrent(one))) {
     const { number, ending, closed, runs, calls } = process;

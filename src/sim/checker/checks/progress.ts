@@ -13,7 +13,7 @@ export function* callsArrive(history: History): Iterable<Violation> {
       const { name, caller, called } = run.call;
       const arrived = arrivalOf(run);
       if (arrived === undefined || arrived.at - called.at <= gossipMs || !areCurrent(caller, process)) continue;
-      // Most late calls have met a fault early on, and that is much cheaper to find out than their bound.
+      // Most late calls have met a fault early on. Checking that first is much cheaper than computing their bound.
       if (!wasHealthy(history, run, called.at + gossipMs)) continue;
       const tookMs = arrived.at - called.at;
       const allowedMs = Math.ceil(gossipMs + allowanceMs(history, run, arrived.at));

@@ -51,7 +51,7 @@ export const guarantees = [
   "nothing left over",
 ] as const;
 
-/** One of the {@link guarantees}. */
+/** The name of a guarantee, as violations and planted bugs give it. */
 export type Guarantee = (typeof guarantees)[number];
 
 /** A violated guarantee, with two lines of the history that show it. The fields are those of a scenario's violation. */
@@ -70,7 +70,7 @@ export type Eventually = (checks: readonly Check[], limitMs?: number) => Promise
 /** A part of a run. Its violations end the run. */
 export type Phase = () => Promise<Violation[]>;
 
-/** Makes a {@link Violation}. */
+/** Reports that a guarantee is violated, with the two lines of the history that show it. */
 export function violation(promise: Guarantee, message: string, one: LineOf, other: LineOf): Violation {
   return { promise, message, lines: [one, other] };
 }

@@ -13,12 +13,12 @@ export function isRead({ plan }: CallRecord): boolean {
   return isKind(plan, "get", "count", "settings", "schedules");
 }
 
-/** Whether a call may take effect in a period. `busy` guarantees that it has none. */
+/** Whether a call may take effect in a period. A call that has failed with `busy` never takes effect. */
 export function mayActIn({ fromMs, toMs }: Period, { called, settled }: CallRecord): boolean {
   return called.at < toMs && settled?.code !== "busy" && (settled?.code !== "resolved" || settled.at >= fromMs);
 }
 
-/** The result of a call, if the guarantee applies to it. Otherwise its outcome counts as unknown. */
+/** The result of a call, if the single-server guarantee applies to it. Otherwise its outcome counts as unknown. */
 export function resultIn(history: History, period: Period, call: CallRecord): LineOf<"settled"> | undefined {
   const { called, settled } = call;
   if (settled?.code !== "resolved" || !contains(period, called, settled)) return undefined;
@@ -28,8 +28,8 @@ export function resultIn(history: History, period: Period, call: CallRecord): Li
 }
 
 /**
- * Without a spare replica, a leader that has lost a follower still answers reads. They show all that is confirmed, but
- * also the changes that it has applied just before, and that another lone replica lacks.
+ * Whether a read may show an unconfirmed change. With exactly `copies` replicas, a leader that has lost a follower
+ * still answers reads. Those show the changes that it has just applied, which no other replica may have.
  */
 function mayShowUnconfirmed(history: History, line: LineOf): boolean {
   const replicas = history.plan.slots.filter(({ store }) => store).length;
@@ -64,7 +64,7 @@ export function sentFromMs(history: History, { began, process, call }: HandlerRu
   return Math.max(fromMs, process.spawned.at, Math.min(began.at, call.called.at + Math.max(0, waitMs)));
 }
 
-/** The first line from {@link sentFromMs} on. */
+/** The earliest line at which a run's job may have been sent. See {@link sentFromMs}. */
 export function sentFrom(history: History, run: HandlerRun): LineOf {
   const fromMs = sentFromMs(history, run);
   let { index } = run.began;

@@ -19,20 +19,20 @@ interface Outcome {
 }
 
 interface Job {
-  /** The call that has added it. */
+  /** The `add` call that has created the job. */
   readonly add: string;
-  /** Undefined while nothing has shown it. */
+  /** Undefined until a result, a read or a run has shown the id. */
   readonly id: string | undefined;
-  /** The call that has written its payload. */
+  /** The call that has written the job's payload. */
   readonly writer: string;
   readonly priority: number;
   readonly phase: "unfinished" | "completed" | "failed" | "doubtful";
-  /** The earliest time at which it is due, or at which it has finished. */
+  /** The earliest time at which the job is due, or at which it has finished. */
   readonly atMs: number;
   readonly outcomes: readonly Outcome[];
 }
 
-/** Null if no job has the key. */
+/** The job that has a key, or null if there is none. */
 export type KeyState = Job | null;
 
 /** What the model needs to know of the whole history. */
@@ -51,7 +51,7 @@ export interface JobRules {
   mayHaveAdded(call: CallRecord, id: string): boolean;
 }
 
-/** The model of one key. */
+/** The states that one key can take after each call, each start, and the mere passing of time. */
 export class JobModel implements Model<KeyState> {
   readonly initial: readonly KeyState[] = [null];
   readonly #rules: JobRules;
@@ -86,7 +86,7 @@ export class JobModel implements Model<KeyState> {
     return [{ ...job, outcomes: [...job.outcomes, outcome].sort((one, other) => one.atMs - other.atMs) }];
   }
 
-  /** @param result - undefined if it is unknown */
+  /** @param result - undefined if the call's outcome is unknown */
   call(job: KeyState, call: CallRecord, result: Result | undefined, latestMs: number): KeyState[] {
     const { plan, called, settled } = call;
     if (plan.kind === "add") return this.#add(job, call, result);
@@ -142,7 +142,8 @@ export class JobModel implements Model<KeyState> {
     if (seen.call !== job.add || seen.writer !== job.writer || seen.priority !== job.priority) return false;
     if (seen.job !== (job.id ?? seen.job) || !this.#listStatesOf(job, latestMs).includes(seen.state)) return false;
     if (job.phase !== "unfinished" || seen.state === "running") return true;
-    // A call may reach its leader late, but not as late as the next delay that a plan uses.
+    // A delay begins when its call reaches the leader, which may be late. Half of `farMs` allows for that, and still
+    // tells the delays of different calls apart.
     const lateMs = seenMs + seen.dueInMs! - job.atMs;
     const { earlyMs, skewMs } = this.#rules;
     return lateMs >= -earlyMs - skewMs && lateMs < farMs / 2 + earlyMs + skewMs;

@@ -71,7 +71,7 @@ export function backlogSubjects(history: History, period: Period): Subject[] {
   return [subjectOf("the delayed jobs", acting, { initial: [0] }, () => acting.map(ofCall))];
 }
 
-/** The call that has added each job, where its payload or a call without keys shows that. */
+/** For each job id, the `add` that has created the job, as far as payloads and results show it. */
 function addsById(history: History): Map<string, CallRecord> {
   const adds = new Map<string, CallRecord>();
   for (const call of history.calls.values()) {

@@ -9,15 +9,15 @@ export interface Operation<State> {
   /** What has happened, for messages. */
   readonly name: string;
   readonly from: LineOf;
-  /** Undefined if its outcome is unknown. It may then take effect at any later time, or never. */
+  /** Undefined if the outcome is unknown. The operation may then take effect at any later time, or never. */
   readonly to: LineOf | undefined;
-  /** Whether it leaves every state as it is. */
+  /** Whether the operation changes no state. */
   readonly isRead?: boolean;
   /** Operations of one kind have the same effect, so only one of their orders is tried. */
   readonly kind?: string;
   /**
-   * @param latestMs - the latest time at which it can take effect in this order
-   * @returns the states that may follow. None, if its result contradicts this state
+   * @param latestMs - the latest time at which the operation can take effect in this order
+   * @returns the states that may follow. None, if the operation's result contradicts this state
    */
   apply(state: State, latestMs: number): readonly State[];
 }
@@ -36,7 +36,7 @@ export interface Contradiction<State> {
   readonly previous: Operation<State> | undefined;
 }
 
-/** Undefined if there is a valid order. */
+/** Searches for a valid order of the operations. Returns undefined if there is one. */
 export function contradictionIn<State>(
   model: Model<State>,
   operations: readonly Operation<State>[],
@@ -48,10 +48,10 @@ export function contradictionIn<State>(
 class Search<State> {
   furthest: Contradiction<State> | undefined;
   readonly #model: Model<State>;
-  /** In the order of their ends. */
+  /** The operations with a known outcome, in the order of their ends. */
   readonly #required: readonly Operation<State>[];
   readonly #optional: readonly Operation<State>[];
-  /** For each state and set of remaining required operations, the sets of optional ones with which it has failed. */
+  /** For each state and set of required operations that are done, the sets of optional ones that were tried with it. */
   readonly #tried = new Map<string, bigint[]>();
 
   constructor(model: Model<State>, operations: readonly Operation<State>[]) {
@@ -95,7 +95,10 @@ class Search<State> {
     );
   }
 
-  /** An optional operation can always be left out, so having used more of them opens no further order. */
+  /**
+   * Whether this point of the search is worth exploring. An optional operation can always be left out, so having used
+   * more of them than an earlier try opens no further order.
+   */
   #isNew(state: State, done: bigint, used: bigint): boolean {
     const key = `${done.toString(32)} ${JSON.stringify(state)}`;
     const tried = this.#tried.get(key) ?? [];

@@ -10,7 +10,10 @@ import { isDamaged, sharersOf, volumeOf } from "../volumes.js";
 import { isOlderMember, isSingleServer } from "./periods.js";
 import { registersOf } from "./registers.js";
 
-/** Each side keeps the pause, the settings and the schedules: no read shows a value that all replicas knew as replaced. */
+/**
+ * Each side of a partition keeps the pause, the settings and the schedules: no read shows a value whose replacement all
+ * replicas have known.
+ */
 export function* sidesRemember(history: History): Iterable<Violation> {
   if (history.processes.some(isOlderMember)) return;
   for (const { name, writes, reads } of registersOf(history)) {

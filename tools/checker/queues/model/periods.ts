@@ -1,4 +1,4 @@
-/** When a queue must behave like a single server. All of it follows from the faults. */
+/** The periods in which a queue must behave like a single server. They follow from the faults alone. */
 import { areAtLeast, detectionMs, endedAbruptly } from "../../../../src/sim/checker/checks/conditions.js";
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../../src/sim/checker/history.js";
 import { isKind } from "../../../../src/sim/checker/plan.js";
@@ -14,7 +14,7 @@ import {
 } from "../conditions.js";
 import { takeoversOf } from "../volumes.js";
 
-/** A time in a history. `toMs` may be infinite. */
+/** A span of time in a history. `toMs` may be infinite. */
 export interface Period {
   readonly fromMs: number;
   readonly toMs: number;
@@ -26,7 +26,7 @@ interface Absence extends Period {
 }
 
 const never = Number.POSITIVE_INFINITY;
-/** Checks ask for each start of a job, and the answer changes only when a history grows. */
+/** A cache. Checks ask for the periods at each start of a job, and they change only when a history grows. */
 const computed = new WeakMap<History, { readonly last: LineOf; readonly periods: readonly Period[] }>();
 
 /** Whether a period contains both lines. */
@@ -34,12 +34,12 @@ export function contains({ fromMs, toMs }: Period, from: LineOf, to: LineOf): bo
   return fromMs <= from.at && to.at < toMs;
 }
 
-/** Whether a process that uses the queue runs a release without this guarantee. */
+/** Whether a process uses the queue with a release that lacks the single-server guarantee. */
 export function isOlderMember(process: ProcessRecord): boolean {
   return !process.slot.isBystander && !areAtLeast("0.7", process);
 }
 
-/** Whether the guarantee applies from one line to another. */
+/** Whether the single-server guarantee applies from one line to another. */
 export function isSingleServer(history: History, from: LineOf, to: LineOf): boolean {
   return singleServerPeriods(history).some((period) => contains(period, from, to));
 }
@@ -75,7 +75,7 @@ function exceptionsIn(history: History): Period[] {
       exceptions.push(loss);
   }
   if (history.plan.slots.filter(({ store }) => store).length < 2 * copies) return exceptions;
-  // Two sets of `copies` replicas may now have no member in common.
+  // With at least 2 × `copies` replicas, two sets of `copies` may have no member in common, and both confirm calls.
   for (const absence of absences) {
     const earlier = othersThan(absence).filter(
       ({ fromMs, toMs }) => fromMs <= absence.fromMs && absence.fromMs <= toMs,
@@ -86,7 +86,10 @@ function exceptionsIn(history: History): Period[] {
   return [...exceptions, ...outages, ...strangers.map(({ started }) => ({ fromMs: started!.at, toMs: started!.at }))];
 }
 
-/** An older replica keeps no history. An older caller sends some calls without a number, so a resend runs again. */
+/**
+ * The exceptions that a process of release 0.6 or earlier causes. As a replica, it keeps no history. As a caller, it
+ * sends some calls without a number, so that a resent one takes effect again.
+ */
 function exceptionsBy({ slot, spawned, exited, calls }: ProcessRecord): Period[] {
   if (slot.store !== undefined) return [{ fromMs: spawned.at, toMs: exited?.at ?? never }];
   return calls
@@ -94,7 +97,7 @@ function exceptionsBy({ slot, spawned, exited, calls }: ProcessRecord): Period[]
     .map(({ called, settled }) => ({ fromMs: called.at, toMs: (settled ?? exited)?.at ?? never }));
 }
 
-/** Each includes its recovery. A wrong clock makes no replica unreachable, and a shared file does. */
+/** The outages, each with its recovery. A wrong clock makes no replica unreachable, but a shared file does. */
 function outagesIn(history: History): Period[] {
   const planned = history.outages
     .filter(({ outage }) => outage.do !== "clock")
@@ -106,7 +109,10 @@ function outagesIn(history: History): Period[] {
   return [...planned, ...shared];
 }
 
-/** It lasts until the successor has caught up. A drain that leaves enough copies behind causes none. */
+/**
+ * The absence after a replica's end lasts until its successor has caught up. A drain that leaves enough copies causes
+ * none.
+ */
 function absenceOf(history: History, process: ProcessRecord): Absence | undefined {
   const { ending, exited, slot } = process;
   if (!isBefore(ending, history.phases.shutdown)) return undefined;

@@ -14,7 +14,7 @@ export interface Write {
   readonly value: string;
 }
 
-/** Something that shows the value of a register at a moment between two lines. */
+/** A call or the start of a job that shows a register's value at some moment between two lines. */
 export interface Read {
   readonly name: string;
   readonly from: LineOf;
@@ -33,7 +33,7 @@ export interface Register {
 }
 
 const absent = "absent";
-/** In the order in which they are compared. */
+/** The names of the settings and their fields. A fixed order makes equal settings give equal JSON. */
 const settingNames = ["concurrency", "rateLimit", "max", "perMs", "keepCompleted", "keepFailed", "count", "ageMs"];
 
 function textOf(settings: QueueSettings | undefined): string {
@@ -87,7 +87,7 @@ function readsOf(calls: readonly CallRecord[], valueIn: (result: Result) => stri
   });
 }
 
-/** After a merge, a register may have any of its earlier values. */
+/** The check of one register in one period. After a merge, the register may begin with any of its earlier values. */
 export function registerSubject(history: History, period: Period, register: Register): Subject {
   const earlier = register.writes.filter(({ call }) => call.called.at < period.fromMs).map(({ value }) => value);
   const writes = register.writes.filter(({ call }) => mayActIn(period, call));
@@ -96,7 +96,7 @@ export function registerSubject(history: History, period: Period, register: Regi
   );
   const ofWrite = ({ call, value }: Write): Operation<string> => {
     const result = resultIn(history, period, call);
-    // Only `unschedule` tells what it has found.
+    // Of all writes, only `unschedule` reports whether the register had a value.
     const apply = (old: string): string[] => (result?.isFound === (old === absent) ? [] : [value]);
     return { name: call.name, from: call.called, to: result, apply };
   };

@@ -11,7 +11,7 @@ import type { Subject } from "./subject.js";
 export interface Coverage {
   /** The confirmed calls on keys, named jobs, registers and counted backlogs. */
   confirmed: number;
-  /** Those of them to which the guarantee applied. */
+  /** The confirmed calls to which the single-server guarantee applied. */
   checked: number;
 }
 
@@ -33,7 +33,7 @@ export function* likeASingleServer(history: History): Iterable<Violation> {
   }
 }
 
-/** Shows how much {@link likeASingleServer} has left out. */
+/** Counts the calls that {@link likeASingleServer} has checked, which shows how much it has left out. */
 export function coverageOf(history: History): Coverage {
   const callsIn = (period: Period): CallRecord[] => subjectsIn(history, period).flatMap(({ calls }) => calls);
   const all = callsIn({ fromMs: 0, toMs: Number.POSITIVE_INFINITY });

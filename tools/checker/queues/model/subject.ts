@@ -3,14 +3,14 @@ import { type Violation, violation } from "../../../../src/sim/checker/checks/vi
 import type { CallRecord, LineOf } from "../../../../src/sim/checker/history.js";
 import { contradictionIn, type Model, type Operation } from "./linearize.js";
 
-/** One such part in one period. */
+/** The check of one key, job, register or count in one period. */
 export interface Subject {
   /** The calls that its model takes into account. */
   readonly calls: readonly CallRecord[];
   check(): Violation | undefined;
 }
 
-/** Makes a {@link Subject}. */
+/** A subject whose check searches for an order of its operations that the model accepts. */
 export function subjectOf<State>(
   name: string,
   calls: readonly CallRecord[],
