@@ -14,7 +14,7 @@ export class Alarms<Message> {
   readonly #queue: EventQueue<SimEvent<Message>>;
   /** The valid event of each process. Other events in the queue are stale. */
   readonly #events: (SimEvent<Message> | undefined)[] = [];
-  /** The time of that event. */
+  /** When each process's valid event is due. That may be before the time in `#wantedAt`. */
   readonly #dueAt: number[] = [];
   readonly #wantedAt: number[] = [];
 
@@ -40,7 +40,7 @@ export class Alarms<Message> {
     this.#schedule(event, at);
   }
 
-  /** Handles a due event. Most are early, because their process has had inputs since. They are scheduled again. */
+  /** Handles a due event. Most come too early, because their process has had inputs since, and are scheduled again. */
   dispatch(event: SimEvent<Message>): void {
     const { process } = event;
     if (this.#events[process] !== event) return;

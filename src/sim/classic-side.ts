@@ -4,5 +4,5 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { bridgeWith } from "../classic/bridge.js";
 import type { MakeClassicSide } from "../core/classic.js";
 
-/** Makes the classic side of a virtual peer. It needs nothing of Node.js. */
+/** Makes the bridge to the classic protocol for a virtual peer. It needs nothing of Node.js, so it runs in browsers. */
 export const virtualClassicSide: MakeClassicSide = bridgeWith((bytes) => bytesToHex(sha256(bytes)));

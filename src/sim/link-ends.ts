@@ -1,4 +1,4 @@
-/** The kernel's state of each side of a link, and the events in its queue. */
+/** The kernel's state of each side of a link, and the events in the kernel's queue. */
 
 import type { Dialect, DownReason, LinkId } from "../core/effects.js";
 import type { Address } from "../core/model/address.js";
@@ -33,7 +33,7 @@ export type EventKind =
 /** What the kernel of a crashed process sends to the other sides: a reset, or a normal end. */
 export type CloseMode = "reset" | "end";
 
-/** A scheduled event. All kinds have the same fields, so that the engine compiles one fast path. */
+/** A scheduled event. All kinds have the same fields, so that the JavaScript engine compiles one fast path. */
 export class SimEvent<Message> implements Queued<SimEvent<Message>> {
   at = 0;
   next: SimEvent<Message> | undefined = undefined;
@@ -105,7 +105,7 @@ export class LinkEnd<Message> {
   readonly owner: Endpoint<Message>;
   /** State of the link in the kernel. */
   socket: "opening" | "open" | "shut";
-  /** State of the link in the core. It is behind `socket` while the process is frozen. */
+  /** State of the link as the core has seen it. It lags behind `socket` while the process is frozen. */
   seen: "unseen" | "dialing" | "up" | "gone";
   /** The other side. Undefined until a SYN has been accepted. */
   other: LinkEnd<Message> | undefined = undefined;
@@ -129,10 +129,16 @@ export class LinkEnd<Message> {
   readonly remote: Address;
   /** Data that waits for bandwidth. Undefined if none has waited yet. */
   pipe: Pipe<LinkEnd<Message>, SimEvent<Message>> | undefined = undefined;
-  /** Its bytes in the queue of the peer's uplink, and the data that waits for capacity in that window. */
+  /**
+   * The bytes of this side in the queue of its peer's uplink. While they fill its window, further data waits in
+   * `backlog`.
+   */
   uplinkBytes = 0;
   backlog: PipeItem<LinkEnd<Message>, SimEvent<Message>>[] | undefined = undefined;
-  /** Bytes that have arrived since the core was last told of its progress. Counted only if bandwidth is limited. */
+  /**
+   * Bytes that have arrived since the core's last `receiving` input for this link. Counted only if bandwidth is
+   * limited.
+   */
   unreportedBytes = 0;
   /** Bytes that the core has sent and that have not left yet. Counted only if bandwidth is limited. */
   waitingBytes = 0;

@@ -1,8 +1,9 @@
 /**
  * All links that cores know, by id.
  *
- * Ids are assigned in order and never reused. So the table consists of pages, and a page without links is freed. One
- * small table for all processes stays in the CPU cache. Thousands of tables would not.
+ * Ids are assigned in order and never reused, so a plain array would grow forever. The table consists of pages instead,
+ * and a page without links is freed. One small table for all processes stays in the CPU cache, which thousands of
+ * tables would not.
  */
 import type { LinkEnd } from "./link-ends.js";
 
@@ -14,7 +15,7 @@ interface Page<Message> {
   count: number;
 }
 
-/** The links of one network. */
+/** The sides of all links in one network. */
 export class LinkTable<Message> {
   readonly #pages: (Page<Message> | undefined)[] = [];
 

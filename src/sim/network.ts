@@ -31,9 +31,9 @@ import type { VirtualFiles } from "./virtual-file.js";
 export interface Travel<Message> {
   readonly from: Address;
   readonly to: Address;
-  /** When the core sent it. */
+  /** When the sending core sent the message. */
   readonly sentAt: number;
-  /** When the receiving core got it. */
+  /** When the receiving core got the message. */
   readonly at: number;
   readonly message: Message;
 }
@@ -89,7 +89,7 @@ export class VirtualNetwork<Message> {
   #started = 0;
   /** Files of the peers, by path. All peers share one disk, which is never full. */
   readonly files: VirtualFiles = new Map();
-  /** The files of queues. */
+  /** The files of the peers' queues, on the same disk. */
   readonly logs: VirtualLogs = new Map();
   #events = 0;
 
@@ -252,12 +252,14 @@ export class VirtualNetwork<Message> {
     this.#tcp.uplinks.receiveBuffers.turned(process as Process<Message, Core<Message>, unknown>, isStalled);
   }
 
-  /** Last time that packets left after waiting half a second or longer for bandwidth, in milliseconds since 1970. */
+  /**
+   * The last time that packets left after waiting more than half a second for bandwidth, in milliseconds since 1970.
+   */
   get lateAt(): number {
     return this.#world.startMs + this.#tcp.uplinks.lateAt;
   }
 
-  /** Whether packets of the process at this address have ever waited that long. */
+  /** Whether packets of the process at this address have ever waited more than half a second for bandwidth. */
   wasLate(address: Address): boolean {
     return this.#tcp.uplinks.late.has(address);
   }

@@ -29,7 +29,7 @@ export class Paths {
   #latencySpread = 0;
   #latencyDraw: LatencyDraw | undefined;
   #lossBelow = 0;
-  /** By receiver. Added to the general loss. */
+  /** The additional loss by receiver, as a threshold for a random 32-bit number. */
   readonly #incomingLossBelow = new Map<Address, number>();
 
   constructor(random: Random) {
@@ -96,14 +96,14 @@ export class Paths {
     this.#updateWhole();
   }
 
-  /** Closes all paths to and from an address, or removes this block. */
+  /** Closes all paths to and from an address while its machine is suspended, or opens them again. */
   setSuspended(address: Address, isSuspended: boolean): void {
     if (isSuspended) this.#suspended.add(address);
     else this.#suspended.delete(address);
     this.#updateWhole();
   }
 
-  /** Holds packets to and from an address until this time. A longer clog stays. */
+  /** Holds packets to and from an address until this time, unless an earlier clog lasts longer. */
   clog(address: Address, until: number): void {
     this.#cloggedPeers.set(address, Math.max(until, this.#cloggedPeers.get(address) ?? 0));
     this.#isAnyClogged = true;
@@ -154,7 +154,7 @@ export class Paths {
     return now + this.#drawPlainLatency();
   }
 
-  /** Arrival time of a packet that leaves now. Ignores earlier packets. */
+  /** Arrival time of a packet that leaves now. It may be before that of an earlier packet. */
   arrival(now: number, from: Address, to: Address): number {
     return Math.max(now + this.#drawLatency(from, to), this.#cloggedUntil(from, to));
   }

@@ -1,10 +1,10 @@
 /** A link of limited bandwidth. Data goes through one item after the other, and each takes time by its size. */
 
-/** An item that waits. */
+/** A piece of data that waits for its turn on a pipe. */
 export interface PipeItem<End, Event> {
   readonly event: Event;
   readonly end: End;
-  /** When it was added. */
+  /** When the item was added. */
   readonly since: number;
 }
 
@@ -13,7 +13,7 @@ const tiny = 1e-6;
 /** Number of consumed slots at the front of the list at which it is compacted. */
 const gapMax = 1_024;
 
-/** Items leave in the order in which they were added. Times are milliseconds. */
+/** Transmits items at a limited speed, in the order in which they were added. Times are milliseconds. */
 export class Pipe<End, Event extends { readonly bytes: number }> {
   /** The event for the moment when the first item has been transmitted. Other events are stale. */
   timer: Event | undefined;
@@ -50,7 +50,10 @@ export class Pipe<End, Event extends { readonly bytes: number }> {
     if (this.size === 1) this.#begin(now);
   }
 
-  /** Adds an item that was ready when the last one left, so that no part of a millisecond stays unused. */
+  /**
+   * Adds an item that was ready when the previous one left. It begins at that exact time, so that no fraction of a
+   * millisecond stays unused.
+   */
   follow(item: PipeItem<End, Event>): void {
     this.push(item, this.#throughAt);
   }
@@ -72,7 +75,11 @@ export class Pipe<End, Event extends { readonly bytes: number }> {
     return item;
   }
 
-  /** Replaces each item with its parts. The first one has begun, and stays whole. @returns the ends that have items */
+  /**
+   * Replaces each waiting item with its parts. The first item is being transmitted, and stays whole.
+   *
+   * @returns the ends that have items
+   */
   split(partsOf: (item: PipeItem<End, Event>) => PipeItem<End, Event>[]): Set<End> {
     this.#items = this.#items.slice(this.#first).flatMap((one, index) => (index === 0 ? one : partsOf(one)));
     this.#first = 0;

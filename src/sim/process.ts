@@ -28,7 +28,7 @@ export const backlogMax = 511;
 export const datagramsMax = 256;
 /** The link id with which datagrams are delivered. */
 const noLink: LinkId = 0;
-/** More wake-ups of one core within one millisecond are an endless loop. */
+/** More wake-ups of one core within one millisecond count as an endless loop. */
 export const wakesPerMsMax = 1_000;
 /** The size of a fragment's ack with its timing. */
 const fragmentAckBytes = 12;
@@ -39,11 +39,11 @@ const ephemeralPortMax = 65_535;
 export interface VirtualProcess<C> {
   readonly core: C;
   readonly address: Address;
-  /** False after its crash. A later process at the same address is a new one. */
+  /** False after the process's crash. A later process at the same address is a new one. */
   readonly alive: boolean;
-  /** Whether it is stopped (SIGSTOP). */
+  /** Whether the process is stopped (SIGSTOP). */
   readonly frozen: boolean;
-  /** Whether all its sends and receives wait. */
+  /** Whether all sends and receives of the process wait. See {@link block}. */
   readonly blocked: boolean;
   /** Its CPU usage and its machine. Undefined unless CPU time is simulated. */
   readonly work: (Work & { readonly machine: Machine }) | undefined;
@@ -152,7 +152,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
   #busyUntil = 0;
   /** Whether the last waiting input that the core got was its timer. */
   #wasWake = false;
-  /** Time of the scheduled drain. */
+  /** When the event is due that hands the waiting inputs to the core. -1 if there is none. */
   #drainAt = -1;
   #meetings: HostedMeetings<Message> | undefined;
 
@@ -331,7 +331,7 @@ export class Process<Message, C extends Core<Message>, Event> implements Virtual
     }
   }
 
-  /** Whether it still works on earlier inputs. */
+  /** Whether the process is still busy with earlier inputs. */
   #isOccupied(): boolean {
     return this.#busyUntil >= this.#world.tcp.queue.now + 1;
   }

@@ -10,7 +10,7 @@
  */
 import { Heap } from "../core/collections/heap.js";
 
-/** Fields of the queue inside each event. They save a second object, and only the queue writes them. */
+/** The fields that the queue needs in each event. Keeping them there saves an object. Only the queue writes them. */
 export interface Queued<E> {
   /** Due time in milliseconds since the start of the queue. */
   at: number;

@@ -8,8 +8,8 @@
 import type { Endpoint, LinkEnd, SimEvent } from "./link-ends.js";
 
 /**
- * The sizes are the defaults of `tcp_rmem` on Linux. The kernel is slow to grow the buffer of a reader that stalls, so
- * a buffer doubles only once it has been full in several turns.
+ * The first and the largest size of a receive buffer, which are the defaults of `tcp_rmem` on Linux. The kernel is slow
+ * to grow the buffer of a reader that stalls, so a buffer doubles only once it has been full in several turns.
  */
 export const receiveBuffer = { firstBytes: 131_072, maxBytes: 6_291_456, turnsBeforeGrowth: 4 } as const;
 
@@ -18,7 +18,7 @@ interface ReceiveBuffer<Message> {
   capacityBytes: number;
   usedBytes: number;
   fullTurns: number;
-  /** Data that has not fitted, in order. */
+  /** Data that did not fit into the buffer, in order. */
   readonly waiting: SimEvent<Message>[];
 }
 

@@ -24,7 +24,9 @@ export class Tcp<Message> {
   readonly queue = new EventQueue<SimEvent<Message>>();
   /** Running processes by address. */
   readonly listeners = new Map<Address, Endpoint<Message>>();
-  /** Addresses that can't be dialed, and what happens to a SYN, from all or only one. Their processes can dial out. */
+  /**
+   * Addresses that can't be dialed: `how` their SYNs fail, and `by` whom if not by all. Their processes can dial out.
+   */
   readonly undialable = new Map<Address, { readonly how: "drop" | "refuse"; readonly by: Address | undefined }>();
   /** Sides of links whose end the core has not seen yet. */
   readonly links = new LinkTable<Message>();
@@ -66,9 +68,9 @@ export class Tcp<Message> {
   }
 
   /**
-   * Dials. The other side has the link after one latency, this side after two. If nobody listens, this side gets
-   * `refused`. A dial fails for the moment if a packet is lost, a path is closed, or the backlog of a frozen process is
-   * full. It is repeated 1, 3, 7, 15, 31 and 63 s after its start, and ends with `timeout` after 120 s.
+   * Dials. The other side has the link after one latency, this side after two. If no process listens, this side gets
+   * `refused`. A SYN is lost if a packet is lost, a path is closed, or the backlog of a frozen process is full. It is
+   * repeated 1, 3, 7, 15, 31 and 63 s after the start of the dial, which ends with `timeout` after 120 s.
    */
   connect(owner: Endpoint<Message>, link: LinkId): void {
     const end = this.#find(owner, link);
@@ -90,7 +92,7 @@ export class Tcp<Message> {
     else this.#transmit(end, event);
   }
 
-  /** See `FragmentEffects.send`. The message arrives with its last part. */
+  /** Sends a part of a message, as `FragmentEffects.send` describes. The message arrives with its last part. */
   sendPart(owner: Endpoint<Message>, link: LinkId, message: Message, from: number, to: number): void {
     const bytes = Math.ceil((to - from) * this.#measure(message));
     if (to === 1) this.send(owner, link, message, bytes);
@@ -267,7 +269,7 @@ export class Tcp<Message> {
     this.#transmit(end, new SimEvent("ended", end.other!.owner, end.other));
   }
 
-  /** Removes a link from the core's view. The kernel still sends data again that was lost. */
+  /** Removes a link from the core's view. The kernel still retransmits the link's lost data. */
   #forget(end: LinkEnd<Message>): void {
     this.links.remove(end);
     end.seen = "gone";
@@ -362,7 +364,9 @@ export class Tcp<Message> {
     return false;
   }
 
-  /** Counts data that waits on a link. Much data makes the link congested, far too much breaks it. */
+  /**
+   * Counts data that waits on a link. Above `queueMaxBytes` the link is congested, and above the hard limit it breaks.
+   */
   #count(end: LinkEnd<Message>, event: SimEvent<Message>): void {
     const before = end.waitingBytes;
     end.waitingBytes += event.bytes;
@@ -479,7 +483,7 @@ export class Tcp<Message> {
     this.queue.schedule(new SimEvent("retransmit", end.owner, end), at);
   }
 
-  /** The data that is sent again waits for bandwidth, too. */
+  /** Retransmits data through the bandwidth limits, without further random loss. */
   #sendAgain(end: LinkEnd<Message>, held: readonly SimEvent<Message>[]): void {
     end.sureLeft = held.length;
     for (const event of held) this.uplinks.send(end, event);

@@ -78,7 +78,7 @@ export interface UntilOptions {
   readonly limitMs?: number | undefined;
 }
 
-/** What a closing peer waits for. It does not end while the peer is frozen. */
+/** What a closing peer waits for. The wait does not end while the peer is frozen. */
 interface Wait {
   readonly endAt: number;
   isFrozen(): boolean;
@@ -92,7 +92,7 @@ const countMax = 10_000;
 const joinLimitMs = 60_000;
 const untilLimitMs = 60_000;
 const networkName = "test";
-/** Rounds of the microtask queue without a call to a peer. After them, the code under test counts as waiting. */
+/** After this many rounds of the microtask queue without a call to a peer, the code under test counts as waiting. */
 const quietTurns = 64;
 /** Maximum number of microtask rounds before time passes. Code that publishes in an endless loop needs this limit. */
 const turnsMax = 100_000;
@@ -120,9 +120,9 @@ export class TestNetwork implements AsyncDisposable {
   #held: VirtualPeer[] = [];
   /** Number of calls from and to the code under test. */
   #activity = 0;
-  /** The same number when the code under test last ran. */
+  /** The value of `#activity` when the code under test last ran. */
   #settledActivity = 0;
-  /** Number of running calls that let time pass. */
+  /** Number of calls of `advance` and `until` that are in progress. */
   #runs = 0;
   readonly #waits = new Set<Wait>();
 
@@ -345,7 +345,10 @@ export class TestNetwork implements AsyncDisposable {
     return this.#network.runUntil(() => asked++ > 0, stop - this.now) || stop < end;
   }
 
-  /** Lets a closing peer wait, if time passes. Otherwise a plain `await peer.close()` would never end. */
+  /**
+   * Lets a closing peer wait, but only while the test lets time pass. Otherwise a plain `await peer.close()` would
+   * never end.
+   */
   async #settle(isSettled: () => boolean, limitMs: number, isFrozen: () => boolean): Promise<number> {
     const start = this.now;
     // In `until(peer.close())`, `close` runs before `until`. Yield once, so that `until` can start.

@@ -1,13 +1,13 @@
 /**
- * Limits bandwidth: data waits until the data before it is through.
+ * Limits bandwidth: data waits until the data before it has been transmitted.
  *
  * There are two limits. A **link** has a limit in each direction, and a buffer of its own. A **peer** has one uplink,
- * which all its links share. Each has a window in its queue, as with TCP, so a burst on one link can't silence another.
- * Downloads are limited only per link. Only the bytes of messages count, without the headers of TCP and IP, and without
- * SYN, FIN and RST.
+ * which all its links share. Each link has a window in the uplink's queue, as with TCP, so a burst on one link can't
+ * silence another. Downloads are limited only per link. Only the bytes of messages count, without the headers of TCP
+ * and IP, and without SYN, FIN and RST.
  *
- * The buffer is bounded as in the real driver: from {@link queueMaxBytes} on, a link is congested until a quarter is
- * left. Far above that, it breaks.
+ * A link's buffer is bounded as in the real driver: above {@link queueMaxBytes}, the link is congested until a quarter
+ * of that is left. Above {@link queueHardMaxBytes}, it breaks.
  */
 
 import { progressBytes } from "../core/effects.js";
@@ -25,11 +25,11 @@ export interface Bandwidth {
   readonly peerBytesPerS?: number | undefined;
 }
 
-/** Waiting bytes from which on a link is congested. This is the default of the real driver. */
+/** Waiting bytes above which a link is congested. This is the default of the real driver. */
 export const queueMaxBytes = 1_048_576;
 /** Waiting bytes above which a link breaks, as in the real driver. */
 export const queueHardMaxBytes = 16 * queueMaxBytes + 1_048_576;
-/** A link adds to the queue of the uplink while it has less than this there. */
+/** A link adds data to the queue of its uplink only while it has less than this there. */
 const windowBytes = progressBytes;
 const packetBytes = 1_460;
 const stepMs = 50;
@@ -43,9 +43,9 @@ type LinkPipe<Message> = Pipe<LinkEnd<Message>, SimEvent<Message>>;
 export class Uplinks<Message> {
   /** Last time that data left after a long wait, in the time of the queue. */
   lateAt = Number.NEGATIVE_INFINITY;
-  /** Peers whose data has waited for long. */
+  /** The peers whose data has ever waited longer than `lateMs`. */
   readonly late = new Set<Address>();
-  /** Data passes these after the limits. */
+  /** The receivers' buffers, which data enters after it has passed the limits. */
   readonly receiveBuffers: ReceiveBuffers<Message>;
   readonly #queue: EventQueue<SimEvent<Message>>;
   readonly #ofPeers = new Map<Address, LinkPipe<Message>>();
@@ -88,8 +88,8 @@ export class Uplinks<Message> {
     const { now } = this.#queue;
     for (const [pipe, end] of this.#busy) {
       pipe.setPace(now, pipe === end.pipe ? this.#linkPace(end) : this.#peerPace(end));
-      // Queued data was sliced for the old speed. On a slower link each slice would mean seconds of silence, so split
-      // them.
+      // Queued data was sliced for the old speed. On a slower link each slice would mean seconds of silence, so the
+      // slices are split again.
       for (const sender of pipe.split((item) => this.#inSteps(item)))
         sender.backlog = sender.backlog?.flatMap((item) => this.#inSteps(item));
       this.#await(pipe, end);
@@ -108,7 +108,7 @@ export class Uplinks<Message> {
     return [...slices.map((event) => ({ ...item, event })), item];
   }
 
-  /** Takes most of the bytes from a large event. They travel ahead of it, so that the other side sees them arrive. */
+  /** Splits slices off a large event. They travel ahead of it, so that the other side sees its bytes arrive. */
   takeSlices(end: LinkEnd<Message>, event: SimEvent<Message>): SimEvent<Message>[] {
     const slices: SimEvent<Message>[] = [];
     for (const stepBytes = this.#stepBytes(end); event.bytes > stepBytes; event.bytes -= stepBytes) {
@@ -119,7 +119,7 @@ export class Uplinks<Message> {
     return slices;
   }
 
-  /** Data has waited for bandwidth inside its process. */
+  /** Reports that data has waited for bandwidth inside its process, which counts like a wait here. */
   waited(forMs: number): void {
     if (forMs > lateMs) this.lateAt = this.#queue.now;
   }

@@ -22,10 +22,10 @@ import { virtualFile } from "./virtual-file.js";
 /** All messages in a network of both dialects. */
 export type AnyMessage = Message | ClassicMessage;
 
-/** Options of a virtual peer. */
+/** The identity, the configuration and the environment of a virtual peer. */
 export interface VirtualPeerOptions {
   readonly self: PeerSelf;
-  /** Its actual address in the network, if that differs from the advertised one. */
+  /** The peer's actual address in the network, if that differs from the advertised one. */
   readonly machine?: Address;
   readonly config: PeerConfig;
   readonly makeClassic: MakeClassicSide;
@@ -38,13 +38,13 @@ export interface VirtualPeerOptions {
   readonly clockMs?: () => number;
   /** The skew of all its clocks, including the core's. Default: 0. */
   readonly clockAheadMs?: number;
-  /** Default: none. */
+  /** The data directory that the peer uses. Default: none. */
   readonly dataDirectory?: DataDirectory | undefined;
   /** An event loop in which handlers take virtual time, and therefore run in slices. Default: they take no time. */
   readonly eventLoop?: Required<Pick<PeerRunner, "monotonicMs" | "nextTurn">>;
 }
 
-/** A virtual peer, and functions that disturb it. */
+/** The real core and public API of one peer, in a process of a virtual network. */
 export class VirtualPeer {
   readonly peer: Peer;
   readonly process: VirtualProcess<PeerCore>;
@@ -164,7 +164,7 @@ function runnerOf(
     },
     async close() {
       onActivity();
-      // Its core has left before. Its kernel still sends the last messages.
+      // The core has already left the network. A normal end lets the kernel send its last messages.
       process.crash("end");
     },
   };

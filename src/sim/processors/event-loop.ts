@@ -2,8 +2,8 @@
  * The event loop of a process with simulated CPU time.
  *
  * It works in turns. As in `net/driver/driver.ts`, a turn runs the timer if that is due, and then reads all that one
- * socket has. The core handles these inputs at the beginning of the turn. What it sends leaves at the end, when the
- * machine has given the process the time for all of it. Later inputs wait.
+ * socket has. The core handles these inputs at the beginning of the turn. Its output leaves at the end, when the
+ * machine has given the process the CPU time for the whole turn. Later inputs wait.
  */
 import type { LinkId } from "../../core/effects.js";
 import { never } from "../../core/timing/timers.js";
@@ -43,7 +43,7 @@ export class EventLoop<Message> implements Task, Work {
   busyMs = 0;
   upkeepMs = 0;
   signatures = 0;
-  /** What each input takes in addition, in milliseconds. */
+  /** Additional CPU time of each input, in milliseconds. */
   extraMs = 0;
   readonly machine: Machine;
   readonly tls: Handshakes<Message>;
@@ -82,7 +82,7 @@ export class EventLoop<Message> implements Task, Work {
     return this.tls.begun;
   }
 
-  /** Since when the timer has been due. Infinity if it is not. */
+  /** Since when the timer has been due. Infinity if it is not due. */
   get timerDueAt(): number {
     return this.#timer?.at ?? never;
   }

@@ -1,6 +1,7 @@
 /**
- * The TLS handshakes of a virtual process. After TCP's own, three flights are exchanged, as in TLS 1.3. The dialer has
- * its link after the second, and the acceptor after the third. Each of the four steps costs a quarter.
+ * The TLS handshakes of a virtual process. After TCP's handshake, three flights are exchanged, as in TLS 1.3. The
+ * dialer has its link after the second, and the acceptor after the third. Each of the four steps costs a quarter of
+ * `handshakeMs`.
  *
  * As in `net/handshakes/tls-handshakes.ts`, a handshake continues if the core abandons its dial. Further dials to that
  * address wait for it, and the first of them takes the connection over.
@@ -149,7 +150,7 @@ export class Handshakes<Message> {
     this.#dialNext(this.#takeWaiting(end));
     this.#tcp.close(this.#owner, end.id);
     if (this.#abandoned.delete(end)) return;
-    // The core still has to hear of it.
+    // `close` has marked the link as gone, but the core must still get its `linkDown`.
     end.seen = "dialing";
     this.#owner.feed(new SimEvent<Message>("down", this.#owner, end, undefined, reason));
   }
@@ -161,7 +162,7 @@ export class Handshakes<Message> {
     return [...handshake.waiting];
   }
 
-  /** The first dial that has waited connects, and the others wait for it. */
+  /** Connects the first of the dials that have waited. The others now wait for that one. */
   #dialNext([end, ...others]: LinkEnd<Message>[]): void {
     if (end === undefined) return;
     this.#byAddress.set(end.remote, { end, waiting: new Set(others), isConnected: false });

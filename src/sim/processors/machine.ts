@@ -2,8 +2,8 @@
  * CPU cores that processes share, as under a fair scheduler with very short time slices (processor sharing). Each
  * process that has work gets the same share, and at most one core.
  *
- * All of them are served at the same rate, so one number says how much service each has had. A task ends when this
- * number reaches its finish tag, as in fair queuing (Demers, Keshav, Shenker, SIGCOMM 1989).
+ * All these processes are served at the same rate, so one number says how much service each has had. A task ends when
+ * this number reaches its finish tag, as in fair queuing (Demers, Keshav, Shenker, SIGCOMM 1989).
  */
 import { Heap } from "../../core/collections/heap.js";
 import { never } from "../../core/timing/timers.js";
@@ -12,7 +12,7 @@ import { never } from "../../core/timing/timers.js";
 export interface Task {
   /** The finish tag: the task ends when the machine's cumulative service reaches this value. */
   endsAtMs: number;
-  /** Decides between tasks that end together. */
+  /** Orders tasks that end at the same time by their start. */
   order: number;
   place: number;
   /** Called when the work is done. It may start the task again. */
@@ -26,9 +26,9 @@ export class Machine {
   readonly #tasks = new Heap<Task>(
     (a, b) => a.endsAtMs < b.endsAtMs || (a.endsAtMs === b.endsAtMs && a.order < b.order),
   );
-  /** Other programs, which always have work. */
+  /** The number of competing programs, which always have work. */
   #programs = 0;
-  /** Up to a millisecond ahead of the queue. */
+  /** The time up to which service has been counted. It may be up to a millisecond ahead of the queue. */
   #clock = 0;
   /** Cumulative service: the CPU time that a task would have received if it had run since the start. */
   #serviceMs = 0;

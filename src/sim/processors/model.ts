@@ -48,7 +48,7 @@ export const workCosts: WorkCosts = {
 
 /** Maximum number of cores. No run has more peers than this. */
 export const coresMax = 1_000_000;
-/** Highest cost, in milliseconds. No link would come up with more. */
+/** Highest cost of any kind of work, in milliseconds. With more, no link would come up. */
 const costMaxMs = 10_000;
 
 /** Throws a RangeError that names the first invalid value. */

@@ -7,9 +7,9 @@ export interface Work {
   readonly busyMs: number;
   /** The part of `busyMs` that was protocol overhead, rather than work on application data. */
   readonly upkeepMs: number;
-  /** Handshakes that it has begun as the dialer. */
+  /** Handshakes that the process has begun as the dialer. */
   readonly handshakes: number;
-  /** Signatures that it has made or checked. */
+  /** Signatures that the process has made or checked. */
   readonly signatures: number;
   /** The longest that an input or a timer has waited for its output to leave, since the last call, in milliseconds. */
   takeLagMs(): number;

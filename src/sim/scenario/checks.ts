@@ -5,7 +5,7 @@ import { warnOfUnknownFields } from "./unknown-fields.js";
 
 /** Maximum number of peers at the start, or in one step. */
 export const peersMax = 1_000_000;
-/** The random generator takes 32 bits. */
+/** Largest random seed, because the random generator takes 32 bits. */
 export const randomSeedMax = 2 ** 32 - 1;
 /** Maximum number of seeds in a scenario. */
 export const seedsMax = 50;
@@ -17,7 +17,7 @@ export const clogMaxMs = 120_000;
 export const inputCostMaxMs = 10_000;
 /** Maximum number of competing programs on a machine. */
 export const programsMax = 1_000_000;
-/** Largest message. */
+/** Largest payload of a message in a scenario. */
 export const messageMaxBytes = 1_048_576;
 /** Maximum number of messages in one step. */
 export const burstMax = 1_000_000;

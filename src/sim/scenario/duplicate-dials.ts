@@ -18,12 +18,12 @@ export interface DuplicateDialEffects {
   close(link: LinkId): void;
 }
 
-/** Messages from the other side before the link is closed. */
+/** A second link is closed after this many messages from the other side. */
 const messagesMax = 8;
 
 /** The links of a process that its core does not know. */
 export class DuplicateDials {
-  /** First message of the core on its links. Undefined until the core has sent it. */
+  /** The core's hello, which each second link repeats. Undefined until the core has sent one. */
   hello: Hello | undefined;
   readonly #effects: DuplicateDialEffects;
   /** Number of received messages, by link. */
@@ -38,7 +38,7 @@ export class DuplicateDials {
       for (const address of addresses) this.#receivedCounts.set(this.#effects.dial(address), 0);
   }
 
-  /** Whether a link belongs here. */
+  /** Whether a link is one of these second dials, rather than one of the core's. */
   owns(link: LinkId): boolean {
     return this.#receivedCounts.size > 0 && this.#receivedCounts.has(link);
   }
@@ -49,7 +49,7 @@ export class DuplicateDials {
     this.#effects.send(link, { type: "neighbor-request", priority: "high" });
   }
 
-  /** The other side has sent a message. */
+  /** Answers probes, and closes the link after a refusal, a `disconnect` or a few messages. */
   receive(link: LinkId, message: Message): void {
     const received = this.#receivedCounts.get(link)! + 1;
     this.#receivedCounts.set(link, received);

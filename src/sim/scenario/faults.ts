@@ -47,7 +47,7 @@ interface Chosen {
   readonly to: readonly SimulatedPeer[] | undefined;
 }
 
-/** Conditions for the peers of a fault. For example, a frozen peer can't leave. */
+/** The state that a peer must have to be drawn for each kind of fault. For example, a frozen peer can't leave. */
 const statesNeeded: Partial<Record<Fault["do"], State>> = {
   freeze: "awake",
   suspend: "awake",
@@ -60,7 +60,7 @@ const statesNeeded: Partial<Record<Fault["do"], State>> = {
   corrupt: "honest",
 };
 
-/** The faults of a run. */
+/** Carries out the faults of one run, and ends each at its time. */
 export class Faults {
   readonly #world: FaultsWorld;
   /** When and how each active fault ends. */
@@ -69,9 +69,9 @@ export class Faults {
   #activeFaults = 0;
   readonly #latencies: Overrides<LatencyModel>;
   readonly #losses: Overrides<number>;
-  /** By receiver. */
+  /** The additional packet loss, by receiver. */
   readonly #incomingLosses = new Map<Address, Overrides<number>>();
-  /** By sender. The key undefined is for all peers without limits of their own. */
+  /** The upload limits, by sender. The key undefined is for all peers without limits of their own. */
   readonly #bandwidths = new Map<Address | undefined, Overrides<Bandwidth | undefined>>();
   readonly #costs = new Map<SimulatedPeer, Overrides<number>>();
   readonly #programs = new Map<Machine, Overrides<number>>();

@@ -31,11 +31,11 @@ export const simulatedSignatures: Signatures = {
 /** The peer that a hostile one impersonates. */
 export interface Victim extends Contact {
   readonly epoch: number;
-  /** Number of messages that it has published. */
+  /** Number of messages that the victim has published. */
   readonly published: number;
 }
 
-/** Sequence numbers that a number-grabber claims. */
+/** How many sequence numbers a `number-grabber` claims beyond those that its victim has used. */
 const grabbed = 1_000;
 
 /**

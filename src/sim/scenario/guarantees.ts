@@ -16,7 +16,7 @@ import { forgeryMarker } from "./forgeries.js";
 import { type OverloadMonitor, recoveryGraceMs } from "./overload-monitor.js";
 import { type ProcessKey, processKeyOf, type SimulatedPeer } from "./simulated-peer.js";
 
-/** The guarantees, by name. */
+/** The name of a guarantee that is checked in a scenario. */
 export type PromiseName =
   | "once"
   | "in order"
@@ -31,7 +31,7 @@ export type PromiseName =
   | "questions are answered"
   | "calm again";
 
-/** A violated guarantee. */
+/** A violated guarantee, with its evidence from the trace. */
 export interface Violation {
   readonly promise: PromiseName;
   readonly message: string;
@@ -63,7 +63,7 @@ export interface GuaranteeWorld {
     /** The first violated guarantee of shared maps or requests. */
     violation(at: number, honest: readonly SimulatedPeer[], calmSince: number): Violation | undefined;
   };
-  /** The same about unretained messages, and the first thing that a subscriber still waits for. */
+  /** For unretained messages: the first violated guarantee, and the first thing that a subscriber still waits for. */
   readonly unretained?: Record<"violation" | "unsettled", (honest: readonly SimulatedPeer[]) => Violation | undefined>;
   write(line: TraceLine): void;
 }
@@ -85,21 +85,29 @@ interface CutOff {
   readonly running: number;
 }
 
-/** A few random neighbors can form a closed group for a moment. The group detects this, and joins the rest. */
+/** The grace for a split overlay. A few random neighbors can form a closed group, which detects that and rejoins. */
 const splitOverlayGraceMs = 60_000;
-/** Flap damping makes other peers wait longer each time before they readmit a peer that was unresponsive. */
+/**
+ * The grace for a peer that was unresponsive. Flap damping makes others wait longer each time before they readmit it.
+ */
 const flapDampingGraceMs = 120_000;
-/** With packet loss, three unanswered probes in a row can happen. The suspect refutes when the news reaches it. */
+/**
+ * The grace for a false suspicion. With packet loss, three unanswered probes in a row can happen, and the suspect
+ * refutes only when the news reaches it.
+ */
 const suspectGraceMs = 20_000;
-/** Reporting a loss of unretained messages needs a connection, and the redial backoff grows to half a minute. */
+/**
+ * The grace for reporting lost unretained messages. That needs a connection, and the redial backoff grows to half a
+ * minute.
+ */
 const redialGraceMs = 20_000;
 
-/** The time from the return of a peer until all have reported what only it knew to be lost. */
+/** The grace after a peer's return, until all others have reported the losses that only that peer knew of. */
 const lossReportGraceMs = 10_000;
 
 /**
- * A new peer knows of earlier deaths only second-hand, so a replayed record can revive a dead peer in its directory.
- * Correcting that takes a round of its own health checks.
+ * The grace for a replayed record. A new peer knows of earlier deaths only second-hand, so such a record can revive a
+ * dead peer in its directory. Correcting that takes a round of its own health checks.
  */
 const replayedGraceMs = 30_000;
 
@@ -119,7 +127,7 @@ export class GuaranteeMonitor {
   readonly #backdatedMs = new Map<string, number>();
   /** How long after the recovery period the monitor first saw a running peer under suspicion. */
   #suspectAfterMs: number | undefined;
-  /** How long after the recovery period it last saw the peers disagree. */
+  /** How long after the recovery period the monitor last saw the peers disagree. */
   #disagreedAfterMs = 0;
 
   /** @param promises - the guarantees to check. Default: all */
@@ -226,7 +234,7 @@ export class GuaranteeMonitor {
     // A peer that returns late brings news of losses, and others first ask their neighbors for these messages.
     if (this.#disagreedAfterMs > 0)
       graceMs = Math.max(graceMs, Math.min(this.#disagreedAfterMs, flapDampingGraceMs) + lossReportGraceMs);
-    // A new peer waits for a message that nobody has until the hole times out, which may outlast the recovery period.
+    // A new peer waits for a message that no peer has until the hole times out, which may outlast the recovery period.
     // That timeout starts at the last message received.
     const holeMs = flowedMs + this.#config.reconcile.holeAfterMs;
     if (this.#notCaughtUp(honest) !== undefined) graceMs = Math.max(graceMs, holeMs);
@@ -273,7 +281,7 @@ export class GuaranteeMonitor {
     // Flap damping may keep a once unresponsive peer dead. That is allowed as long as all peers agree.
     if (subject.seemedUnresponsive && this.#isDeadToAll(subject)) return;
     const first = this.#line(subject, "running", { since: subject.startedAt });
-    // The trace gets this line next.
+    // The run writes this line to the trace next, so `#note` must not write it too.
     const second = this.#line(observer, "dead", fields);
     const how =
       overloadMonitor === undefined
@@ -360,8 +368,8 @@ export class GuaranteeMonitor {
 
   /**
    * Every peer must have all messages that the network still retains, or know that they are lost. This applies to
-   * messages that a neighbor or half of the peers retain. If only one distant peer still has a message, nobody nearby
-   * can know of it.
+   * messages that a neighbor or half of the peers retain. If only one distant peer still has a message, no neighbor can
+   * know of it.
    */
   #completeness(processes: readonly SimulatedPeer[], honest: readonly SimulatedPeer[]): void {
     const kept = new Map<ProcessKey, Map<number, SimulatedPeer[]>>();
@@ -428,7 +436,10 @@ export class GuaranteeMonitor {
     return this.#world.now + clock.aheadMs - epoch.heardAt < this.#config.reconcile.holeAfterMs + lossReportGraceMs;
   }
 
-  /** Every peer catches up. A neighbor that lists messages and never sends them can delay that beyond a run. */
+  /**
+   * The first peer that has not caught up. Hostile neighbors that list messages and never send them can delay that
+   * beyond a run, so they turn this check off.
+   */
   #notCaughtUp(honest: readonly SimulatedPeer[]): SimulatedPeer | undefined {
     if (this.#hasMisdeed("number-grabber") || this.#hasMisdeed("silent-relay")) return undefined;
     return honest.find(({ core }) => !core.isCaughtUp);
@@ -505,7 +516,7 @@ export class GuaranteeMonitor {
   /** Reports a violation, with the line of the publication if there is one. */
   #reportWithPublication(promise: PromiseName, message: string, key: string, seen: TraceLine): void {
     const published = this.#publishedAt.get(key);
-    // A corrupted peer has made this message up.
+    // The message was never published, so a corrupted peer has made it up.
     if (published === undefined) this.#note({ promise, message, lines: [seen, seen] }, [seen]);
     else this.#note({ promise, message, lines: [published, seen] }, [seen]);
   }

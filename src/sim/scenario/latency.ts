@@ -43,7 +43,7 @@ export function latencyDraw(model: LatencyModel): LatencyDraw {
   }
 }
 
-/** Consecutive addresses are in different regions. */
+/** The region of an address. Consecutive addresses are in different regions. */
 function regionOf(address: Address, regions: number): number {
   const { ip } = splitAddress(address);
   return Number(ip.slice(ip.lastIndexOf(".") + 1)) % regions;

@@ -53,7 +53,7 @@ export class MapWorkload {
     return endAt;
   }
 
-  /** The first violated guarantee. */
+  /** The first violated guarantee of shared maps, presence or requests. */
   violation(at: number, honest: readonly SimulatedPeer[], calmSince: number): Violation | undefined {
     const [first] = honest;
     for (const peer of honest) {

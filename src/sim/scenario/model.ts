@@ -67,7 +67,7 @@ export const misdeeds = [
   "number-grabber",
 ] as const;
 
-/** One of {@link misdeeds}. */
+/** The name of one kind of hostile behavior. {@link misdeeds} describes each. */
 export type Misdeed = (typeof misdeeds)[number];
 
 /**

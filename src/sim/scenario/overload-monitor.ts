@@ -16,7 +16,7 @@ export interface FailedRecovery {
   readonly lines: readonly [TraceLine, TraceLine];
 }
 
-/** Parts of the run that are watched. */
+/** Parts of the run that the monitor needs. */
 export interface OverloadWorld {
   readonly scenario: Scenario;
   /** Virtual milliseconds since the start of the run. */
@@ -36,7 +36,7 @@ export interface WorkReport {
   readonly worstLagMs: number;
 }
 
-/** From this lag on, answers may time out. It is the same as for packets that wait for bandwidth. */
+/** From this lag on, replies may time out. Packets that wait for bandwidth have the same threshold. */
 const laggingMs = 500;
 /** Traffic is measured over this window, which covers several rounds of probes and a shuffle by most peers. */
 const windowMs = 10_000;
@@ -107,7 +107,7 @@ export class OverloadMonitor {
     this.#starved.add(peer);
   }
 
-  /** Undefined if the network has recovered. */
+  /** The evidence that the network has not recovered from overload. Undefined if it has. */
   failedRecovery(): FailedRecovery | undefined {
     const busy = this.#busy;
     if (!this.isUnsettled || busy === undefined) return undefined;
@@ -135,7 +135,7 @@ export class OverloadMonitor {
     const { counters } = network;
     this.#window = { at, counters };
     if (before === undefined) return;
-    // A peer also dials those that have ended, so these count.
+    // Peers also dial those that have ended, so the rates are per address, including those of ended peers.
     const peers = new Set(processes.map(({ address }) => address)).size;
     const rate = (count: number) => Math.round((count * 100_000) / (at - before.at) / peers) / 100;
     const framesPerS = rate(counters.messages - before.counters.messages);

@@ -9,22 +9,22 @@ import type { AnyMessage } from "../virtual-peer.js";
 import type { Fault, Who } from "./scenario.js";
 import { type PeerListener, SimulatedPeer } from "./simulated-peer.js";
 
-/** A peer that starts again. */
+/** What a restarted peer begins with. */
 interface Identity {
   readonly number: number;
   readonly id: PeerId;
   readonly address: Address;
-  /** Its clock skew. Negative if it is behind. */
+  /** The skew of its clock. Negative if the clock is behind. */
   readonly aheadMs: number;
 }
 
 /** A condition for drawn peers: `awake` means not frozen, `honest` means not corrupted. */
 export type State = "awake" | "honest";
 
-/** Peers that a new peer can join through, if there are no seeds. */
+/** Without seeds, a new peer joins through at most this many running peers. */
 const entrancesMax = 3;
 
-/** All peers of one run. */
+/** Starts and restarts the peers of one run, and keeps all their processes. */
 export class Population {
   /** All processes of peers so far, in order of their start. */
   readonly processes: SimulatedPeer[] = [];
@@ -36,7 +36,7 @@ export class Population {
   readonly #started: (number: number, fields: object) => void;
   #numbers = 0;
   #addresses = 0;
-  /** See `NetworkModel`. */
+  /** The share of peers that can't be dialed, as in `NetworkModel`. */
   undialableShare = 0;
 
   /** @param started - called for each start */

@@ -49,7 +49,7 @@ export class RequestWorkload {
   /** The first token of the final requests. They are sent after all faults have ended, so they must succeed. */
   #firstFinalToken = Number.POSITIVE_INFINITY;
   /** The first wrong outcome of a request at each peer. */
-  readonly #reportBadDelivery = new Map<SimulatedPeer, Violation>();
+  readonly #violations = new Map<SimulatedPeer, Violation>();
 
   /** @param world - without it, only the final requests must not time out */
   constructor(world?: RequestWorld) {
@@ -111,8 +111,8 @@ export class RequestWorkload {
       fault = `got a timeout from peer ${other.number}, though both were healthy`;
     }
     this.#open.get(peer)!.delete(token);
-    if (fault === undefined || this.#reportBadDelivery.has(peer)) return;
-    this.#reportBadDelivery.set(peer, violationOf(fault, line, this.#world?.at ?? line.at, event.type));
+    if (fault === undefined || this.#violations.has(peer)) return;
+    this.#violations.set(peer, violationOf(fault, line, this.#world?.at ?? line.at, event.type));
   }
 
   /**
@@ -120,7 +120,7 @@ export class RequestWorkload {
    * because that can get a peer declared dead.
    */
   violation(at: number, peer: SimulatedPeer, calmSince: number): Violation | undefined {
-    if (this.#reportBadDelivery.has(peer)) return this.#reportBadDelivery.get(peer);
+    if (this.#violations.has(peer)) return this.#violations.get(peer);
     for (const [token, { line }] of this.#open.get(peer) ?? []) {
       if (at < line.at + answerWithinMs + lateMs || (token >= this.#firstFinalToken && calmSince > line.at)) continue;
       const how =

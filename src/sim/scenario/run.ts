@@ -30,7 +30,7 @@ export interface Coverage {
   readonly by: number;
   /** Number of peers at the time of publication. */
   readonly peers: number;
-  /** Time until each peer had it, including the publisher, in milliseconds and ascending. */
+  /** Time until each peer had the message, including the publisher, in milliseconds and ascending. */
   readonly reachedMs: number[];
   lastHop: number;
 }
@@ -41,7 +41,7 @@ export interface ScenarioReport {
   readonly violations: readonly Violation[];
   /** A hash of all inputs of all cores. Equal hashes mean equal runs. */
   readonly hash: string;
-  /** Virtual milliseconds. */
+  /** How long the run has lasted, in virtual milliseconds. */
   readonly lastedMs: number;
   readonly counters: NetworkCounters;
   /** The published messages, without those of flooders. */
@@ -74,7 +74,7 @@ export interface RunOptions {
 
 /** Time between two actions of a corrupted peer. */
 const misdeedEveryMs = 500;
-/** With limited bandwidth, late peers may need this much longer for all old messages, as long as some arrive. */
+/** With limited bandwidth, a run is extended by up to this long while old messages still arrive at late peers. */
 const flowGraceMs = 180_000;
 /** Time between two checks during a grace period. */
 const graceStepMs = 5_000;
@@ -98,7 +98,7 @@ export function runScenario(scenario: Scenario, options: RunOptions = {}): Scena
   return run.report();
 }
 
-/** A running scenario. */
+/** A scenario in progress. The caller lets its time pass, and may add steps meanwhile. */
 export class ScenarioRun implements GuaranteeWorld {
   readonly network: VirtualNetwork<AnyMessage>;
   #scenario: Scenario;
@@ -115,7 +115,7 @@ export class ScenarioRun implements GuaranteeWorld {
   readonly #population: Population;
   /** The spread of each message, in order of publication. */
   readonly #coverage: Coverage[] = [];
-  /** The same by publisher and sequence number. */
+  /** The spread of each message, by publisher and sequence number. */
   readonly #coverageOf = new Map<ProcessKey, Map<number, Coverage>>();
   /** Receives the events of all peers. */
   readonly owner: PeerListener = {

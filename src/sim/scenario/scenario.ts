@@ -57,22 +57,22 @@ export function scenario(parts: ScenarioParts): Scenario {
   return whole;
 }
 
-/** A fault or another action, at its time. */
+/** Makes a step that carries out a fault or another action at this time. */
 export function at(atMs: number, fault: Fault): Step {
   return { ...fault, atMs };
 }
 
-/** This number of random peers. */
+/** Selects this number of random peers. */
 export function count(number: number): Who {
   return { count: number };
 }
 
-/** A random share of the peers, 0 to 1. */
+/** Selects a random share of the peers, 0 to 1. */
 export function share(part: number): Who {
   return { share: part };
 }
 
-/** The peers with these numbers. */
+/** Selects the peers with these numbers, which count from 1 in the order of starting. */
 export function these(...peers: readonly number[]): Who {
   return { peers };
 }

@@ -32,10 +32,10 @@ export interface SimulatedPeerOptions {
   readonly config: PeerConfig;
   readonly seeds: readonly Address[];
   readonly entrances: readonly Address[];
-  /** Its clock skew. Negative if it is behind. */
+  /** The skew of the peer's clock. Negative if the clock is behind. */
   readonly aheadMs: number;
   readonly random: Random;
-  /** Whether it asks others if they can dial it. Default: false. */
+  /** Whether the peer asks others if they can dial it. Default: false. */
   readonly testsAddress?: boolean;
 }
 
@@ -60,8 +60,8 @@ const recordedMax = 256;
 /**
  * A real core in a virtual process, with a record of what it has delivered, against which the guarantees are checked.
  *
- * It is up until it crashes or leaves, and honest until it gets a `misdeed`. Faults may overlap: each `disturb` is
- * paired with a `settle`, and `calmSince` is infinite while any fault is active.
+ * The peer is up until it crashes or leaves, and honest until it gets a `misdeed`. Faults may overlap: each `disturb`
+ * is paired with a `settle`, and `calmSince` is infinite while any fault is active.
  */
 export class SimulatedPeer {
   readonly number: number;
@@ -69,31 +69,31 @@ export class SimulatedPeer {
   readonly address: Address;
   readonly epoch: number;
   readonly process: VirtualProcess<SkewedCore>;
-  /** Virtual time of the network, in milliseconds since 1970. */
+  /** When the process started, by the network's clock, in milliseconds since 1970. */
   readonly startedAt: number;
-  /** Since when it has had no fault. */
+  /** Since when the peer has had no fault. */
   calmSince: number;
   /** Sequence number of the last message that the application got from each publisher. */
   readonly lastDeliveredSeq = new Map<ProcessKey, number>();
   /** Messages that have arrived, in any order. */
   readonly received = new Map<ProcessKey, Set<number>>();
-  /** Ranges of messages that the application was told are lost. */
+  /** The ranges of messages that `gap` events have reported as lost. */
   readonly gaps = new Map<ProcessKey, [first: number, last: number][]>();
-  /** Messages given to the core. Some may still wait there. */
+  /** Number of messages given to the core. Some may still wait there. */
   published = 0;
   /** Whether the `caught-up` event was emitted. The core's own flag is set earlier, before it reports its last gaps. */
   hasReportedCaughtUp = false;
-  /** How far its clock has jumped ahead. Messages seem that much older to it. */
+  /** How far the peer's clock has jumped ahead. Messages seem that much older to it. */
   jumpedMs = 0;
   hasLeft = false;
-  /** The first bug that its core has reported. */
+  /** The first broken invariant that the core has reported. */
   brokenInvariant: string | undefined;
   misdeed: Misdeed | undefined;
   /**
-   * Whether a fault has made it unresponsive for a while. Flap damping may then delay its readmission by other peers.
+   * Whether a fault has made the peer unresponsive for a while. Flap damping may then delay its readmission by others.
    */
   wasUnresponsive = false;
-  /** Number of its current faults. */
+  /** Number of the peer's current faults. */
   #activeFaults = 0;
   readonly #network: VirtualNetwork<AnyMessage>;
   readonly #duplicateDials: DuplicateDials;
@@ -188,18 +188,19 @@ export class SimulatedPeer {
   }
 
   /**
-   * Whether other peers may consider it unresponsive for a while, because it has lost inbound packets or answered late.
+   * Whether others may consider this peer unresponsive for a while, because it has lost inbound packets or answered
+   * late.
    */
   get seemedUnresponsive(): boolean {
     return this.wasUnresponsive || this.#network.wasLate(this.address);
   }
 
-  /** Whether the guarantees apply to it: it runs, and is not corrupted. */
+  /** Whether the guarantees apply to this peer: it runs, and is not corrupted. */
   get isHonest(): boolean {
     return this.isUp && this.misdeed === undefined;
   }
 
-  /** The core, for reading. */
+  /** The core, only for reading its state. Inputs go through {@link call}. */
   get core(): PeerCore {
     return this.process.core.core;
   }
@@ -209,7 +210,7 @@ export class SimulatedPeer {
     return this.process.call((skewed, now) => input(skewed.core, now + skewed.aheadMs));
   }
 
-  /** Moves its clock ahead. */
+  /** Moves the peer's clock ahead. */
   jump(byMs: number): void {
     this.jumpedMs += byMs;
     this.process.call((skewed) => {
@@ -318,7 +319,10 @@ function isForNeighborsOnly({ type }: AnyMessage): boolean {
   return type === "probe" || type === "summary" || type === "news";
 }
 
-/** The last key. Consecutive messages mostly have the same key, and a new string would have to be hashed again. */
+/**
+ * A cache of the last key. Consecutive messages mostly have the same one, and a new string would have to be hashed
+ * again.
+ */
 let last = { origin: "" as PeerId, epoch: 0, key: "" };
 
 /** The key of a message's publisher and epoch. */

@@ -11,7 +11,7 @@ import type { AckTiming } from "../../core/timing/ack-delay.js";
 import type { AnyMessage } from "../virtual-peer.js";
 import type { DuplicateDials } from "./duplicate-dials.js";
 
-/** A core whose clock is skewed. */
+/** Adds the skew to the time of each input of a core. */
 export class SkewedCore implements Core<AnyMessage> {
   readonly core: PeerCore;
   /** Added to the time of the network. It may only grow. */
@@ -21,7 +21,7 @@ export class SkewedCore implements Core<AnyMessage> {
 
   /**
    * @param gone - called for each link of the core that has ended
-   * @param others - gets the events of links that it has dialed itself
+   * @param others - gets the events of the duplicate dials, which the core must not see
    */
   constructor(core: PeerCore, aheadMs = 0, gone: (link: LinkId) => void = () => {}, others?: DuplicateDials) {
     this.core = core;

@@ -108,7 +108,7 @@ export function swarmScenario(randomSeed: number, limits: SwarmLimits = {}): Sce
   return { ...drawn, steps: drawn.steps.filter((step) => !isLeftOut(step)) };
 }
 
-/** The same peers on few cores, with bursts of load and of other programs. */
+/** Changes a scenario so that its peers run on few cores, with bursts of load and of competing programs. */
 function overloaded(plain: Scenario, random: Random): Scenario {
   const cores = oneOf(random, [1, 1, 2, "each"] as const);
   // Other faults excuse a death for a while, so half of these runs have none.
@@ -137,7 +137,7 @@ function drawScenario(randomSeed: number, peersMax: number): Scenario {
   const forMs = 10_000 + random.below(80_000);
   const steps: Step[] = [];
   const faults = random.below(24);
-  // The promises hold for honest peers only while few peers are corrupted.
+  // The guarantees hold for honest peers only while few peers are corrupted.
   let corruptLeft = Math.floor(peers / corruptShare);
   for (let i = 0; i < faults; i++) {
     const kind = kinds[chosen[random.below(chosen.length)]!]!;
@@ -205,7 +205,7 @@ function drawUndialable(random: Random): Pick<NetworkModel, "undialableShare"> {
   return random.below(4) === 0 ? { undialableShare: oneOf(random, [0.2, 0.4, 0.7]) } : {};
 }
 
-/** A limit between that of a poor line and that of a good one. */
+/** A limit of 5, 50 or 500 kB/s, for each link or for each peer. */
 function drawBandwidth(random: Random): Bandwidth {
   const bytesPerS = oneOf(random, [5_000, 50_000, 500_000]);
   return oneOf(random, [{ linkBytesPerS: bytesPerS }, { peerBytesPerS: bytesPerS }]);

@@ -1,8 +1,8 @@
 /**
  * The changing subscriptions of a run, and its messages with `retain: false`.
  *
- * A peer gets such a message once, and in order. If its subscription was ready and has lasted, it gets the message or is
- * told of the loss, as long as the publisher runs. In the end, all peers know all subscriptions.
+ * A peer gets such a message at most once, and in order. If its subscription was ready and has lasted, it gets the
+ * message or a `gap`, as long as the publisher runs. In the end, all peers know all subscriptions.
  */
 import { type Batch, unretainedSeqMin } from "../../core/model/batch.js";
 import type { Gap, PeerEvent } from "../../core/peer-events.js";
@@ -14,7 +14,7 @@ import { type ProcessKey, processKeyOf, type SimulatedPeer, workloadTopic } from
 
 const topics = ["a/1", "a/2", "b"];
 const patterns = [...topics, "a/*", workloadTopic, workloadTopic];
-/** The run's other publications have lower tokens. */
+/** The first token of this workload. The run's other publications have lower ones. */
 const tokenMin = 2 ** 30;
 
 interface Subscription {
@@ -29,7 +29,9 @@ interface Subscription {
 interface Stream {
   last: number;
   readonly tokens: Set<number>;
-  /** How many arrived with their sequence numbers. Only those are certain not to be reported as lost as well. */
+  /**
+   * How many messages arrived with their sequence numbers. Only those are certain not to be reported as lost as well.
+   */
   numbered: number;
   readonly gaps: Gap[];
 }
@@ -41,7 +43,7 @@ export class UnretainedWorkload {
   readonly #subscriptions = new Map<SimulatedPeer, Map<string, Subscription>>();
   readonly #streams = new Map<SimulatedPeer, Map<ProcessKey, Stream>>();
   readonly #counts = new Map<ProcessKey, number>();
-  readonly #reportBadDelivery = new Map<SimulatedPeer, Violation>();
+  readonly #violations = new Map<SimulatedPeer, Violation>();
   #token = tokenMin;
 
   constructor(randomSeed: number, world: Pick<GuaranteeWorld, "at" | "processes">) {
@@ -60,7 +62,7 @@ export class UnretainedWorkload {
     }
   }
 
-  /** A peer is given a batch. The publisher gets its own as it goes out. */
+  /** Checks a batch that a peer has delivered. A publisher delivers its own batch as it sends it. */
   arrived(peer: SimulatedPeer, batch: Batch): void {
     const { topic, payload, seq } = batch.messages[0]!;
     const token = Number(new TextDecoder().decode(payload));
@@ -86,14 +88,16 @@ export class UnretainedWorkload {
     return true;
   }
 
-  /** The first violated guarantee. */
+  /** The first violated guarantee of unretained messages or subscriptions. */
   violation(honest: readonly SimulatedPeer[]): Violation | undefined {
     return (
-      honest.map((peer) => this.#reportBadDelivery.get(peer)).find((one) => one !== undefined) ?? this.unsettled(honest)
+      honest.map((peer) => this.#violations.get(peer)).find((one) => one !== undefined) ?? this.unsettled(honest)
     );
   }
 
-  /** The first thing that a peer still waits for. */
+  /**
+   * The first thing that a peer still waits for: a subscription to become ready or known, or a message or its `gap`.
+   */
   unsettled(honest: readonly SimulatedPeer[]): Violation | undefined {
     for (const peer of honest) {
       for (const [pattern, { knownTo, owed }] of this.#subscriptions.get(peer) ?? []) {
@@ -158,7 +162,7 @@ export class UnretainedWorkload {
   }
 
   #break(peer: SimulatedPeer, promise: PromiseName, what: string): void {
-    if (!this.#reportBadDelivery.has(peer)) this.#reportBadDelivery.set(peer, this.#violation(peer, promise, what));
+    if (!this.#violations.has(peer)) this.#violations.set(peer, this.#violation(peer, promise, what));
   }
 
   #violation({ number: peer, startedAt: since }: SimulatedPeer, promise: PromiseName, what: string): Violation {

@@ -157,7 +157,7 @@ function legend({ intervals, markers }: Spacetime, y: number): string[] {
   return drawn;
 }
 
-/** The end of a peer. */
+/** The cross that marks the end of a peer. */
 function cross(x: number, y: number, kind: "crash" | "leave"): string {
   return `<path d="M${fixed(x - 6)} ${fixed(y - 6)}l12 12m0 -12l-12 12" stroke="${kind === "crash" ? "#b91c1c" : ink.faint}" stroke-width="2.5" fill="none"/>`;
 }

@@ -10,7 +10,7 @@ import type { AnyMessage } from "../virtual-peer.js";
 import { type MessageName, TraceNames } from "./trace-filter.js";
 import type { TraceLine } from "./trace-lines.js";
 
-/** A diagram with more rows or arrows is not readable. */
+/** The most peers in a diagram. With more rows, or more than `arrowsMax` arrows, it is not readable. */
 export const spacetimePeersMax = 30;
 const arrowsMax = 4_000;
 /** Time shown before and after the publication of the highlighted message, unless a window is given. */
@@ -23,7 +23,7 @@ export interface Arrow {
   readonly to: number;
   readonly sentAt: number;
   readonly at: number;
-  /** Whether it carries a published batch. Otherwise it is a message of the protocol. */
+  /** Whether the message carries a published batch. Otherwise it is a message of the protocol. */
   readonly isPayload: boolean;
   readonly isHighlighted: boolean;
 }
@@ -103,7 +103,7 @@ export class SpacetimeRecorder {
   #followed: HighlightedMessage | undefined;
   /** Time range of the diagram. Without any message, the beginning of the run. */
   #window: readonly [fromMs: number, toMs: number];
-  /** Whether the window is final. */
+  /** Whether the window can no longer move to a later message. */
   #isWindowFinal: boolean;
   #openSplit: number | undefined;
 
@@ -232,15 +232,18 @@ export class SpacetimeRecorder {
     return `${origin}/${epoch}` === this.#followed?.life;
   }
 
-  /** A message sent before the window may arrive in it. */
+  /** Whether a message was in transit during the window. It may have been sent before. */
   #isInWindow({ sentAt, at }: Sent): boolean {
     return at >= this.#window[0] && sentAt <= this.#window[1];
   }
 
-  /** Keeps the arrows of the window, and those of the last moments, because the next message may be highlighted. */
+  /**
+   * Drops the arrows that are neither in the window nor recent. Recent ones stay, because the next message may be
+   * highlighted.
+   */
   #forget(now: number): void {
     this.#sent = this.#sent.filter((one) => this.#isInWindow(one) || one.at >= now - beforeMs);
-    // If all arrows were kept, the next cleanup must not come with the next message.
+    // The limit grows with what was kept, or each further message would trigger another cleanup.
     this.#sentMax = Math.max(arrowsMax, 2 * this.#sent.length);
   }
 

@@ -98,7 +98,7 @@ function describeEvent(line: TraceLine, fields: Readonly<Record<string, unknown>
         ...(fields.reason === undefined ? [] : [`(${fields.reason})`]),
       ].join(" ");
     default: {
-      // Such an event is about another peer, which may have no id.
+      // Events with a subject or a status are about another peer, which has no id if it is a classic one.
       if (line.peer !== 0 && (fields.subject ?? fields.status) !== undefined)
         return names.nameOf(fields.subject, fields.address);
       const { do: _deed, atMs: _atMs, ...rest } = fields;
