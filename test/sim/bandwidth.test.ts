@@ -3,7 +3,7 @@ import { queueHardMaxBytes, queueMaxBytes } from "../../src/sim/uplink.js";
 import { addressOf } from "../support/numbered.js";
 import { Stage, say } from "./toys.js";
 
-/** A message of so many bytes: `x:500`. */
+/** A message names its size in bytes after a colon, as in `x:500`. */
 const measure = (message: string) => Number(message.split(":")[1]);
 
 function narrow(bandwidth: { linkBytesPerS?: number; peerBytesPerS?: number }): Stage {
@@ -18,7 +18,7 @@ describe("bandwidth", () => {
     const { a, b, toB } = stage.pair();
     say(a, toB, "a:10", "b:10", "c:1");
     stage.network.run(100);
-    // Sent at 20 ms; a byte takes a millisecond, the way 10 more.
+    // The messages are sent at 20 ms. Each byte takes a millisecond, and the latency is 10 ms.
     expect(b.core.log).toEqual(["40 a:10", "50 b:10", "51 c:1"]);
   });
 
@@ -46,7 +46,7 @@ describe("bandwidth", () => {
     expect(Math.max(...arrivals.slice(1).map((at, index) => at - arrivals[index]))).toBe(100);
   });
 
-  test("a peer's links share its uplink, and have a limit of their own each", () => {
+  test("a peer's limit is shared by its links, and a link's limit is not", () => {
     const logs = [{ peerBytesPerS: 1_000 }, { linkBytesPerS: 1_000 }].map((bandwidth) => {
       const stage = narrow(bandwidth);
       const { a, b, toB } = stage.pair();
@@ -106,19 +106,19 @@ describe("bandwidth", () => {
     expect(b.core.log.map((line) => line.split(" ")[1])).toEqual(["a:100", "b:100"]);
   });
 
-  test("a core is told when congestion starts and ends, and a link breaks if its queue overflows", () => {
+  test("a core learns when congestion starts and ends, and a link breaks if its queue overflows", () => {
     const stage = narrow({ linkBytesPerS: 1_000_000 });
     const { a, toB } = stage.pair();
     say(a, toB, `a:${queueMaxBytes}`, "b:1", "c:1");
     stage.network.run(10_000);
-    // With the first slice of 16 KiB after which less than a quarter is left.
+    // The congestion ends with the first slice of 16 KiB that leaves less than a quarter of the limit.
     expect(a.core.log).toEqual(["20 congested", `${20 + Math.ceil((0.75 * queueMaxBytes + 16_384) / 1_000)} eased`]);
     say(a, toB, `d:${queueHardMaxBytes}`, "e:1");
     stage.network.run(10);
     expect(a.core.log.slice(2)).toEqual(["10020 congested", "10020 down reset"]);
   });
 
-  test("what a killed process has sent still leaves, at the pace of its uplink, and a reset behind it", () => {
+  test("the queued data of a killed process still leaves at the speed of its uplink, followed by a reset", () => {
     const stage = narrow({ peerBytesPerS: 1_000 });
     const { a, b, toB } = stage.pair();
     say(a, toB, "last words:50");
@@ -127,7 +127,7 @@ describe("bandwidth", () => {
     expect(b.core.log).toEqual(["80 last words:50", "80 down reset"]);
   });
 
-  test("fewer than one byte a second are refused", () => {
+  test("a limit below one byte per second is rejected", () => {
     expect(() => narrow({ linkBytesPerS: 0 })).toThrow(RangeError);
     expect(() => narrow({ peerBytesPerS: Number.NaN })).toThrow(RangeError);
   });

@@ -15,14 +15,14 @@ interface LinkView {
   state: "dialing" | "up" | "gone";
   sent: number;
   received: number;
-  /** The id that the other side knows the link by, once it has spoken. */
+  /** The id by which the other side knows the link. Undefined until that side has sent a message. */
   from: LinkId | undefined;
   hasEnded: boolean;
   isEndedByOther: boolean;
   isCongested: boolean;
 }
 
-/** Does random things on its links, and asserts that what it is told of each could come from a TCP connection. */
+/** Acts at random on its links, and asserts that each input could come from a real TCP connection. */
 class Stickler implements Core<Numbered> {
   nextWake = 0;
   readonly views = new Map<LinkId, LinkView>();

@@ -25,7 +25,7 @@ describe("dialing", () => {
     expect(b.core.log).toEqual(["10 up 10.0.0.1:49152", "10 up 10.0.0.1:49153"]);
   });
 
-  test("is refused after a round trip where nobody listens, or nobody does any more", () => {
+  test("is refused after a round trip if no process listens, or the listener has crashed", () => {
     const stage = new Stage();
     const [a, b] = [stage.start(1), stage.start(2)];
     b.crash();
@@ -37,7 +37,7 @@ describe("dialing", () => {
     expect(a.core.log).toEqual(["20 down refused", "20 down refused"]);
   });
 
-  test("works to oneself: one process has both sides of the link, under two ids", () => {
+  test("one's own address gives the process both sides of the link, under two ids", () => {
     const stage = new Stage();
     const a = stage.start(1);
     stage.network.partition([[a.address]]);
@@ -49,7 +49,7 @@ describe("dialing", () => {
     expect(new Set(a.core.links).size).toBe(2);
   });
 
-  test("times out after 120 s when the path stays closed, either way", () => {
+  test("times out after 120 s if the path stays closed in either direction", () => {
     for (const [from, to] of [[1, 2] as const, [2, 1] as const]) {
       const stage = new Stage();
       const [a, b] = [stage.start(1), stage.start(2)];
@@ -61,7 +61,7 @@ describe("dialing", () => {
     }
   });
 
-  test("works late when the path opens in time: SYNs go out at 1, 3, 7, 15, 31 and 63 s", () => {
+  test("succeeds at the next SYN after the path opens: 1, 3, 7, 15, 31 or 63 s after its start", () => {
     for (const [healAtMs, upAtMs] of [
       [500, 1_020],
       [2_999, 3_020],
@@ -141,7 +141,7 @@ describe("a link", () => {
     expect(a.core.log).toEqual([]);
   });
 
-  test("whose one half has ended still carries messages the other way", () => {
+  test("that one side has ended still carries messages the other way", () => {
     const stage = new Stage();
     const { a, b, toA, toB } = stage.pair();
     say(a, toB, "question");
@@ -154,7 +154,7 @@ describe("a link", () => {
     expect(a.core.log).toEqual(["130 answer", "130 down closed"]);
   });
 
-  test("whose both halves have ended is closed for both sides", () => {
+  test("that both sides have ended is closed for both", () => {
     const stage = new Stage();
     const { a, b, toA, toB } = stage.pair();
     a.call((core) => core.effects.end(toB));
@@ -188,7 +188,7 @@ describe("a link", () => {
     expect(b.core.log).toEqual(["30 ended", "140 down reset"]);
   });
 
-  test("loses nothing that was sent before a close, even when the other side speaks meanwhile", () => {
+  test("loses nothing that was sent before a close, even if the other side sends meanwhile", () => {
     const stage = new Stage();
     const { a, b, toA, toB } = stage.pair();
     stage.network.cut(a.address, b.address);
@@ -201,7 +201,7 @@ describe("a link", () => {
     expect(b.core.log).toEqual(["230 last words", "230 ended", "230 down reset"]);
   });
 
-  test("may not be used before it is up, after its half has ended, or when it never was", () => {
+  test("throws if it is used before it is up or after its end, or if its id is unknown", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     const dialing = a.call((core) => core.effects.dial(b.address));
@@ -226,7 +226,7 @@ describe("a link", () => {
     expect(stage.network.counters.messages).toBe(0);
   });
 
-  test("takes the message that the recheck returns", () => {
+  test("delivers the message that the option recheck returns", () => {
     const stage = new Stage({ recheck: (message) => `${message}!` });
     const { a, b, toB } = stage.pair();
     say(a, toB, "hi");
@@ -268,7 +268,7 @@ describe("a partition", () => {
     stage.network.run(1_000);
     say(a, toB, "4");
     stage.network.run(1_000);
-    // Tries at 220, 620, 1420 and 3020: the fourth comes after the healing, and has been joined by "4".
+    // Retransmissions are at 220, 620, 1420 and 3020 ms. The last is the first after the heal, and carries "4" too.
     expect(b.core.log).toEqual(["3030 1", "3030 2", "3030 3", "3030 4"]);
     expect(a.core.log).toEqual([]);
   });
@@ -326,7 +326,7 @@ describe("a partition", () => {
     expect(a.core.log).toEqual(["180030 2"]);
   });
 
-  test("lets what is under way arrive", () => {
+  test("does not stop packets that are already in flight", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     say(a, toB, "under way");

@@ -23,7 +23,7 @@ function flood(randomSeed: number, count: number) {
 }
 
 describe("a virtual network", () => {
-  seededRuns("carries a flood to each of 100 cores once", 10, (randomSeed) => {
+  seededRuns("delivers a flooded message to each of 100 cores once", 10, (randomSeed) => {
     const { processes, reached } = flood(randomSeed, 100);
     expect(reached).toBe(true);
     expect(processes.every(({ core }) => core.heard.has(1))).toBe(true);
@@ -37,7 +37,7 @@ describe("a virtual network", () => {
     expect(other.network.traceHash).not.toBe(one.network.traceHash);
   });
 
-  test("lets exactly the time pass that it is told to", () => {
+  test("advances by exactly the requested time", () => {
     const network = new VirtualNetwork<string>({ randomSeed: 1, startMs: 1_000_000 });
     expect(network.now).toBe(1_000_000);
     network.run(0);
@@ -58,7 +58,7 @@ describe("a virtual network", () => {
     expect(stage.network.now - stage.startMs).toBe(1_030);
   });
 
-  test("counts what happens", () => {
+  test("counts events, inputs, dials, messages and retransmissions", () => {
     const stage = new Stage();
     const { a, toB } = stage.pair();
     say(a, toB, "1", "2");
@@ -81,7 +81,7 @@ describe("a virtual network", () => {
 });
 
 describe("a seeded run that fails", () => {
-  test("says how to repeat it", () => {
+  test("prints the command that repeats it", () => {
     expect(repeatCommand("it's all (or nothing)", 17)).toBe(
       "HEARSAY_RANDOM_SEED=17 npx vitest run test/sim/network.test.ts -t 'it'\\''s all \\(or nothing\\)'",
     );

@@ -14,7 +14,7 @@ describe("a crash", () => {
     expect(b.core.log.map((line) => line.replace(/^\d+ /, ""))).toEqual(["1", "2", "3", "down reset"]);
   });
 
-  test("may look like a close", () => {
+  test("with the mode end looks like a normal close to the other side", () => {
     const stage = new Stage();
     const { a, b, toA, toB } = stage.pair();
     say(a, toB, "1");
@@ -51,7 +51,7 @@ describe("a crash", () => {
     expect(b.core.log).toEqual(["11040 down reset"]);
   });
 
-  test("is the end of all inputs and effects", () => {
+  test("stops all inputs and effects of the core", () => {
     const stage = new Stage();
     const { a, b, toA, toB } = stage.pair();
     a.call((core, now) => {
@@ -69,7 +69,7 @@ describe("a crash", () => {
     expect(() => a.call(() => {})).toThrow(expect.objectContaining({ code: "process-dead" }));
   });
 
-  test("frees the address, for a process that knows nothing of the links of the one before", () => {
+  test("frees the address for a new process, which resets the links of the old one", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     expect(() => stage.start(2)).toThrow(expect.objectContaining({ code: "address-taken" }));
@@ -119,7 +119,7 @@ describe("a frozen process", () => {
     expect(a.core.log).toEqual(["1030 re 1", "1030 re 2", "1040 re 3"]);
   });
 
-  test("gets its wake first, as in Node, where timers run before anything is read", () => {
+  test("gets its due timer before waiting messages, as in Node.js", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     b.call((core, now) => {
@@ -150,7 +150,7 @@ describe("a frozen process", () => {
     expect(b.core.log).toEqual(["200 up 10.0.0.1:49152", "200 anybody?", "200 ended"]);
   });
 
-  test("has a backlog of 511: further dials hang, and work when it thaws in time", () => {
+  test("accepts 511 connections, and further dials succeed only after it thaws", () => {
     const stage = new Stage();
     const [a, b] = [stage.start(1), stage.start(2)];
     b.freeze();
@@ -165,7 +165,7 @@ describe("a frozen process", () => {
     expect(a.core.log.at(-1)).toBe("15020 up 10.0.0.2:5000");
   });
 
-  test("is told nothing about a link that it closes while it catches up", () => {
+  test("gets no further inputs for a link that it closes while it catches up", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     b.core.onMessage = (link) => b.core.effects.close(link);
@@ -178,7 +178,7 @@ describe("a frozen process", () => {
     expect(b.core.log).toEqual(["120 1"]);
   });
 
-  test("that is frozen again while it catches up keeps the rest, before anything newer", () => {
+  test("that is frozen again while it catches up gets its remaining inputs before newer ones", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     b.core.onMessage = (_link, message) => {
@@ -196,7 +196,7 @@ describe("a frozen process", () => {
     expect(b.core.log).toEqual(["120 1", "220 2", "220 3"]);
   });
 
-  test("that is killed resets its links, those it never saw included", () => {
+  test("that is killed resets its links, including those that only its kernel has accepted", () => {
     const stage = new Stage();
     const [a, b] = [stage.start(1), stage.start(2)];
     b.freeze();
@@ -210,8 +210,8 @@ describe("a frozen process", () => {
   });
 });
 
-describe("a wake", () => {
-  test("comes when the core last asked for it, as often as it asks", () => {
+describe("a core's timer", () => {
+  test("fires at nextWake, each time that the core sets it", () => {
     const stage = new Stage();
     const a = stage.start(1);
     a.core.onWake = (now) => {
@@ -224,7 +224,7 @@ describe("a wake", () => {
     expect(a.core.log).toEqual(["5000 wake", "10000 wake"]);
   });
 
-  test("moves when an input moves it, forward and back", () => {
+  test("can be moved later or earlier by any input", () => {
     const stage = new Stage();
     const a = stage.start(1);
     const wakeIn = (ms: number) =>
@@ -240,7 +240,7 @@ describe("a wake", () => {
     expect(a.core.log).toEqual(["210 wake"]);
   });
 
-  test("that is moved on by every input costs no event for each", () => {
+  test("that every input postpones does not cost one event per input", () => {
     const stage = new Stage();
     const a = stage.start(1);
     for (let i = 0; i < 1_000; i++) {
@@ -253,7 +253,7 @@ describe("a wake", () => {
     expect(stage.network.counters.events).toBeLessThan(5);
   });
 
-  test("that is asked for again and again in the same millisecond is an error with the address in it", () => {
+  test("that is due endlessly within one millisecond throws wake-loop, with the process's address", () => {
     const stage = new Stage();
     const a = stage.start(1);
     a.core.onWake = () => {};
@@ -268,7 +268,7 @@ describe("a wake", () => {
 });
 
 describe("an event", () => {
-  test("reaches the owner with the time, who must not call back into the core", () => {
+  test("reaches the listener with its time, and a call back into the core throws core-busy", () => {
     const stage = new Stage();
     const heard: [string, number][] = [];
     const process = stage.network.start(
@@ -345,7 +345,7 @@ describe("a blocked process", () => {
     expect(b.core.log).toEqual([]);
   });
 
-  test("keeps its datagrams, in order, and the first 256 that come", () => {
+  test("holds its outgoing datagrams back in order, and keeps only the first 256 incoming ones", () => {
     const stage = new Stage();
     const { network } = stage;
     const [a, b] = [stage.start(1), stage.start(2)];

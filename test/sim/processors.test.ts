@@ -54,7 +54,7 @@ function pair(costs: Partial<WorkCosts>, cores: number | "each" = "each") {
   return { network, one, other, dial };
 }
 
-/** The same with a link that is up, at 1,000 ms. */
+/** Like {@link pair}, but at 1,000 ms, and with a link that is up. */
 function linked(costs: Partial<WorkCosts>) {
   const world = pair(costs);
   const link = world.dial();
@@ -65,7 +65,7 @@ function linked(costs: Partial<WorkCosts>) {
 }
 
 describe("a machine", () => {
-  seededRuns("ends tasks when a scheduler with tiny time slices does", 30, (randomSeed) => {
+  seededRuns("ends each task at the same time as a scheduler with tiny time slices", 30, (randomSeed) => {
     const random = seededRandom(randomSeed);
     const [cores, programs] = [1 + random.below(3), random.below(4)];
     const jobs = Array.from({ length: 12 }, () => ({ at: random.below(40), costMs: (1 + random.below(100)) / 10 }));
@@ -97,7 +97,7 @@ describe("a machine", () => {
 });
 
 describe("a process whose work takes time", () => {
-  test("sends when it has paid for its input and its output", () => {
+  test("sends its output only after the CPU time for its input and output has passed", () => {
     const { network, one, other, send } = linked({ frameMs: 5, socketCallMs: 2, wakeMs: 1 });
     send("ping");
     network.run(100);
@@ -105,7 +105,7 @@ describe("a process whose work takes time", () => {
     expect(one.core.seen).toEqual(["pong 1044"]);
   });
 
-  test("pays one write and one read for the frames of a turn, and for their bytes", () => {
+  test("is charged one write and one read for all frames of a turn, plus their bytes", () => {
     const { network, one, other, send } = linked({ socketCallMs: 2, megabyteMs: 1_000 });
     const before = [one, other].map(({ work }) => work!.busyMs);
     for (let i = 0; i < 3; i++) send("x".repeat(1_000));
@@ -120,7 +120,7 @@ describe("a process whose work takes time", () => {
     expect(other.work).toMatchObject({ busyMs: 10, upkeepMs: 5 });
   });
 
-  test("gets a late timer before waiting input, and no call passes that timer", () => {
+  test("gets a late timer before waiting input, and calls meanwhile see the timer's due time", () => {
     const { network, other, send } = linked({ verifyMs: 100 });
     other.call((core) => {
       chargedSignatures(noSignatures, other.work).verify({} as never);
@@ -165,7 +165,7 @@ describe("a process whose work takes time", () => {
     expect(other.core.seen).toEqual(seen);
   });
 
-  test("hears nothing of a link that it has closed", () => {
+  test("gets no inputs for a link that it has closed", () => {
     const { network, one, link, send } = linked({ socketCallMs: 1 });
     send("ping");
     network.run(5);
@@ -177,7 +177,7 @@ describe("a process whose work takes time", () => {
 });
 
 describe("a handshake", () => {
-  test("takes a round trip, and the time of both sides", () => {
+  test("takes a round trip, and CPU time on both sides", () => {
     const { network, one, other, dial } = pair({ handshakeMs: 8 });
     dial();
     network.run(100);
@@ -185,7 +185,7 @@ describe("a handshake", () => {
     expect([one.work!.busyMs, other.work!.busyMs]).toEqual([4, 4]);
   });
 
-  test("costs as much if the dialer has given up", () => {
+  test("costs the same CPU time if the dialer abandons it", () => {
     const { network, one, other, dial } = pair({ handshakeMs: 8 });
     const link = dial();
     network.run(25);
@@ -195,7 +195,7 @@ describe("a handshake", () => {
     expect([one.work!.busyMs, other.work!.busyMs]).toEqual([4, 4]);
   });
 
-  test("goes to the next dial if the dialer has given up", () => {
+  test("that the dialer has abandoned is taken over by its next dial", () => {
     const { network, one, other, dial } = pair({ handshakeMs: 8 });
     const first = dial();
     network.run(25);
@@ -208,7 +208,7 @@ describe("a handshake", () => {
     expect(other.work!.busyMs).toBe(4);
   });
 
-  test("with a frozen process fails after 30 s, and a waiting dial then has its turn", () => {
+  test("with a frozen process fails after 30 s, and the waiting dial then connects", () => {
     const { network, one, other, dial } = pair({ handshakeMs: 8 });
     other.freeze();
     dial();
@@ -223,7 +223,7 @@ describe("a handshake", () => {
   test.each([
     [0, 10_020],
     [1_000, 10_970],
-  ])("that was given up holds the next dial back, after a stop of %i ms until %i ms", (stopMs, endsAt) => {
+  ])("that was abandoned delays the next dial: with a freeze of %i ms, until %i ms", (stopMs, endsAt) => {
     const { network, one, other, dial } = pair({ handshakeMs: 8 });
     other.freeze();
     const first = dial();

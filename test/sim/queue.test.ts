@@ -11,7 +11,7 @@ class Item implements Queued<Item> {
   }
 }
 
-/** The same, as dumb as it gets. */
+/** The simplest possible event queue, as a model for the real one. */
 class SortedArray {
   now = 0;
   #waiting: { at: number; name: number }[] = [];
@@ -35,7 +35,7 @@ class SortedArray {
 }
 
 describe("the event queue", () => {
-  test("gives what a sorted array gives, whatever is asked of it", () => {
+  test("behaves like a sorted array for any sequence of operations", () => {
     const delay = fc.oneof(fc.nat(3), fc.nat(20), fc.integer({ min: 14, max: 18 }), fc.nat(200));
     const step = fc.record({ schedule: fc.boolean(), delay });
     fc.assert(
@@ -76,7 +76,7 @@ describe("the event queue", () => {
     expect(queue.next(10_000)?.name).toBe(1);
   });
 
-  test("refuses the past, fractions and a ring that is no power of two", () => {
+  test("rejects past and fractional times, and a ring size that is not a power of two", () => {
     const queue = new EventQueue<Item>();
     queue.next(10);
     expect(() => queue.schedule(new Item(1), 9)).toThrow(RangeError);

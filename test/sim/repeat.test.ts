@@ -3,7 +3,7 @@ import { VirtualNetwork } from "../../src/sim/network.js";
 import { addressOf } from "../support/numbered.js";
 import { Flooder } from "./toys.js";
 
-/** Toy cores, so that the number changes with the simulator only, and not with the protocol. */
+/** The hash of a run with toy cores, so that it changes only with the simulator, and not with the protocol. */
 function flooded(): number {
   const measure = () => 1_000;
   const network = new VirtualNetwork<number>({ randomSeed: 7, lossRate: 0.05, measure });
@@ -28,8 +28,8 @@ function flooded(): number {
   return network.traceHash;
 }
 
-test("the simulator makes the same run from the same number, on every machine and version of Node.js", () => {
+test("a random seed gives the same run on every machine and version of Node.js", () => {
   expect(flooded()).toBe(flooded());
-  // Recorded; whoever changes the simulator on purpose records it anew.
+  // After a deliberate change of the simulator, record the new hash here.
   expect(flooded()).toBe(2_342_455_204);
 });

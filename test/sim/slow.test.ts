@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { Stage, say } from "./toys.js";
 
 describe("a slow process", () => {
-  test("is busy with each input for a while, and what comes meanwhile waits its turn", () => {
+  test("is busy with each input for its cost, and later inputs wait", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     b.setCost(100);
@@ -11,7 +11,7 @@ describe("a slow process", () => {
     expect(b.core.log).toEqual(["30 1", "130 2", "230 3"]);
   });
 
-  test("counts fractions of a millisecond", () => {
+  test("adds up costs that are fractions of a millisecond", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     b.setCost(0.5);
@@ -20,7 +20,7 @@ describe("a slow process", () => {
     expect(b.core.log).toEqual(["30 1", "30 2", "31 3", "31 4", "32 5"]);
   });
 
-  test("has its timer late, but neither timer nor messages starve", () => {
+  test("alternates between its late timer and waiting messages", () => {
     const stage = new Stage();
     const { a, b, toB } = stage.pair();
     const every = 20;
@@ -60,7 +60,7 @@ describe("a suspended machine", () => {
     const second = a.call((core) => core.effects.dial(b.address));
     stage.network.run(10_000);
     expect(b.core.log).toEqual([]);
-    // Unlike a stopped process, whose kernel would have accepted the dial.
+    // The dial has not succeeded. The kernel of a process that is only frozen would have accepted it.
     expect(a.core.log).toEqual([]);
     stage.network.resume(b.address);
     stage.network.run(20_000);
@@ -72,14 +72,14 @@ describe("a suspended machine", () => {
     expect(a.core.log.at(-1)).toMatch(/ 2$/);
   });
 
-  test("finds its links given up after a long time", () => {
+  test("finds that the other side has closed its link after 120 s", () => {
     const stage = new Stage();
     const { a, b, toB, toA } = stage.pair();
     stage.network.suspend(b.address);
     say(a, toB, "1");
     stage.network.run(150_000);
     expect(a.core.log).toEqual(["120020 down timeout"]);
-    // A partition that ends does not wake it.
+    // Healing the network does not resume a suspended machine.
     stage.network.heal();
     stage.network.resume(b.address);
     say(b, toA, "2");

@@ -6,7 +6,7 @@ import { seededRandom } from "../../src/core/random.js";
 import { createTestNetwork, type TestNetwork } from "../../src/sim/test-network.js";
 import { seededRuns } from "../support/seeded.js";
 
-/** What each peer hears, as text, from now on. */
+/** Subscribes each peer, and collects the messages that it receives as strings. */
 function listen(peers: readonly Peer[], topic?: string, options?: SubscribeOptions): string[][] {
   return peers.map((peer) => {
     const heard: string[] = [];
@@ -22,7 +22,7 @@ function allHave(heard: readonly (readonly string[])[], count: number): () => bo
 }
 
 describe("a test network", () => {
-  test("brings a message to every peer, its publisher included", async () => {
+  test("delivers a message to every peer, including its publisher", async () => {
     await using network = await createTestNetwork({ peers: 5 });
     const heard = listen(network.peers, "news");
     const { neighbors } = await network.until(network.peers[2]!.publish("news", "hello"));
@@ -32,7 +32,7 @@ describe("a test network", () => {
     expect(heard).toEqual(new Array(5).fill(["hello"]));
   });
 
-  test("a listener that is added at once hears of all peers, including earlier ones", async () => {
+  test("a listener that is added before time passes gets a join event for every other peer", async () => {
     await using network = await createTestNetwork({ peers: 4 });
     const present = network.peers.map((peer) => {
       const others = new Set<string | undefined>();
@@ -43,11 +43,11 @@ describe("a test network", () => {
     expect(present.map(({ size }) => size)).toEqual([3, 3, 3, 3]);
   });
 
-  test("does the same for the same random seed, and something else for another", async () => {
+  test("repeats a run for the same random seed, and differs for another", async () => {
     const run = async (randomSeed: number) => {
       await using network = await createTestNetwork({ peers: 4, randomSeed, lossRate: 0.05 });
       const [one, other] = network.peers as [Peer, Peer];
-      // Code that answers is a part of the run.
+      // Application code that replies must not make the run less deterministic.
       void (async () => {
         for await (const message of other.subscribe("ask")) void other.publish("answer", message.text());
       })();
@@ -62,7 +62,7 @@ describe("a test network", () => {
     expect(different).not.toEqual(first);
   });
 
-  test("gives code under test its turn between events, however often it awaits", async () => {
+  test("lets the code under test finish its microtasks between events, however often it awaits", async () => {
     await using network = await createTestNetwork({ peers: 3, latencyMs: [10, 10] });
     const [one, other] = network.peers as [Peer, Peer];
     const deep = async (depth: number): Promise<void> => (depth === 0 ? undefined : await deep(depth - 1));
@@ -73,18 +73,18 @@ describe("a test network", () => {
         if (count < 50) await from.publish(says, json(count + 1));
       }
     };
-    // The last ones are still under way when the network is closed.
+    // The last publishes are still pending when the network is closed, and reject then.
     ping(one, "pong", "ping").catch(() => {});
     ping(other, "ping", "pong").catch(() => {});
     const [rallies] = listen([one], "ping");
     const begun = network.now;
     await network.until(one.publish("ping", json(1)));
     await network.until(() => rallies!.at(-1) === "49", { limitMs: 10_000 });
-    // Each rally costs the way there and what an acknowledgement takes; none is left waiting for another event.
+    // Each message takes one latency and its acknowledgement. None waits for an unrelated event to continue.
     expect(network.now - begun).toBeLessThan(49 * 60);
   });
 
-  test("lets time pass although code under test never waits for it", async () => {
+  test("lets time pass even if the code under test runs an endless async loop", async () => {
     await using network = await createTestNetwork({ peers: 1 });
     const [lonely] = network.peers as [Peer];
     let failures = 0;
@@ -102,7 +102,7 @@ describe("a test network", () => {
     await spinning;
   });
 
-  test("lets exactly the time pass that it is told to", async () => {
+  test("advances by exactly the requested time", async () => {
     await using network = await createTestNetwork({ peers: 2 });
     const begun = network.now;
     await network.advance(0);
@@ -112,7 +112,7 @@ describe("a test network", () => {
     await expect(network.advance(-1)).rejects.toThrow(RangeError);
   });
 
-  test("waits for promises and conditions no longer than it is told to, and names the random seed", async () => {
+  test("until rejects at its limit, with an error that names the random seed", async () => {
     await using network = await createTestNetwork({ peers: 2, randomSeed: 77 });
     const begun = network.now;
     const outOfTime = { name: "SimulationError", code: "out-of-time", message: expect.stringMatching(/randomSeed 77/) };
@@ -125,7 +125,7 @@ describe("a test network", () => {
     expect(network.now - begun).toBe(1_000);
   });
 
-  test("replays what is remembered to a late peer, once, before what is new", async () => {
+  test("replays retained messages to a late peer once, before new ones", async () => {
     await using network = await createTestNetwork({ peers: 4 });
     const [one] = network.peers as [Peer];
     for (let i = 1; i <= 20; i++) await network.until(one.publish("news", `${i}`));
@@ -142,7 +142,7 @@ describe("a test network", () => {
   });
 
   seededRuns(
-    "gives who wants no history only what is published later, though its peer fetches all",
+    "gives a subscription without history only later messages, although its peer fetches the old ones",
     10,
     async (randomSeed) => {
       await using network = await createTestNetwork({ peers: 5, randomSeed });
@@ -154,7 +154,7 @@ describe("a test network", () => {
       const late = network.addPeer();
       const [all] = listen([late], "news");
       const news = (["origin", "any"] as const).map((order) => listen([late], "news", { history: "none", order })[0]!);
-      // Some of the past has come, and some is on its way.
+      // Subscribe once more in the middle of the replay, when only some of the old messages have arrived.
       await network.until(() => all!.length > randomSeed);
       news.push(listen([late], "news", { history: "none" })[0]!);
       await publish("new");
@@ -164,7 +164,7 @@ describe("a test network", () => {
     },
   );
 
-  test("splits into parts that do not hear each other, and heals: everybody has everything then, in order", async () => {
+  test("separates the sides of a partition, and after the heal every peer has all messages in order", async () => {
     await using network = await createTestNetwork({ peers: 6 });
     const heard = listen(network.peers, "news");
     const [left, right] = [network.peers.slice(0, 3), network.peers.slice(3)];
@@ -188,7 +188,7 @@ describe("a test network", () => {
     }
   });
 
-  test("kills a peer: the others notice, the code at it finds it closed", async () => {
+  test("crash closes a peer for its own code, and the other peers notice", async () => {
     await using network = await createTestNetwork({ peers: 2 });
     const [one, other] = network.peers as [Peer, Peer];
     const reading = other.subscribe("news").next();
@@ -205,7 +205,7 @@ describe("a test network", () => {
     expect(heard).toEqual(["kept"]);
   });
 
-  test("stops a peer for a while: it hears afterwards what it has missed", async () => {
+  test("a frozen peer receives the messages that it has missed when it is thawed", async () => {
     await using network = await createTestNetwork({ peers: 3 });
     const [one, , third] = network.peers as [Peer, Peer, Peer];
     const [heard] = listen([third], "news");
@@ -218,7 +218,7 @@ describe("a test network", () => {
     await network.until(() => heard!.length === 1, { limitMs: 500 });
   });
 
-  test("lets a draining peer go on only after it is thawed", async () => {
+  test("a frozen peer continues its drain only after it is thawed", async () => {
     await using network = await createTestNetwork({ peers: 2 });
     const [one, other] = network.peers as [Peer, Peer];
     other.answer("t", () => new Promise(() => {}));
@@ -256,7 +256,7 @@ describe("a test network", () => {
     expect(() => one.subscribe("news")).toThrow(expect.objectContaining({ code: "closed" }));
   });
 
-  test("ends all that waits on it when it is closed", async () => {
+  test("ends all subscriptions and pending calls when it is closed", async () => {
     let network: TestNetwork;
     const ends: string[] = [];
     {
@@ -295,7 +295,7 @@ describe("a test network", () => {
     expect(() => one.crash(other.peers[0]!)).toThrow(RangeError);
   });
 
-  seededRuns("gives whoever subscribes at any moment all messages once, old and new", 10, async (randomSeed) => {
+  seededRuns("gives a subscription that starts at any moment every old and new message once", 10, async (randomSeed) => {
     await using network = await createTestNetwork({ peers: 5, randomSeed });
     const random = seededRandom(randomSeed);
     const heard: string[][] = [];
@@ -313,7 +313,7 @@ describe("a test network", () => {
     }
   });
 
-  seededRuns("delivers to each subscriber once and in each publisher's order, through loss", 10, async (randomSeed) => {
+  seededRuns("delivers to each subscriber once and in each publisher's order, despite packet loss", 10, async (randomSeed) => {
     await using network = await createTestNetwork({ peers: 8, randomSeed, lossRate: 0.05 });
     const heard = listen(network.peers);
     const publishing: Promise<unknown>[] = [];

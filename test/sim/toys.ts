@@ -7,7 +7,7 @@ import { addressOf } from "../support/numbered.js";
 
 export const nobody = parseAddress("10.9.9.9:9")!;
 
-/** A core that does nothing of its own accord and writes down what it is told. */
+/** A core that does nothing by itself, and logs its inputs. */
 export class Recorder implements Core<string> {
   readonly log: string[] = [];
   /** Every link that came up, in order. */
@@ -51,7 +51,7 @@ export class Recorder implements Core<string> {
   }
 }
 
-/** A network with a constant latency of 10 ms, and recorders in it whose logs show milliseconds since its beginning. */
+/** A network of recorders with a constant latency of 10 ms. Their logs count milliseconds from its start. */
 export class Stage {
   readonly network: VirtualNetwork<string>;
   readonly startMs: number;
@@ -68,7 +68,7 @@ export class Stage {
     );
   }
 
-  /** Two processes with a link between them, at 20 ms; their logs are empty again. */
+  /** Starts two processes and links them, which takes 20 ms. Their logs are then cleared. */
   pair(): Pair {
     const a = this.start(1);
     const b = this.start(2);
@@ -84,7 +84,7 @@ export class Stage {
 export interface Pair {
   readonly a: VirtualProcess<Recorder>;
   readonly b: VirtualProcess<Recorder>;
-  /** The link, as `a` and as `b` knows it. */
+  /** The ids of the link at `a` and at `b`. */
   readonly toB: LinkId;
   readonly toA: LinkId;
 }
@@ -95,7 +95,7 @@ export function say(from: VirtualProcess<Recorder>, link: LinkId, ...messages: s
   });
 }
 
-/** Floods what it hears for the first time; dials some others at its start. */
+/** A core that dials some others at its start, and passes each new message on to all its links. */
 export class Flooder implements Core<number> {
   readonly heard = new Set<number>();
   readonly #links: LinkId[] = [];
@@ -108,7 +108,7 @@ export class Flooder implements Core<number> {
       const other = addressOf(1 + random.below(count));
       if (other !== self) effects.dial(other);
     }
-    // One neighbor for certain, so that the overlay is connected.
+    // Each core also dials its predecessor, so that the overlay is certain to be connected.
     const { ip, port } = splitAddress(self);
     const n = ip.split(".").reduce((sum, octet) => (sum % 65_536) * 256 + Number(octet), 0) % 65_536;
     if (n > 1) effects.dial(joinAddress(splitAddress(addressOf(n - 1)).ip, port)!);

@@ -87,7 +87,7 @@ test("after a stall, a process reads only as much of a burst as its receive buff
   expect(read).toBeLessThan(16);
 });
 
-test("one run of the swarm in eight is the checker's, without the faults that are left out", () => {
+test("one swarm run in eight is a checker run, and its plans omit the faults that --without names", () => {
   const kinds = (without: string[]) => {
     const plans = numbers.map((number) => drawPlan(number, without));
     const names = plans.flatMap((plan) => [
@@ -206,7 +206,7 @@ const bugs = [
     plant: () => vi.spyOn(DispatchedJob.prototype, "missing").mockImplementation(() => {}),
   },
   {
-    bug: "nobody asks a worker that is back for its result",
+    bug: "a dispatcher does not ask a returning worker for its result",
     promise: "first result counts",
     plan: planOf([0, 1], [{ waitMs: 7_000 }], [{ atMs: 5_000, do: "freeze", slot: 1, forMs: 10_000 }]),
     plant: () => vi.spyOn(DispatchedJob.prototype, "workerReturned").mockReturnValue(false),

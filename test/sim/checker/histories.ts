@@ -1,4 +1,4 @@
-/** Histories that are written by hand, for tests of the checker's rules. */
+/** Builds histories line by line, for tests of the checker's rules. */
 import type { Check } from "../../../src/sim/checker/checks/violation.js";
 import { History } from "../../../src/sim/checker/history.js";
 import type { Entry, Line, Reader } from "../../../src/sim/checker/lines.js";

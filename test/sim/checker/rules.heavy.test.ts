@@ -130,7 +130,7 @@ describe("progress", () => {
     expect(isLate(new Story(three, { bytesPerS: 5_000_000 }), 10_000)).toBe(true);
   });
 
-  test("may take some turns of a busy receiver, but not its whole backlog of jobs", () => {
+  test("may wait for some turns of a busy receiver, but not for its whole backlog of jobs", () => {
     expect([isLate(withBusyWorker(), 8_000), isLate(withBusyWorker(), 25_000)]).toEqual([false, true]);
   });
 
@@ -172,7 +172,7 @@ describe("progress", () => {
     expect([isLate(paused(), 8_000), isLate(paused(), 15_000)]).toEqual([false, true]);
   });
 
-  test("on the network ends when a message is buffered, and then depends on the receiver's handlers", () => {
+  test("is judged by the links until a message is buffered, and by the receiver's handlers afterwards", () => {
     const violated = (story: Story) => {
       const call = story.call(20_000, 1, { kind: "publish" });
       story.add(20_010, 2, { event: "buffered", total: 1 });
@@ -228,7 +228,7 @@ describe("a gap", () => {
     ]);
   });
 
-  test("is explained by a full reorder buffer only if its publisher has filled that", () => {
+  test("is explained by a full reorder buffer only if the gap's own publisher has filled it", () => {
     const reported = [1, 3].map((heavy) => {
       const story = new Story(three).outage(20_000, freeze(1));
       story.call(21_000, 1, { kind: "publish" }, { at: 21_010, code: "resolved", seq: 1 });
@@ -343,7 +343,7 @@ describe("an idle worker", () => {
   });
 });
 
-describe("a detection after 13 s", () => {
+describe("a detection that takes over 10 s", () => {
   test("of a kill in a large network is late, unless a NAT hides the refusal from an overloaded peer", () => {
     const isLate = (isBehindNat: boolean, livedMs: number, computeMs = 300) => {
       const story = new Story([{ isBehindNat }, ...Array(14).fill({})]);
@@ -358,7 +358,7 @@ describe("a detection after 13 s", () => {
     expect(isLate(true, 500, 0)).toBe(true);
   });
 
-  test("of a freeze may take four probe and check timeouts if the process was busy just before", () => {
+  test("of a freeze may take four times the probe and check timeouts if the process was busy just before", () => {
     const isLate = (computeMs: number, tookMs: number) => {
       const story = new Story(three).outage(20_000, freeze(1, 60_000));
       story.run(17_000, 2, story.call(17_000, 3, { kind: "job", computeMs }), "worker");

@@ -32,7 +32,7 @@ const quiet: ScenarioParts = {
   workload: { everyMs: 0 },
 };
 
-/** How long the messages of a run took to the last one, in milliseconds. */
+/** The longest time that a message of a run took to reach all peers, in milliseconds. */
 function lastMs(parts: ScenarioParts): number {
   const report = runScenario(scenario(parts));
   expect(report.violations).toEqual([]);
@@ -45,10 +45,10 @@ const onTrees: ScenarioParts = { ...quiet, config: { broadcast: { straightPeersM
 const burst = at(10_000, publish(these(1), 10, 20_000));
 
 describe("a scenario's bandwidth", () => {
-  test("makes large messages late, as much as their bytes say", () => {
+  test("delays large messages by the time that their bytes need", () => {
     const unlimited = lastMs({ ...quiet, steps: [burst] });
     expect(unlimited).toBeLessThan(100);
-    // The first one sends 200 kB to each of some neighbors, so its uplink needs at least two seconds for the first copy.
+    // Peer 1 sends 200 kB to each of its neighbors, so its uplink needs at least two seconds for the first copy.
     const narrow = { ...quiet.network, bandwidth: { peerBytesPerS: 100_000 } };
     // The five copies take ten seconds. Links break under such a load, and a second set of copies would take ten more.
     const limited = Array.from({ length: 15 }, (_, run) =>
@@ -58,8 +58,9 @@ describe("a scenario's bandwidth", () => {
     expect(limited.at(-1)).toBeLessThan(17_000);
   });
 
-  test("lets a stream of large messages through without a pause, each once", () => {
-    // More than may be under way at a time: some wait for their turn. The first, small one is flooded, and so grows the tree.
+  test("without a limit lets a stream of large messages through without stalls or duplicates", () => {
+    // These are more messages than may be in flight at once, so some wait. A small message is flooded first, to build
+    // the tree.
     const steps = Array.from({ length: 10 }, (_, index) => at(10_000 + 2 * index, publish(these(1), 20, 20_000)));
     const first = at(9_000, publish(these(1), 1, 10));
     const { duplicates } = runScenario(scenario({ ...onTrees, steps: [first] }));
@@ -81,10 +82,10 @@ describe("a scenario's bandwidth", () => {
     ["the defaults", {}],
   ] as const) {
     seededRuns(
-      `may be too narrow to send a stream to all neighbors: others spread it, with ${way}`,
+      `may be too low for a publisher to reach all neighbors, so other peers forward its stream, with ${way}`,
       9,
       (randomSeed) => {
-        // 400 kB a second from one peer, whose uplink has room for two copies.
+        // One peer publishes 400 kB/s, and its uplink can carry only two copies of that.
         const network = { latency: { kind: "constant", ms: 20 }, bandwidth: { peerBytesPerS: 800_000 } } as const;
         const workload = { everyMs: 50, bytes: 20_000, from: "one" } as const;
         const report = runScenario(
@@ -99,7 +100,7 @@ describe("a scenario's bandwidth", () => {
     );
   }
 
-  test("gives old messages the time that they need to get through, as long as they come", () => {
+  test("extends the run while old messages still arrive at new peers", () => {
     const network = { latency: { kind: "constant", ms: 20 }, bandwidth: { peerBytesPerS: 1_000_000 } } as const;
     const workload = { everyMs: 50, bytes: 20_000 } as const;
     const parts = { randomSeed: 1, peers: 2, forMs: 20_000, calmMs: 2_000, network, workload };
@@ -135,14 +136,14 @@ describe("a scenario's bandwidth", () => {
 });
 
 describe("faults", () => {
-  test("clog: messages sent during it arrive when it ends", () => {
+  test("clog: messages that are sent during a clog arrive when it ends", () => {
     const step = at(10_500, publish(these(1), 1, 10));
     const clogged = [1, 2, 3, 4, 5].map((randomSeed) =>
       lastMs({ ...quiet, randomSeed, steps: [at(10_000, clog(these(1), 3_000)), step] }),
     );
     expect(Math.min(...clogged)).toBeGreaterThanOrEqual(2_500);
     expect(clogged.sort((a, b) => a - b)[2]).toBeLessThanOrEqual(2_700);
-    // One way to all others, and its way back is open: the same, but only for what it sends.
+    // A clog of only the paths from peer 1 delays its messages as much.
     const oneWay = lastMs({ ...quiet, steps: [at(10_000, clog(these(1), 3_000, share(1))), step] });
     expect(oneWay).toBeGreaterThanOrEqual(2_500);
   });
@@ -171,7 +172,7 @@ describe("faults", () => {
     run.toEnd();
     expect(run.report().violations).toEqual([]);
     expect(run.processes).toHaveLength(6);
-    // Nothing of what it had came again, and all of what it had missed came.
+    // The peer has kept the messages from before its suspension, and has received all that it missed.
     expect(before).toBeLessThan(40);
     expect(third.received.get(`${run.processes[0]!.id}/${run.processes[0]!.epoch}`)!.size).toBe(
       run.processes[0]!.published,
@@ -179,7 +180,7 @@ describe("faults", () => {
     expect(run.processes[0]!.core.peer(third.id)?.status).toBe("alive");
   });
 
-  test("redial: whoever is dialed again has one neighbor of that name, not two", () => {
+  test("redial: a peer that is dialed twice by a neighbor lists that neighbor once", () => {
     const steps = [at(10_000, redial(share(1))), at(12_000, redial(count(3)))];
     const plain = new ScenarioRun(scenario({ ...quiet, workload: { everyMs: 100 } }));
     const twice = new ScenarioRun(scenario({ ...quiet, workload: { everyMs: 100 }, steps }));
@@ -202,13 +203,13 @@ describe("faults", () => {
 });
 
 describe("the workload", () => {
-  test("ends after so many messages", () => {
+  test("ends after messagesMax messages", () => {
     const { coverage } = runScenario(scenario({ ...quiet, workload: { everyMs: 100, messagesMax: 7 } }));
     expect(coverage).toHaveLength(7);
   });
 });
 
-describe("a scenario out of its range", () => {
+describe("a scenario with a value out of range", () => {
   test.each<[ScenarioParts, RegExp]>([
     [{ peers: 0 }, /^peers must be from 1 to 1000000, not 0$/],
     [{ peers: 2.5 }, /^peers must be a whole number/],
@@ -224,19 +225,19 @@ describe("a scenario out of its range", () => {
     [{ steps: [at(5, clog(count(1), 200_000))] }, /^steps\[0\] \(clog\)\.forMs must be from 0 to 120000/],
     [{ steps: [at(-5, redial(count(1)))] }, /^steps\[0\] \(redial\)\.atMs/],
     [{ forMs: 10, steps: [at(11, redial(count(1)))] }, /^steps\[0\] \(redial\)\.atMs is after the end, forMs: 10$/],
-    // The place is where it was given, not where it comes in time.
+    // The index in the error is the step's position as given, not after sorting by time.
     [{ steps: [at(9, slow(count(1), -1, 10)), at(5, redial(count(1)))] }, /^steps\[0\] \(slow\)\.msPerInput/],
-    // Numbers that would make the runs of others.
+    // These random seeds would wrap around, and repeat the runs of valid ones.
     [{ randomSeed: -1 }, /^randomSeed must be from 0 to 4294967295, not -1$/],
     [{ randomSeed: 2 ** 32 + 1 }, /^randomSeed/],
-  ])("is a RangeError that names the place: %j", (parts, message) => {
+  ])("throws a RangeError that names the field: %j", (parts, message) => {
     expect(() => scenario(parts)).toThrow(RangeError);
     expect(() => scenario(parts)).toThrow(message);
   });
 });
 
 describe("a swarm", () => {
-  test("draws every kind of fault, and narrow networks", () => {
+  test("draws every kind of fault, and networks with limited bandwidth", () => {
     const drawn = Array.from({ length: 200 }, (_, index) => swarmScenario(index + 1));
     const kinds = new Set(drawn.flatMap(({ steps }) => steps.map((step) => step.do)));
     const harm = drawn.flatMap(({ steps }) => steps.flatMap((step) => (step.do === "corrupt" ? [step.misdeed] : [])));
@@ -245,8 +246,9 @@ describe("a swarm", () => {
     expect(drawn.filter(({ network }) => network.bandwidth !== undefined).length).toBeGreaterThan(20);
   });
 
-  // Machines that were suspended: taken for deaf, or suspected by a neighbor that did not tell them.
-  test.each([1, 2, 3, 4])("keeps all promises around a suspended machine: %i", (number) => {
+  // In these runs, a suspended machine was taken for unresponsive, or was suspected by a neighbor that did not notify
+  // it.
+  test.each([1, 2, 3, 4])("all guarantees hold around a suspended machine: %i", (number) => {
     expect(runScenario(regression(`suspended-machine-${number}`)).violations).toEqual([]);
   });
 
@@ -254,21 +256,21 @@ describe("a swarm", () => {
     expect(runScenario(regression("starved-publisher")).violations).toEqual([]);
   });
 
-  test.each([1, 2])("declares nobody dead when many undialable peers start together: %i", (number) => {
+  test.each([1, 2])("no peer is declared dead when many undialable peers start together: %i", (number) => {
     expect(runScenario(regression(`undialable-start-${number}`)).violations).toEqual([]);
   });
 
-  test.each([1, 20, 100])("lets two undialable peers outlast a crash of their only relay, %i ms apart", (ms) => {
+  test.each([1, 20, 100])("two undialable peers survive the crash of their only relay, with a latency of %i ms", (ms) => {
     const scenario = regression("only-relay-crashes");
     const network = { ...scenario.network, latency: { kind: "constant", ms } };
     expect(runScenario({ ...scenario, network }).violations).toEqual([]);
   });
 
-  test("lets the only survivor find the undialable peers that have died while it was suspended", () => {
+  test("the only survivor notices the undialable peers that died while it was suspended", () => {
     expect(runScenario(regression("suspended-survivor")).violations).toEqual([]);
   });
 
-  test("lets newcomers catch up whose search for more neighbors never pauses", () => {
+  test("new peers catch up even if their search for more neighbors never pauses", () => {
     expect(runScenario(regression("endless-neighbor-search")).violations).toEqual([]);
   });
 
@@ -276,11 +278,11 @@ describe("a swarm", () => {
     expect(runScenario(regression("replayed-record")).violations).toEqual([]);
   });
 
-  test("loses no direct message to a peer that restarted with its clock set back", () => {
+  test("no direct message is lost to a peer that restarted with its clock set back", () => {
     expect(runScenario(regression("clock-set-back")).violations).toEqual([]);
   });
 
-  test("waits for a suspicion to pass where packets are lost to the end", () => {
+  test("the final checks wait for a suspicion to end if packet loss lasts until the end", () => {
     const drawn = regression("lasting-packet-loss");
     expect(drawn.network.lossRate).toBeGreaterThan(0);
     expect(runScenario(drawn).violations).toEqual([]);

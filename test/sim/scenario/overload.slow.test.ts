@@ -22,7 +22,7 @@ import { seededRuns } from "../../support/seeded.js";
 
 const small: ScenarioParts = { peers: 4, seeds: 1, forMs: 15_000, processors: { cores: "each" } };
 
-describe("the judge of a run with processors", () => {
+describe("the guarantee monitor of a run with simulated CPU time", () => {
   /** The violations if peer 1 says after 10 s that peer 2 is dead. */
   function afterDeath(parts: ScenarioParts): string[] {
     const run = new ScenarioRun(scenario({ ...small, ...parts }));
@@ -34,23 +34,23 @@ describe("the judge of a run with processors", () => {
 
   test.each<[string, ScenarioParts]>([
     ["that has just started", {}],
-    ["beside other programs", { steps: [at(2_000, overload(20, 10_000, these(1, 2)))] }],
+    ["that shares its core with other programs", { steps: [at(2_000, overload(20, 10_000, these(1, 2)))] }],
     ["that publishes a burst", { steps: [at(9_000, publish(these(2), 20, 64))] }],
-    ["while a third one is starved", { steps: [at(2_000, overload(1e6, 10_000, these(4)))] }],
-  ])("accepts no death of a peer %s", (_what, parts) => {
+    ["while a third peer is starved", { steps: [at(2_000, overload(1e6, 10_000, these(4)))] }],
+  ])("reports a dead event for a peer %s", (_what, parts) => {
     expect(afterDeath(parts)).toEqual(["alive means alive"]);
   });
 
   test.each<[string, ScenarioParts]>([
     ["that is starved", { steps: [at(2_000, overload(1e6, 10_000, these(2)))] }],
     ["that was starved", { steps: [at(2_000, overload(1e6, 5_000, these(2)))] }],
-    ["told by a starved one", { steps: [at(2_000, overload(1e6, 10_000, these(1)))] }],
+    ["if the observer is starved", { steps: [at(2_000, overload(1e6, 10_000, these(1)))] }],
     ["that was frozen", { steps: [at(2_000, freeze(these(2), 1_000))] }],
     [
       "whose relay may be starved",
       { network: { undialableShare: 0.5 }, steps: [at(2_000, overload(1e6, 10_000, these(3)))] },
     ],
-  ])("accepts the death of a peer %s", (_what, parts) => {
+  ])("excuses a dead event for a peer %s", (_what, parts) => {
     expect(afterDeath(parts)).toEqual([]);
   });
 
@@ -66,9 +66,9 @@ describe("the judge of a run with processors", () => {
   });
 
   test.each<[string, ScenarioParts, RegExp]>([
-    ["keeps talking", { peers: 3, config: { links: { probeIntervalMs: 20 } } }, /still makes [\d.]+ frames/],
-    ["keeps its core full", { processors: { cores: 1, costs: { frameMs: 300 } } }, /wait for a CPU/],
-  ])("finds a network that %s", (_what, parts, message) => {
+    ["never returns to idle traffic", { peers: 3, config: { links: { probeIntervalMs: 20 } } }, /still makes [\d.]+ frames/],
+    ["keeps its CPU saturated", { processors: { cores: 1, costs: { frameMs: 300 } } }, /wait for a CPU/],
+  ])("reports a network that %s", (_what, parts, message) => {
     const { violations } = runScenario(scenario({ ...small, forMs: 2_000, ...parts }), { promises: ["calm again"] });
     expect(violations).toMatchObject([{ promise: "calm again", message: expect.stringMatching(message) }]);
   });
@@ -87,7 +87,7 @@ describe("the judge of a run with processors", () => {
 describe("a swarm", () => {
   const numbers = Array.from({ length: 200 }, (_, index) => index + 1);
 
-  test("draws shared cores, a start of all together, other programs and bursts", () => {
+  test("draws shared cores, simultaneous starts, competing programs and bursts", () => {
     // A run with nothing but one burst is rare.
     const all = Array.from({ length: 2_000 }, (_, index) => swarmScenario(index + 1));
     const drawn = all.filter(({ processors }) => processors);
@@ -98,7 +98,7 @@ describe("a swarm", () => {
     }
   });
 
-  test("has no processors without overload", () => {
+  test("simulates no CPU time if overload is excluded", () => {
     for (const number of numbers) expect(swarmScenario(number, { without: ["overload"] }).processors).toBeUndefined();
   });
 });
@@ -112,14 +112,14 @@ test("shrinking drops the processors and their overloads, unless the failure nee
   expect(await shrunk("overload")).toMatchObject({ processors: { cores: 1 }, steps: [{ do: "overload" }] });
 });
 
-describe("peers that other programs crowd off their cores stay alive for peers that are not overloaded", () => {
+describe("peers that compete with other programs for their cores are not declared dead by peers without overload", () => {
   const crowded = regression("crowded-cores");
 
-  test("in the run that has shown the fault", () => {
+  test("in the saved scenario that found this bug", () => {
     expect(runScenario(crowded).violations).toEqual([]);
   });
 
-  seededRuns("while deaths hurry the sweep", 36, (randomSeed) => {
+  seededRuns("while recent crashes speed up the health checks", 36, (randomSeed) => {
     const steps = [at(3_000, crash(count(3))), at(5_900, overload(128, 6_000, share(0.3)))];
     const run = scenario({ ...crowded, randomSeed, peers: 20, forMs: 13_000, calmMs: 2_000, steps });
     expect(runScenario(run, { promises: ["alive means alive"] }).violations).toEqual([]);

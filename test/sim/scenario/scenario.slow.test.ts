@@ -22,7 +22,7 @@ import type { TraceLine } from "../../../src/sim/trace/trace-lines.js";
 import { throughTheWire } from "../../support/core/world.js";
 import { seededRuns } from "../../support/seeded.js";
 
-/** Everything that can befall a network, in forty seconds. */
+/** A partition, crashes, a freeze, restarts, a join and a leave, in forty seconds. */
 const eventful = scenario({
   randomSeed: 1,
   peers: 8,
@@ -68,7 +68,7 @@ describe("a scenario", () => {
     expect(runScenario(short, { recheck: throughTheWire }).hash).toBe(runScenario(short).hash);
   });
 
-  test("tells how far messages have come, of the peers that were there", () => {
+  test("reports how many of the running peers each message has reached", () => {
     const quiet = scenario({
       peers: 5,
       forMs: 10_000,
@@ -80,7 +80,7 @@ describe("a scenario", () => {
     for (const one of coverage.slice(2)) expect(one.reachedMs).toHaveLength(5);
   });
 
-  test("names peers by their numbers", () => {
+  test("selects the peers of a fault by their numbers", () => {
     const run = new ScenarioRun(scenario({ peers: 4, forMs: 5_000, steps: [at(2_000, crash(these(2, 3)))] }));
     run.to(3_000);
     expect(run.processes.map(({ number, isUp }) => [number, isUp])).toEqual([
@@ -92,8 +92,8 @@ describe("a scenario", () => {
   });
 });
 
-describe("the judge", () => {
-  test("finds that a message comes twice, and tells both lines", () => {
+describe("the guarantee monitor", () => {
+  test("reports a message that is delivered twice, with the lines of its publication and delivery", () => {
     const run = new ScenarioRun(scenario({ peers: 3, forMs: 5_000 }));
     run.to(3_000);
     const life = run.processes[0]!;
@@ -107,14 +107,14 @@ describe("the judge", () => {
 });
 
 describe("a swarm", () => {
-  test("draws the same scenario from the same number, and another one from another", () => {
+  test("draws the same scenario from the same random seed, and a different one from another", () => {
     expect(swarmScenario(5)).toEqual(swarmScenario(5));
     expect(swarmScenario(5)).not.toEqual(swarmScenario(6));
   });
 });
 
 describe("shrinking", () => {
-  test("leaves of a scenario what its failure needs, and never goes back to a larger one", async () => {
+  test("keeps only what the failure needs, and never returns to a larger scenario", async () => {
     const fails = ({ steps, peers }: Scenario) => peers >= 5 && steps.some((step) => step.do === "freeze");
     const sizes: number[] = [];
     const progress = (smaller: Scenario) => sizes.push(smaller.peers + smaller.steps.length);

@@ -1,4 +1,4 @@
-/** Whom a fault befalls, for how long, and what the trace tells of it. */
+/** Which peers a fault affects, for how long, and how the trace shows it. */
 import { describe, expect, test } from "vitest";
 import { joinAddress } from "../../../src/core/model/address.js";
 import { Overrides } from "../../../src/sim/scenario/overrides.js";
@@ -45,7 +45,7 @@ interface Heard {
   readonly tookMs: number;
 }
 
-/** What was heard in a run, and its trace. */
+/** Runs these steps, and returns all messages that arrived, with the trace. */
 function runOf(
   steps: readonly Step[],
   more: ScenarioParts = {},
@@ -72,7 +72,7 @@ describe("faults between two groups of peers", () => {
     const { peers, toPeers } = lineOf(lines, "cut") as unknown as { peers: number[]; toPeers: number[] };
     expect(peers).toHaveLength(8);
     expect(toPeers).toHaveLength(1);
-    // Nobody is heard by it, but the seeds, which are no peers.
+    // The cut-off peer receives nothing from other peers. Seeds still reach it, because the cut selects only peers.
     const deaf = addressOf(toPeers[0]!);
     const meanwhile = heard.filter((one) => one.at > 20_500 && one.at < 40_000);
     expect(meanwhile.filter(({ from, to }) => to === deaf && from.startsWith("10.0.0."))).toEqual([]);
@@ -87,7 +87,7 @@ describe("faults between two groups of peers", () => {
     expect(new Set(late.map(({ from }) => from)).size).toBeGreaterThan(2);
   });
 
-  test.each([1, 2, 3, 4, 5, 6, 7, 8])("lead from one to another one, not to itself (number %i)", (randomSeed) => {
+  test.each([1, 2, 3, 4, 5, 6, 7, 8])("never select a path from a peer to itself (random seed %i)", (randomSeed) => {
     const { lines } = runOf([at(5_000, cut(count(1), count(1)))], { randomSeed, peers: 3, forMs: 6_000 });
     const { peers, toPeers } = lineOf(lines, "cut");
     expect(toPeers).not.toEqual(peers);
@@ -130,7 +130,7 @@ describe("overlapping faults", () => {
       heal(),
     ],
     ["slow", slow(share(1), 2 * long, 35_000), slow(share(1), 100, 2_000), heal()],
-  ])("%s: the end of one does not end another", (_what, outer, inner) => {
+  ])("%s: the end of one fault does not end the other", (_what, outer, inner) => {
     const { heard } = runOf([at(10_000, outer), at(25_000, inner)], { peers: 3, workload: { everyMs: 2_000 } });
     const took = (from: number, to: number) =>
       Math.max(0, ...heard.filter((one) => one.at > from && one.at < to).map(({ tookMs }) => tookMs));
@@ -138,7 +138,7 @@ describe("overlapping faults", () => {
     expect(took(55_000, 60_000)).toBeLessThan(long);
   });
 
-  test("loss: nothing comes until the last one that began ends", () => {
+  test("loss: no packet arrives until the later of two faults ends", () => {
     const { heard } = runOf([at(10_000, loss(1, 20_000, these(2))), at(25_000, loss(1, 20_000, these(2)))]);
     const came = heard.filter(({ to }) => to === addressOf(2));
     expect(came.filter((one) => one.at > 11_000 && one.at < 45_000)).toEqual([]);
@@ -158,10 +158,10 @@ describe("overlapping faults", () => {
     expect(Math.max(...tookOf(52_000, 60_000))).toBeLessThan(100);
   });
 
-  test("partitions: one that is replaced does not end the one that replaced it", () => {
+  test("partitions: the end of a replaced partition does not end its replacement", () => {
     const steps = [at(10_000, partition(these(1), 10_000)), at(15_000, partition(these(1, 2, 3), 30_000))];
     const { heard, lines } = runOf(steps);
-    // The first one's end says nothing, the second one's that nobody is cut off any more.
+    // The end of the first partition adds no line. The end of the second adds one with no peers.
     const told = lines.filter(({ event }) => event === "partition").map(({ at, peers }) => [at, peers]);
     expect(told).toEqual([
       [10_000, [1]],
@@ -183,7 +183,7 @@ describe("overlapping faults", () => {
     expect(across(46_000, 60_000).length).toBeGreaterThan(0);
   });
 
-  test("a partition without a length is replaced, and ended by healing", () => {
+  test("a partition without a duration replaces an earlier one, and lasts until heal", () => {
     const steps = [at(10_000, partition(these(1), 40_000)), at(15_000, partition(these(2))), at(25_000, heal())];
     const { heard } = runOf(steps);
     const came = (to: number, from: number, until: number) =>
@@ -199,10 +199,10 @@ describe("overlapping faults", () => {
 
 describe("the selection of peers for a fault", () => {
   test.each<[string, Fault]>([
-    ["stopped", freeze(these(3), 20_000)],
+    ["frozen", freeze(these(3), 20_000)],
     ["suspended", suspend(these(3), 20_000)],
-    ["mean harm", corrupt(these(3), "flooder")],
-  ])("those that are %s can be killed", (_state, fault) => {
+    ["corrupted", corrupt(these(3), "flooder")],
+  ])("peers that are %s can be killed", (_state, fault) => {
     const { lines, run } = runOf([at(5_000, fault), at(10_000, crash(these(3)))], { forMs: 40_000, calmMs: 20_000 });
     expect(lineOf(lines, "crash").peers).toEqual([3]);
     expect(run.report().peers).toBe(7);
@@ -235,7 +235,7 @@ describe("the selection of peers for a fault", () => {
     expect(run.report().violations).toEqual([]);
   });
 
-  test("a new address takes nobody's number", () => {
+  test("a peer that restarts at a new address keeps its number, and the next new peer gets the next one", () => {
     const steps = [at(5_000, crash(these(2))), at(8_000, restart(1, { address: "new" })), at(12_000, join(1))];
     const { lines } = runOf([...steps, at(20_000, crash(these(6)))], { peers: 5, forMs: 30_000, calmMs: 20_000 });
     expect(lines.filter(({ event }) => event === "started").map(({ peer }) => peer)).toEqual([1, 2, 3, 4, 5, 2, 6]);
@@ -251,17 +251,17 @@ describe("the trace", () => {
     expect(lineOf(lines, "clog")).not.toHaveProperty("toPeers");
   });
 
-  test("has what flooders publish, which the report counts apart", () => {
+  test("has the messages of flooders, which the report counts separately", () => {
     const { lines, run } = runOf([at(5_000, corrupt(these(1), "flooder"))], { forMs: 10_000 });
     const report = run.report();
     const of = (event: string) => lines.filter((line) => line.event === event).length;
     expect(report.flooded).toBeGreaterThan(300);
     expect(of("published")).toBe(report.coverage.length + report.flooded);
-    // Everybody is given its own messages too, which are no deliveries.
+    // A publisher's own messages arrive at it too, but are not counted as deliveries.
     expect(of("arrived") - of("published")).toBe(report.delivered);
   });
 
-  test("says whether a neighbor began to be slow, or ceased to be", () => {
+  test("shows whether a slow event begins or ends a neighbor's slowness", () => {
     const neighbor = {
       id: undefined,
       address: joinAddress("10.0.0.1", 5000)!,
@@ -275,7 +275,7 @@ describe("the trace", () => {
 
   test("the trace has the two lines that show a violation", () => {
     const lines: string[] = [];
-    // Everything is lost to the end, so they can't agree.
+    // The packet loss lasts until the end of the run, so the peers can't agree.
     const lossy = scenario({ ...plain, peers: 12, forMs: 20_000, network: { lossRate: 0.7 } });
     const { violations } = runScenario(lossy, { trace: (line) => lines.push(JSON.stringify(line)) });
     expect(violations.length).toBeGreaterThan(0);

@@ -45,7 +45,7 @@ test("each start draws a fresh seed, and prints it", async () => {
   expect(one.events[0]!.firstSeed).not.toBe(other.events[0]!.firstSeed);
 });
 
-test("it goes on after a failure, and saves each one with a command that repeats it", {
+test("the explorer goes on after a failure, and saves each one with a command that repeats it", {
   timeout: 600_000,
 }, async () => {
   const out = join(tempFolder(), "with space");

@@ -34,7 +34,7 @@ class ModelStory extends Story {
     return this.onKey(time, "add", { delayMs: hourMs, attempts: 50, maxCrashes: 50, ...options }, result);
   }
 
-  /** Without a call, it finds no job. */
+  /** Adds a `get` that finds this job, which `call` has added. Without arguments, it finds none. */
   gets(time, job?, call?, more = {}) {
     const sighting = job && { job, call, writer: call, state: "delayed", priority: 0, dueInMs: hourMs, ...more };
     this.onKey(time, "get", {}, { sighting });
@@ -73,7 +73,7 @@ describe("a key", () => {
   test.each([
     [missing, true],
     [found, false],
-  ])("without a job answers update with %o: %s", (result, isValid) => {
+  ])("without a job may answer update with %o: %s", (result, isValid) => {
     const story = new ModelStory();
     story.onKey(20, "update", { delayMs: hourMs }, result);
     expect(story.isValid).toBe(isValid);
@@ -82,7 +82,7 @@ describe("a key", () => {
   test.each([
     ["a", true],
     ["b", false],
-  ])("that job a holds answers a second add with %s: %s", (job, isValid) => {
+  ])("that job a holds may answer a second add with job %s: %s", (job, isValid) => {
     const story = new ModelStory();
     story.adds(20, "a");
     story.adds(21, job);
@@ -257,7 +257,7 @@ test("only one of two calls of unschedule finds the schedule, which is then not 
   expect([isValid(missing, {}), isValid(found, {}), isValid(missing, { s: hourMs })]).toEqual([true, false, false]);
 });
 
-describe("the guarantee", () => {
+describe("the single-server guarantee", () => {
   const always = [[0, Number.POSITIVE_INFINITY]];
 
   test("applies to three files through outages and crashes", () => {

@@ -37,7 +37,7 @@ test.each([
 test.each([
   ["no other replica runs", 1, 1],
   ["another replica could take the jobs", 2, 0],
-])("an older file that follows a drain excuses a loss only without an heir: %s", async (_name, replicas, lost) => {
+])("a stale file after a drain excuses a loss only if no replica could take the jobs: %s", async (_name, replicas, lost) => {
   const drain = { atMs: 8_000, slot: 0, do: "drain", downMs: 100, disk: "stale" };
   const add = calls(7_000, { kind: "add", delayMs: 20_000 });
   const plan = planOf("file", { atMs: 6_000, slot: 0, do: "backup" }, add, drain);
