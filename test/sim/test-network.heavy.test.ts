@@ -295,47 +295,55 @@ describe("a test network", () => {
     expect(() => one.crash(other.peers[0]!)).toThrow(RangeError);
   });
 
-  seededRuns("gives a subscription that starts at any moment every old and new message once", 10, async (randomSeed) => {
-    await using network = await createTestNetwork({ peers: 5, randomSeed });
-    const random = seededRandom(randomSeed);
-    const heard: string[][] = [];
-    for (let i = 1; i <= 30; i++) {
-      for (const peer of network.peers) void peer.publish("news", `${peer.address} ${i}`).catch(() => {});
-      await network.advance(random.below(30));
-      const order = random.below(2) === 0 ? "origin" : "any";
-      heard.push(...listen([network.peers[random.below(5)]!], "news", { order }));
-    }
-    await network.until(allHave(heard, 150));
-    await network.advance(5_000);
-    for (const messages of heard) {
-      expect(messages).toHaveLength(150);
-      expect(new Set(messages).size).toBe(150);
-    }
-  });
-
-  seededRuns("delivers to each subscriber once and in each publisher's order, despite packet loss", 10, async (randomSeed) => {
-    await using network = await createTestNetwork({ peers: 8, randomSeed, lossRate: 0.05 });
-    const heard = listen(network.peers);
-    const publishing: Promise<unknown>[] = [];
-    for (let i = 1; i <= 10; i++) {
-      for (const [index, peer] of network.peers.entries()) publishing.push(peer.publish("news", `${index} ${i}`));
-      await network.advance(50);
-    }
-    const results = await network.until(Promise.allSettled(publishing));
-    // A peer may be without neighbors for a moment.
-    const published = results.filter(({ status }) => status === "fulfilled").length;
-    expect(published).toBeGreaterThan(40);
-    await network.until(allHave(heard, published));
-    await network.advance(10_000);
-    for (const messages of heard) {
-      expect(new Set(messages).size).toBe(messages.length);
-      expect(messages.length).toBeGreaterThanOrEqual(published);
-      for (let index = 0; index < 8; index++) {
-        const numbers = messages.filter((message) => message.startsWith(`${index} `)).map((text) => +text.slice(2));
-        expect(numbers).toEqual(numbers.toSorted((a, b) => a - b));
+  seededRuns(
+    "gives a subscription that starts at any moment every old and new message once",
+    10,
+    async (randomSeed) => {
+      await using network = await createTestNetwork({ peers: 5, randomSeed });
+      const random = seededRandom(randomSeed);
+      const heard: string[][] = [];
+      for (let i = 1; i <= 30; i++) {
+        for (const peer of network.peers) void peer.publish("news", `${peer.address} ${i}`).catch(() => {});
+        await network.advance(random.below(30));
+        const order = random.below(2) === 0 ? "origin" : "any";
+        heard.push(...listen([network.peers[random.below(5)]!], "news", { order }));
       }
-    }
-  });
+      await network.until(allHave(heard, 150));
+      await network.advance(5_000);
+      for (const messages of heard) {
+        expect(messages).toHaveLength(150);
+        expect(new Set(messages).size).toBe(150);
+      }
+    },
+  );
+
+  seededRuns(
+    "delivers to each subscriber once and in each publisher's order, despite packet loss",
+    10,
+    async (randomSeed) => {
+      await using network = await createTestNetwork({ peers: 8, randomSeed, lossRate: 0.05 });
+      const heard = listen(network.peers);
+      const publishing: Promise<unknown>[] = [];
+      for (let i = 1; i <= 10; i++) {
+        for (const [index, peer] of network.peers.entries()) publishing.push(peer.publish("news", `${index} ${i}`));
+        await network.advance(50);
+      }
+      const results = await network.until(Promise.allSettled(publishing));
+      // A peer may be without neighbors for a moment.
+      const published = results.filter(({ status }) => status === "fulfilled").length;
+      expect(published).toBeGreaterThan(40);
+      await network.until(allHave(heard, published));
+      await network.advance(10_000);
+      for (const messages of heard) {
+        expect(new Set(messages).size).toBe(messages.length);
+        expect(messages.length).toBeGreaterThanOrEqual(published);
+        for (let index = 0; index < 8; index++) {
+          const numbers = messages.filter((message) => message.startsWith(`${index} `)).map((text) => +text.slice(2));
+          expect(numbers).toEqual(numbers.toSorted((a, b) => a - b));
+        }
+      }
+    },
+  );
 });
 
 describe("an async condition of until", () => {

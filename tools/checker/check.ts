@@ -1,6 +1,5 @@
 /** `npm run checker` without `--compare`: checks each run against the guarantees. */
 import type { Plan } from "../../src/sim/checker/plan.js";
-import { shrinkPlan } from "./shrink.js";
 import { type Options, plansOf } from "./options.js";
 import { plantedBugs } from "./planted-bugs.js";
 import {
@@ -14,6 +13,7 @@ import {
   printViolations,
   sumOfJobs,
 } from "./report.js";
+import { shrinkPlan } from "./shrink.js";
 import type { SimulatorPool } from "./simulator-pool.js";
 
 /**

@@ -4,9 +4,9 @@ import { availableParallelism } from "node:os";
 import { Command, Option } from "commander";
 import { exitFine, exitUsage } from "../../src/cli/exit-codes.js";
 import { countValue } from "../../src/cli/options/values.js";
-import { isDirectoryPlan } from "./directories/plan.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
 import { isBullPlan } from "./bullmq/plan.js";
+import { isDirectoryPlan } from "./directories/plan.js";
 import { plantedBugs } from "./planted-bugs.js";
 import { simulatedWorkloadOption, type Workload, workloads } from "./workloads.js";
 

@@ -1,15 +1,15 @@
 /** The worker thread that simulates plans for `simulator.ts`. */
 import { parentPort, workerData } from "node:worker_threads";
-import { isDirectoryPlan } from "./directories/plan.js";
-import { simulateDirectories } from "./directories/simulate.js";
-import { harmOf } from "./compare/harm.js";
 import type { Plan } from "../../src/sim/checker/plan.js";
 import type { SimulatedReport } from "../../src/sim/checker/virtual-cluster.js";
-import { simulate } from "./simulate.js";
 import { isBullPlan } from "./bullmq/plan.js";
 import { simulateBullmq } from "./bullmq/simulate.js";
+import { harmOf } from "./compare/harm.js";
+import { isDirectoryPlan } from "./directories/plan.js";
+import { simulateDirectories } from "./directories/simulate.js";
 import { exhausted } from "./rate-limits.js";
 import { type Outcome, type Tally, writeHistory } from "./report.js";
+import { simulate } from "./simulate.js";
 import type { OtherLibrary } from "./simulator.js";
 
 interface Task {

@@ -90,9 +90,7 @@ export class UnretainedWorkload {
 
   /** The first violated guarantee of unretained messages or subscriptions. */
   violation(honest: readonly SimulatedPeer[]): Violation | undefined {
-    return (
-      honest.map((peer) => this.#violations.get(peer)).find((one) => one !== undefined) ?? this.unsettled(honest)
-    );
+    return honest.map((peer) => this.#violations.get(peer)).find((one) => one !== undefined) ?? this.unsettled(honest);
   }
 
   /**

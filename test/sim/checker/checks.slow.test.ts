@@ -13,9 +13,9 @@ import { FinalSync } from "../../../src/core/history/final-sync.js";
 import { broadcastLimits } from "../../../src/core/session/lane.js";
 import { drawPlan, isCheckerRun } from "../../../src/sim/checker/draw-plan.js";
 import { type Call, isSubscribed, type Plan } from "../../../src/sim/checker/plan.js";
-import { shrinkPlan } from "../../../tools/checker/shrink.js";
 import { simulatePeers } from "../../../src/sim/checker/virtual-cluster.js";
 import { VirtualHost } from "../../../src/sim/checker/virtual-host.js";
+import { shrinkPlan } from "../../../tools/checker/shrink.js";
 import { seededRuns } from "../../support/seeded.js";
 
 afterEach(() => void vi.restoreAllMocks());
@@ -34,7 +34,14 @@ test("a plan determines its run, also after a round trip through JSON", async ()
 
 test("an application listens before it records its start", async () => {
   const [listen, record] = [vi.spyOn(Peer.prototype, "listen"), vi.spyOn(VirtualHost.prototype, "record")];
-  await simulatePeers({ randomSeed: 1, latencyMaxMs: 1, seeds: 0, contacts: 1, slots: [{ concurrency: 1 }], steps: [] });
+  await simulatePeers({
+    randomSeed: 1,
+    latencyMaxMs: 1,
+    seeds: 0,
+    contacts: 1,
+    slots: [{ concurrency: 1 }],
+    steps: [],
+  });
   const started = record.mock.calls.findIndex(([{ event }]) => event === "started");
   expect(listen.mock.invocationCallOrder[0]).toBeLessThan(record.mock.invocationCallOrder[started]);
 });

@@ -260,11 +260,14 @@ describe("a swarm", () => {
     expect(runScenario(regression(`undialable-start-${number}`)).violations).toEqual([]);
   });
 
-  test.each([1, 20, 100])("two undialable peers survive the crash of their only relay, with a latency of %i ms", (ms) => {
-    const scenario = regression("only-relay-crashes");
-    const network = { ...scenario.network, latency: { kind: "constant", ms } };
-    expect(runScenario({ ...scenario, network }).violations).toEqual([]);
-  });
+  test.each([1, 20, 100])(
+    "two undialable peers survive the crash of their only relay, with a latency of %i ms",
+    (ms) => {
+      const scenario = regression("only-relay-crashes");
+      const network = { ...scenario.network, latency: { kind: "constant", ms } };
+      expect(runScenario({ ...scenario, network }).violations).toEqual([]);
+    },
+  );
 
   test("the only survivor notices the undialable peers that died while it was suspended", () => {
     expect(runScenario(regression("suspended-survivor")).violations).toEqual([]);

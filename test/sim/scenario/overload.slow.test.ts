@@ -66,7 +66,11 @@ describe("the guarantee monitor of a run with simulated CPU time", () => {
   });
 
   test.each<[string, ScenarioParts, RegExp]>([
-    ["never returns to idle traffic", { peers: 3, config: { links: { probeIntervalMs: 20 } } }, /still makes [\d.]+ frames/],
+    [
+      "never returns to idle traffic",
+      { peers: 3, config: { links: { probeIntervalMs: 20 } } },
+      /still makes [\d.]+ frames/,
+    ],
     ["keeps its CPU saturated", { processors: { cores: 1, costs: { frameMs: 300 } } }, /wait for a CPU/],
   ])("reports a network that %s", (_what, parts, message) => {
     const { violations } = runScenario(scenario({ ...small, forMs: 2_000, ...parts }), { promises: ["calm again"] });

@@ -37,13 +37,16 @@ test.each([
 test.each([
   ["no other replica runs", 1, 1],
   ["another replica could take the jobs", 2, 0],
-])("a stale file after a drain excuses a loss only if no replica could take the jobs: %s", async (_name, replicas, lost) => {
-  const drain = { atMs: 8_000, slot: 0, do: "drain", downMs: 100, disk: "stale" };
-  const add = calls(7_000, { kind: "add", delayMs: 20_000 });
-  const plan = planOf("file", { atMs: 6_000, slot: 0, do: "backup" }, add, drain);
-  const report = await simulateQueue({ ...plan, queue: { copies: 1 }, slots: plan.slots.slice(0, replicas) });
-  expect(report).toMatchObject({ violations: [], jobs: { atRisk: lost, excused: lost } });
-});
+])(
+  "a stale file after a drain excuses a loss only if no replica could take the jobs: %s",
+  async (_name, replicas, lost) => {
+    const drain = { atMs: 8_000, slot: 0, do: "drain", downMs: 100, disk: "stale" };
+    const add = calls(7_000, { kind: "add", delayMs: 20_000 });
+    const plan = planOf("file", { atMs: 6_000, slot: 0, do: "backup" }, add, drain);
+    const report = await simulateQueue({ ...plan, queue: { copies: 1 }, slots: plan.slots.slice(0, replicas) });
+    expect(report).toMatchObject({ violations: [], jobs: { atRisk: lost, excused: lost } });
+  },
+);
 
 test.each([
   ["retry", QueueHandle, true, { refuses: true }, [{ kind: "retry" }]],

@@ -1,9 +1,10 @@
 /** Runs the same plans with another commit and with the working tree. */
-import { measures } from "./harm.js";
+
 import type { Plan } from "../../../src/sim/checker/plan.js";
 import type { Outcome } from "../report.js";
 import type { SimulatorPool } from "../simulator-pool.js";
 import { type Base, canRun } from "./base.js";
+import { measures } from "./harm.js";
 import { judge, type Pair, type Verdict } from "./verdict.js";
 
 /** What a comparison runs, and where it reports. */

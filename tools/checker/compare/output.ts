@@ -1,7 +1,8 @@
 /** Prints a comparison. */
-import type { Measure } from "./harm.js";
+
 import type { Base } from "./base.js";
 import type { Comparison } from "./comparison.js";
+import type { Measure } from "./harm.js";
 import { type Change, repeatsNeeded } from "./verdict.js";
 
 /** The command that compares one plan again. */

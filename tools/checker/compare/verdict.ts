@@ -5,8 +5,9 @@
  * count may differ by any amount, and one burst of calls can dominate a total. But between equally good versions,
  * either is as likely to be the worse one. The verdict therefore counts only directions: it is a sign test.
  */
-import type { Harm, Measure } from "./harm.js";
+
 import type { Plan } from "../../../src/sim/checker/plan.js";
+import type { Harm, Measure } from "./harm.js";
 
 /** A result is taken for a regression if noise would produce it at most this often. */
 export const chanceMax = 0.001;

@@ -4,14 +4,14 @@ import { type ExtensionHooks, extensionKey } from "../../../src/api/extension.js
 import type { Peer } from "../../../src/api/peer.js";
 import { type Address, joinAddress, splitAddress } from "../../../src/core/model/address.js";
 import { DirectoryStorage } from "../../../src/queue/storage/directory-storage.js";
-import { VirtualDirectory, type VirtualDirectoryUser } from "./virtual-directory.js";
-import { virtualFolder } from "./virtual-folder.js";
-import { VirtualVolume } from "./virtual-volume.js";
 import { ownLibrary } from "../../../src/sim/checker/library.js";
 import type { Outage } from "../../../src/sim/checker/plan.js";
 import { type StartApp, VirtualCluster } from "../../../src/sim/checker/virtual-cluster.js";
 import { VirtualHost, type VirtualHostOptions } from "../../../src/sim/checker/virtual-host.js";
 import { type DirectoryPlan, defaultMaxPauseMs, directoryOf } from "./plan.js";
+import { VirtualDirectory, type VirtualDirectoryUser } from "./virtual-directory.js";
+import { virtualFolder } from "./virtual-folder.js";
+import { VirtualVolume } from "./virtual-volume.js";
 
 /** Before a deployment grows, its processes are given no port, and listen on one above this. */
 const ephemeralPortMin = 40_000;

@@ -10,7 +10,13 @@ import { diskFaultsOf } from "./disk.js";
 import { VirtualDisk } from "./virtual-disk.js";
 
 /** Starts the application of one process, on the volume that it mounts. `nowMs` counts from the start of the history. */
-export type StartQueueApp = (peer: Peer, host: VirtualHost, slot: Slot, disk: VirtualDisk, nowMs: number) => Application;
+export type StartQueueApp = (
+  peer: Peer,
+  host: VirtualHost,
+  slot: Slot,
+  disk: VirtualDisk,
+  nowMs: number,
+) => Application;
 
 /** Each slot has a volume with the same number, which holds one file. */
 export class QueueCluster extends VirtualCluster {

@@ -2,7 +2,13 @@
 
 import { computedMs, detectionMs } from "../../../src/sim/checker/checks/conditions.js";
 import { type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
-import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../../../src/sim/checker/history.js";
+import {
+  type CallRecord,
+  type HandlerRun,
+  type History,
+  isBefore,
+  type LineOf,
+} from "../../../src/sim/checker/history.js";
 import {
   copiesOf,
   maxJobsOf,

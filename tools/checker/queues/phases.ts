@@ -5,7 +5,13 @@ import { callsSettle } from "../../../src/sim/checker/checks/calls.js";
 import { areCurrent } from "../../../src/sim/checker/checks/conditions.js";
 import { boundedConcurrency } from "../../../src/sim/checker/checks/jobs.js";
 import { membersConverge } from "../../../src/sim/checker/checks/members.js";
-import { type Check, type Eventually, type Phase, type Violation, violation } from "../../../src/sim/checker/checks/violation.js";
+import {
+  type Check,
+  type Eventually,
+  type Phase,
+  type Violation,
+  violation,
+} from "../../../src/sim/checker/checks/violation.js";
 import type { Cluster } from "../../../src/sim/checker/cluster.js";
 import { type History, isBefore, type ProcessRecord } from "../../../src/sim/checker/history.js";
 import type { Call } from "../../../src/sim/checker/plan.js";

@@ -7,10 +7,10 @@ import { pathToFileURL } from "node:url";
 import { Command, Option } from "commander";
 import { countValue, durationValue } from "../../../src/cli/options/values.js";
 import type { Plan } from "../../../src/sim/checker/plan.js";
-import { drawBasicQueuePlan } from "../queues/draw-plan.js";
 import { pack } from "../../../test/support/pack.js";
 import { buildRelease, releases } from "../../build/release.js";
 import { bundle } from "../bundle.js";
+import { drawBasicQueuePlan } from "../queues/draw-plan.js";
 import {
   addCoverage,
   excusedShare,

@@ -1,6 +1,12 @@
 /** Between which lines a call or the start of a job has taken effect. */
 import { detectionMs } from "../../../../src/sim/checker/checks/conditions.js";
-import { type CallRecord, type HandlerRun, type History, isBefore, type LineOf } from "../../../../src/sim/checker/history.js";
+import {
+  type CallRecord,
+  type HandlerRun,
+  type History,
+  isBefore,
+  type LineOf,
+} from "../../../../src/sim/checker/history.js";
 import { isKind } from "../../../../src/sim/checker/plan.js";
 import { farMs } from "../client.js";
 import { earlinessMs } from "../clocks.js";
