@@ -19,17 +19,17 @@ import type { JobHandler, LocalQueue } from "./types.js";
 import { JobStarter, type LocalReplica } from "./worker/job-starter.js";
 import { Worker } from "./worker/worker.js";
 
-/** The queues of a peer share its event loop, and so one starter. */
+/** The queues of a peer share its event loop, so they share one {@link JobStarter}. */
 const starters = new WeakMap<Peer, JobStarter>();
 
-/** A call of `work` whose caller has not stopped it. A shutdown interrupts it, and may resume it. */
+/** A call of `work` that the application has not stopped. A shutdown stops its worker, and may start it again. */
 interface WorkCall {
   readonly owner: object;
   readonly start: () => () => void;
   stop: () => void;
 }
 
-/** It ends with its last handle, or with the peer. */
+/** Routes requests to the roles of one peer in one queue. It ends with its last handle, or with the peer. */
 export class Endpoint implements GroupListener {
   readonly group: Group;
   readonly client: Client;
@@ -43,7 +43,7 @@ export class Endpoint implements GroupListener {
   readonly #troubles: TroubleWatch;
   readonly #cleanUps: (() => void)[];
   #replica: Replica | undefined;
-  /** A replica that reads its file. It is not yet `#replica` if it is about to replace that. */
+  /** The replica that is reading its file. If it is to replace another replica, `#replica` is still that other one. */
   #starting: { readonly replica: Replica; readonly opened: Promise<void> } | undefined;
   #workCall: WorkCall | undefined;
   #handles = 0;
@@ -94,9 +94,10 @@ export class Endpoint implements GroupListener {
   }
 
   /**
-   * Makes this process a replica. A replica that it runs only for other processes gives way, and its jobs are kept.
+   * Makes this process a replica. If it runs a replica only for other processes, the new one replaces that and keeps
+   * its jobs.
    *
-   * @param onTaken - marks such a replica, and is called when it gives way
+   * @param onTaken - marks the new replica as one that runs only for other processes, and is called when it is replaced
    */
   async startReplica(settings: ReplicaSettings, onTaken?: () => void): Promise<Replica> {
     while (this.onReplicaTaken !== undefined && this.#starting !== undefined)
@@ -167,7 +168,7 @@ export class Endpoint implements GroupListener {
     return call;
   }
 
-  /** Makes any drain wait while a queue opens, so that the calls that wait for it are still made. */
+  /** Makes any drain wait while a queue opens, so that the calls which await the queue are still made. */
   async holdDrain(opening: Promise<void>): Promise<void> {
     const stop = this.#peer.onDrain(() => Promise.allSettled([opening]));
     await opening.finally(stop);
@@ -246,7 +247,10 @@ export class Endpoint implements GroupListener {
     if (replica !== undefined) await this.#handOver(replica, deadline, call);
   }
 
-  /** While nobody takes the jobs over and no file keeps them, this process's worker runs as many of them as it can. */
+  /**
+   * Hands the replica over. While no other replica takes the jobs and no file keeps them, this process's worker runs as
+   * many as it can.
+   */
   async #handOver(replica: Replica, deadline: number, call: WorkCall | undefined): Promise<void> {
     const { changes } = this.group;
     let isOver = false;
@@ -271,7 +275,7 @@ export class Endpoint implements GroupListener {
     return this.finish({ replica: this.#replica, works: true, deadline: this.group.hooks.drainDeadline });
   }
 
-  /** The worker goes first, because it needs the group, and perhaps this very replica, to report its jobs. */
+  /** The worker stops first, because it needs the group, and perhaps this process's replica, to report its jobs. */
   async #close(): Promise<void> {
     this.#workCall = undefined;
     this.worker.claims.stop();

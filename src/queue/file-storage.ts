@@ -24,7 +24,10 @@ export function openOnDisk<Value>(
   return openQueue(peer, name, options, { diskFile: (path) => new DiskFile(path), role });
 }
 
-/** Tells the queues of a real peer the size of its heap. It does nothing for any other value. */
+/**
+ * Tells the queues of a real peer the size of its heap. It does nothing for a virtual peer, or a value that is not a
+ * peer.
+ */
 export function measureHeap(peer: Peer): void {
   const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
   if (hooks === undefined || hooks.schedule.runner.virtualLogs !== undefined) return;
@@ -33,7 +36,7 @@ export function measureHeap(peer: Peer): void {
   heapBudget.setHeap(heap);
 }
 
-/** The queues' files in a directory. Its troubles become `storage` events of the peer. */
+/** The queues' files in a directory. Conflicts between file names become `storage` events of the peer. */
 export function folderAt(peer: Peer, path: string, options: Omit<FolderOptions, "report"> = {}): DiskFolder {
   const hooks: ExtensionHooks = Reflect.get(peer, extensionKey);
   return new DiskFolder(path, {
@@ -42,7 +45,10 @@ export function folderAt(peer: Peer, path: string, options: Omit<FolderOptions, 
   });
 }
 
-/** Makes a peer take part in storing the queues of its data directory. It does nothing for any other value. */
+/**
+ * Makes a peer take part in storing the queues of its data directory. It does nothing for a peer without one, or a
+ * value that is not a peer.
+ */
 export function storeDirectory(peer: Peer): void {
   const hooks: ExtensionHooks | undefined = Reflect.get(Object(peer), extensionKey);
   const directory = hooks?.dataDirectory;

@@ -65,7 +65,7 @@ function checkedJob(job: JobName): OfJob {
   );
 }
 
-/** See {@link Queue}. */
+/** Validates the calls of a {@link Queue}, and turns them into commands for the leader. */
 export class QueueHandle<Value> implements Queue<Value> {
   readonly name: string;
   readonly #endpoint: Endpoint;
@@ -305,7 +305,7 @@ export class QueueHandle<Value> implements Queue<Value> {
     for (const stop of this.#stopListeners) stop();
     this.#stopListeners.clear();
     endpoint.client.abort(this);
-    // An active worker belongs to another handle by now.
+    // If the worker is active, another handle has started it meanwhile, and it must keep running.
     if (isLate && works && !endpoint.worker.isActive) await endpoint.worker.leave();
     try {
       if (this.#replica !== undefined) await endpoint.endReplica(this.#replica);

@@ -15,7 +15,8 @@ function flags(): string[] {
 
 /**
  * The limit of the old generation, where stored jobs end up. V8 reports it only together with the young generation,
- * which can be the larger part of a small heap. So a limit that was set explicitly is read from where it was set.
+ * which can be the larger part of a small heap. So an explicit limit is read from the flags, or from the thread's
+ * options.
  */
 export function heapLimitBytes(): number {
   const { heap_size_limit: wholeBytes } = getHeapStatistics();
@@ -26,7 +27,8 @@ export function heapLimitBytes(): number {
   ].at(-1)?.[1];
   const givenBytes = mebibyte * (Number(flag) || (resourceLimits?.maxOldGenerationSizeMb ?? 0));
   if (givenBytes > 0 && givenBytes < wholeBytes) return givenBytes;
-  // Other ways to set it are invisible. The young generation then keeps the size that it has from the machine's memory.
+  // A limit that was set in another way can't be read. So the young generation is subtracted, whose size follows from
+  // the machine's memory.
   const memoryBytes = (isDeno ? 0 : process.constrainedMemory?.()) || Number.POSITIVE_INFINITY;
   return wholeBytes - Math.min(youngMaxBytes, memoryBytes / 16, 0.6 * wholeBytes);
 }

@@ -2,20 +2,20 @@
 import type { Peer } from "../api/peer.js";
 import type { LocalQueue } from "./types.js";
 
-/** In the global registry, because the reader may be in another bundle. */
+/** The symbol is global, because the admin endpoint may be in another bundle. */
 const registryKey = Symbol.for("hearsay.queues");
 
 /** The open queues of one peer. */
 export interface Registry<Entry> {
   readonly byName: Map<string, Entry>;
-  /** Number of entries that were ever made. */
+  /** How many endpoints the peer has created, which gives each a unique member name. */
   opened: number;
   /** Whether this process has ever run jobs, or offered to. */
   hasWorked: boolean;
   onFirstWorker?: () => void;
 }
 
-/** Makes the registry if the peer has none. */
+/** The open queues of a peer. The first call creates the registry. */
 export function registryOf<Entry extends { snapshot(): LocalQueue }>(peer: Peer): Registry<Entry> {
   if (!(registryKey in peer))
     Object.defineProperty(peer, registryKey, { value: { byName: new Map(), opened: 0, hasWorked: false } });

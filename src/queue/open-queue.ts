@@ -14,14 +14,17 @@ import { DirectoryStorage } from "./storage/directory-storage.js";
 import { Requests } from "./storage/requests.js";
 import type { Queue, QueueCallOptions, QueueListing, QueueOptions, QueueStorage } from "./types.js";
 
-/** Room for a page of records beside the head of a message. */
+/** A message needs this much for its head and a page of records. */
 const payloadMinBytes = 16_384;
 
 /** What the modules of this package add to the options of `openQueue`. */
 export interface OpenOptions {
   /** Makes real files, which a virtual peer does not need. */
   readonly diskFile?: (path: string) => QueueStorage;
-  /** Default: it asks those who store queues by themselves to store this one. `visitor`: it only looks at the queue. */
+  /**
+   * By default, the handle asks data directories to store the queue. `bullmq`: it is a handle of BullMQ. `visitor`: it
+   * only inspects the queue, and asks for no replica.
+   */
   readonly role?: "bullmq" | "visitor" | undefined;
 }
 

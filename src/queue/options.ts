@@ -33,7 +33,10 @@ export interface ReplicaSettings {
   readonly sharesHeap: boolean;
   readonly storage: QueueStorage | undefined;
   readonly adoptFrom: string | undefined;
-  /** Whether it must hand its jobs over before it leaves, which it need not if its file stays in use. Default: it must. */
+  /**
+   * Whether the replica must hand its jobs over before it leaves. It need not if another process continues with its
+   * file. Default: it must.
+   */
   readonly needsHandover?: (() => boolean) | undefined;
 }
 
@@ -93,7 +96,10 @@ export function integer(name: string, value: number | undefined, least: number, 
   throw badOption(name, `an integer from ${least} to ${most}`, value);
 }
 
-/** A delay that is computed from a due date is negative once that date has passed, and the job is then due at once. */
+/**
+ * Checks `delayMs`. A delay that is computed from a due date is negative once that date has passed, so a negative one
+ * means 0.
+ */
 export function delayOf({ delayMs = 0 }: AddOptions): number {
   if (typeof delayMs === "number" && delayMs <= durationMaxMs) return Math.max(0, Math.ceil(delayMs));
   throw badOption("delayMs", "a number of milliseconds up to 100 years", delayMs);
@@ -104,7 +110,7 @@ function timeout(name: string, value: number): number {
   throw badOption(name, "a number above 0", value);
 }
 
-/** Checks the name of a queue. */
+/** Checks that a queue's name is a topic without a wildcard, of at most 200 bytes. */
 export function checkName(name: string): void {
   checkTopic(name, "name");
   if (isBroad(name)) throw new HearsayError("bad-topic", "the name of a queue can't end with *");
@@ -113,14 +119,14 @@ export function checkName(name: string): void {
     throw new HearsayError("bad-topic", `the name has ${bytes} bytes of UTF-8, and the limit is ${nameMaxBytes}`);
 }
 
-/** The timeout of a call. */
+/** Checks the options of a call. @returns its timeout */
 export function waitMsOf({ waitMs = 30_000, signal }: QueueCallOptions): number {
   if (signal !== undefined && typeof signal?.addEventListener !== "function")
     throw badOption("signal", "an AbortSignal", signal);
   return timeout("waitMs", waitMs);
 }
 
-/** @returns undefined if the process is no replica */
+/** Checks the options of `openQueue`. @returns undefined if the process is not a replica */
 export function replicaSettingsOf(
   options: QueueOptions,
   fileAt: (path: string) => QueueStorage,
@@ -149,8 +155,8 @@ export function replicaSettingsOf(
 }
 
 /**
- * The limits of a replica in a data directory or for BullMQ. The heap must not refuse what a given `maxBytes` allows, so
- * it then limits only the number of jobs.
+ * The limits of a replica in a data directory or for BullMQ. The heap must not refuse what a given `maxBytes` allows,
+ * so with that option the heap limits only the number of jobs.
  *
  * @param shareBytes - see `HeapShare.ownBytes`
  */
@@ -177,7 +183,7 @@ function settingsTextOf(options: AddOptions, more: JobSettings | undefined): str
   return text === "{}" ? "" : text;
 }
 
-/** Whether a string can be a key. */
+/** Whether a value can be a key: a string that is not empty, is valid Unicode, and has at most `maxBytes`. */
 export function isKey(key: unknown, maxBytes: number = keyMaxBytes): key is string {
   return typeof key === "string" && key !== "" && Buffer.byteLength(key) <= maxBytes && !/\p{Surrogate}/u.test(key);
 }
@@ -188,12 +194,12 @@ export function checkedKey(name: string, key: unknown, maxBytes: number = keyMax
   throw badOption(name, `a string of 1 to ${maxBytes} bytes of UTF-8`, key);
 }
 
-/** Checks an optional priority. */
+/** Checks that a priority, if one is given, is a 32-bit integer. */
 export function checkedPriority(priority: number | undefined): number | undefined {
   return integer("priority", priority, -(2 ** 31), 2 ** 31 - 1);
 }
 
-/** Checks the option `defaults`. */
+/** Checks the option `defaults` as if it were passed to `add`. @returns a copy */
 export function defaultsOf({ defaults }: QueueOptions): JobDefaults | undefined {
   if (defaults === undefined) return undefined;
   checkNames(defaults, optionsOf.defaults);
@@ -201,7 +207,10 @@ export function defaultsOf({ defaults }: QueueOptions): JobDefaults | undefined 
   return { ...defaults };
 }
 
-/** An option that is undefined takes its default too. Headers are merged, because interceptors add their own. */
+/**
+ * Fills in the defaults of a job, also for options that are set to undefined. Headers are merged, because interceptors
+ * add their own.
+ */
 export function withDefaults(options: AddOptions, defaults: JobDefaults | undefined): AddOptions {
   if (defaults === undefined) return options;
   const given = Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
@@ -213,9 +222,9 @@ export function withDefaults(options: AddOptions, defaults: JobDefaults | undefi
 }
 
 /**
- * A job without its number. The payload is copied.
+ * Checks a job, and makes its record, which has no sequence number yet. The payload is copied.
  *
- * @param more - settings of format 2 that are no option of `add`
+ * @param more - settings of format 2 that are not options of `add`
  */
 export function jobOf(
   producer: string,

@@ -18,7 +18,10 @@ import { isMember, type ReplicaState, transition } from "./replication/replica-l
 import type { OwnReplica, Totals } from "./replication/term.js";
 import type { ReplicaRole } from "./types.js";
 
-/** A server may close its last object of BullMQ after each request. */
+/**
+ * Limits the warnings about unsaved jobs. A server may close its last BullMQ object after each request, and each close
+ * would warn.
+ */
 const warningIntervalMs = 60_000;
 
 function jobsIn(count: number, queue: string): string {
@@ -34,7 +37,7 @@ export class Replica implements OwnReplica, Tenant {
   /** Set while this replica leads. */
   readonly leader: Leader | undefined;
   readonly settings: ReplicaSettings;
-  /** Resolves when it has ended, and its file is closed. */
+  /** Resolves when the replica has ended, and its file is closed. */
   readonly closed: Promise<void>;
   readonly allowanceChanged: () => void;
   #markClosed!: () => void;
@@ -43,16 +46,19 @@ export class Replica implements OwnReplica, Tenant {
   readonly #heap: HeapShare;
   #rank = 0;
   #opening: Promise<void> | undefined;
-  /** The highest term that it has proposed, or has been refused for. It rises with each candidacy. */
+  /** The highest term that this replica has proposed, or that a voter has named in a refusal. */
   #lastTerm = 0;
   #wasOnDisk = true;
   #warnedAt = Number.NEGATIVE_INFINITY;
   /** The last report of lost jobs. */
   #loss: string | undefined;
-  /** Set once it is asked to leave: when half of its timeout is over. */
+  /** When half of the handover's timeout is over. Set once the replica is asked to leave. */
   #halfTimeAt: number | undefined;
   #handingOver: Promise<void> | undefined;
-  /** Set when a leader has confirmed the handover: the jobs that this process had accepted as a leader until then. */
+  /**
+   * Set when a leader has confirmed the handover. `added`: the jobs that this process had accepted as a leader until
+   * then. `isOnDisk`: another replica had a file.
+   */
   #release: { readonly added: number; readonly isOnDisk: boolean } | undefined;
 
   constructor(group: Group, settings: ReplicaSettings, totals: Totals) {
@@ -155,7 +161,8 @@ export class Replica implements OwnReplica, Tenant {
   }
 
   /**
-   * Gives up the lead, and resolves when the jobs no longer depend on this process. It keeps serving until its end.
+   * Gives up the lead, and resolves when the jobs no longer depend on this process. The replica keeps serving until
+   * {@link end}.
    *
    * @param deadline - when the caller stops waiting, by `schedule.now`
    * @param isForced - whether its file goes out of use, whatever `settings.needsHandover` says
@@ -170,7 +177,9 @@ export class Replica implements OwnReplica, Tenant {
     await this.#handingOver;
   }
 
-  /** The process may be killed next. Waits until the jobs would survive that, and reports those that would not. */
+  /**
+   * Prepares for the process to be killed: waits until the jobs would survive that, and reports those that would not.
+   */
   async secure(isForced: boolean): Promise<void> {
     const { hooks, schedule, changes } = this.#group;
     if (!isForced && hooks.hasDrainBegun) await Promise.race([this.handOver(hooks.drainDeadline), this.closed]);
@@ -207,7 +216,11 @@ export class Replica implements OwnReplica, Tenant {
     return this.copy.journal?.error?.message ?? "this replica has no file";
   }
 
-  /** @returns the message, unless there are no such jobs */
+  /**
+   * Emits `storage` for jobs that end with this replica.
+   *
+   * @returns the message, or undefined if there are no such jobs
+   */
   #reportLoss(unsaved: readonly StoredJob[]): string | undefined {
     const { queue, hooks } = this.#group;
     if (unsaved.length === 0) return undefined;
@@ -218,7 +231,10 @@ export class Replica implements OwnReplica, Tenant {
     return message;
   }
 
-  /** The other file is deleted once this one has its jobs. It would otherwise bring them back at the next start. */
+  /**
+   * Takes the jobs of an earlier replica of this process. Its file would bring them back at the next start, so that
+   * file is deleted once this replica's file has them.
+   */
   async #absorb(before: Replica): Promise<void> {
     before.#enter("ended");
     this.#group.announce({ replica: undefined });
@@ -263,7 +279,7 @@ export class Replica implements OwnReplica, Tenant {
       this.#enter("leaving");
       await this.leader.handover.fillSuccessors();
     }
-    // Copies in memory may have gone since an earlier release.
+    // A release that relied on copies in memory is asked for again, because those replicas may have ended since.
     const hasLapsed = this.state === "released" && !this.#release?.isOnDisk;
     if (hasLapsed) this.#release = undefined;
     if (hasLapsed || this.state === "serving" || this.state === "leaving") this.#enter("draining");
@@ -276,13 +292,16 @@ export class Replica implements OwnReplica, Tenant {
       const { leader } = group;
       const { added } = this.#totals;
       const lastTerm = this.#lastTerm;
-      // It leads only because the replicas that have its jobs in their files have left first.
+      // This replica was released before, and leads only because the replicas with its jobs in their files have left
+      // first.
       if (this.leader !== undefined && this.copy.journal === undefined && this.#release?.added === added) return;
       const reply = await group.call(leader, { op: "release", member: group.self });
       if (reply?.ok === false && reply.isHopeless) return;
-      // A long job elsewhere must not make this drain time out.
+      // While the jobs are at risk the replica stays, but only for half of its timeout. A long job elsewhere must not
+      // fail this drain.
       const lingerMs = reply?.ok && reply.isAtRisk ? this.waitLeftMs : 0;
-      // If it has led meanwhile, it may have released the very replica that releases it now.
+      // If this replica has led meanwhile, it may have released the very replica that releases it now. Then it must ask
+      // again.
       if (reply?.ok && lingerMs === 0 && lastTerm === this.#lastTerm) {
         const isOnDisk = group.replicas.some(({ name, replica }) => replica.hasFile && name !== group.self);
         this.#release = { added, isOnDisk };
@@ -293,7 +312,10 @@ export class Replica implements OwnReplica, Tenant {
     }
   }
 
-  /** The jobs that no other replica keeps. One that closes without a handover counts on the others, as after a crash. */
+  /**
+   * The jobs that no other replica keeps. A replica that closes without a handover relies on the others, as after a
+   * crash.
+   */
   #soleJobs(): StoredJob[] {
     const { replicas, self, leader } = this.#group;
     const hasOthers = replicas.some(({ name }) => name !== self);
@@ -302,7 +324,7 @@ export class Replica implements OwnReplica, Tenant {
     return isHandedOver || (hasOthers && this.#halfTimeAt === undefined) ? [] : this.copy.holdings.unsaved(leader);
   }
 
-  /** Begins a term, for which the new leader has yet to be elected. */
+  /** Proposes a new term, in which this replica has yet to be elected. */
   #stand(): Leader {
     const { copy } = this;
     const known = Math.max(this.#lastTerm, copy.store.vote.term, copy.store.term);

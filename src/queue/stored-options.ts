@@ -7,7 +7,7 @@ import { nextDueAt, type Timing } from "./model/timing.js";
 import { badOption, checkedKey, integer } from "./options.js";
 import type { QueueSettings, QueueSettingsChanges, RateLimit, Retention, ScheduleOptions } from "./types.js";
 
-/** The key of a run contains the name. */
+/** The key of a run contains the schedule's name, and a key has at most 1,024 bytes. */
 const scheduleNameMaxBytes = 1_000;
 const cronMaxBytes = 1_000;
 
@@ -37,7 +37,7 @@ const checks: Readonly<Record<keyof QueueSettings, (name: string, value: never) 
   keepFailed: checkedRetention,
 };
 
-/** A copy of the changes, without those that are undefined. */
+/** Checks the argument of `configure`. @returns a copy without the undefined settings */
 export function checkedSettings(changes: QueueSettingsChanges): Record<string, unknown> {
   checkNames(changes, { concurrency: true, rateLimit: true, keepCompleted: true, keepFailed: true });
   const given = Object.entries(changes).filter(([, value]) => value !== undefined);
@@ -49,7 +49,7 @@ export function checkedSettings(changes: QueueSettingsChanges): Record<string, u
   );
 }
 
-/** Checks the name of a schedule. */
+/** Checks that a schedule's name is short enough to be part of the keys of its runs. */
 export function checkedScheduleName(name: string): string {
   return checkedKey("the name of a schedule", name, scheduleNameMaxBytes);
 }
@@ -64,7 +64,7 @@ export function timingOf({ everyMs, cron, timeZone }: ScheduleOptions, now: numb
   }
   const timing = { cron: checkedKey("cron", cron, cronMaxBytes).trim(), timeZone: checkedTimeZone(timeZone ?? "UTC") };
   try {
-    // The parser would take it for a single date.
+    // The cron parser would take a string with a colon for a single date.
     if (cron.includes(":")) throw new Error("it contains a colon");
     if (nextDueAt(timing, now, now) === undefined) throw new Error("it matches no future time");
   } catch (error) {

@@ -21,7 +21,7 @@ export interface QueueOptions {
   readonly maxJobs?: number | undefined;
   /** Limit for their payloads, headers, keys and errors, in bytes. Default: a share of the heap in a `dataDir`, else 64 MiB. */
   readonly maxBytes?: number | undefined;
-  /** For the jobs that this handle adds or schedules. */
+  /** Default options for the jobs that this handle adds or schedules. */
   readonly defaults?: JobDefaults | undefined;
 }
 
@@ -56,7 +56,7 @@ export interface AddOptions extends QueueCallOptions, Pick<NoteOptions, "headers
   readonly dedupeKey?: string | undefined;
   /** The job is listed as failed after this many failed attempts. An interrupted one does not count. Default: 20. */
   readonly attempts?: number | undefined;
-  /** It is also listed as failed when this many of its workers have crashed or become unreachable. Default: 5. */
+  /** The job is also listed as failed when this many of its workers have crashed or become unreachable. Default: 5. */
   readonly maxCrashes?: number | undefined;
   /** Exponential backoff between attempts, with jitter. Default: from 1,000 up to 60,000 ms. */
   readonly backoff?: BackoffOptions | undefined;
@@ -75,7 +75,7 @@ type JobAdditions = Added<{
 
 /** A job, as a worker gets it. `topic` is the queue's name, `origin` the producer, and `publishedAt` when it was added. */
 export interface Job<Value = unknown> extends ReceivedMessage<Value>, JobAdditions {
-  /** The option of `add`. The run of a schedule has `repeat:<name>:<due time>`. */
+  /** The `key` that was passed to `add`. The run of a schedule has `repeat:<name>:<due time>`. */
   readonly key?: string | undefined;
   /** The id that `add` has returned. It is the same in every attempt. */
   readonly id: string;
@@ -91,7 +91,7 @@ export type JobHandler<Value = unknown> = (job: Job<Value>) => unknown;
 /** A job whose last attempt has failed. */
 export interface FailedJob<Value = unknown> extends WithPayload<Value> {
   readonly id: string;
-  /** Of a job that BullMQ has added. */
+  /** The job's name, if BullMQ has added it. */
   readonly name?: string | undefined;
   readonly headers: MessageHeaders;
   /** Number of attempts that were made. */
@@ -110,7 +110,7 @@ export type JobListState = "waiting" | "delayed" | "running" | "completed" | "fa
 export interface JobInfo<Value = unknown> extends WithPayload<Value> {
   readonly id: string;
   readonly key: string | undefined;
-  /** Of a job that BullMQ has added. */
+  /** The job's name, if BullMQ has added it. */
   readonly name?: string | undefined;
   readonly state: JobListState;
   readonly headers: MessageHeaders;
@@ -120,11 +120,11 @@ export interface JobInfo<Value = unknown> extends WithPayload<Value> {
   /** The option `attempts`. */
   readonly maxAttempts?: number | undefined;
   readonly addedAt: number;
-  /** Undefined once it has finished. */
+  /** Undefined once the job has finished. */
   readonly dueAt: number | undefined;
-  /** Of a running job: when its attempt has started. It can be undefined while a process runs release 0.6. */
+  /** When the running attempt has started. It can be undefined while a process runs release 0.6. */
   readonly startedAt?: number | undefined;
-  /** Of a running job: the id of its worker's peer. */
+  /** The id of the peer that runs the job, while it is running. */
   readonly worker?: string | undefined;
   readonly finishedAt: number | undefined;
   /** The message of the last failed attempt, until the job is completed or retried by a call. */
@@ -144,7 +144,7 @@ export type JobName = string | { readonly id: string } | { readonly key: string 
 export interface JobChanges<Value = unknown> {
   /** For the attempts that start from now on. */
   readonly payload?: PayloadOf<Value> | undefined;
-  /** Counted from now. Only for a waiting or delayed job. */
+  /** The new delay, counted from now. Only for a waiting or delayed job. */
   readonly delayMs?: number | undefined;
   readonly priority?: number | undefined;
 }
@@ -212,7 +212,7 @@ export type QueueEvent =
   | JobEvent<"added" | "waiting" | "running" | "removed">
   | JobEvent<"delayed", { readonly dueAt: number }>
   | JobEvent<"progress", { readonly progress: unknown }>
-  /** It has a result only with `keepCompleted`. */
+  /** The event has a result only with `keepCompleted`. */
   | JobEvent<"completed", { readonly result: unknown }>
   /** The last attempt has failed. */
   | JobEvent<"failed", { readonly error: string }>
@@ -229,7 +229,7 @@ export interface QueueCounts {
   readonly failed: number;
 }
 
-/** Cumulative counters. */
+/** How many jobs a process has added and finished while it led the queue. */
 export interface QueueTotals {
   readonly added: number;
   readonly completed: number;
@@ -281,9 +281,9 @@ export interface QueueStatus {
   readonly totals: QueueTotals;
   /** Counted like `totals`. Undefined if the leader runs an earlier release. */
   readonly evicted?: EvictedJobs | undefined;
-  /** What counts toward `maxBytes`. */
+  /** The stored bytes that count toward `maxBytes`. */
   readonly bytes: number;
-  /** If `sharesHeap`, these two say about how much fits at present. */
+  /** The limits in force. With `sharesHeap`, `maxJobs` and `maxBytes` estimate how much fits at present. */
   readonly maxJobs: number;
   readonly maxBytes: number;
   /** Whether its capacity is a share of the heap. */
@@ -291,7 +291,7 @@ export interface QueueStatus {
   /** The share of its capacity that no eviction can free. At 1, `add` rejects. Undefined if the leader runs an earlier release. */
   readonly usage?: number | undefined;
   readonly copies: number;
-  /** Above 0, `add` waits. */
+  /** The copies that the queue lacks. While this is above 0, `add` waits. */
   readonly missingCopies: number;
   readonly replicas: readonly ReplicaStatus[];
   /** Number of processes that can be given jobs. */
@@ -321,7 +321,7 @@ export interface LocalQueue {
   readonly evicted?: EvictedJobs | undefined;
   /** Why the file can't be written. Undefined if it can, or if there is none. */
   readonly fileError: string | undefined;
-  /** Only at the leader. */
+  /** Undefined unless this process is the leader. */
   readonly status: QueueStatus | undefined;
 }
 
@@ -386,7 +386,10 @@ export interface Queue<Value = unknown> extends AsyncDisposable, QueueAdditions<
   pause(options?: QueueCallOptions): Promise<void>;
   resume(options?: QueueCallOptions): Promise<void>;
   counts(options?: QueueCallOptions): Promise<QueueCounts>;
-  /** Any leader answers it at once. While copies are missing, another leader may know of later changes. */
+  /**
+   * The leader answers at once, without asking other replicas. So while copies are missing, another leader may know of
+   * later changes.
+   */
   status(options?: QueueCallOptions): Promise<QueueStatus>;
   /**
    * Finishes this handle's calls and jobs, and hands its replica over, as `peer.drain()` does. The peer stays open.

@@ -37,10 +37,10 @@ function leastOf(jobs: readonly JobRecord[]): Footprint {
   return least;
 }
 
-/** Unwinds a bulk whose call has ended. */
+/** Is thrown to stop sending a bulk whose call has ended. */
 class GivenUp extends Error {}
 
-/** One call of `addBulk`. */
+/** Sends the pages of one `addBulk`, and begins again if the leader changes. */
 export class Bulk {
   readonly #parts: BulkParts;
   readonly #jobs: readonly JobRecord[];
@@ -51,14 +51,14 @@ export class Bulk {
   #isOver = false;
   #giveUp: (() => void) | undefined;
 
-  /** @param jobs - they get their numbers in place, because a copy would double a large bulk */
+  /** @param jobs - get their numbers in place, because a copy would double the memory of a large bulk */
   constructor(parts: BulkParts, jobs: readonly JobRecord[]) {
     this.#parts = parts;
     this.#jobs = jobs;
   }
 
   /**
-   * Its first command is queued before this returns.
+   * Sends the bulk. The first command is queued before this returns.
    *
    * @returns undefined after {@link end}
    * @throws HearsayError as a rejection: `busy`, `failed`
@@ -83,13 +83,13 @@ export class Bulk {
     }
   }
 
-  /** Its call has ended, so nothing more is sent. */
+  /** Stops sending, because the call has ended. */
   end(): void {
     this.#isOver = true;
     this.#giveUp?.();
   }
 
-  /** @returns false if it must begin again, because the leader has changed */
+  /** Sends all pages. @returns false if the bulk must begin again, because the leader has changed */
   async #addWhole(): Promise<boolean> {
     const bulk = this.#jobs[0]!.seq;
     const source = sourceOf(this.#jobs);
@@ -126,7 +126,10 @@ export class Bulk {
     return true;
   }
 
-  /** An earlier leader may have stored a job that this one has refused, and its copy may return. */
+  /**
+   * Frees the numbers of refused jobs. If an earlier leader may have stored the jobs, its copy may return, so they are
+   * withdrawn instead.
+   */
   async #release(seqs: readonly number[], mayBeStored: boolean): Promise<void> {
     const { group, numbers } = this.#parts;
     const step = Math.floor(group.pageBytes / seqBytes);

@@ -29,19 +29,24 @@ const callNames: { readonly [Name in CommandName]?: string } = {
   erase: "obliterate",
 };
 
-/** The number of pending calls is limited. */
+/**
+ * The jobs of a bulk that are added at a time under an older leader, because the number of pending calls is limited.
+ */
 const partJobs = 5_000;
 
-/** Options of {@link Client.command}. */
+/** A call's timeout and signal, and how its command is sent. */
 export interface CommandOptions extends QueueCallOptions {
   readonly records?: readonly QueueRecord[] | undefined;
-  /** What an error calls it, if several calls share the command. */
+  /** The call's name in errors, if several calls share the command. */
   readonly callName?: string;
-  /** Default: the command's usual one. */
+  /** Default: the command's usual lane. */
   readonly lane?: LaneName | undefined;
 }
 
-/** The core's time also counts a forward step of the machine's clock, which must not fail a call that has just begun. */
+/**
+ * Like `schedule.after`, but on the monotonic clock. The core's time also counts a forward step of the machine's clock,
+ * which must not fail a call that has just begun.
+ */
 function afterElapsed(schedule: Schedule, delayMs: number, code: () => void): () => void {
   const { monotonicMs } = schedule.runner;
   if (monotonicMs === undefined || delayMs === Number.POSITIVE_INFINITY) return schedule.after(delayMs, code);
@@ -55,7 +60,7 @@ function afterElapsed(schedule: Schedule, delayMs: number, code: () => void): ()
   return () => cancel();
 }
 
-/** The calls of one process to one queue. */
+/** Sends the commands of all handles of a queue through its lanes, and turns refusals and timeouts into errors. */
 export class Client {
   readonly lanes: Readonly<Record<LaneName, Lane>>;
   readonly #group: Group;
@@ -124,7 +129,7 @@ export class Client {
     return result === "unsupported" ? this.#addInParts(owner, jobs) : result;
   }
 
-  /** For a leader of release 0.6. The jobs before the first part with a refusal stay. */
+  /** Adds a bulk as single jobs, for a leader of release 0.6. After a refusal, the jobs that were added stay. */
   async #addInParts(owner: object, jobs: readonly JobRecord[]): Promise<string[]> {
     const names: string[] = [];
     for (let start = 0; start < jobs.length; start += partJobs) {
@@ -137,7 +142,7 @@ export class Client {
     return names;
   }
 
-  /** For people: why calls do not succeed. */
+  /** Why calls do not succeed at present, for an error message. */
   explain(): string {
     return this.#group.explain(this.#reason);
   }
@@ -176,7 +181,7 @@ export class Client {
   /**
    * Gives a call its timeout and signal.
    *
-   * @param start - begins it, and returns the function that ends it. `restart` begins the timeout again
+   * @param start - begins the call, and returns the function that ends it. `restart` begins the timeout again
    */
   wait<Value>(
     owner: object,

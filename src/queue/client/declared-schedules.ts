@@ -67,7 +67,10 @@ export class DeclaredSchedules {
     }
   }
 
-  /** A call that still waits goes on until its timeout, and the lane keeps it before any later one. */
+  /**
+   * Gives up a declaration that has timed out. One whose call still waits goes on, and the lane keeps it before any
+   * later command.
+   */
   cancel(name: string): void {
     const declaration = this.#declared.get(name);
     if (declaration?.hasTimedOut) declaration.giveUp();

@@ -2,12 +2,14 @@
 import { HearsayError } from "../../api/errors.js";
 import { type CommandResult, errorRefusals } from "../protocol/commands.js";
 
-/** The error of calls to a closed queue. */
+/** The `closed` error, which does not say whether the handle or its peer was closed. */
 export function queueClosedError(name: string): HearsayError {
   return new HearsayError("closed", `the queue ${JSON.stringify(name)} or its peer has been closed`);
 }
 
-/** The error for a refusal that no caller expects. Undefined for any other result. */
+/**
+ * The error for a refusal that rejects its call. Undefined for a success, and for a refusal that the caller handles.
+ */
 export function errorOf(queue: string, { refusal, reason }: CommandResult): HearsayError | undefined {
   const code = refusal && errorRefusals.find((one) => one === refusal);
   return (

@@ -3,7 +3,7 @@
 import { type Item, scheduleIn } from "../model/export-items.js";
 import { type AttributeRecord, idOf, type JobRecord, type QueueRecord, type StateRecord } from "../model/records.js";
 
-/** The items of one export. */
+/** Joins each job with its state and attributes, which may span pages. */
 export class ExportAssembler {
   /** The last job. The next page may have more of its attributes. */
   #open: { record: JobRecord; state: StateRecord | undefined; attributes: AttributeRecord[] } | undefined;
@@ -31,7 +31,10 @@ export class ExportAssembler {
     this.#open = undefined;
   }
 
-  /** The leader lists a schedule's next run twice. Later runs are left out, because the schedule creates them again. */
+  /**
+   * Whether a job is exported. The leader lists a schedule's next run twice, so the second is left out. So are later
+   * runs, because the schedule creates them again.
+   */
   #accept(job: JobRecord): boolean {
     const next = this.#nextRuns.get(job.producer);
     if (next === undefined || job.seq < next) return true;

@@ -4,13 +4,15 @@
  */
 import type { HeapShare } from "../model/heap-share.js";
 
-/** The promises, closures and timer of one call, as measured on Node.js 20. */
+/** The heap that the promises, closures and timer of one call take, as measured on Node.js 20. */
 const callBytes = 2_560;
 /** The caller or an interceptor often holds on to the original payload until the call settles. */
 const payloadCopies = 2;
-/** The rest is left for the application, and for the jobs that the process stores as a replica. */
+/**
+ * The share of the heap for pending calls. The rest is for the application, and for the jobs that the process stores.
+ */
 const callsShare = 0.5;
-/** The same, together with those jobs. */
+/** The share of the heap for pending calls and stored jobs together. */
 const jointShare = 0.7;
 
 type Heap = Pick<HeapShare, "heapBytes" | "usedBytes" | "maxBytes">;
@@ -22,7 +24,7 @@ export class HeapBudget {
   #heap: Heap | undefined;
   #usedBytes = 0;
 
-  /** Without a heap, there is no bound. */
+  /** Sets the heap whose share applies. Until then, every call fits. */
   setHeap(heap: Heap | undefined): void {
     this.#heap = heap;
   }

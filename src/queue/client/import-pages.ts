@@ -45,7 +45,7 @@ async function* unitsOf(items: AsyncIterable<Item>, jobMaxBytes: number): AsyncI
   for (const schedule of schedulesByRun.values()) yield [[schedule], []];
 }
 
-/** The pages for these items. */
+/** Groups items into pages that each fit one `import` command. */
 export async function* importPages(items: AsyncIterable<Item>, group: Group): AsyncIterable<QueueRecord[]> {
   let page: QueueRecord[] = [];
   let bytes = 0;

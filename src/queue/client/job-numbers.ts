@@ -1,6 +1,9 @@
 /** Numbers the jobs of one producer. */
 
-/** Numbers that no replica has stored are used again, or each would leave a hole in the completion records. */
+/**
+ * Counts up from 1. A number that no replica has stored is used again, or it would leave a hole in the completion
+ * records.
+ */
 export class JobNumbers {
   readonly #unused: number[] = [];
   #last = 0;

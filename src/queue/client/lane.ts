@@ -7,13 +7,15 @@ import type { Command, CommandName, CommandResult, LaneName } from "../protocol/
 import { lanes } from "../protocol/commands.js";
 import type { Answer, Reply, StreamPosition } from "../protocol/messages.js";
 
-/** Who waits for a command. */
+/** Gets the outcome of one command. */
 export interface Caller {
   /** @param isResent - whether an earlier leader may have run it too */
   onResult(result: CommandResult, isResent: boolean): void;
-  /** If it has this, the command is given up after a failed request. `isInDoubt`: a leader may have run it. */
+  /**
+   * If the caller has this, the command is not resent after a failed request. `isInDoubt`: a leader may have run it.
+   */
   onFailure?(isInDoubt: boolean): void;
-  /** The queue has been closed. */
+  /** Is called instead of `onResult` if the queue is closed first. */
   onEnd?(): void;
   /** Is asked before each resend for the records that are still wanted. With none, the command is given up. */
   recordsToResend?(isInDoubt: boolean): readonly QueueRecord[];
@@ -23,7 +25,7 @@ export interface Caller {
 export interface LaneOwner {
   /** The leader has refused a request for this reason, or has answered it. */
   onReason(reason: string | undefined): void;
-  /** If the lane has this, its process may be the second copy of a change. See `Follower.reaches`. */
+  /** If the owner has this, its process may be the second copy of a change. See `Follower.reaches`. */
   reaches?(at: StreamPosition): Promise<boolean> | false;
 }
 
@@ -33,10 +35,13 @@ interface Pending {
   readonly caller: Caller;
 }
 
-/** Their senders have fitted the jobs to the limit, which leaves space for the rest of a message. */
+/**
+ * Whether a command carries a page of jobs. Its sender has fitted the jobs to the limit, which leaves space for the
+ * rest of a message.
+ */
 const carriesPages = (name: CommandName): boolean => lanes[name] === "add" || name === "import";
 
-/** One lane of one process. */
+/** Numbers the commands of one lane, and sends them to the leader in batches. */
 export class Lane {
   readonly #group: Group;
   readonly #name: LaneName;
@@ -76,12 +81,13 @@ export class Lane {
   async #sendAll(): Promise<void> {
     const group = this.#group;
     this.#isSending = true;
-    // The caller's loop may push more.
+    // Waiting for a microtask lets a caller's loop add more commands to the first batch.
     await undefined;
     let tried: { readonly leader: string | undefined; readonly afterFailures: number } | undefined;
     for (let failures = 0; this.#pending.size > 0; ) {
       const { leader } = group;
-      // A new leader may refuse a call until it has heard of the caller. That must not cost the backoff of the wait for it.
+      // A new leader may refuse a call until it has heard of the caller. So the backoff starts anew with each leader,
+      // however long the lane has waited for one.
       if (failures === 0 || leader?.name !== tried?.leader) tried = { leader: leader?.name, afterFailures: failures };
       const batch = this.#nextBatch(failures > 0);
       if (batch.length === 0) break;
@@ -101,7 +107,7 @@ export class Lane {
       if (reply?.ok) this.#take(batch, reply);
       else this.#fail(batch, reply === undefined || reply.isApplied === true);
       if (reply?.ok) failures = 0;
-      // In that turn, the callers that have just been resumed fill the next batch.
+      // During the next turn, the callers that have just been resumed fill the next batch.
       await (reply?.ok ? group.schedule.runner.nextTurn() : group.backOff(leader, failures++ - tried!.afterFailures));
     }
     this.#isSending = false;

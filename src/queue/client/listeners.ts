@@ -17,7 +17,7 @@ interface Listener {
   readonly deliver: Deliver;
 }
 
-/** The listeners for one queue. */
+/** Passes each page of events to the listeners of one queue, and tracks how far each has got. */
 export class Listeners {
   readonly #group: Group;
   readonly #all = new Set<Listener>();
@@ -26,7 +26,7 @@ export class Listeners {
     this.#group = group;
   }
 
-  /** Delivers the events that follow an ID. @returns a function that ends that */
+  /** Delivers the events that follow an ID. @returns a function that stops the delivery */
   add(after: number, deliver: Deliver): () => void {
     const listener = { after, deliver };
     this.#all.add(listener);
@@ -40,7 +40,7 @@ export class Listeners {
   /** Takes a page from the leader, and says where the next one must begin. */
   async respond({ after = 0, records = [] }: Request<"events">): Promise<Reply<"events">> {
     for (const listener of this.#all) {
-      // It was added while this page was on its way, and needs earlier events first.
+      // The listener was added while this page was on its way, and needs earlier events first.
       if (listener.after < after) continue;
       const events = (records as EventRecord[]).filter(({ id }) => id > listener.after);
       if (events.length === 0) continue;

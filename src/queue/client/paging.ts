@@ -11,7 +11,9 @@ export type Send = <Name extends CommandName>(
   records?: readonly QueueRecord[],
 ) => Promise<ResultOf<Name>>;
 
-/** The items of a range, as they were at one moment. If the leader changes in between, it begins again. */
+/**
+ * The items of a range, as they were at one moment. If the leader changes between two pages, the reading begins again.
+ */
 export async function readRange<Item>(
   wanted: Range,
   read: (range: Range) => Promise<[page: RangePage, items: readonly Item[]]>,
@@ -26,7 +28,7 @@ export async function readRange<Item>(
   }
 }
 
-/** Some lines of a job's log, and the number of all. */
+/** A range of the lines of a job's log, and the total number of lines. */
 export async function readLog(
   send: Send,
   job: string | OfJob,
@@ -39,7 +41,7 @@ export async function readLog(
   return { lines: items, total };
 }
 
-/** The keys or IDs of some jobs of a selection. */
+/** The keys or IDs of a range of the jobs of a selection. */
 export async function readNames(send: Send, selection: Selection, wanted: Range): Promise<string[]> {
   const { items } = await readRange(wanted, async (range) => {
     const { value } = await send("names", { selection, range });
@@ -69,7 +71,7 @@ export async function readSchedules(send: Send): Promise<NamedSchedule[]> {
   }
 }
 
-/** Some schedules in the order of their next runs, and the number of all. */
+/** A range of the schedules in the order of their next runs, and the total number of schedules. */
 export function readScheduleRange(send: Send, wanted: Range): Promise<{ items: NamedSchedule[]; total: number }> {
   return readRange(wanted, async (range) => {
     const result = await send("schedules", { byTime: range });
@@ -81,7 +83,7 @@ export function readScheduleRange(send: Send, wanted: Range): Promise<{ items: N
   });
 }
 
-/** The number of schedules. */
+/** Counts the schedules by asking for an empty range. */
 export async function countSchedules(send: Send): Promise<number> {
   return (await readScheduleRange(send, { start: 1, end: 0, isReversed: false })).total;
 }

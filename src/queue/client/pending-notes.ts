@@ -9,14 +9,17 @@ import { Queue } from "../../core/collections/queue.js";
 import { logMaxBytes } from "../model/attributes.js";
 import { heapBudget } from "./heap-budget.js";
 
-/** A burst from 0 to 100 percent still reaches listeners whole. */
+/** The limit for the pending progress calls of one job. A burst from 0 to 100 percent still reaches listeners whole. */
 const progressCallsMax = 128;
-/** The jobs with notes, once the heap is used up. A native job does not wait for its notes, so they can pile up. */
+/**
+ * The limit for the jobs with pending notes, once the heap is used up. A native job does not wait for its notes, so
+ * they can pile up.
+ */
 const jobsMax = 10_000;
 
 interface Note {
   readonly bytes: number;
-  /** Ends its call, which also ends the note. */
+  /** Resolves the note's call, which also ends the note. */
   supersede(): void;
 }
 
@@ -27,7 +30,7 @@ interface Backlog {
   bytes: number;
 }
 
-/** The notes of one process for one queue. */
+/** The pending notes of one process for one queue, by job and kind. */
 export class PendingNotes {
   readonly #backlogs = new Map<string, Backlog>();
 

@@ -15,11 +15,11 @@ import type { Lane } from "./lane.js";
 const pendingMax = 100_000;
 const pendingMaxBytes = 268_435_456;
 
-/** `name`: with the key of the job or of its duplicate, where there is one. */
+/** What `add` resolves with. `name`: the key of the job or of its duplicate, or the ID if there is no key. */
 export type ResolvesWith = "id" | "name";
 
 interface PendingJob {
-  /** It gets its number when it is first sent, and keeps it, so that a resend adds nothing. */
+  /** The job gets its number when it is first sent, and keeps it, so that a resend adds nothing. */
   job: JobRecord;
   readonly bytes: number;
   readonly wait: Wait<string>;
@@ -40,7 +40,7 @@ function sendBulk({ bulk, wait }: PendingBulk): Promise<void> {
 export class Producer {
   readonly #group: Group;
   readonly #lanes: { readonly add: Lane; readonly change: Lane };
-  /** In the order of the calls. Those that have been sent have a number. */
+  /** In the order of the calls. The jobs that have been sent have a number. */
   readonly #pending = new Set<PendingJob | PendingBulk>();
   readonly #numbers = new JobNumbers();
   #pendingBytes = 0;
@@ -51,7 +51,11 @@ export class Producer {
     this.#lanes = lanes;
   }
 
-  /** The first call always fits, because waiting could never help it. @throws HearsayError `busy` if too many jobs wait */
+  /**
+   * Checks that another call may wait. The first always may, because waiting could never help it.
+   *
+   * @throws HearsayError `busy` if too many jobs wait
+   */
   mustFit(bytes: number): void {
     if (this.#pending.size >= pendingMax || (this.#pending.size > 0 && this.#pendingBytes + bytes > pendingMaxBytes))
       throw new HearsayError("busy", `${this.#pending.size} jobs are already waiting to be added: await some first`);
@@ -88,17 +92,17 @@ export class Producer {
 
   async #sendAll(): Promise<void> {
     this.#isSending = true;
-    // The caller's loop may add more.
+    // Waiting for a microtask lets a caller's loop add more jobs to the first page.
     await undefined;
     const group = this.#group;
     for (;;) {
-      // The size of a page is known only with the members.
+      // The size of a page depends on the members' payload limits, so the members must be known.
       if (group.leader === undefined)
         await group.changes.until(() => group.leader !== undefined || this.#pending.size === 0);
       const calls = group.changes.isEnded ? [] : this.#nextCalls();
       if (calls.length === 0) break;
       await Promise.all(calls.map((call) => (Array.isArray(call) ? this.#send(call) : sendBulk(call))));
-      // In that turn, the callers that have just been resumed fill the next batch.
+      // During the next turn, the callers that have just been resumed fill the next batch.
       await group.schedule.runner.nextTurn();
     }
     this.#isSending = false;
@@ -109,7 +113,7 @@ export class Producer {
     const calls: (PendingJob[] | PendingBulk)[] = [];
     let bytes = 0;
     for (const pending of this.#pending) {
-      // It waits for its withdrawal.
+      // This job was sent and refused, and waits for the reply to `withdraw`.
       if ("job" in pending && pending.job.seq > 0) continue;
       bytes += pending.bytes;
       if (bytes > this.#group.pageBytes && calls.length > 0) break;
@@ -150,8 +154,8 @@ export class Producer {
   }
 
   /**
-   * An earlier leader may have stored a job that this one has refused, and its copy may return. So the callers get
-   * that refusal only once the job has a completion record.
+   * Settles the calls of a batch. An earlier leader may have stored a job that this one has refused, and its copy may
+   * return. So the callers get that refusal only once the job has a completion record.
    */
   #settle(batch: readonly PendingJob[], verdicts: AddVerdicts | undefined, isResent: boolean): void {
     const withdrawn: PendingJob[] = [];

@@ -16,7 +16,7 @@ import type { Send } from "./paging.js";
 /** A smaller difference between the clocks is mostly latency, and would only blur the times of the jobs. */
 const skewMinMs = 1_000;
 
-/** One export or import. */
+/** Reads or writes the pages of one export or import, and converts their times between the two clocks. */
 export class Transfer {
   /** The status when the transfer began. */
   readonly status: QueueStatus;

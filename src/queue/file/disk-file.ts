@@ -17,7 +17,7 @@ const readMaxBytes = 67_108_864;
 const syncFlag =
   process.platform === "linux" && !("bun" in process.versions || "deno" in process.versions) ? constants.O_DSYNC : 0;
 
-/** See {@link LockedStorage}. */
+/** A locked file that is synced on each append, and replaced by renaming a temporary file. */
 export class DiskFile implements LockedStorage, StoredFile {
   readonly path: string;
   wasEmpty = false;
@@ -28,7 +28,7 @@ export class DiskFile implements LockedStorage, StoredFile {
   #kind: LockKind | undefined;
   #deletesOnClose = false;
   #file: FileHandle | undefined;
-  /** The same file without {@link syncFlag}. It is opened by the first {@link write}. */
+  /** A second descriptor of the file, without {@link syncFlag}. The first {@link write} opens it. */
   #unsynced: number | undefined;
 
   /** @param isHolder - for a file in a data directory: whether this process holds that directory */
@@ -53,19 +53,22 @@ export class DiskFile implements LockedStorage, StoredFile {
     try {
       return this.#lock?.isHeld === true;
     } catch {
-      // The disk fails, which says nothing about the lock.
+      // A disk error is no evidence that another process has taken the lock.
       return true;
     }
   }
 
   isFree(): boolean {
-    // The other process has worked on the jobs, so the copy of a spare replica is of no more use.
+    // The process that took a spare file has worked on its jobs, so the copy in this process is outdated.
     if (this.#kind === "spare" || this.#isHolder?.() === false) return false;
     const kind = lockKindOf(this.target);
     return kind === "spare" || (kind === "shared" && this.#kind === "shared") || this.#watch.isFree();
   }
 
-  /** Only in a data directory. Elsewhere the application owns the file, and may delete it before it closes the peer. */
+  /**
+   * Reports a deletion only in a data directory. Elsewhere the application owns the file, and may delete it before it
+   * closes the peer.
+   */
   isDeleted(): boolean {
     return this.#isHolder !== undefined && this.#file !== undefined && fstatSync(this.#file.fd).nlink === 0;
   }
@@ -144,7 +147,7 @@ export class DiskFile implements LockedStorage, StoredFile {
     this.#file = await open(this.target, constants.O_WRONLY | constants.O_APPEND | syncFlag);
   }
 
-  /** The file keeps its name too, so a crash before `replace` loses none of the recovered jobs. */
+  /** The damaged file also stays at its path, so a crash before `replace` loses none of the recovered jobs. */
   async setAside(): Promise<string> {
     let aside = `${this.target}.damaged`;
     for (let number = 2; existsSync(aside); number++) aside = `${this.target}.damaged.${number}`;
@@ -163,13 +166,15 @@ export class DiskFile implements LockedStorage, StoredFile {
     await this.#closeFile();
   }
 
-  /** After a write: a process that takes the lock later will read its bytes. */
+  /**
+   * Throws unless the file is still locked and not deleted. Otherwise its next owner might never read the last write.
+   */
   #checkKept(file: FileHandle): void {
     this.#lock!.check();
     if (fstatSync(file.fd).nlink === 0) throw new Error(goneMessage);
   }
 
-  /** By now the path may lead to the file of another process. */
+  /** Opens a second descriptor. By now the path may lead to the file of another process, so the inodes are compared. */
   #reopen(file: FileHandle): number {
     const descriptor = openSync(this.target, constants.O_WRONLY | constants.O_APPEND);
     if (fstatSync(descriptor, { bigint: true }).ino === fstatSync(file.fd, { bigint: true }).ino) return descriptor;
@@ -185,7 +190,7 @@ export class DiskFile implements LockedStorage, StoredFile {
   }
 }
 
-/** `readFile` refuses files above 2 GiB. */
+/** Reads a whole file in parts, because `readFile` refuses files above 2 GiB. */
 async function readAll(path: string): Promise<Uint8Array> {
   const file = await open(path, "r");
   try {

@@ -6,19 +6,19 @@ import { fileNameOf, olderFileNameOf, queueOfFile } from "./file-names.js";
 import { queueNameOf } from "./format.js";
 import type { QueueFolder, StoredFile } from "./queue-folder.js";
 
-/** Enough for the preamble and the longest name. */
+/** The bytes that are read to learn a file's queue: enough for the preamble and the longest name. */
 const headBytes = 512;
 
-/** The options of a {@link DiskFolder}. */
+/** Says whether a folder is a data directory, how it names its files, and where it reports conflicts. */
 export interface FolderOptions {
   /** Set for the data directory of a peer: whether this process holds it. */
   readonly isHolder?: () => boolean;
-  /** Of two files for one queue, it uses the one that this program has used in release 0.6. */
+  /** If a queue has a file under both names, the one with the name of release 0.6 is used. */
   readonly prefersOlderNames?: boolean;
   report(path: string, message: string): void;
 }
 
-/** See {@link QueueFolder}. */
+/** Maps the names of queues to the files in one directory. */
 export class DiskFolder implements QueueFolder {
   readonly #path: string;
   readonly #options: FolderOptions;
@@ -37,7 +37,10 @@ export class DiskFolder implements QueueFolder {
     return new DiskFile(this.pathOf(queue), this.#options.isHolder);
   }
 
-  /** The path of a queue's file, which need not exist. An older name stays, so that backup scripts still find it. */
+  /**
+   * The path of a queue's file, which need not exist. A file with an older name is not renamed, so that backup scripts
+   * still find it.
+   */
   pathOf(queue: string): string {
     const names = [...new Set([fileNameOf(queue), olderFileNameOf(queue)])];
     // The listing tells names apart that the file system may not: `Mail.queue` is not the older name of `mail`.
@@ -57,7 +60,7 @@ export class DiskFolder implements QueueFolder {
     try {
       return readdirSync(this.#path);
     } catch {
-      // It does not exist yet, or the first file that is opened reports the error.
+      // The directory does not exist yet. Opening the first file reports any other error.
       return [];
     }
   }

@@ -13,13 +13,13 @@ export function fileNameOf(queue: string): string {
   return `${escaped.slice(0, stemMax - hash.length - 1)}.${hash}${suffix}`;
 }
 
-/** The name that `hearsay/bullmq` of release 0.6 has given the file. */
+/** The file name that `hearsay/bullmq` of release 0.6 used for a queue. */
 export function olderFileNameOf(queue: string): string {
   return encodeURIComponent(queue).replaceAll("*", "%2A") + suffix;
 }
 
 /**
- * The queue that a file name stands for. Undefined if it is not the name of a queue's file.
+ * The queue that a file name stands for. Undefined if the name is not that of a queue's file.
  *
  * @param readName - reads the queue's name from the file, because a long one is cut off in the file name
  */

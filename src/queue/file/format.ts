@@ -11,7 +11,7 @@ import { fromOlder } from "../protocol/older-records.js";
 const magic = "hearsayq";
 /** The version is followed by its complement, so that damage is not taken for a later release. */
 const preambleBytes = magic.length + 2;
-/** Places in a block. The checksum covers all that follows it. */
+/** Offsets in a block. The checksum covers the length and the body. */
 const at = { checksum: 8, length: 12, body: 16 } as const;
 
 const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {
@@ -20,7 +20,7 @@ const crcTable = Int32Array.from({ length: 256 }, (_, byte) => {
   return crc;
 });
 
-/** Several times as fast for large blocks. A browser, in which the simulator also runs, does not have it. */
+/** The native CRC-32 is several times as fast for large blocks. The simulator also runs in browsers, which lack it. */
 const zlibCrc32: ((bytes: Uint8Array) => number) | undefined =
   globalThis.process?.getBuiltinModule?.("node:zlib").crc32;
 
@@ -44,14 +44,15 @@ function sealed(block: Buffer, marker: Uint8Array): Buffer {
   return block;
 }
 
-/** The preamble and the first block. */
+/** Encodes the preamble, and the first block, which has the queue's name. */
 export function headOf(name: string, marker: Uint8Array, format: number = latestFormat): Buffer {
   const block = sealed(Buffer.concat([Buffer.alloc(at.body), Buffer.from(name)]), marker);
   return Buffer.concat([Buffer.from(magic), Buffer.of(format, 0xff - format), block]);
 }
 
 /**
- * The second block. Its body is a page that names a producer and has no records. Files of release 0.5 lack it.
+ * Encodes the second block, which has the network's name. Its body is a page that names a producer and has no records,
+ * so a reader that knows no networks skips it. Files of release 0.5 lack this block.
  */
 export function networkBlockOf(network: string, marker: Uint8Array): Buffer {
   const name = Buffer.from(network);
@@ -64,7 +65,7 @@ export function networkOf(file: Buffer): string | undefined {
   return body?.[0] === 0 && body[1] === body.length - 2 ? body.toString("utf8", 2) : undefined;
 }
 
-/** A block of records. */
+/** Encodes records as one block, which its checksum makes atomic. */
 export function blockOf(records: readonly QueueRecord[], marker: Uint8Array): Buffer {
   return sealed(encodePage(records, at.body), marker);
 }
@@ -88,7 +89,7 @@ function versionOf(file: Buffer): number | undefined {
 }
 
 /**
- * Whether an earlier release has written a file. If its preamble is damaged, it counts as such: the older meanings
+ * Whether an earlier release has written a file. A file with a damaged preamble counts as older: the older meanings
  * rarely apply to today's records, whereas a doubtful job that is read as failed could be retried.
  */
 function isOlderFile(file: Buffer): boolean {
@@ -110,7 +111,9 @@ export function queueNameOf(file: Buffer): string | undefined {
   return bodyAt(file, preambleBytes)?.toString();
 }
 
-/** Why this queue must leave an intact file alone. Undefined if it may use the file. */
+/**
+ * Why the queue `name` must not use a file: a later release wrote it, or it holds another queue. Otherwise undefined.
+ */
 export function whyForeign(file: Buffer, name: string): string | undefined {
   const version = versionOf(file) ?? latestFormat;
   if (version > latestFormat) return `it has format ${version}, and this release reads up to ${latestFormat}`;
@@ -118,7 +121,7 @@ export function whyForeign(file: Buffer, name: string): string | undefined {
   return owner === name ? undefined : `it holds the queue ${JSON.stringify(owner)}`;
 }
 
-/** `torn`: only the last write is incomplete. */
+/** What reading a file has found. `torn`: only the last write is incomplete. */
 export type FileCondition = "intact" | "torn" | "damaged";
 
 /** Yields the records of each intact block. */

@@ -26,11 +26,11 @@ import { Watchdog } from "./watchdog.js";
 
 /** The file is compacted when it exceeds twice the state by this much. */
 const slackBytes = 4_194_304;
-/** Pages in one write, which are encoded in one turn of the event loop. */
+/** The limit for the pages of one write, because they are all encoded in one turn of the event loop. */
 const writePagesMax = 8;
 const retryFirstMs = 1_000;
 const retryMaxMs = 10_000;
-/** Checking the lock takes a system call, so between writes it is trusted for this long. */
+/** Checking the lock takes a system call, so between writes the last result is trusted for this long. */
 const lockTrustMs = 100;
 
 /** What a journal needs of its replica. */
@@ -39,21 +39,23 @@ export interface JournalOwner extends FileOwner {
   /** `position` or `error` has changed. */
   progressed(): void;
   report(message: string): void;
-  /** Takes in what another process has left in the file. */
+  /** Merges the state that another process has left in the file into the replica's store. */
   absorb(state: Store): void;
 }
 
-/** The log of one replica. */
+/** Writes one replica's changes to its file, and rewrites the whole file after a failure. */
 export class Journal {
   readonly #writable: Writable<Journal> = this;
-  /** Number of appended records that are on disk, or that {@link error} has kept from it. */
+  /**
+   * The number of appended records that are on disk, or that no longer wait for the disk because of an {@link error}.
+   */
   readonly position: number = 0;
   readonly appended: number = 0;
   /** Set from a failed write until the whole state is on disk again. */
   readonly error: HearsayError | undefined;
-  /** `lost`: the lock is not this process's. `taken`: the last try to regain it has found another owner. */
+  /** `lost`: this process no longer has the lock. `taken`: the last try to regain the lock has found another owner. */
   readonly lock: "held" | "lost" | "taken" = "held";
-  /** The last `clock` record. */
+  /** How far the queue's clock is ahead of the machine's, according to the last `clock` record. */
   readonly skewMs: number = 0;
   readonly #storage: QueueStorage;
   readonly #locked: LockedStorage | undefined;
@@ -65,20 +67,31 @@ export class Journal {
   #fileBytes = 0;
   /** The bytes that are in the file, but may not be on disk. */
   #unsyncedBytes = 0;
-  /** What {@link flush} has asked {@link position} to reach. */
+  /** The {@link position} that the last {@link flush} has asked for. */
   #flushedAt = 0;
-  /** Whether {@link writeUnsynced} is in use. It must then not wait for a commit, so those write in the same way. */
+  /**
+   * Set once {@link writeUnsynced} is used. An asynchronous `append` would block it, so commits then also write
+   * synchronously, and sync afterwards.
+   */
   #writesUnsynced = false;
   /** Whether an `append` or a rewrite is under way, which no other write may overtake. */
   #isOccupied = false;
   /** Set from the deletion of the file until it is opened again. */
   #released: Promise<void> | undefined;
-  /** `stale`: the file must be rewritten. `waiting`: the same, but only after a backoff. `deleted`: at the next change. */
+  /**
+   * - `current`: changes are appended to the file.
+   * - `stale`: the file must be rewritten.
+   * - `waiting`: a write has failed, and the file is rewritten after a backoff.
+   * - `deleted`: the next change creates the file again.
+   */
   #state: "current" | "stale" | "waiting" | "deleted" | "closed" = "stale";
   #writing: Promise<void> | undefined;
   #wasRead = false;
   #failures = 0;
-  /** Set until a damaged file is set aside, which a full disk can delay: the jobs that were read from it. */
+  /**
+   * The number of jobs that were read from a damaged file. Set until that file is set aside, which a full disk can
+   * delay.
+   */
   #recoveredJobs: number | undefined;
   #cancelRetry: (() => void) | undefined;
 
@@ -123,7 +136,7 @@ export class Journal {
     if (this.error !== undefined) this.#writable.position = this.appended;
   }
 
-  /** Starts to write the queued records. Those that come during a write share the next one. */
+  /** Starts to write the queued records. Records that arrive during a write share the next write. */
   flush(): void {
     this.#flushedAt = this.appended;
     if (this.#hasWork) this.#writing ??= this.#writeAll();
@@ -147,7 +160,10 @@ export class Journal {
     }
   }
 
-  /** Fails if another process has taken the file. A write finds that out by itself. */
+  /**
+   * Sets {@link error} if another process has taken the file. A write checks the lock by itself, so this is for the
+   * time between writes.
+   */
   checkLock(): void {
     if (this.#locked === undefined || this.lock !== "held" || this.#writing !== undefined) return;
     if (this.#released !== undefined) return;
@@ -157,13 +173,15 @@ export class Journal {
     if (!this.#locked.isHeld()) this.#fail(new Error(lockLostMessage));
   }
 
-  /** Fails if the file is gone, so that it is written again. */
+  /** Sets {@link error} if the file has been deleted, so that the retry writes it again. */
   checkFile(): void {
     if (this.#state === "current" && this.#writing === undefined && this.#locked?.isDeleted?.())
       this.#fail(new Error("it was deleted or replaced"));
   }
 
-  /** Deletes the file of a queue that has nothing to keep, unless it is being written. Its descriptors are closed too. */
+  /**
+   * Deletes and closes the file of a queue that has nothing to keep. It does nothing while changes are being written.
+   */
   deleteFile(): void {
     if (this.#state !== "current" || this.#writing !== undefined || this.position < this.appended) return;
     try {
@@ -182,12 +200,15 @@ export class Journal {
     await this.#writing;
   }
 
-  /** Writes what is left, with a last try after a failure, unless the process counts as killed. */
+  /**
+   * Writes the remaining changes and closes the file. After a failed write it tries once more, unless the process
+   * counts as killed.
+   */
   async close(): Promise<void> {
     if (this.#state === "closed") return;
     // A file that was refused must stay as it is.
     if (this.#wasRead) this.flush();
-    // Only the end of that write may show that the file is gone.
+    // `checkFile` skips its check during a write, so the write must end first.
     if (this.#writing !== undefined) await this.#writing;
     this.checkFile();
     if (this.#state === "waiting") this.#retry();
@@ -211,14 +232,20 @@ export class Journal {
     return this.#fileBytes > 2 * this.#owner.store.snapshotBytes + slackBytes;
   }
 
-  /** Taking the lock stops the process that has it, so a file that this one would refuse is refused before. */
+  /**
+   * Opens the file. Taking its lock stops the process that has it, so an unusable file is refused before the lock is
+   * taken.
+   */
   async #take(): Promise<Buffer> {
     const preview = await this.#locked?.peek();
     if (preview !== undefined) await validate(asBuffer(preview), this.#owner);
     return asBuffer(await this.#storage.open());
   }
 
-  /** The other process may have added and finished jobs, so the file is read again before it is rewritten. */
+  /**
+   * Regains a lost lock. The other process may have added and finished jobs, so the file is read again before it is
+   * rewritten.
+   */
   async #retake(): Promise<void> {
     this.#writable.lock = this.#locked!.isFree() ? "lost" : "taken";
     if (this.lock === "taken") throw new Error(lockLostMessage);
@@ -314,13 +341,15 @@ export class Journal {
     await this.#watchdog.sync(() => this.#locked!.sync!(), bytes);
   }
 
-  /** An unsynced write may have failed meanwhile, which has set the position already. */
+  /**
+   * An unsynced write may have failed meanwhile and moved {@link position} further, so the position never goes back.
+   */
   #advance(position: number): void {
     this.#writable.position = Math.max(this.position, position);
     this.#owner.progressed();
   }
 
-  /** @returns the bytes that it has appended */
+  /** Appends and syncs the next pending changes. @returns the appended bytes */
   async #commit(): Promise<Uint8Array> {
     const blocks: Uint8Array[] = [];
     while (this.#pending.size > 0 && blocks.length < writePagesMax)
@@ -345,7 +374,10 @@ export class Journal {
     this.#unsyncedBytes = 0;
   }
 
-  /** The last owner may only be stalled, and must not append to the file in use. A copy is faster than a snapshot. */
+  /**
+   * Replaces the file with a copy of itself. Its last owner may only be stalled, and must not append to the file in
+   * use. A copy is faster than a snapshot.
+   */
   async #copy(content: Buffer): Promise<void> {
     this.#marker = markerOf(content);
     async function* chunks(): AsyncIterable<Uint8Array> {
@@ -355,7 +387,10 @@ export class Journal {
     this.#state = "current";
   }
 
-  /** Commits continue in the old file between two pages, so a large compaction does not hold up `add`. */
+  /**
+   * The chunks of a compacted file. Between two pages, commits continue in the old file, so a large compaction does not
+   * hold up `add`.
+   */
   async *#compacted(): AsyncIterable<Uint8Array> {
     const { name, network, store } = this.#owner;
     const { isCleared, history, vote } = store;
@@ -378,7 +413,10 @@ export class Journal {
     yield Buffer.concat([blockOf([], this.#marker), ...committed]);
   }
 
-  /** After a failed sync, the file's tail is unknown. So nothing is appended to it again. */
+  /**
+   * Handles a failed write. The file's tail is then unknown, so nothing more is appended, and the file is rewritten
+   * after a backoff.
+   */
   #fail(cause: Error): void {
     const error = this.#failure("write", cause);
     this.#writable.error = error;

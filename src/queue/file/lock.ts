@@ -12,7 +12,10 @@ const renewalMs = 2_000;
 /** A lock that has not been renewed for this long is abandoned. */
 const abandonedMs = 10_000;
 
-/** Tells a process from an earlier one with its id. Empty without Linux's /proc, and for a zombie. */
+/**
+ * The start time of a process, which tells it from an earlier one with the same ID. Empty without Linux's /proc, and
+ * for a zombie.
+ */
 function startOf(pid: number): string {
   try {
     const fields = readFileSync(`/proc/${pid}/stat`, "latin1").split(") ").at(-1)!.split(" ");
@@ -24,8 +27,8 @@ function startOf(pid: number): string {
 }
 
 /**
- * Whether a thread of this process still has a lock. Node.js closes the descriptors of a thread that ends. Other runtimes
- * may not, and there only the renewals tell.
+ * Whether a thread of this process still has a lock. Node.js closes the descriptors of a thread that ends. Other
+ * runtimes may not, so there the age of the last renewal decides.
  */
 function isHeldByThread(path: string, descriptor: unknown): boolean {
   const { ino, mtimeMs } = statSync(path, { bigint: true });
@@ -39,8 +42,8 @@ function isHeldByThread(path: string, descriptor: unknown): boolean {
 /**
  * Which lock a process has taken, if not an ordinary one:
  *
- * - `shared`: it holds the file's data directory, so the next holder need not wait for it.
- * - `spare`: nothing in that process has asked for the file, so anybody may take it.
+ * - `shared`: the process holds the file's data directory, so the next holder need not wait for it.
+ * - `spare`: nothing in that process has asked for the file, so any other process may take the lock.
  */
 export type LockKind = "shared" | "spare";
 
@@ -52,7 +55,7 @@ function contentOf(file: string): { readonly kind?: LockKind; readonly host?: st
   }
 }
 
-/** The kind of a file's lock. Undefined for an ordinary one, or none. */
+/** The kind of a file's lock. Undefined if the lock is an ordinary one, or if there is no lock. */
 export function lockKindOf(file: string): LockKind | undefined {
   return contentOf(file)?.kind;
 }
@@ -88,7 +91,10 @@ export class LockWatch {
     this.#path = `${file}.lock`;
   }
 
-  /** Whether the lock is gone, or was abandoned since an earlier call. Release 0.5 renews no lock, so its locks stay. */
+  /**
+   * Whether the lock is gone, or has not been renewed for a while. Only repeated calls can see the latter. Release 0.5
+   * renews no lock, so its locks never count as abandoned.
+   */
   isFree(): boolean {
     try {
       const { ino, mtimeMs } = statSync(this.#path);
@@ -102,14 +108,14 @@ export class LockWatch {
   }
 }
 
-/** A held lock. */
+/** A lock file that this process has created, and renews until {@link FileLock.release}. */
 export class FileLock {
-  /** A process may have a hundred files, and a timer for each would keep waking it. */
+  /** All locks share one timer. A process may have a hundred files, and a timer for each would keep waking it. */
   static readonly #held = new Set<FileLock>();
   static #timer: NodeJS.Timeout | undefined;
   #isRenewing = false;
   readonly #path: string;
-  /** It stays open, so that no other file can get its inode. */
+  /** The lock file stays open, so that no other file can get its inode. */
   readonly #descriptor: number;
   readonly #inode: bigint;
 
@@ -135,7 +141,8 @@ export class FileLock {
     const owner = { pid: process.pid, host: hostname(), start: startOf(process.pid), descriptor: this.#descriptor };
     const content = JSON.stringify({ ...owner, lockedAt: Date.now(), isRenewed: true, kind });
     try {
-      // Others must never read it empty, so spaces overwrite the end of a longer content.
+      // Other processes must never read an empty lock, so the file is not truncated. Spaces overwrite the end of a
+      // longer content.
       writeSync(this.#descriptor, content.padEnd(fstatSync(this.#descriptor).size), 0);
     } catch {
       // On a full disk, an empty lock still shows a takeover.
@@ -167,7 +174,10 @@ export class FileLock {
     }, renewalMs).unref();
   }
 
-  /** The descriptor leads only to this process's lock, even if another has taken the path. A write reports any failure. */
+  /**
+   * Touches the lock through its descriptor, because another process may have taken the path. Errors are left to the
+   * next write of the queue's file.
+   */
   #renew(): void {
     if (this.#isRenewing) return;
     this.#isRenewing = true;

@@ -5,11 +5,11 @@ import type { QueueStorage } from "../types.js";
 export interface LockedStorage extends QueueStorage {
   /** The path behind all links, which is equal for all paths that lead to the file. */
   readonly target?: string;
-  /** Reads the file without taking it. @returns undefined if `open` would take it from nobody */
+  /** Reads the file without taking its lock. @returns undefined if `open` would take the file from no other process */
   peek(): Promise<Uint8Array | undefined>;
   /** Whether this process has the lock. */
   isHeld(): boolean;
-  /** Whether the process that took the lock has released it or died. That may show only after repeated calls. */
+  /** Whether the process that took the lock has released it or died. A death may show only after repeated calls. */
   isFree(): boolean;
   /** Appends bytes that survive the end of the process, but a power failure only after {@link sync}. No `append` may be under way. */
   write?(bytes: Uint8Array): void;
@@ -22,15 +22,15 @@ export interface LockedStorage extends QueueStorage {
   readonly wasEmpty: boolean;
 }
 
-/** Why a write was refused. */
+/** Why a write is refused after the lock was lost. */
 export const lockLostMessage = "another process has taken it over, or its lock file was deleted";
 
-/** What tells one file from another. */
+/** The path by which two storages can be compared: symbolic links are resolved if the file is a real one. */
 export function placeOf(storage: QueueStorage | undefined): string | undefined {
   return storage && (asLocked(storage)?.target ?? storage.path);
 }
 
-/** @returns undefined if nobody can take this storage away */
+/** The storage with its lock. Undefined if it has no lock that another process could take. */
 export function asLocked(storage: QueueStorage): LockedStorage | undefined {
   return "isHeld" in storage && "isFree" in storage ? (storage as LockedStorage) : undefined;
 }

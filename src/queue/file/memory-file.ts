@@ -2,7 +2,7 @@
 import type { VirtualLogs } from "../../api/runner.js";
 import type { QueueStorage } from "../types.js";
 
-/** The file at a path of the network. Each write is durable at once. */
+/** The file at a path of the test network. Each write is durable at once. */
 export function memoryFile(logs: VirtualLogs, path: string): QueueStorage {
   const log = logs.get(path) ?? { chunks: [], isOpen: false };
   logs.set(path, log);

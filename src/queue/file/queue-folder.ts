@@ -1,14 +1,17 @@
 /** Where replicas that start by themselves have their files. The simulator has a virtual one. */
 import type { QueueStorage } from "../types.js";
 
-/** Why a spare file was not opened. */
+/** Why a spare file is not opened while another process has its lock. */
 export const inUseMessage = "another process has it open";
 
 /** A queue's file in a {@link QueueFolder}. */
 export interface StoredFile extends QueueStorage {
-  /** Makes `close` delete the file, if this process still has it. */
+  /** Makes `close` delete the file, if this process still has its lock. */
   deleteOnClose(): void;
-  /** A *spare* file is open only so that its jobs are not stranded. It takes nobody's lock, and anybody may take its own. */
+  /**
+   * A *spare* file is open only so that its jobs are not stranded. Opening it takes the lock from no other process, and
+   * any other process may take its lock.
+   */
   setSpare?(isSpare: boolean): void;
 }
 
@@ -16,6 +19,6 @@ export interface StoredFile extends QueueStorage {
 export interface QueueFolder {
   /** The names of the queues that have a file. */
   queues(): string[];
-  /** Nothing is read or written before its `open`. */
+  /** The file of a queue. Nothing is read or written before its `open` is called. */
   fileOf(queue: string): StoredFile;
 }

@@ -8,13 +8,15 @@ import { networkOf, readBlocks, whyForeign } from "./format.js";
 export interface FileOwner {
   readonly name: string;
   readonly network: string;
-  /** Another network whose files it accepts. */
+  /** The name of another network whose files the replica accepts. */
   readonly adoptFrom: string | undefined;
   readonly jobMaxBytes: number;
   readonly schedule: Schedule;
 }
 
-/** The file of another queue or network would bring its jobs, its pause and its horizon into this one. */
+/**
+ * Refuses the file of another queue or network, which would bring its jobs, its pause and its horizon into this queue.
+ */
 export function mustOwn(file: Buffer, { name, network, adoptFrom }: FileOwner): void {
   const why = whyForeign(file, name);
   if (why !== undefined) throw new Error(why);
@@ -26,7 +28,7 @@ export function mustOwn(file: Buffer, { name, network, adoptFrom }: FileOwner): 
   );
 }
 
-/** A job above the payload limit could be neither replicated nor run. */
+/** Refuses a store with a job above the payload limit, which could be neither replicated nor run. */
 export function mustFit(store: Store, { jobMaxBytes }: FileOwner): void {
   let largest = 0;
   for (const job of store.jobs())
@@ -35,7 +37,7 @@ export function mustFit(store: Store, { jobMaxBytes }: FileOwner): void {
     throw new Error(`it has a job of ${largest} bytes: raise maxPayloadBytes by ${largest - jobMaxBytes} or more`);
 }
 
-/** Makes both checks without restoring the whole state. */
+/** Checks a file like {@link mustOwn} and {@link mustFit}, without restoring its whole state. */
 export async function validate(file: Buffer, owner: FileOwner): Promise<void> {
   mustOwn(file, owner);
   const oversized = new Store();

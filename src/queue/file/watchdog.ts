@@ -13,7 +13,7 @@ type StartTimeout = (bytes: number) => () => void;
 export class Watchdog {
   readonly #storage: QueueStorage;
   readonly #schedule: Schedule;
-  /** Calls that have timed out. They can't be canceled, so no other may begin until they return. */
+  /** Calls of the storage that have timed out. They can't be canceled, so no other call may begin until they return. */
   readonly #stalled = new Set<Promise<void>>();
 
   constructor(storage: QueueStorage, schedule: Schedule) {
@@ -62,7 +62,10 @@ export class Watchdog {
     return bytes;
   }
 
-  /** The file stays locked until a stalled write has returned, but nobody waits for that. */
+  /**
+   * Closes the storage. After a stall it resolves at once, and the file stays locked until the stalled write has
+   * returned.
+   */
   async close(): Promise<void> {
     if (this.#stalled.size > 0) {
       // The stall has been reported already.
@@ -81,7 +84,8 @@ export class Watchdog {
     return new Promise((resolve, reject) => {
       if (this.#stalled.size > 0) throw stallError();
       let cancel: (() => void) | undefined;
-      // Second by second, so that a pause of this process is not blamed on the disk.
+      // The timeout counts down in seconds, so that a pause of this process uses up only one, and is not blamed on the
+      // disk.
       const countDown = (leftS: number): void => {
         cancel?.();
         if (leftS <= 0) {

@@ -9,7 +9,7 @@ export function repeatDelayMs(earlierFailures: number): number {
   return backoffMs(earlierFailures, 20, 1_000);
 }
 
-/** Whoever changes what a predicate reads must call {@link notify}. */
+/** Lets callers wait until a predicate is true. Whoever changes what a predicate reads must call {@link notify}. */
 export class Condition {
   readonly #writable: Writable<Condition> = this;
   readonly isEnded: boolean = false;

@@ -35,20 +35,20 @@ import {
 import { StallDetector } from "./stall-detector.js";
 import { isReportedStalled, stalledReplicasOf } from "./stalled-replicas.js";
 
-/** A call ends earlier if its receiver dies, or is a leader that is replaced because it stalls. */
+/** The timeout of a call. A call ends earlier if its receiver dies, or is a stalled leader that is replaced. */
 const callTimeoutMs = 30_000;
 const presenceKey = "member";
 
 const encodeReply = (reply: Reply): Uint8Array => encodeMessage(reply, latestFormat);
 
-/** The roles of this process. */
+/** Gets the requests and the membership changes of a group, for the roles that this process has in it. */
 export interface GroupListener {
   respond(request: Request, from: string): Reply | Promise<Reply>;
   membersChanged(hasNewLeader: boolean): void;
   statusChanged(): void;
 }
 
-/** One queue, as one process sees it. */
+/** The members of one queue, and the calls of this process to them. */
 export class Group {
   readonly #writable: Writable<Group> = this;
   readonly queue: string;
@@ -80,7 +80,10 @@ export class Group {
   /** The open calls to leaders that may pause. */
   readonly #leaderCalls = new Set<{ readonly leader: string; giveUp(): void }>();
   #announcement: Announcement | undefined;
-  /** Raised after each stall, so that this replica keeps its new place when it announces its first rank again. */
+  /**
+   * The lowest rank that this replica announces. It is raised after each stall, or a later announcement would restore
+   * the replica's first rank.
+   */
   #rankMin = Number.NEGATIVE_INFINITY;
   #greetings = 0;
   #sessions = 0;
@@ -134,7 +137,7 @@ export class Group {
     return Math.min(pageMaxBytes, Math.floor(this.jobMaxBytes / 2));
   }
 
-  /** Whether a running peer is no replica, and so may be about to become one. */
+  /** Whether a running peer is not a replica, and so may be about to become one. */
   get mayGrow(): boolean {
     return (
       this.#peer.peers({ where: { status: ["alive", "suspect"], dialect: "native" } }).length > this.replicas.length
@@ -149,19 +152,19 @@ export class Group {
   /** Whether a new replica could find this peer: it has contacts, or has met another peer that may lead one to it. */
   get mayBeJoined(): boolean {
     const { id } = this.#peer;
-    // A tool such as the CLI is an observer, and nothing comes of its visit once it has left.
+    // An observer that has left, such as the CLI, can't tell a new replica about this peer.
     return (
       this.hooks.hasContacts ||
       this.#peer.peers().some((peer) => peer.id !== id && (peer.status !== "left" || !peer.isObserver))
     );
   }
 
-  /** A name for a session that no other one has. */
+  /** A unique name for a session. */
   newSession(): string {
     return `${this.self}/${++this.#sessions}`;
   }
 
-  /** A name for jobs that this process creates as a leader, which no other producer has. */
+  /** A unique producer name, for jobs that this process creates as a leader. */
   newProducer(): string {
     return `${this.self}-${(++this.#producers).toString(36)}`;
   }
@@ -227,7 +230,7 @@ export class Group {
     return this.changes.until(() => this.leader?.name !== tried?.name, Math.min(maxMs, repeatDelayMs(earlierFailures)));
   }
 
-  /** Makes the leader call this member. An idle leader would not notice that its session has ended. */
+  /** Asks the leader to call this member. An idle leader would not notice that this member's session has ended. */
   async greet(): Promise<void> {
     const greeting = ++this.#greetings;
     for (let failures = 0; this.#announcement !== undefined && greeting === this.#greetings; failures++) {
@@ -237,7 +240,7 @@ export class Group {
     }
   }
 
-  /** For people: why a call has not succeeded. `reason`: what the leader has said last. */
+  /** Explains in an error message why a call has not succeeded. @param reason - that of the leader's last refusal */
   explain(reason: string | undefined): string {
     const directory = this.hooks.dataDirectory?.path;
     if (this.leader === undefined && directory !== undefined)
@@ -266,8 +269,8 @@ export class Group {
   }
 
   /**
-   * Asks a replica that may pause. A call to a leader is given up if that is replaced. It may still run the request
-   * when it resumes, so the outcome is unknown, as if it had died.
+   * Asks a replica that may pause. A call to a leader is given up when that leader is replaced. It may still run the
+   * request when it resumes, so the outcome is unknown, as if it had died.
    */
   #askUnlessStalled<Message extends object>(to: Member, request: object): Promise<Message | undefined> {
     return new Promise((resolve, reject) => {
@@ -298,10 +301,10 @@ export class Group {
   }
 
   /**
-   * Reports the replicas that stall. If this one was reported, it goes to the end of the line: that ends the reports,
-   * and leaves the lead with a replica that has kept running.
+   * Reports the replicas that stall. If this replica was reported, it goes to the end of the order of succession: that
+   * ends the reports, and leaves the lead with a replica that has kept running.
    *
-   * @returns whether it has changed its announcement, which also refreshes the members
+   * @returns whether the announcement has changed, which also refreshes the members
    */
   #announceStalls(members: readonly Member[]): boolean {
     const { replica, stalled: reported } = this.#announcement ?? {};
@@ -316,7 +319,10 @@ export class Group {
     return true;
   }
 
-  /** Full shared maps refuse the entry, and most callers have nobody to throw that to. */
+  /**
+   * Publishes the announcement. Full shared maps refuse it, and most callers could not pass on an error, so a failure
+   * is reported and retried.
+   */
   #track(earlierFailures: number): void {
     const announcement = this.#announcement;
     try {

@@ -6,12 +6,15 @@ import { contentBytes, idOf, type QueueRecord } from "../model/records.js";
 
 export { queuePrefix } from "../../api/outbound/queue-name-hints.js";
 
-/** Room in a message for its head and for a job's last error. */
+/** The bytes of a message that are reserved for its head and for a job's last error. */
 export const reservedBytes = 8_192;
 
 /** What a replica announces. */
 export interface ReplicaTraits {
-  /** Higher than that of all replicas that it saw at its start, whatever its clock says. The lowest leads. */
+  /**
+   * Higher than the ranks of all replicas that this one saw at its start, whatever its clock says. The lowest rank
+   * leads.
+   */
   readonly rank: number;
   readonly copies: number;
   readonly hasFile: boolean;
@@ -27,11 +30,11 @@ export type StallReports = Readonly<Record<string, number>>;
 export interface Announcement {
   /** Unique for each time that a process opens the queue. */
   readonly name: string;
-  /** The limit of its peer. */
+  /** The payload limit of the member's peer. */
   readonly maxPayloadBytes?: number | undefined;
-  /** The newest format of records that it knows. Release 0.5 leaves it out. */
+  /** The newest format of records that the member knows. Release 0.5 leaves it out. */
   readonly format?: number | undefined;
-  /** Whether it wants the queue's events. */
+  /** Whether the member wants the queue's events. */
   readonly listens?: boolean | undefined;
   readonly replica?: ReplicaTraits | undefined;
   /** A stopped worker may still have jobs and results. */
@@ -48,7 +51,7 @@ export interface Member extends Announcement {
 /** A member that stores jobs. */
 export type ReplicaMember = Member & { readonly replica: ReplicaTraits };
 
-/** @returns undefined if the entry is no announcement */
+/** Parses a presence entry. @returns undefined if the entry is not an announcement */
 export function memberOf(entry: Present): Member | undefined {
   try {
     const { name, maxPayloadBytes, format, listens, replica, worker, stalled } = entry.json<Announcement>();
@@ -60,28 +63,31 @@ export function memberOf(entry: Present): Member | undefined {
   }
 }
 
-/** Whether a record fits a member's limit. It may have been written before that member joined. */
+/** Whether a record fits a member's payload limit. The record may have been written before that member joined. */
 export function fits(record: QueueRecord, { maxPayloadBytes = Number.POSITIVE_INFINITY }: Member): boolean {
   return record.type === "state" || contentBytes(record) + reservedBytes <= maxPayloadBytes;
 }
 
-/** Whether a record is sent to a replica. One that is too large for it is left out if a copy can do without it. */
+/**
+ * Whether a record is sent to a replica. A copy is complete without events and results of commands, so those are left
+ * out if they are too large.
+ */
 export function isSentTo(record: QueueRecord, member: Member): boolean {
   return (record.type !== "event" && record.type !== "calls") || fits(record, member);
 }
 
-/** For people: what to do about a record that does not fit. */
+/** The error message for a record that exceeds a member's payload limit, with the remedy. */
 export function whyTooLarge(record: QueueRecord, { address }: Member): string {
   const what = "seq" in record ? `the job ${idOf(record)}` : "a schedule or setting";
   return `${what} is too large for the peer at ${address}: raise its maxPayloadBytes to ${contentBytes(record) + reservedBytes} or more`;
 }
 
-/** The newest format that a member knows. */
+/** The newest format that a member knows. One that announces none runs release 0.5. */
 export function formatOf({ format = 1 }: Member): number {
   return format;
 }
 
-/** For people: why a replica can't share the queue with this one. Undefined if it can. */
+/** The error message for a replica whose release is too old to share the queue. Undefined for any other. */
 export function whyOutdated(member: Member): string | undefined {
   if (formatOf(member) > 1) return undefined;
   return `the replica at ${member.address} runs release 0.5: upgrade all replicas to 0.6 first, and then to this release`;

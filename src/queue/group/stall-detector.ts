@@ -12,11 +12,14 @@ import type { StallRequest } from "../protocol/messages.js";
 import { type Member, type ReplicaMember, replicasOf, type StallReports } from "./members.js";
 import { canContinueWithout, isReportedStalled } from "./stalled-replicas.js";
 
-/** Waits are counted in ticks, so that a stall of this process counts only once, and it reads its replies first. */
+/**
+ * Waits are counted in ticks. A stall of this process then counts as one tick, and the process reads its replies before
+ * it reports another replica.
+ */
 const tickMs = 250;
-/** After each such wait, a call has the replicas checked. */
+/** Each time that a call has waited for this many ticks, the replicas are checked. */
 const callTicks = 4;
-/** A replica that is silent for this long after a ping is stalled. */
+/** A replica that is silent for this many ticks after a ping is stalled. */
 const pingTicks = 8;
 
 /** What a detector needs of its group. */
@@ -36,7 +39,7 @@ interface Check {
   readonly silent: Map<string, { readonly rank: number; readonly seenAt: number }>;
 }
 
-/** The detector of one process. It does nothing unless a replica may pause. */
+/** Pings replicas, and keeps this process's reports of stalls. It does nothing unless a replica may pause. */
 export class StallDetector {
   readonly #peer: Peer;
   readonly #owner: DetectorOwner;
@@ -45,7 +48,7 @@ export class StallDetector {
   /** The ranks that this process has found stalled, by member name. */
   readonly #reports = new Map<string, number>();
   #members: readonly Member[] = [];
-  /** The other replicas that nobody has reported. */
+  /** The other replicas that no member has reported. */
   #others: readonly ReplicaMember[] = [];
   #isReplica = false;
   #check: Check | undefined;
@@ -58,8 +61,9 @@ export class StallDetector {
   }
 
   /**
-   * Takes in the members. A report stays until its replica has taken a new rank, has left or is forgotten. If it ended with the stall,
-   * a leader that runs long jobs would take the lead back between any two of them.
+   * Updates the reports for the current members. A report stays until its replica has taken a new rank, has left or is
+   * forgotten. If it ended with the stall, a leader that runs long jobs would take the lead back between any two of
+   * them.
    *
    * @returns the reports that this process should announce, or undefined if there are none
    */
@@ -70,7 +74,8 @@ export class StallDetector {
     this.#others = replicas.filter((one) => one.name !== this.#owner.self && !isReportedStalled(one, members));
     for (const [name, rank] of this.#reports) {
       const member = members.find((one) => one.name === name);
-      // A process that has joined during the stall counts the pause from then, and needs the report until it is over.
+      // A process that has joined during the stall declares the replica dead later than this one, and needs the report
+      // until then.
       const isDead = member === undefined && this.#owner.hooks.peer(processOf(name).id)?.status === "dead";
       if (member?.replica?.rank !== rank && !isDead) this.#reports.delete(name);
     }
@@ -89,7 +94,7 @@ export class StallDetector {
     return () => this.#calls.delete(call);
   }
 
-  /** Pings the other replicas, unless that is under way, or this process is no replica. */
+  /** Pings the other replicas, unless a check is under way, or this process is not a replica. */
   check(): void {
     if (this.#check !== undefined || !this.#isReplica) return;
     const check: Check = { ticks: 0, silent: new Map() };
@@ -142,7 +147,10 @@ export class StallDetector {
     else void this.#owner.send(this.#others.find((one) => one !== late)!, { op: "check" });
   }
 
-  /** Nobody may be calling a stalled leader, but its delayed jobs must still start. */
+  /**
+   * Checks the replicas if one is suspect. A stalled leader may get no calls that would reveal it, but its delayed jobs
+   * must still start.
+   */
   #checkSuspects(): void {
     const isSuspect = (one: ReplicaMember): boolean =>
       one.replica.mayPause === true && this.#canSpare([one]) && this.#owner.hooks.peer(one.id)?.status === "suspect";

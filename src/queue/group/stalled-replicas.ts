@@ -1,12 +1,13 @@
 /**
  * Decides which stalled replicas the queue continues without.
  *
- * A process with `maxPauseMs` stays a member for that long, and the queue would wait for it. But membership only proposes
- * a leader, and the election makes any proposal safe. So the other replicas report it in their announcements, and every
- * member then leaves it out of the order of succession. It stays a worker, so its jobs are not repeated.
+ * A process with `maxPauseMs` stays a member for that long, and the queue would wait for it. But membership only
+ * proposes a leader, and the election makes any proposal safe. So the other replicas report the stalled one in their
+ * announcements, and every member then leaves it out of the order of succession. It stays a worker, so its jobs are not
+ * repeated.
  *
  * All of this follows from the presence list. So a process that joins later agrees with the others, and the stalled one
- * learns of it when it resumes.
+ * learns of the reports when it resumes.
  */
 import { latestFormat } from "../model/records.js";
 import { formatOf, type Member, type ReplicaMember, replicasOf } from "./members.js";

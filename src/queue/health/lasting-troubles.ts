@@ -7,7 +7,7 @@ import type { Trouble } from "./troubles.js";
 interface Episode<Cause extends string> {
   trouble: Trouble<Cause>;
   isLasting: boolean;
-  /** Since when the samples have contradicted `isLasting`. */
+  /** Since when the samples have contradicted `isLasting`. Undefined while they agree. */
   changedAt: number | undefined;
 }
 

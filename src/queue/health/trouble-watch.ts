@@ -1,6 +1,6 @@
 /**
- * Emits `queue-trouble` in each process that has a queue open. Only the leader knows the jobs, and its log may be the
- * one that nobody reads. So it publishes its findings in the queue's presence list.
+ * Emits `queue-trouble` in each process that has a queue open. Only the leader knows the jobs, and its log may go
+ * unread. So it publishes its findings in the queue's presence list.
  */
 
 import type { QueueTroubleCause } from "../../api/events/queue-trouble-event.js";
@@ -29,7 +29,7 @@ const resolutions: Readonly<Record<Cause, string>> = {
   paused: "is no longer paused",
 };
 
-/** The watch of one process over one queue. It has a timer only after a change, or during a grace period. */
+/** Samples the troubles of one queue in one process. It has a timer only after a change, or during a grace period. */
 export class TroubleWatch {
   readonly #peer: Peer;
   readonly #group: Group;
@@ -47,7 +47,7 @@ export class TroubleWatch {
     this.#ownStatus = ownStatus;
   }
 
-  /** The members or the jobs may have changed. */
+  /** Schedules a sample, because the members or the jobs may have changed. */
   changed(): void {
     if (this.#group.changes.isEnded) return;
     this.#cancelSample ??= this.#group.schedule.after(samplePauseMs, () => this.#sample());
@@ -80,7 +80,10 @@ export class TroubleWatch {
     if (this.#lasting.isUndecided) this.changed();
   }
 
-  /** What the leader has published. A shortage is also told if there is no leader, or one of release 0.5. */
+  /**
+   * The troubles that the leader has published. A shortage of replicas is computed here, so it is also found without a
+   * leader, or with one of release 0.5.
+   */
   #heard(): Trouble[] {
     const { leader, replicas } = this.#group;
     const shortage = shortageOf(replicas.length, leader?.replica.copies ?? 1);
@@ -102,7 +105,7 @@ export class TroubleWatch {
   }
 }
 
-/** A later release may publish other causes, or another format. */
+/** Parses published troubles, and drops those that a later release has written with another cause or format. */
 function knownTroubles(payload: Buffer): Trouble[] {
   try {
     return (JSON.parse(payload.toString()) as Trouble[]).filter(({ cause }) => Object.hasOwn(resolutions, cause));

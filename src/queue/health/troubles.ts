@@ -3,10 +3,13 @@ import type { QueueTroubleCause } from "../../api/events/queue-trouble-event.js"
 import type { ReplicaMember } from "../group/members.js";
 import type { QueueStatus } from "../types.js";
 
-/** As in the alert HearsayQueueAlmostFull. */
+/** The same threshold as in the alert HearsayQueueAlmostFull. */
 const nearlyFull = 0.8;
 
-/** Something that is wrong with a queue. Its words have no figures that change with each job. */
+/**
+ * Something that is wrong with a queue. Its text has no figures that change with each job, so it need not be published
+ * again.
+ */
 export interface Trouble<Cause extends string = QueueTroubleCause> {
   readonly cause: Cause;
   /** Continues "the queue …". */
@@ -28,7 +31,11 @@ export function usageOf(status: QueueStatus): number {
   );
 }
 
-/** @param hasTopicWorker - whether a peer has called `peer.work` with the queue's name */
+/**
+ * Finds what is wrong with a queue.
+ *
+ * @param hasTopicWorker - whether a peer has called `peer.work` with the queue's name
+ */
 export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean): Trouble[] {
   const { name, copies, missingCopies, replicas, isPaused, counts, workers } = status;
   const troubles: Trouble[] = [];
@@ -62,7 +69,8 @@ export function shortageOf(replicas: number, copies: number): Trouble | undefine
 
 /**
  * The trouble of replicas that disagree about `copies`, which any process can tell without a leader. The leader's value
- * applies, so the guarantee would change silently with each failover. A draining replica's value is about to be gone.
+ * applies, so the guarantee would change silently with each failover. Draining replicas are ignored, because they are
+ * about to leave.
  */
 export function disagreementOf(replicas: readonly ReplicaMember[]): Trouble<"differing-copies"> | undefined {
   const staying = replicas.filter(({ replica }) => !replica.isDraining);

@@ -2,7 +2,7 @@
 import { type Activity, type ActivitySample, activityStepsMs, thinned } from "../model/activity.js";
 import type { Term } from "../replication/term.js";
 
-/** The samples of one term. */
+/** The samples that a leader has taken in its term, for the `activity` command. */
 export class ActivityLog {
   readonly #term: Term;
   #samples: ActivitySample[] = [];

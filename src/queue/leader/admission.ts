@@ -19,7 +19,7 @@ import type { AddVerdicts, BulkVerdicts } from "../protocol/commands.js";
 import type { Capacity } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
 
-/** Who has a key. With a window, that job may be gone. */
+/** The job that holds a `dedupeKey`. If a window holds the key, the job that opened it may be gone. */
 interface Holder extends DedupeWindow {
   readonly job: StoredJob | undefined;
   readonly expiresAt?: number;
@@ -27,14 +27,17 @@ interface Holder extends DedupeWindow {
 
 type Verdict = "added" | "full" | { readonly duplicateOf: Holder; readonly isParked?: boolean };
 
-/** A bulk is added at once, so no listener reads in between. The events of more jobs would displace all that are unread. */
+/**
+ * Only this many jobs of a bulk get events. A bulk is added at once, so no listener reads in between, and more events
+ * would displace all that are unread.
+ */
 const bulkEventsMax = 20_000;
 const noSettings: JobSettings = {};
 const plainMode: DedupeMode = {};
 
 const asHolder = (job: StoredJob): Holder => ({ job, id: idOf(job.record), name: nameOf(job.record) });
 
-/** The admission of one term. */
+/** Adds jobs for one leader, and applies the rules for keys, deduplication and capacity to each. */
 export class Admission {
   readonly #writer: JobWriter;
   readonly #capacity: Capacity;
@@ -50,7 +53,8 @@ export class Admission {
    */
   add(records: readonly QueueRecord[], isResent: boolean): AddVerdicts | undefined {
     let verdicts: AddVerdicts | undefined;
-    // `busy` promises that the job will not run, and an unreachable replica may have a resent one. So that always fits.
+    // `busy` guarantees that the job will not run, but an unreachable replica may have a resent job. So a resent job is
+    // never refused as `busy`.
     for (const record of this.#unknown(records, isResent)) {
       const verdict = this.#admit(record, { mustFit: isResent, hasEvents: true });
       if (verdict === "added") continue;
@@ -82,7 +86,7 @@ export class Admission {
   /**
    * What these jobs would take at most.
    *
-   * @param seen - the keys of the earlier jobs of their bulk. It adds theirs
+   * @param seen - the keys of the earlier jobs of their bulk. The keys of these jobs are added
    */
   demandOf(records: readonly JobRecord[], seen: Set<string>): Footprint {
     const { store } = this.#writer.term.copy;
@@ -129,10 +133,11 @@ export class Admission {
     const { store, now } = term.copy;
     for (const record of records) {
       if (record.type !== "job") continue;
-      // A merge sets a job aside if it comes from a superseded copy, and its key is taken. Its call decides about that.
+      // A merge sets a job aside if it comes from a superseded copy, and its key is taken. The resend of its `add`
+      // admits it again.
       if (!store.knows(record) || (isResent && isDoubtful(store.get(record)?.state))) yield { ...record, addedAt: now };
     }
-    // Only new jobs make the completion records grow, so no timer is needed.
+    // Old completion records expire here. Only new jobs make them grow, so no timer is needed.
     for (const record of store.expirations(now)) term.write(record);
   }
 
@@ -158,7 +163,7 @@ export class Admission {
       replaced = holder.job;
     }
     if (!this.#fits(record, replaced, mustFit)) return "full";
-    // Making space may have evicted it.
+    // Making space may have evicted the job that is replaced.
     if (replaced?.list !== undefined) writer.remove(replaced);
     if (holder !== undefined && dedupe.replaces) this.#emitDuplicate(record.dedupeKey, nameOf(record), holder.name);
     writer.add(record, settings, hasEvents);
@@ -180,7 +185,8 @@ export class Admission {
     const isParked = mode.follows === true && job?.list === index.running;
     if (isParked) {
       if (!this.#fits(record, index.parkedByDedupeKey.first(dedupeKey), mustFit)) return "full";
-      // The parked job must wait for this one, even if its window closes first.
+      // The parked job must wait for the running one, even if the window closes first. So the running job holds the key
+      // again.
       if (holder.expiresAt !== undefined) {
         this.#writer.amend(job, { dedupeRole: "holder" });
         this.#writer.deleteEntry("dedupe", dedupeKey);
@@ -200,7 +206,7 @@ export class Admission {
     return this.#capacity.makeSpace(more) || mustFit;
   }
 
-  /** From now on the window holds the key, and the job does not. */
+  /** Opens or extends a deduplication window. From now on the window holds the key, and the job does not. */
   #setWindow(dedupeKey: string, { id, name, job, expiresAt }: Holder, until: number): void {
     this.#writer.setEntry("dedupe", dedupeKey, { id, name } satisfies DedupeWindow, until);
     if (expiresAt === undefined) this.#writer.amend(job!, { dedupeRole: "none" });

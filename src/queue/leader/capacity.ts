@@ -5,9 +5,12 @@ import type { Allowance } from "../model/heap-share.js";
 import type { QueueStatus } from "../types.js";
 import type { JobWriter } from "./job-writer.js";
 
-/** Refusing what running jobs write would fail the very jobs that empty a full queue. So they may exceed it. */
+/**
+ * Refusing what running jobs write would fail the very jobs that empty a full queue. So they may exceed the capacity by
+ * this factor.
+ */
 const runningReserve = 1.25;
-/** Jobs that one call evicts for a heap, so that it does not block the event loop. */
+/** The limit for the jobs that one call of `evictForHeap` evicts, so that it does not block the event loop. */
 const evictionsMax = 8_192;
 const history = ["completed", "failed"] as const;
 const unlimited = Number.POSITIVE_INFINITY;
@@ -23,7 +26,7 @@ interface Holder {
   readonly allowance: Allowance | undefined;
 }
 
-/** The capacity of one term. */
+/** Applies `maxJobs`, `maxBytes` and the heap allowances of all replicas that have a copy. */
 export class Capacity {
   readonly #writer: JobWriter;
   readonly #followers: () => readonly Holder[];
@@ -34,7 +37,7 @@ export class Capacity {
     this.#followers = followers;
   }
 
-  /** For people: why something does not fit. */
+  /** The message for `busy`: what the queue holds, and its limits. */
   get whyFull(): string {
     const { copy, settings } = this.#writer.term;
     const { size, bytes, index } = copy.store;
@@ -72,7 +75,7 @@ export class Capacity {
     return this.#fitsWithin(more, runningReserve);
   }
 
-  /** Whether what can't be evicted would stay within this share of the capacity with this much more. */
+  /** Whether the pinned jobs and `more` together stay within this share of the capacity. */
   staysWithin(share: number, more: Readonly<Footprint>): boolean {
     return this.#fitsWithin(more, share);
   }
@@ -93,7 +96,7 @@ export class Capacity {
     for (const tier of history) while (isOver() && this.#evictOldest(tier, "raise maxJobs and maxBytes"));
   }
 
-  /** Evicts the history that the heap of a replica has asked back. @returns whether more is left to evict */
+  /** Evicts the history that exceeds a replica's heap allowance. @returns whether more is left to evict */
   evictForHeap(): boolean {
     const { store } = this.#writer.term.copy;
     let count = 0;
@@ -117,7 +120,10 @@ export class Capacity {
     );
   }
 
-  /** Only the leader's options apply. So a follower's heap counts only if the leader has no limits of its own. */
+  /**
+   * The lowest allowance for a tier. Only the leader's options apply, so a follower's heap counts only if the leader
+   * has no limits of its own.
+   */
   #heapMax(tier: Tier): number {
     const own = this.#writer.term.replica.allowance;
     if (own === undefined) return unlimited;
@@ -126,7 +132,7 @@ export class Capacity {
     return least;
   }
 
-  /** @returns false if there is no such job */
+  /** Evicts one job, and warns once for each tier. @returns false if the tier has no job to evict */
   #evictOldest(tier: (typeof history)[number], raise: string): boolean {
     const { copy, group, changes, totals } = this.#writer.term;
     const job = copy.store.index[tier === "failed" ? "evictable" : tier].first;

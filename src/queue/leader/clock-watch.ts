@@ -8,7 +8,7 @@ import type { JobWriter } from "./job-writer.js";
 /** The resolution of a cron expression. */
 const checkIntervalMs = 1_000;
 
-/** The watch of one term. */
+/** Checks every second whether the skew between the two clocks has changed, and then wakes the leader. */
 export class ClockWatch {
   readonly #writer: JobWriter;
   /** The skew that the runs are planned for. Undefined while there is nothing to watch. */
@@ -30,7 +30,7 @@ export class ClockWatch {
     this.#setTimer();
   }
 
-  /** Like {@link start}, unless it is watching already. */
+  /** Like {@link start}, unless the watch is running already. */
   ensure(): void {
     if (this.#skewMs === undefined) this.start();
   }

@@ -7,7 +7,7 @@ import { idOf, type JobRecord } from "../model/records.js";
 import { Link } from "../replication/link.js";
 import type { Term } from "../replication/term.js";
 
-/** A new listener's first request may overtake its announcement by this much. */
+/** A new listener's `subscribe` may overtake its announcement, so events are logged for this long without one. */
 const announcementMs = 60_000;
 /** A listener that was taken for dead may come back, and must then find what it has missed. */
 const absenceMs = 600_000;
@@ -15,7 +15,7 @@ const absenceMs = 600_000;
 const gatherMs = 5;
 
 class ListenerLink extends Link {
-  /** A listener that is behind must not wait. */
+  /** Whether the listener is behind, in which case the next page is sent without a wait. */
   #wasPageFull = false;
 
   protected reset(): void {}
@@ -37,8 +37,9 @@ class ListenerLink extends Link {
   }
 
   /**
-   * A page for each job would cost as much as the job. Behind a backlog nobody notices a short wait, so pages are then
-   * collected. Otherwise the reply to the call that has caused the events only goes first.
+   * Waits for more events, because a page for each job would cost as much as the job. While the queue has a backlog, a
+   * short wait goes unnoticed. Otherwise it waits only one turn, so that the reply to the call that caused the events
+   * goes first.
    */
   async #gather(after: number | undefined): Promise<void> {
     const { copy, group, changes } = this.term;
@@ -50,19 +51,19 @@ class ListenerLink extends Link {
   }
 }
 
-/** The events of one term. */
+/** Numbers and logs a leader's events, and keeps a link to each member that listens. */
 export class EventSource {
   readonly #term: Term;
   /** By member name. */
   readonly #links = new Map<string, ListenerLink>();
-  /** Set while a listener is expected that is not announced. */
+  /** Set while events are logged for a listener that is not announced yet, or was taken for dead. */
   #expectation: { readonly until: number; cancel(): void } | undefined;
 
   constructor(term: Term) {
     this.#term = term;
   }
 
-  /** Whether anybody listens. */
+  /** Whether events are logged, because a member listens or is expected to. */
   get isOn(): boolean {
     return this.#links.size > 0 || this.#expectation !== undefined;
   }
@@ -73,9 +74,9 @@ export class EventSource {
     return this.#term.copy.store.events.lastId;
   }
 
-  /** Logs an event if anybody listens. */
+  /** Logs an event if {@link isOn}. */
   emit(head: EventHead, job?: JobRecord, data = ""): void {
-    // Callers pass a new object, and a copy of it would cost each event.
+    // The head is changed in place. Callers pass a new object, and copying it would slow each event.
     if (this.isOn)
       this.log(job === undefined ? head : Object.assign(head, { id: idOf(job), key: job.key || undefined }), data);
   }

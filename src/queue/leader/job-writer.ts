@@ -17,9 +17,12 @@ import type { Term } from "../replication/term.js";
 import type { JobListState } from "../types.js";
 import type { EventSource } from "./event-source.js";
 
-/** Two clocks are never read at the same instant, and equal times must stay equal when they are converted. */
+/**
+ * A smaller change of the skew is ignored. Two clocks are never read at the same instant, and equal times must stay
+ * equal when they are converted.
+ */
 const skewJitterMs = 20;
-/** The overdue jobs that one request of a worker makes waiting. */
+/** The limit for the overdue jobs that one request of a worker makes waiting. */
 const askedMax = 1_000;
 
 /** The parts of a leader that react to changes. */
@@ -40,7 +43,7 @@ export interface Ending {
   readonly attempts?: number | undefined;
 }
 
-/** The writer of one term. */
+/** Writes the records for each change of a job, in one leader's term. */
 export class JobWriter {
   readonly term: Term;
   readonly events: EventSource;
@@ -61,8 +64,8 @@ export class JobWriter {
   }
 
   /**
-   * The version of a job's next state. Until the leader is elected, its copy still has an earlier term, so that what it
-   * decides alone never outranks an elected leader.
+   * The version of a job's next state. Until the leader is elected, its copy still has an earlier term, so that what
+   * the leader decides alone never outranks an elected leader.
    */
   nextVersionOf(job: StoredJob): number {
     return versionAfter(versionOf(job), this.term.copy.store.term);
@@ -71,7 +74,7 @@ export class JobWriter {
   /** Writes the state that a transition has made, in this leader's term. @returns false if the term has ended */
   change(state: StateRecord): boolean {
     const version = versionAfter(state.version - 1, this.term.copy.store.term);
-    // The record is new, and a copy of it would cost every start.
+    // The record is changed in place. It is new, and copying it would slow every start.
     return this.term.write(Object.assign(state, { version }));
   }
 
@@ -83,7 +86,7 @@ export class JobWriter {
     }
     this.#store(record);
     this.term.totals.added++;
-    // That is part of adding the job, so it has the lowest version.
+    // Putting the job first is part of adding it, so this state gets the lowest version, and not one of this term.
     if (isFirst && record.dueAt === record.addedAt)
       this.term.write(amended(this.term.copy.store.get(record)!, { placement: "first" }));
   }
@@ -98,7 +101,7 @@ export class JobWriter {
     for (const job of earlier) this.discard(job);
   }
 
-  /** Lets the job that is parked behind a `dedupeKey` go, unless another job holds that key. */
+  /** Makes the job that is parked behind a `dedupeKey` wait for a worker, unless another job holds that key. */
   unpark(dedupeKey: string): void {
     const { store, now } = this.term.copy;
     const job = store.index.parkedByDedupeKey.first(dedupeKey);
@@ -144,11 +147,14 @@ export class JobWriter {
     this.term.copy.store.index.promote(now, this.#emitDue);
   }
 
-  /** A worker asks for a job. As on Redis, the overdue ones then go behind those that wait. */
+  /**
+   * Makes overdue jobs waiting, because a worker asks for a job. As on Redis, they go behind the jobs that already
+   * wait.
+   */
   ask(now: number): void {
     const { overdue } = this.term.copy.store.index;
     this.promote(now);
-    // A leader that is cut off may not know that a call has postponed them.
+    // A leader that is cut off may not know that a call has postponed these jobs.
     if (overdue.size === 0 || !this.term.isReplicated) return;
     for (const job of overdue.slice(0, askedMax)) this.requeue(job, requeued(job, now, 0), now);
   }
@@ -196,7 +202,10 @@ export class JobWriter {
     this.#delete(job.record, this.term.copy.now, false);
   }
 
-  /** The version follows the clock, so that the later call wins if both sides of a partition have made one. */
+  /**
+   * Sets an attribute. Its version follows the clock, so that the later call wins if both sides of a partition have
+   * made one.
+   */
   annotate(job: StoredJob, name: string, value: string): void {
     const { producer, seq } = job.record;
     const version = Math.max((job.attributes?.versionOf(name) ?? 0) + 1, this.term.copy.now);
@@ -209,14 +218,16 @@ export class JobWriter {
     this.term.write(store.entries.change(kind, name, value, { now, term: store.term }, expiresAt));
   }
 
-  /** The tombstone is needed only for as long as the value would have lasted. */
+  /**
+   * Deletes an entry. Its tombstone is needed only for as long as the value would have lasted, and so expires with it.
+   */
   deleteEntry(kind: EntryKind, name: string): void {
     this.setEntry(kind, name, undefined, this.term.copy.store.entries.record(kind, name)?.expiresAt);
   }
 
   readonly #emitDue = ({ record }: StoredJob): void => this.events.emit({ type: "waiting", from: "delayed" }, record);
 
-  /** With one copy, whatever the leader writes is confirmed, so the completion record need not wait. */
+  /** With `copies: 1`, whatever the leader writes is confirmed, so the completion record needs no removal before it. */
   #delete(record: JobRecord, now: number, isOutcome: boolean): void {
     this.term.write(this.term.settings.copies === 1 ? done(record, now) : removal(record, now, isOutcome));
   }

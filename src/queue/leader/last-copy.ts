@@ -1,6 +1,7 @@
 /**
- * A stranded leader runs jobs in the process that has their last copy. A job that crashed it would take the others along,
- * and no drain would name them. So a job whose worker has crashed before waits until there is nothing else to lose.
+ * A stranded leader runs jobs in the process that has their last copy. If a job crashed that process, the other jobs
+ * would be lost, and no drain would report them. So a job whose worker has crashed before waits until there is nothing
+ * else to lose.
  */
 import type { StoredJob } from "../model/job-index.js";
 import type { LocalCopy } from "../replication/local-copy.js";
@@ -10,7 +11,7 @@ export function hasCrashedWorker({ state }: StoredJob): boolean {
   return (state?.crashes ?? 0) > 0;
 }
 
-/** Whether every job that must not be lost is still to run, and has met a crash. */
+/** Whether every job that must not be lost is still to run, and has crashed a worker before. */
 export function areOnlyCrashedLeft({ store, dispensableRuns }: LocalCopy): boolean {
   const { failed, parked, running, ready, overdue, delayed } = store.index;
   const mayBeRisked = (job: StoredJob): boolean => hasCrashedWorker(job) || dispensableRuns.has(job);

@@ -1,8 +1,9 @@
 /**
  * Keeps the error and the stack of a job's last failed attempt, in the attributes that BullMQ's workers also use.
  *
- * During an outage every job fails, and a stack is many times as large as a small job. They would fill the queue just
- * when it must buffer new jobs. So they are stored only while it has capacity to spare, and stacks give way first.
+ * During an outage every job fails, and a stack is many times as large as a small job. Errors and stacks would fill the
+ * queue just when it must buffer new jobs. So they are stored only while the queue has capacity to spare, and stacks
+ * give way first.
  */
 import { attributeRecords } from "../model/attributes.js";
 import { footprintOfText } from "../model/footprint.js";
@@ -12,10 +13,16 @@ import { whyViewTooLarge } from "../model/views.js";
 import type { Capacity } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
 
-/** The shares of the capacity up to which each is stored. Both stay below the warning for a nearly full queue. */
+/**
+ * The shares of the capacity up to which errors and stacks are stored. Both stay below the warning for a nearly full
+ * queue.
+ */
 const shares = { error: 0.75, trace: 0.25 } as const;
 
-/** Replaces the last failure of a job. What is undefined or does not fit is deleted, because it would be outdated. */
+/**
+ * Replaces the last failure of a job. If the new error or stack is undefined or does not fit, the old one is deleted,
+ * because it would be outdated.
+ */
 export function noteFailure(
   writer: JobWriter,
   capacity: Capacity,
@@ -43,7 +50,7 @@ export function failureDeletions({ record, attributes }: StoredJob): AttributeRe
   return attributeRecords({ error: deletionOf("error"), trace: isOfBullmq(record) ? undefined : deletionOf("trace") });
 }
 
-/** Deletes a job's last failure. */
+/** Writes the {@link failureDeletions} of a job that is retried or has finished. */
 export function forgetFailure(writer: JobWriter, job: StoredJob): void {
   if (job.attributes !== undefined) for (const { name } of failureDeletions(job)) writer.annotate(job, name, "");
 }

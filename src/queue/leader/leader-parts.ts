@@ -10,7 +10,7 @@ import type { JobWriter } from "./job-writer.js";
 import type { Limits } from "./limits.js";
 import type { Schedules } from "./schedules.js";
 
-/** The job semantics of one term. */
+/** The parts of a leader that decide about jobs. They last for one term. */
 export interface LeaderParts {
   readonly term: Term;
   readonly writer: JobWriter;

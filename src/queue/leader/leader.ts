@@ -32,7 +32,7 @@ import { Retainer } from "./retention.js";
 import { Scheduler } from "./scheduler.js";
 import { Schedules } from "./schedules.js";
 
-/** One term of a leader. */
+/** Creates the parts of a leader for one term, and passes requests and changes on to them. */
 export class Leader implements Term {
   readonly group: Group;
   readonly copy: LocalCopy;
@@ -129,7 +129,7 @@ export class Leader implements Term {
     return this.#replication.isReplicated;
   }
 
-  /** See `Tenant`. */
+  /** The heap that the staged pages of bulks will take, for `HeapShare`. */
   get stagedBytes(): number {
     return this.#bulks.demand.heapBytes;
   }
@@ -166,7 +166,9 @@ export class Leader implements Term {
     this.changed();
   }
 
-  /** Asks the other replicas whether that much time has really passed. */
+  /**
+   * The machine's clock has jumped forward, so this asks the other replicas whether that much time has really passed.
+   */
   clockStepped(): void {
     for (const link of this.#replication.links) link.greeted();
     this.#scheduler.merged();

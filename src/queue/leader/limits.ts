@@ -5,7 +5,7 @@
 import type { RateLimit } from "../types.js";
 import type { JobWriter } from "./job-writer.js";
 
-/** The starts of a window that {@link Limits.throttle} has opened. */
+/** The number of starts that marks a window which {@link Limits.throttle} has opened. */
 const exhausted = Number.MAX_SAFE_INTEGER;
 
 /** The current window of the rate limit. */
@@ -14,7 +14,7 @@ export interface RateWindow {
   readonly leftMs: number;
 }
 
-/** The limits of one term. */
+/** Applies the queue's `concurrency` and `rateLimit`. */
 export class Limits {
   readonly #writer: JobWriter;
 
@@ -50,8 +50,8 @@ export class Limits {
   }
 
   /**
-   * A new limit applies at once. The open window keeps its beginning and its starts, so that setting a limit again frees
-   * no job, and gets the new length.
+   * Applies a new rate limit at once. The open window gets the new length, but keeps its beginning and its starts, so
+   * that setting a limit again lets no further job start.
    */
   rateLimitChanged(before: RateLimit | undefined): void {
     const { now } = this.#writer.term.copy;
@@ -65,7 +65,7 @@ export class Limits {
     else this.#writer.deleteEntry("rate", "");
   }
 
-  /** Exhausts the rate limit for this long, or ends its window if that is 0. @returns whether there was a window */
+  /** Exhausts the rate limit for `forMs`, or ends its window if `forMs` is 0. @returns whether there was a window */
   throttle(forMs: number): boolean {
     const { now } = this.#writer.term.copy;
     const hadWindow = this.window(now) !== undefined;

@@ -32,18 +32,18 @@ import type { Capacity } from "./capacity.js";
 import type { JobWriter } from "./job-writer.js";
 import { forgetFailure, noteFailure } from "./last-failure.js";
 
-/** Nobody may ever ask for the names of stalled jobs. */
+/** The limit for the names of stalled jobs that wait for `reclaim`, which no worker may ever send. */
 const stalledNamesMax = 1_000;
 
-/** What is left of an error in a queue that has used up its reserve. */
+/** Errors are cut to this length in a queue that has used up its reserve. */
 const shortErrorCharacters = 64;
 
-/** The beginning of a string. A slice would keep all of it in memory. */
+/** A copy of the beginning of a string. A slice would keep the whole string in memory. */
 function flat(text: string, characters: number): string {
   return Buffer.from(text.slice(0, characters)).toString();
 }
 
-/** The outcomes of one term. */
+/** Completes, fails or hands back jobs according to the results that workers report. */
 export class Outcomes {
   readonly #writer: JobWriter;
   readonly #capacity: Capacity;
@@ -87,7 +87,7 @@ export class Outcomes {
     this.#writer.requeue(job, returned(job));
   }
 
-  /** The running attempt has failed. */
+  /** Fails the running attempt. The job is retried after its backoff, unless that attempt was its last. */
   fail(job: StoredJob, failure: Failure): void {
     if (failure.kind === "crash" && isClaimed(job)) {
       this.stall(job);
@@ -97,7 +97,7 @@ export class Outcomes {
     const { now } = copy;
     const state = attemptFailed(job, { ...failure, error: this.storable(failure.error) }, now, this.#random);
     const isLast = state.phase === "failed";
-    // The state of a failed job has its error.
+    // The state of a failed job has its error, so the attribute would only repeat it.
     noteFailure(this.#writer, this.#capacity, job, { error: isLast ? undefined : failure.error, stack: failure.stack });
     if (isLast) this.#writer.finish(job, { type: "failed", state, data: failure.error }, now);
     else {
@@ -110,7 +110,10 @@ export class Outcomes {
     group.hooks.emit(failureEventOf({ ...attempt, error: new HearsayError("gone", failure.error) }, failure.error));
   }
 
-  /** A failure must always be stored. If all jobs of a full queue failed, their errors could multiply its size. */
+  /**
+   * Shortens an error if the queue is full. A failure must always be stored, and if all jobs failed, their errors could
+   * multiply the queue's size.
+   */
   storable(error: string): string {
     const isShort = error.length <= shortErrorCharacters;
     return isShort || this.#capacity.hasReserve(footprintOfText(error.length))
@@ -118,14 +121,14 @@ export class Outcomes {
       : flat(error, shortErrorCharacters);
   }
 
-  /** A waiting job must not start. */
+  /** Fails a waiting job that must not start. */
   reject(job: StoredJob, error: string): void {
     const { now } = this.#writer.term.copy;
     forgetFailure(this.#writer, job);
     this.#writer.finish(job, { type: "failed", state: failed(job, error, now), data: error }, now);
   }
 
-  /** A claim is lost. */
+  /** Makes a job wait again after its claim was lost. */
   stall(job: StoredJob, extended?: Partial<StateExtension>): void {
     this.#writer.requeue(job, stalled(job, this.#writer.term.copy.now, extended));
     this.#writer.events.emit({ type: "stalled" }, job.record);

@@ -6,20 +6,20 @@ import { isClaimed } from "../model/transitions.js";
 import type { Retention } from "../types.js";
 import type { JobWriter } from "./job-writer.js";
 
-/** Jobs that one call deletes, so that a lower limit does not block the event loop. */
+/** The limit for the jobs that one call deletes, so that lowering a retention limit does not block the event loop. */
 const deletionsMax = 8_192;
 
-/** The retention of one term. */
+/** Applies `keepCompleted` and `keepFailed`, and the rules that BullMQ's workers send with a finished job. */
 export class Retainer {
   readonly #writer: JobWriter;
-  /** The tombstone of `keepCompleted` for which no retained job is left. */
+  /** The tombstone of `keepCompleted`, once all jobs that this setting had retained are deleted. */
   #clearedFor: EntryRecord | undefined;
 
   constructor(writer: JobWriter) {
     this.#writer = writer;
   }
 
-  /** A merge may have brought retained jobs. */
+  /** Makes the next run look for retained jobs again, because a merge may have brought some. */
   merged(): void {
     this.#clearedFor = undefined;
   }
@@ -58,7 +58,10 @@ export class Retainer {
     return Number.POSITIVE_INFINITY;
   }
 
-  /** Without this, the jobs of an earlier `keepCompleted` would hold their keys for ever. BullMQ's workers keep their own. */
+  /**
+   * Deletes the jobs that an earlier `keepCompleted` has retained, which would hold their keys for ever. Claimed jobs
+   * stay, because BullMQ has its own retention.
+   */
   #endRetention(now: number): number {
     const { entries, index } = this.#writer.term.copy.store;
     const tombstone = entries.record("setting", "keepCompleted");

@@ -18,9 +18,9 @@ import { WorkerLink } from "./worker-link.js";
 
 /** How long a job stays with a worker that this leader has never seen. Its announcement may be on the way. */
 const unknownWorkerMs = 3_000;
-/** Jobs that start in one turn of the event loop. The workers' replies start the next ones. */
+/** The limit for the jobs that start in one turn of the event loop. The workers' replies start the next ones. */
 const startsMax = 2_048;
-/** How long a job waits that its worker must not start yet. The jobs behind it go ahead. */
+/** How long a job is delayed if its worker must not start it yet. The jobs behind it go ahead. */
 const stepAsideMs = 1_000;
 const crash: Failure = { kind: "crash", error: "its worker crashed or became unreachable" };
 
@@ -28,13 +28,14 @@ const crash: Failure = { kind: "crash", error: "its worker crashed or became unr
 interface Absence {
   /** When its jobs are given up. */
   readonly until: number;
-  /** Undefined if this leader has never seen it. */
+  /** Undefined if this leader has never seen the worker. */
   readonly hasCrashed?: boolean;
 }
 
 /**
- * A worker lists a claim until the reply to its `finish` has arrived, which may be after a leader has applied it. And a
- * worker that was taken for dead may still run a job that a call has rescheduled since.
+ * Whether an attempt that a worker still lists is over. A worker lists a claim until the reply to its `finish` has
+ * arrived, which may be after a leader has applied the `finish`. And a worker that was taken for dead may still run a
+ * job that a call has rescheduled since.
  */
 function hasEnded({ state }: StoredJob, attempt: { readonly version: number }): boolean {
   return attempt.version <= (state?.extension?.endedVersion ?? 0);
@@ -53,11 +54,15 @@ export interface SchedulerParts {
   repair(): void;
   /** Moves the runs of cron schedules if the machine's clock has been set. */
   followClock(): void;
-  /** Whether a due job is a cron run whose time has not come on the machine's clock. It then no longer waits. */
+  /**
+   * Delays a due job again if it is a cron run whose time has not come on the machine's clock.
+   *
+   * @returns whether it did
+   */
   holdsBack(job: StoredJob): boolean;
 }
 
-/** The workers of a leader. */
+/** Keeps a link to each worker, assigns jobs to them, and takes back the jobs of workers that are gone. */
 export class Scheduler implements Work {
   /** By member name. */
   readonly links = new Map<string, WorkerLink>();
@@ -83,11 +88,11 @@ export class Scheduler implements Work {
   }
 
   /**
-   * Whether all replicas and workers have told what they know. Only a new leader waits for workers. One that joins
-   * later may begin to compute at once, and its jobs from an earlier leader are kept for it anyway.
+   * Whether all replicas and workers have reported what they know. Only a new leader waits for workers. A worker that
+   * joins later may block its event loop at once, and its jobs from an earlier leader are kept for it anyway.
    *
-   * It does not wait for the worker of a stalled replica either. A leader replicates each start before it runs the job
-   * in its own process, so those jobs are known to be running there.
+   * The worker of a stalled replica is not awaited either. A leader replicates each start before it runs the job in its
+   * own process, so those jobs are known to be running there.
    */
   get isReconciled(): boolean {
     if (!this.#replication.isReconciled) return false;
@@ -140,7 +145,7 @@ export class Scheduler implements Work {
     this.merged();
   }
 
-  /** The running jobs and the clock may have changed. */
+  /** Makes the next run audit the workers again, because the running jobs or the clock may have changed. */
   merged(): void {
     this.#auditAt = Number.NEGATIVE_INFINITY;
     this.#leads = undefined;
@@ -149,7 +154,7 @@ export class Scheduler implements Work {
     this.#wakeAt(Number.POSITIVE_INFINITY, 0);
   }
 
-  /** Does all that is due. */
+  /** Audits the workers, starts due jobs and applies retention. Then it sets the timer for the next run. */
   run(): void {
     if (!this.isReconciled) return;
     const { store, now } = this.#term.copy;
@@ -164,7 +169,7 @@ export class Scheduler implements Work {
     // A job that started now could finish when no replica is left to take its result.
     if (isWindingDown()) this.#detachJobs();
     else if (this.#mayStart(now)) this.#startJobs(now);
-    // One round of confirmations serves one run.
+    // A confirmation of the lead is valid only for this run, so the next one must ask again.
     if (this.#leads?.()) this.#leads = undefined;
     const limitedMs = store.index.waiting > 0 ? limits.waitMs(now) : 0;
     const mayDelete = isReplicated || this.#replication.isOnlySide;
@@ -204,14 +209,20 @@ export class Scheduler implements Work {
     for (const link of this.links.values()) link.close();
   }
 
-  /** A worker with a free slot is always asking. One that claims its jobs must be woken to ask. */
+  /**
+   * Offers overdue jobs to the workers. A worker with a free slot counts as asking, and one that claims its jobs must
+   * be woken to ask.
+   */
   #offerOverdue(now: number): void {
     const { workers } = this;
     if (workers.some((link) => link.hasFreeSlot)) this.#parts.writer.ask(now);
     else for (const link of workers) if (link.awaitsJob) link.wake();
   }
 
-  /** A start advances a schedule and counts an attempt, even if it is never sent. Otherwise this asks the followers. */
+  /**
+   * Whether the leader knows that it still leads. If not, this asks the followers. A start advances a schedule and
+   * counts an attempt even if it is never sent, so a deposed leader must start nothing.
+   */
   #knowsThatItLeads(): boolean {
     const { lease } = this.#replication;
     if (this.#term.isStranded || lease.isHeld) return true;
@@ -242,7 +253,10 @@ export class Scheduler implements Work {
     );
   }
 
-  /** Round robin over the workers with a free slot. Each gets one suspect at most, so the innocent ones finish. */
+  /**
+   * Assigns jobs round robin to the workers with a free slot. Each runs at most one suspect, so a job that crashes
+   * workers is separated from the others.
+   */
   #startJobs(now: number): void {
     const { index } = this.#term.copy.store;
     const { writer, limits } = this.#parts;
@@ -268,7 +282,10 @@ export class Scheduler implements Work {
       if (link.awaitsJob && hasMore() && !this.#needsOtherWorker(index.next(true)!, link)) link.wake();
   }
 
-  /** Whether a due job can start at a worker. `settled`: it runs already or can't now, and no longer waits. */
+  /**
+   * Whether a due job can start at a worker. `settled`: the job no longer waits, because it runs already, or has been
+   * delayed or failed.
+   */
   #screen(job: StoredJob, id: string, link: WorkerLink): "start" | "settled" | "other-worker" {
     const record = currentRecordOf(job);
     const isTooLarge = !fits(record, link.member);
@@ -280,12 +297,12 @@ export class Scheduler implements Work {
       return "settled";
     }
     if (!isTooLarge) return "start";
-    // It would block all the jobs behind it.
+    // The job fits no worker, and would block all the jobs behind it.
     this.outcomes.reject(job, whyTooLarge(record, link.member));
     return "settled";
   }
 
-  /** With `copies: 1` the application has accepted that a crash takes the jobs along. */
+  /** See `last-copy.ts`. With `copies: 1`, the application has accepted that a crash loses the jobs. */
   #endangersLastCopy(job: StoredJob, link: WorkerLink): boolean {
     const { isStranded, settings, group, copy } = this.#term;
     if (!isStranded || settings.copies === 1 || link.member.name !== group.self) return false;
@@ -297,7 +314,7 @@ export class Scheduler implements Work {
     return !fits(record, link.member) && this.workers.some(({ member }) => fits(record, member));
   }
 
-  /** @returns whether a worker already runs the job */
+  /** Marks a job as running if a worker already runs it. @returns whether one does */
   #adopt(job: StoredJob, id: string): boolean {
     for (const link of this.links.values()) {
       const attempt = link.attempts.get(id);
@@ -309,8 +326,9 @@ export class Scheduler implements Work {
   }
 
   /**
-   * A worker that has already died must still count as a crash. So must this process's own worker, because it can
-   * report to this replica until the very end.
+   * Detaches the running jobs, so that the next leader counts no crash for them. The job of a worker that has already
+   * died must still count one. So must a job of this process's own worker, which can report to this replica until the
+   * very end.
    */
   #detachJobs(): void {
     if (this.#areJobsDetached) return;

@@ -36,7 +36,10 @@ import type { JobWriter } from "./job-writer.js";
 /** The clocks of two leaders always differ a little. A run that is off by less is moved only if it would be early. */
 const driftMaxMs = 500;
 
-/** By name, the timings that a process has warned of. They outlive its terms. */
+/**
+ * By schedule name, the timings that a process has warned of. They outlive its terms, so that a new term does not warn
+ * again.
+ */
 const warnings = new WeakMap<Group, Map<string, Timing | undefined>>();
 
 const isSame = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
@@ -45,7 +48,7 @@ function whyNotComputable(timing: Timing | undefined, error: unknown): string {
   return `the leader cannot compute the times of ${JSON.stringify(timing)}: ${(error as Error).message}. Run the same versions of the runtime and of Hearsay on all replicas, or use another time zone or expression`;
 }
 
-/** The schedules of one term. */
+/** Defines, advances and repairs the schedules of a queue, for one leader. */
 export class Schedules {
   readonly #writer: JobWriter;
   readonly #capacity: Capacity;
@@ -74,7 +77,10 @@ export class Schedules {
     return schedule !== undefined && idOf(schedule.run) === idOf(job);
   }
 
-  /** For people: why a job must not be removed. The leader can't skip a run whose successor only its worker can time. */
+  /**
+   * The error message if a job must not be removed. Only the worker of a BullMQ run computes the next time, so the
+   * leader can't skip that run.
+   */
   whyNeeded(job: StoredJob | undefined): string | undefined {
     const name = job && scheduleOf(job.record);
     const schedule = name === undefined ? undefined : this.get(name);
@@ -83,7 +89,10 @@ export class Schedules {
     return `the job is the next run of BullMQ's scheduler ${JSON.stringify(name)}, which would end with it: remove the scheduler instead`;
   }
 
-  /** Every process sets its schedules when it starts. That must neither drop an overdue run nor restart an interval. */
+  /**
+   * Creates or changes a schedule. Every process sets its schedules when it starts, which must neither drop an overdue
+   * run nor restart an interval.
+   */
   set(name: string, timing: Timing, job: JobRecord): ResultOf<"setSchedule"> {
     const now = this.#nowOf(timing);
     let firstAt: number | undefined;
@@ -130,7 +139,11 @@ export class Schedules {
     return { value: "planned" };
   }
 
-  /** A run that already waits for a worker still happens. @returns false if there is no such schedule */
+  /**
+   * Deletes a schedule. A run that already waits for a worker still happens.
+   *
+   * @returns false if there is no such schedule
+   */
   remove(name: string): boolean {
     const old = this.get(name);
     if (old === undefined) return false;
@@ -141,12 +154,15 @@ export class Schedules {
     return true;
   }
 
-  /** A job has started, finished or been removed. */
+  /** Advances a schedule if this job, which has started, finished or been removed, was its next run. */
   onTaken(job: JobRecord): void {
     if (this.isNextRun(job)) this.#advance(scheduleOf(job)!);
   }
 
-  /** After a merge or a crash, a schedule may lack its run, or have another one from a definition that has lost. */
+  /**
+   * Creates missing runs and removes surplus ones. After a merge or a crash, a schedule may lack its run, or have one
+   * from a definition that has lost.
+   */
   repair(): void {
     const { store } = this.#writer.term.copy;
     for (const job of [...store.index.pendingRuns]) if (this.#isSurplus(job)) this.#writer.remove(job);
@@ -163,7 +179,7 @@ export class Schedules {
     if (this.#watch.hasMoved) this.#alignAll();
   }
 
-  /** Delays a due job if it is a cron run whose time has not come on the machine's clock. @returns whether it has */
+  /** Delays a due job if it is a cron run whose time has not come on the machine's clock. @returns whether it did */
   holdsBack(job: StoredJob): boolean {
     if (!this.isNextRun(job.record)) return false;
     const name = scheduleOf(job.record)!;
@@ -174,7 +190,10 @@ export class Schedules {
     return true;
   }
 
-  /** An unknown run from before the horizon may have been completed and forgotten. */
+  /**
+   * Whether the next run must be created. An unknown run from before the horizon may have been completed and forgotten,
+   * so it must not.
+   */
   #lacksRun({ run }: ScheduleEntry): boolean {
     const { store } = this.#writer.term.copy;
     return !store.knows(run) && run.addedAt > store.horizon;
@@ -190,7 +209,7 @@ export class Schedules {
     if (schedule?.run.producer === job.record.producer || !isUnused(job, schedule, now)) return false;
     if (schedule === undefined) return index.isDelayed(job);
     const queue = { now: this.#writer.term.copy.now, definedAt: entry.at };
-    // A leader that can't tell leaves the run alone.
+    // A leader that can't compute the schedule's times leaves the run alone.
     return this.#compute(name, schedule, () => isMissedRun(job, schedule, now, queue)) === false;
   }
 
@@ -214,7 +233,10 @@ export class Schedules {
       this.#retime(name, schedule, job, now);
   }
 
-  /** The run keeps its ID, so that a removal still finds it, and an attempt under an earlier leader still counts. */
+  /**
+   * Moves a run to the time of its schedule. The run keeps its ID if it can, so that a removal still finds it, and an
+   * attempt under an earlier leader still counts.
+   */
   #retime(name: string, schedule: ScheduleEntry, job: StoredJob, now: number): void {
     const { addedAt: queueNow, dueAt } = this.#runOf(job.record, schedule.nextAt - now);
     // A merge can set the queue's clock back, and no job can be delayed to a time before it was added.
@@ -249,7 +271,10 @@ export class Schedules {
     return {};
   }
 
-  /** If this process can't compute the next time, the entry stays as it is, and a later leader's `repair` advances it. */
+  /**
+   * Creates the next run. If this process can't compute its time, the entry stays as it is, and a later leader's
+   * `repair` advances it.
+   */
   #advance(name: string): void {
     const old = this.get(name)!;
     const { timing } = old;
@@ -284,7 +309,10 @@ export class Schedules {
     }
   }
 
-  /** A damaged file can lose the latest entry and keep the runs that followed it, so those that have started are skipped. */
+  /**
+   * The ID for the next run. A damaged file can lose the latest entry and keep the runs that followed it, so runs that
+   * have started are skipped.
+   */
   #runAfter({ producer, seq }: JobKey): JobKey {
     const key = { producer, seq: seq + 1 };
     const { store } = this.#writer.term.copy;
@@ -301,7 +329,7 @@ export class Schedules {
     this.#addRun(name, schedule);
   }
 
-  /** A full queue must not end a schedule, so its run may exceed the limits. */
+  /** Adds the job of the next run. A full queue must not end a schedule, so the run may exceed the limits. */
   #addRun(name: string, { run, nextAt, template: { priority, settings, base64 } }: ScheduleEntry): void {
     const { term } = this.#writer;
     const { store, now } = term.copy;

@@ -19,7 +19,7 @@ import { Link } from "../replication/link.js";
 import type { Replication } from "../replication/replication.js";
 import type { Term } from "../replication/term.js";
 
-/** A worker that has not replied after one or two such times is probably computing. */
+/** A worker that has not replied after one or two such times is probably running a job that blocks its event loop. */
 const stallMs = 1_000;
 
 /** Applies a result. `isExpected`: it is about the attempt that has occupied a slot of the worker. */
@@ -28,11 +28,11 @@ export type ResultListener = (result: ResultRecord, worker: string, isExpected: 
 /** An attempt that occupies a slot. `startedAt` is unknown for a claim, and if a worker of release 0.6 has reported it. */
 export type HeldAttempt = JobKey & Pick<StateRecord, "version" | "attempts"> & { readonly startedAt?: number };
 
-/** One worker, as its leader sees it. */
+/** The leader's sessions with one worker, and the attempts that occupy the worker's slots. */
 export class WorkerLink extends Link {
   readonly #writable: Writable<WorkerLink> = this;
   readonly slots: number = 0;
-  /** Whether it asks for jobs, apart from those that it is assigned. */
+  /** Whether the worker claims jobs, besides any that it is assigned. */
   readonly claims: boolean = false;
   /** The attempts that occupy its slots, by job id. */
   readonly attempts = new Map<string, HeldAttempt>();
@@ -74,7 +74,7 @@ export class WorkerLink extends Link {
     return this.attempts.size < this.slots && !this.#isStalled;
   }
 
-  /** Whether it runs a job that may crash it. */
+  /** Whether the worker runs a job that may crash it. */
   get hasSuspect(): boolean {
     return this.#suspect !== undefined && this.attempts.has(this.#suspect);
   }
@@ -103,14 +103,14 @@ export class WorkerLink extends Link {
     if (this.attempts.has(id)) this.#leaseEnds.set(id, leaseEnd);
   }
 
-  /** The worker has ended the attempt that began with this version. @returns whether that one occupied a slot */
+  /** Frees the slot of the attempt that began with this version. @returns whether that attempt occupied a slot */
   release(id: string, version: number): boolean {
     if (this.attempts.get(id)?.version !== version) return false;
     if (this.#leaseEnds.size > 0) this.#leaseEnds.delete(id);
     return this.attempts.delete(id);
   }
 
-  /** Somebody else has ended a claim, so the worker must be told. */
+  /** Frees the slot of a claim that has ended without its worker, and tells the worker. */
   revoke({ producer, seq }: JobKey): void {
     const id = idOf({ producer, seq });
     const version = this.attempts.get(id)?.version;
@@ -118,7 +118,7 @@ export class WorkerLink extends Link {
       this.#outbox.push({ type: "settled", producer, seq, version });
   }
 
-  /** A claim has found no job. */
+  /** Notes that a claim has found no job, so that the worker is woken when there is one. */
   awaitJob(): void {
     this.#wakeUp = "waiting";
   }
@@ -215,7 +215,10 @@ export class WorkerLink extends Link {
     );
   }
 
-  /** A worker that has stopped gives the jobs back, so they need not wait for that. */
+  /**
+   * Waits until jobs may be sent, because the leader knows that it leads. A worker that has stopped only hands them
+   * back, so then the wait ends.
+   */
   async #awaitLead(): Promise<void> {
     const replication = this.#replication;
     const { concurrency, rateLimit } = this.term.copy.store.entries.settings;
@@ -226,7 +229,8 @@ export class WorkerLink extends Link {
     const isRecorded = replication.barrier("recorded");
     replication.flush();
     await until(isRecorded);
-    // This process may have been frozen since. Another worker would refuse its request then, but its own can't know.
+    // This process may have been frozen since. Another worker would then refuse its request, but its own worker can't
+    // know.
     if (this.isLocal && !replication.lease.isHeld) await until(replication.mayStart());
   }
 
@@ -240,7 +244,7 @@ export class WorkerLink extends Link {
     });
   }
 
-  /** Other workers get the jobs that have not been sent yet. Those that have may already be running. */
+  /** Gives the jobs that have not been sent yet to other workers. The jobs that were sent may already be running. */
   #stall(): void {
     this.#isStalled = true;
     for (const record of this.#outbox.takeAll()) {
@@ -252,7 +256,7 @@ export class WorkerLink extends Link {
     this.term.changed();
   }
 
-  /** Jobs may have been removed, or completed elsewhere, since they were assigned. */
+  /** Drops the jobs from a page that have been removed, or completed elsewhere, since they were assigned. */
   #withoutDeleted(page: readonly QueueRecord[]): QueueRecord[] {
     return page.filter((record) => {
       if ((record.type !== "job" && record.type !== "state") || this.term.copy.store.get(record) !== undefined)

@@ -5,12 +5,12 @@ export type ActivitySample = [at: number, waiting: number, delayed: number, comp
 
 /** What a leader has seen in its term. Times are on the queue's clock. */
 export interface Activity {
-  /** Its name as a member. */
+  /** The leader's member name. */
   readonly leader: string;
-  /** Whether another process has led before it. */
+  /** Whether another process has led before this leader. */
   readonly hasPredecessor: boolean;
   readonly now: number;
-  /** The first one is from the beginning of the term. */
+  /** The first sample is from the beginning of the term. */
   readonly samples: readonly ActivitySample[];
 }
 
@@ -19,7 +19,10 @@ export const activityStepsMs = { fine: 5_000, coarse: 60_000 } as const;
 /** The number of steps that are kept at each resolution. */
 export const activitySteps = 60;
 
-/** Of samples in order of time, keeps the first one, and the last one of each step. That leaves about 120 at most. */
+/**
+ * Keeps the first sample, and the last one of each step, which leaves about 120 at most. The samples must be in order
+ * of time.
+ */
 export function thinned(samples: readonly ActivitySample[], now: number): ActivitySample[] {
   const { fine, coarse } = activityStepsMs;
   const stepOf = ([at]: ActivitySample): number => {

@@ -27,7 +27,7 @@ export function attributeBytes(record: AttributeRecord): number {
   return overheadBytes + contentBytes(record);
 }
 
-/** Attributes for a command. The leader fills in the job and the version. */
+/** Makes the attribute records that a command carries. The leader fills in the job and the version. */
 export function attributeRecords(values: Readonly<Record<string, string | undefined>>): AttributeRecord[] {
   const records: AttributeRecord[] = [];
   for (const name in values) {
@@ -37,7 +37,7 @@ export function attributeRecords(values: Readonly<Record<string, string | undefi
   return records;
 }
 
-/** The attributes of one job. */
+/** The named values and the log of one job, with their total size. */
 export class Attributes {
   #bytes = 0;
   /** A job has a handful at most, for which an array is smaller than a map. */
@@ -54,7 +54,7 @@ export class Attributes {
     return this.#named.reduce((rest, one) => rest - attributeBytes(one), this.#bytes);
   }
 
-  /** All but the log lines. */
+  /** The attributes that are not log lines. */
   get named(): readonly AttributeRecord[] {
     return this.#named;
   }

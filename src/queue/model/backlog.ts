@@ -18,7 +18,7 @@ export function bytesIn(change: Change): number {
   return "type" in change ? recordBytes(change) : change.reduce((sum, record) => sum + recordBytes(record), 0);
 }
 
-/** Changes in the order of the log. */
+/** A queue of changes in the order of the log, from which pages are taken without splitting a group. */
 export class Backlog {
   readonly #changes = new Queue<Change>();
   readonly #sizes = new Queue<number>();

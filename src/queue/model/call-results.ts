@@ -1,11 +1,14 @@
 /** The latest results of each sender. They are replicated with the changes, so a resend runs once under any leader. */
 import { type CallsRecord, recordBytes } from "./records.js";
 
-/** Callers don't announce themselves, so nothing tells when one has gone. The least recent ones are forgotten. */
+/**
+ * Callers don't announce themselves, so a replica can't tell when one has gone. Beyond these limits, the least recent
+ * ones are forgotten.
+ */
 const sendersMax = 4_096;
 const bytesMax = 4_194_304;
 
-/** The results at one replica. */
+/** The last `calls` record of each sender, at one replica. */
 export class CallResults {
   /** Least recent first. */
   readonly #bySender = new Map<string, CallsRecord>();

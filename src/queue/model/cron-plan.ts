@@ -12,11 +12,14 @@ import { type CronTimes, cronTimesOf } from "./timing.js";
 export type Plan = Pick<ScheduleEntry, "nextAt" | "history">;
 
 /**
- * A clock that is set back passes times that have had their runs. Skipping more than this much of them would silence the
- * schedule, so the system's cron takes such a change for a new clock, and so does a queue.
+ * A clock that is set back passes times that have had their runs. Skipping more than this much of them would silence
+ * the schedule, so a queue then repeats those times, as the system's cron does.
  */
 const correctionMaxMs = 3 * 3_600_000;
-/** Each outage that misses a time, and each correction of the clock, begins a span. */
+/**
+ * The limit for the spans of a history. Each outage that misses a time, and each correction of the clock, begins a new
+ * span.
+ */
 const spansMax = 6;
 
 /** The plan once the pending run has started or was removed. Undefined if the expression has no further time. */
@@ -54,23 +57,32 @@ export function planForNewRun(schedule: CronSchedule, now: number, queueNow: num
   return planForClock(schedule, now, queueNow) ?? planOf(nextAt, taken, historyOf(schedule).displacedAt);
 }
 
-/** Whether a time is known to have got its run from this definition. */
+/** Whether this definition of the schedule is known to have created a run for the time `at`. */
 export function hasRunFor(schedule: CronSchedule, at: number): boolean {
   const { nextAt, history } = schedule;
   return [...(history?.taken ?? []), [plannedAtOf(schedule) + 1, nextAt] as const].some((span) => isIn(span, at));
 }
 
-/** Whether a time may have got its run from this definition. */
+/**
+ * Like {@link hasRunFor}, but also true for the times from the next run on, and for those that a lost history may have
+ * had.
+ */
 export function mayHaveRunFor(schedule: CronSchedule, at: number): boolean {
   return at >= schedule.nextAt || hasRunFor(schedule, at) || historyOf(schedule).taken.some((span) => isIn(span, at));
 }
 
-/** A run's delay is the distance to its time, so the entries of every release tell when they were planned. */
+/**
+ * When the next run was planned. No field has that, but in the entries of every release it follows from the run's
+ * delay.
+ */
 function plannedAtOf({ nextAt, run }: ScheduleEntry): number {
   return nextAt - Math.max(1, run.dueAt - run.addedAt);
 }
 
-/** If the history is lost, any earlier time may have had its run, unless the definition has had none at all. */
+/**
+ * The history of a schedule. If it is lost, any earlier time may have had its run, unless this is the definition's
+ * first run.
+ */
 function historyOf(schedule: CronSchedule): { taken: readonly Span[]; displacedAt?: number | undefined } {
   if (schedule.history?.nextAt === schedule.nextAt) return schedule.history;
   return { taken: schedule.run.seq === 1 ? [] : [[0, plannedAtOf(schedule)]] };
@@ -89,7 +101,10 @@ function firstFreeTime(times: CronTimes, taken: readonly Span[], now: number): n
   return taken.reduce((at, span) => (isIn(span, at) ? times(span[1]) : at), times(now));
 }
 
-/** The times that get no further run, if those from the planning of the pending run up to `lastAt` are among them. */
+/**
+ * The times that get no further run: those of the history, and those from the planning of the pending run up to
+ * `lastAt`.
+ */
 function takenUpTo(schedule: CronSchedule, lastAt: number, times: CronTimes, now: number): Span[] {
   const plannedAt = plannedAtOf(schedule);
   const isTooLong = ([first, last]: Span): boolean =>
@@ -103,7 +118,7 @@ function takenUpTo(schedule: CronSchedule, lastAt: number, times: CronTimes, now
     else joined[joined.length - 1] = [before[0], Math.max(before[1], span[1])];
   }
   if (joined.length <= spansMax) return joined;
-  // Joining two spans takes the times between them, which does no harm only if they are over.
+  // Joining two spans marks the times between them as taken, which is harmless only if those times have passed.
   const [oldest, second, ...rest] = joined as [Span, Span, ...Span[]];
   return second[0] <= now ? [[oldest[0], second[1]], ...rest] : joined.slice(0, spansMax);
 }

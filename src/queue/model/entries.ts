@@ -25,7 +25,10 @@ export interface Moment {
   readonly term?: number;
 }
 
-/** Whether standbys have this record too. They may have to continue the queue, and must then obey it. */
+/**
+ * Whether standbys get this record too. A standby may have to continue the queue, and then needs its pause, settings
+ * and schedules.
+ */
 export function isForStandbys(record: QueueRecord): boolean {
   if (record.type === "entry") return /^(?:setting|schedule|label):/.test(record.name);
   return record.type === "pause" || record.type === "resetValues" || record.type === "replicaCount";
@@ -53,10 +56,10 @@ export interface TimedSchedule {
 
 const timed = (entry: EntryRecord): TimedSchedule => ({ entry, nextAt: JSON.parse(entry.value).nextAt });
 
-/** The entries of one replica. */
+/** The entries of one replica, indexed by name and by the time at which they can be dropped. */
 export class Entries {
   readonly #byName = new Map<string, EntryRecord>();
-  /** Each entry is in one of these three. */
+  /** Each entry is in exactly one of these three lists. */
   readonly #lasting = new SortedList(compareNames);
   readonly #expiring = new SortedList<EntryRecord>(
     (one, other) => one.expiresAt - other.expiresAt || compareNames(one, other),
@@ -76,13 +79,16 @@ export class Entries {
     return this.#tombstoneBytes;
   }
 
-  /** Each start and completion reads these, so they are parsed only after a change. */
+  /** The queue's settings. Each start and completion reads them, so they are parsed only after a change. */
   get settings(): QueueSettings {
     this.#settings ??= Object.fromEntries(this.values("setting"));
     return this.#settings;
   }
 
-  /** Keeping this order parses each change of a schedule, so that begins only when it is first needed. */
+  /**
+   * The schedules in the order of their next runs. Keeping this list parses each change of a schedule, so the first
+   * read creates it.
+   */
   get schedulesByTime(): SortedList<TimedSchedule> {
     if (this.#schedulesByTime !== undefined) return this.#schedulesByTime;
     this.#schedulesByTime = new SortedList(
@@ -92,12 +98,12 @@ export class Entries {
     return this.#schedulesByTime;
   }
 
-  /** It may be a tombstone, or have expired. */
+  /** The record of an entry, even if it is a tombstone or has expired. */
   record(kind: EntryKind, name: string): EntryRecord | undefined {
     return this.#byName.get(`${kind}:${name}`);
   }
 
-  /** @param now - needed only for entries that expire */
+  /** The value of an entry, unless it is deleted or has expired. @param now - needed only for entries that expire */
   value<Value>(kind: EntryKind, name: string, now = 0): Value | undefined {
     const entry = this.record(kind, name);
     return entry?.value && (entry.expiresAt === 0 || entry.expiresAt > now) ? JSON.parse(entry.value) : undefined;
@@ -114,7 +120,7 @@ export class Entries {
     }
   }
 
-  /** The names and values of those entries. */
+  /** The names and parsed values of the entries of {@link ofKind}. */
   values<Value>(kind: EntryKind): [name: string, value: Value][] {
     return Array.from(this.ofKind(kind), ({ name, value }) => [name.slice(kind.length + 1), JSON.parse(value)]);
   }
@@ -140,7 +146,8 @@ export class Entries {
     const old = this.#byName.get(record.name);
     if (old !== undefined && !isNewer(record, old)) return false;
     if (old !== undefined) this.#delete(old);
-    // Only a new entry makes them grow, and it tells the time, so a follower needs no timer.
+    // Expired entries are freed here. Only a new entry takes more memory, and it carries the time, so a follower needs
+    // no timer.
     this.expire(record.at);
     this.#byName.set(record.name, record);
     this.#listOf(record).add(record);

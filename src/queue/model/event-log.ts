@@ -4,10 +4,16 @@ import type { JobListState } from "../types.js";
 import { type EventRecord, recordBytes } from "./records.js";
 import { SortedList } from "./sorted-list.js";
 
-/** A job has three or four events, and a burst of adds is much faster than a listener in a busy process. */
+/**
+ * The limit for the log. A job has three or four events, and a burst of adds is much faster than a listener in a busy
+ * process.
+ */
 const logMaxBytes = 16_777_216;
 
-/** An ID is the queue's time multiplied by this, or more if that is taken. So a new leader's IDs are higher. */
+/**
+ * An event's ID is the queue's time multiplied by this, or the next free number. So a new leader's IDs are higher than
+ * the old one's.
+ */
 export const idsPerMs = 1_000;
 
 /** The head of an {@link EventRecord}. */
@@ -27,23 +33,23 @@ export interface EventHead {
     | "custom";
   readonly id?: string;
   readonly key?: string | undefined;
-  /** The job's state before. */
+  /** The state that the job has left. */
   readonly from?: JobListState | undefined;
-  /** Of `added`. */
+  /** For `added`: the job's label. */
   readonly label?: string | undefined;
-  /** Of `delayed`, in milliseconds since 1970. */
+  /** For `delayed`: when the job is due, in milliseconds since 1970. */
   readonly dueAt?: number;
-  /** Of `failed`, if a claimed job has used all of them. */
+  /** For `failed`: the number of attempts, if a claimed job has used all of its attempts. */
   readonly attempts?: number | undefined;
-  /** Of `deduplicated`: the key, and the names of the job that stays and of the one that does not. */
+  /** For `deduplicated`: the key, and the names of the job that stays and of the one that is dropped. */
   readonly dedupeKey?: string;
   readonly kept?: string;
   readonly dropped?: string;
-  /** Of `removed`. */
+  /** For `removed`: the job's priority. */
   readonly priority?: number;
 }
 
-/** The events at one replica. */
+/** The latest events at one replica, in order of their IDs. The oldest are dropped to stay within a size. */
 export class EventLog {
   readonly #events = new SortedList<EventRecord>((one, other) => one.id - other.id);
   #bytes = 0;
@@ -62,7 +68,7 @@ export class EventLog {
     return this.#events.size > 0 && this.#lastId > id;
   }
 
-  /** The log must not change during the iteration. */
+  /** The events that follow an ID. The log must not change during the iteration. */
   after(id: number): Iterable<EventRecord> {
     return this.#events.from((event) => event.id > id);
   }
@@ -72,7 +78,7 @@ export class EventLog {
     return event?.id === id ? event : undefined;
   }
 
-  /** @returns false if it has the event, or if that is older than all that it has */
+  /** @returns false if the log has the event already, or has only later ones */
   apply(event: EventRecord): boolean {
     const { id } = event;
     if (id > this.#lastId) this.#lastId = id;
@@ -88,7 +94,7 @@ export class EventLog {
     while (this.#bytes > maxBytes && this.#events.size > 1) this.#dropFirst();
   }
 
-  /** Keeps this many events. @returns how many it has dropped */
+  /** Drops all but the latest `kept` events. @returns how many were dropped */
   trim(kept: number): number {
     const dropped = Math.max(0, this.#events.size - Math.max(0, kept));
     for (let count = 0; count < dropped; count++) this.#dropFirst();

@@ -18,10 +18,10 @@ export interface WholeJob {
   readonly attributes?: readonly AttributeRecord[] | undefined;
 }
 
-/** One unit of an export. */
+/** One unit of an export, which is never split: a job with its state and attributes, or an entry. */
 export type Item = WholeJob | EntryRecord;
 
-/** Whether an item is a job. */
+/** Tells a job from an entry. */
 export function isJob(item: Item): item is WholeJob {
   return "record" in item;
 }
@@ -32,7 +32,7 @@ export function splitName({ name }: EntryRecord): [kind: EntryKind, name: string
   return [name.slice(0, colon) as EntryKind, name.slice(colon + 1)];
 }
 
-/** The value of an entry, if it is a schedule. */
+/** The parsed value of a schedule's entry. Undefined for any other entry. */
 export function scheduleIn(entry: EntryRecord): ScheduleEntry | undefined {
   return splitName(entry)[0] === "schedule" ? JSON.parse(entry.value) : undefined;
 }

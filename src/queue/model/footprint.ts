@@ -1,6 +1,6 @@
 /**
- * What jobs take, by how they give way in a full queue. No runtime tells the heap that an object takes, so that is
- * estimated from measurements on Node.js 20.
+ * How much of a queue's capacity each job takes, and whether it can be evicted. No runtime reports the heap size of an
+ * object, so the sizes are estimates from measurements on Node.js 20.
  */
 import { isEvictableFailure, type StoredJob } from "./job-index.js";
 import { contentBytes, type JobRecord } from "./records.js";
@@ -12,7 +12,10 @@ const stateHeapBytes = 160;
 const extensionHeapBytes = 240;
 const attributeHeapBytes = 160;
 
-/** `pinned` jobs never give way. The others are the queue's *history*, of which `completed` ones go first. */
+/**
+ * `pinned` jobs are never evicted. The others are the queue's *history*, of which the `completed` ones are evicted
+ * first.
+ */
 export type Tier = "pinned" | "failed" | "completed";
 
 /** An amount of a queue's capacity. */
@@ -23,7 +26,7 @@ export interface Footprint {
   heapBytes: number;
 }
 
-/** The footprint of nothing. */
+/** An empty footprint, as the start of a sum for {@link addTo}. */
 export function noFootprint(): Footprint {
   return { jobs: 0, bytes: 0, heapBytes: 0 };
 }
@@ -36,7 +39,7 @@ export function addTo(sum: Footprint, { jobs, bytes, heapBytes }: Readonly<Footp
   return sum;
 }
 
-/** The tier that a job is in. */
+/** Says whether and when a job is evicted from a full queue. */
 export function tierOf(job: StoredJob): Tier {
   return job.state?.phase === "completed" ? "completed" : isEvictableFailure(job) ? "failed" : "pinned";
 }
@@ -51,7 +54,8 @@ export function footprintOf({
   let heapBytes = jobHeapBytes + (record.key ? keyHeapBytes : 0) + (record.dedupeKey ? keyHeapBytes : 0);
   if (state !== undefined) {
     heapBytes += stateHeapBytes + (state.extension === undefined ? 0 : extensionHeapBytes);
-    // The name of a worker is no data of the application. An extension can outweigh a small job, so it must count.
+    // A running job's `detail` is its worker's name, which is not the application's data, and so does not count. An
+    // error does, and so does an extension, which can outweigh a small job.
     if (state.phase === "failed" || state.extension !== undefined) bytes += contentBytes(state);
   }
   if (attributes !== undefined) {

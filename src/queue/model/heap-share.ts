@@ -8,17 +8,23 @@
 import type { Schedule } from "../../api/scheduling/schedule.js";
 import type { Store } from "./store.js";
 
-/** The rest is for the application, for calls in progress, and for the garbage collector. */
+/**
+ * The part of the heap for stored jobs. The rest is for the application, for calls in progress, and for the garbage
+ * collector.
+ */
 const jobsShare = 0.4;
 /** What Node.js, Hearsay and BullMQ take before the first job, which matters in a small heap. */
 const baseBytes = 33_554_432;
-/** Events are only in memory, and any replica may drop them by itself. */
+/** The part of the heap for events. They are only in memory, and any replica may drop them by itself. */
 const eventsShare = 1 / 16;
 /** History is evicted in steps of this part of the share, because dividing it visits every queue. */
 const evictionStep = 1 / 128;
-/** Leaders elsewhere are told when the space for pinned jobs has changed by this part of the share. */
+/** Leaders in other processes are told when the space for pinned jobs has changed by this part of the share. */
 const newsStep = 1 / 16;
-/** A simulation must not depend on the machine, so each virtual peer has the default heap of one with 8 GB. */
+/**
+ * A simulation must not depend on the machine, so each virtual peer has the heap that Node.js takes on a machine with 8
+ * GB.
+ */
 const virtualHeapBytes = 2_147_483_648;
 /** In the global registry, because a process may load both the ES module and the CommonJS copy of this file. */
 const shareKey = Symbol.for("hearsay.queues.heap");
@@ -32,16 +38,16 @@ export interface Allowance {
   readonly completed?: number | undefined;
 }
 
-/** The copy of one queue. */
+/** A replica, as one user of the shared heap. */
 export interface Tenant {
   readonly store: Store;
-  /** False if it has limits of its own. All of it then counts as pinned. */
+  /** False if the replica has limits of its own. All its jobs then count as pinned. */
   readonly sharesHeap: boolean;
-  /** What it holds outside of its store, and will soon have there. */
+  /** The heap that the staged pages of bulks take, whose jobs are not in the store yet. */
   readonly stagedBytes: number;
-  /** The smallest share among the followers that it leads. */
+  /** The smallest heap share among its followers, if the replica leads. */
   readonly followerShare: number;
-  /** Its leader must read its {@link Allowance} again. */
+  /** Is called when the queue's leader must read this replica's {@link Allowance} again. */
   allowanceChanged(): void;
 }
 
@@ -64,7 +70,10 @@ function useOf({ store, sharesHeap, stagedBytes }: Tenant): Use {
   return sharesHeap ? { pinned, failed, completed, events } : { ...noUse, pinned: pinned + failed + completed, events };
 }
 
-/** The largest amount that each may keep, so that all together have at most `total`. Undefined if they fit already. */
+/**
+ * The largest amount that each queue may keep, so that all together have at most `total`. Undefined if they fit
+ * already.
+ */
 function levelOf(amounts: number[], total: number): number | undefined {
   let left = Math.max(0, total);
   for (const [index, amount] of amounts.sort((one, other) => one - other).entries()) {
@@ -79,13 +88,13 @@ function exceeds({ failed, completed }: Use, limits: HistoryLimits): boolean {
   return failed > (limits.failed ?? failed) || completed > (limits.completed ?? completed);
 }
 
-/** The share of one heap. */
+/** Adds up what the replicas in one heap take, and gives each an {@link Allowance}. */
 export class HeapShare {
   /** The limit of the heap. */
   heapBytes: number = virtualHeapBytes;
   readonly #accounts = new Map<Tenant, Account>();
   readonly #total: Use = { ...noUse };
-  /** The total at the last division, while that has yet to bring it below the share. */
+  /** The used bytes when history was last divided. 0 once the evictions have brought them within the share. */
   #dividedAt = 0;
   #toldPinned = 0;
   #followerShare = Number.POSITIVE_INFINITY;
@@ -103,8 +112,8 @@ export class HeapShare {
   }
 
   /**
-   * What they may take. A follower usually has all queues of this process, and learns of their growth too late to refuse
-   * it. So the share of a follower's smaller heap applies here too.
+   * The limit for the jobs of all queues. A follower usually has all queues of this process, and learns of their growth
+   * too late to refuse it. So if a follower has a smaller heap, its share applies here too.
    */
   get maxBytes(): number {
     return Math.min(this.ownBytes, this.#followerShare);
@@ -126,7 +135,7 @@ export class HeapShare {
     this.#book(account!, noUse);
   }
 
-  /** Takes in what a copy holds now. @returns undefined if it does not share the heap */
+  /** Records what a replica holds now. @returns its allowance, or undefined if it does not share the heap */
   update(tenant: Tenant): Allowance | undefined {
     const account = this.#accounts.get(tenant);
     if (account === undefined) return undefined;

@@ -36,12 +36,13 @@ function containsConfirmed(later: History, earlier: History): boolean {
   return confirmed.every((span) => {
     const same = later.find((one) => isSameTerm(one, span));
     if (same !== undefined) return same.position >= span.confirmed;
-    // The later history has dropped its oldest spans. Having the last confirmed one vouches for those.
+    // The later history has dropped its oldest spans. If it contains the last confirmed span, it is taken to contain
+    // those too.
     return later.length === spansMax && span.term <= later[0]!.term && span !== confirmed.at(-1);
   });
 }
 
-/** How the other copy relates to one's own. */
+/** Compares another replica's history with this replica's, to decide which copy wins a merge. */
 export function relationOf(own: History, other: History): Relation {
   if (own.length === 0 || other.length === 0) return "diverged";
   if (compareHistories(own, other) >= 0) return containsConfirmed(own, other) ? "behind" : "diverged";

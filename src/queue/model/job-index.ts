@@ -21,26 +21,29 @@ export interface StoredJob {
   readonly record: JobRecord;
   /** Undefined until its first attempt. */
   state: StateRecord | undefined;
-  /** Undefined until it has one. */
+  /** Undefined until the job has an attribute. */
   attributes: Attributes | undefined;
-  /** Order of arrival. */
+  /** The order in which the jobs arrived at this replica. */
   readonly order: number;
   /** Breaks ties between jobs that are due at the same time. Negative if the job was put first. */
   turn: number;
-  /** Set from its removal until its completion record. */
+  /** Set from the job's removal until its completion record. */
   removal: RemovalRecord | undefined;
-  /** Counts its changes at this replica. */
+  /** Counts the job's changes at this replica. */
   revision: number;
-  /** The collection that has it. Undefined once it is removed or deleted. */
+  /** The collection of the index that has the job. Undefined once the job is removed or deleted. */
   list: Set<StoredJob> | SortedList<StoredJob> | undefined;
 }
 
-/** One lost worker is usually no fault of the job. */
+/** A job is a suspect after this many crashes. A single lost worker is usually not the job's fault. */
 const suspectCrashes = 2;
-/** Jobs that become due in one turn of the event loop. */
+/** The limit for the jobs that become due in one turn of the event loop. */
 const promotionsMax = 8_192;
 
-/** Whether the job may be what crashes its workers. A worker that claims its jobs judges that itself. */
+/**
+ * Whether the job may be what crashes its workers. A claimed job is never a suspect, because its worker judges that
+ * itself.
+ */
 export function isSuspect({ state }: StoredJob): boolean {
   return state !== undefined && state.crashes >= suspectCrashes && !state.extension?.leaseMs;
 }
@@ -50,7 +53,7 @@ export function dueAtOf({ state, record }: StoredJob): number {
   return state === undefined ? record.dueAt : state.at;
 }
 
-/** The current priority of a job. */
+/** The current priority of a job, which `update` may have changed since it was added. */
 export function priorityOf({ state, record }: StoredJob): number {
   return (state?.extension ?? record).priority;
 }
@@ -93,7 +96,10 @@ export function waitsForClaim({ record, state }: StoredJob): boolean {
   return (state?.extension?.delayMs ?? record.dueAt - record.addedAt) > 0 && isOfBullmq(record);
 }
 
-/** The index of one replica. A job must be removed while its state changes. */
+/**
+ * The jobs of one replica by state and by key. A job must be removed from the index before its state changes, and added
+ * again.
+ */
 export class JobIndex {
   readonly running = new Set<StoredJob>();
   /** Oldest failure first. */
@@ -111,7 +117,7 @@ export class JobIndex {
   readonly parked = new Set<StoredJob>();
   /** The waiting and delayed jobs whose key is that of a schedule's run. */
   readonly pendingRuns = new Set<StoredJob>();
-  /** A merge or a `retry` can give one key several jobs. A doubtful job holds no key. */
+  /** A merge or a `retry` can give one key several jobs. Doubtful and parked jobs hold no key. */
   readonly byKey = new MultiMap<StoredJob>();
   readonly byDedupeKey = new MultiMap<StoredJob>();
   readonly parkedByDedupeKey = new MultiMap<StoredJob>();

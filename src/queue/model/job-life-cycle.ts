@@ -55,7 +55,7 @@ const transitions = {
 /** The name of a transition. */
 export type Transition = keyof typeof transitions;
 
-/** The state that a job is in. */
+/** A job's state. No phase says `parked`, and a job without a state record is waiting. */
 export function stateOf({ state }: JobRecords): JobState {
   if (state === undefined) return "waiting";
   return state.phase === "waiting" && state.extension?.dedupeRole === "parked" ? "parked" : state.phase;

@@ -13,7 +13,7 @@ export class MultiMap<Value> {
     return this.#first.get(key);
   }
 
-  /** A new array. */
+  /** The values of a key, in a new array. */
   all(key: string): Value[] {
     const first = this.#first.get(key);
     return first === undefined ? [] : [first, ...(this.#others.get(key) ?? [])];

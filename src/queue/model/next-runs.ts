@@ -1,5 +1,5 @@
 /**
- * A schedule always has a next run, so a drain that waited for it would never end. That run is no accepted work either:
+ * A schedule always has a next run, so a drain that waited for that run would never end. Losing the run is harmless:
  * the application sets the schedule again when it starts, which creates the run again.
  */
 import { dueAtOf, type StoredJob } from "./job-index.js";

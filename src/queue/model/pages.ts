@@ -1,7 +1,7 @@
 /** Splits records into pages, each of which is one message or one block of a file. */
 import { contentBytes, type QueueRecord, recordBytes } from "./records.js";
 
-/** At most 2,048 records, which take a few milliseconds to apply. */
+/** The limit for a page. It allows at most 2,048 records, which take a few milliseconds to apply. */
 export const pageMaxBytes = 262_144;
 /** Upper bounds for the code, numbers and lengths of a key, and of any other record. */
 const keyBytes = 16;
@@ -27,7 +27,7 @@ export function sourceOf<Item extends QueueRecord>(records: Iterable<Item>): Rec
 
 /**
  * Like {@link takePage}, for copying a whole state. Each page costs a round trip, which is slow on a busy machine. So
- * records count with a closer bound, which uses that a page repeats a producer's name only when it changes.
+ * more records are fitted in: a page names a producer only when it changes, and only then does the name count.
  */
 export function takeBulkPage(source: RecordSource, maxBytes: number): QueueRecord[] {
   let producer = "";
@@ -39,7 +39,10 @@ export function takeBulkPage(source: RecordSource, maxBytes: number): QueueRecor
   });
 }
 
-/** Takes at least one record, if there is one. A job's state stays with it, and a mark with the record before it. */
+/**
+ * Takes the records that fit, and at least one. A job's state stays in the page of its job, and a mark in that of the
+ * record before it.
+ */
 export function takePage<Item extends QueueRecord>(
   source: RecordSource<Item>,
   maxBytes: number,

@@ -15,13 +15,16 @@ export interface JobRecord extends JobKey {
   readonly addedAt: number;
   readonly dueAt: number;
   readonly priority: number;
-  /** Empty if it has none. */
+  /** Empty if the job has none. */
   readonly dedupeKey: string;
   /** {@link JobSettings} as JSON, or empty. */
   readonly settings: string;
   /** One character per byte. A typed array would take about 250 bytes more. */
   readonly payload: string;
-  /** The application's key. It is empty if the job has none, but has settings that follow `headers`. */
+  /**
+   * The application's key. It is empty if the job has no key, but has settings that format 1 lacks: those after
+   * `headers`.
+   */
   readonly key?: string;
 }
 
@@ -46,18 +49,18 @@ export interface JobSettings {
   readonly backoff?: Backoff | undefined;
   readonly timeoutMs?: number | undefined;
   readonly headers?: MessageHeaders | undefined;
-  /** It takes the place of a job with the same key. */
+  /** The job takes the place of one with the same key. */
   readonly replace?: boolean | undefined;
   readonly dedupe?: DedupeMode | undefined;
-  /** It starts before the waiting jobs of its priority. */
+  /** The job starts before the waiting jobs of its priority. */
   readonly isFirst?: boolean | undefined;
-  /** The name of the schedule whose run it is. */
+  /** The name of the schedule whose run the job is. */
   readonly schedule?: string | undefined;
   /** The kind of job, which its `added` event repeats. */
   readonly label?: string | undefined;
-  /** By its producer's clock. */
+  /** When the job was created, by its producer's clock. */
   readonly createdAt?: number | undefined;
-  /** In milliseconds since 1970. It replaces the delay. */
+  /** When the job is due, in milliseconds since 1970. It replaces the delay. */
   readonly dueAt?: number | undefined;
   /** Whatever else an adapter must remember. */
   readonly adapter?: unknown;
@@ -65,9 +68,9 @@ export interface JobSettings {
 
 /** With {@link defaultBackoff}, the 19 pauses add up to more than ten minutes, whatever the jitter. */
 export const defaultAttempts = 20;
-/** The attempts are meant to outlast an outage. A job that kills its process must not do so that often. */
+/** The attempts are meant to outlast an outage. A job that kills its process must be given up much sooner. */
 export const defaultMaxCrashes = 5;
-/** For jobs whose settings have none. */
+/** The backoff of jobs whose settings have none. */
 export const defaultBackoff: Backoff = { initialMs: 1_000, maxMs: 60_000 };
 /** The longest delay: a hundred years, which keeps all times exact integers. */
 export const durationMaxMs = 3_155_760_000_000;
@@ -75,7 +78,7 @@ export const durationMaxMs = 3_155_760_000_000;
 /** Limit for the error in a state. */
 export const errorCharactersMax = 1_000;
 
-/** The index of a phase is its code. `job-life-cycle.ts` explains them. */
+/** The values of {@link StateRecord.phase}. The index of a phase is its code, and `job-life-cycle.ts` explains them. */
 export const phases = ["waiting", "running", "failed", "completed", "doubtful", "detached"] as const;
 
 /** The error that applications see in a doubtful job. Formats 1 and 2 mark such a job by it, so it must never change. */
@@ -107,17 +110,20 @@ export interface StateExtension {
   readonly priority: number;
   readonly placement: (typeof placements)[number];
   readonly dedupeRole: (typeof dedupeRoles)[number];
-  /** The last delay that it was given. */
+  /** The last delay that the job was given. */
   readonly delayMs: number;
-  /** How often it was claimed, including the claims that used no attempt. */
+  /** How often the job was claimed, including the claims that used no attempt. */
   readonly claims: number;
-  /** By the worker's clock, or -1. */
+  /** When the job was last claimed and finished, by the worker's clock, or -1. */
   readonly claimedAt: number;
   readonly finishedAt: number;
-  /** Of the last claim. The token is empty if there is no open claim, or if the leader has not seen it. */
+  /**
+   * The token and the claimer of the last claim. The token is empty if there is no open claim, or if the leader has not
+   * seen it.
+   */
   readonly token: string;
   readonly claimer: string;
-  /** 0 unless its last attempt was claimed. */
+  /** The lease of the last attempt. 0 unless that attempt was claimed. */
   readonly leaseMs: number;
   /** Attempts that began up to this version are over, whatever a worker still reports. */
   readonly endedVersion: number;
@@ -133,11 +139,11 @@ export interface StateRecord extends JobKey {
   /** Attempts that have started, and those of them whose worker crashed. */
   readonly attempts: number;
   readonly crashes: number;
-  /** When it is due, or when it finished. */
+  /** When the job is due, or when it finished. */
   readonly at: number;
-  /** The name of its worker, or its last error. */
+  /** The worker's name while the job runs, and its last error once it has failed. */
   readonly detail: string;
-  /** The version at which it was last retried by a call. */
+  /** The version at which a call has last retried the job. */
   readonly retriedVersion?: number;
   /** The version of the last payload that a call has changed together with the state. */
   readonly payloadVersion?: number;
@@ -187,8 +193,8 @@ export interface DoneRecord extends JobKey {
 }
 
 /**
- * The job is deleted, unless the change is discarded. A completion record could not be taken back, so it follows only
- * once this one is confirmed.
+ * Hides a job that is to be deleted. A merge can discard an unconfirmed removal, but can't take back a completion
+ * record. So that record follows only once the removal is confirmed.
  */
 export interface RemovalRecord extends JobKey {
   readonly type: "removal";
@@ -210,7 +216,7 @@ export interface CallsRecord {
 /** How much of one leader's log a copy contains. */
 export interface TermSpan {
   readonly term: number;
-  /** Its name. The two sides of a partition may choose the same term. */
+  /** The leader's member name. The two sides of a partition may choose the same term. */
   readonly leader: string;
   readonly position: number;
   /** The position up to which `copies` replicas are known to have had the log. */
@@ -220,14 +226,18 @@ export interface TermSpan {
 /** What a replica must remember of elections, even if it holds no copy. */
 export interface VoteRecord {
   readonly type: "vote";
-  /** The highest term that it has voted for, and that term's leader. */
+  /** The highest term that the replica has voted for, and that term's leader. */
   readonly term: number;
   readonly leader: string;
 }
 
 /**
- * The index of an outcome is its code. `fatal`: no attempt may follow. `returned`: it does not count. `postponed`: the
- * same, and the job is delayed. `crashed`: its peer has been closed without a drain.
+ * How an attempt can end. The index of an outcome is its code.
+ *
+ * - `fatal`: no further attempt may follow.
+ * - `returned`: the job is handed back, and the attempt does not count.
+ * - `postponed`: like `returned`, and the job is delayed.
+ * - `crashed`: the worker's peer has been closed without a drain.
  */
 export const outcomes = ["running", "completed", "error", "fatal", "returned", "postponed", "crashed"] as const;
 
@@ -248,14 +258,14 @@ export type ResultRecord = JobKey &
 /** The error of a job whose last attempt has the outcome `crashed`. Formats 1 and 2 mark that outcome by it. */
 export const closedWorkerError = "its worker crashed or was closed without a drain";
 
-/** The highest version wins, and a pause wins a tie. */
+/** Whether the queue is paused. The highest version wins, and a pause wins a tie. */
 export interface PauseRecord {
   readonly type: "pause";
   readonly version: number;
   readonly isPaused: boolean;
 }
 
-/** Any record. */
+/** Any record that a message or a file can contain. */
 export type QueueRecord =
   | JobRecord
   | StateRecord
@@ -284,7 +294,7 @@ export type QueueRecord =
   | ({ readonly type: "mark" } & Omit<TermSpan, "leader">)
   /** Drops the state, the attributes and the removal of a job. Those of another copy follow. */
   | (JobKey & { readonly type: "reset" })
-  /** The same for the pause, the entries and the results of commands. */
+  /** Drops the pause, the entries and the results of commands. Those of another copy follow. */
   | { readonly type: "resetValues" }
   /** `key`: a replica has or wants the job. `cancel`: its handler should stop. */
   | (JobKey & { readonly type: "key" | "cancel" })
@@ -359,13 +369,13 @@ export function resultOf(
   { producer, seq, version, attempts }: JobKey & Pick<StateRecord, "version" | "attempts">,
   outcome: Outcome,
 ): ResultRecord {
-  // Nearly every job ends so, and a spread would take several times as long.
+  // Nearly every attempt ends as completed, and a spread would take several times as long as this literal.
   if (outcome.outcome === "completed")
     return { type: "result", producer, seq, version, attempts, outcome: "completed", value: outcome.value };
   return { type: "result", producer, seq, version, attempts, ...outcome };
 }
 
-/** Parses a job's settings. */
+/** Parses a job's settings. Each call parses them again. */
 export function settingsOf({ settings }: JobRecord): JobSettings {
   return settings === "" ? {} : JSON.parse(settings);
 }
@@ -375,7 +385,7 @@ export function isOfBullmq({ settings }: JobRecord): boolean {
   return settings.includes('"adapter":{');
 }
 
-/** The process of a producer or member, whose name begins with the id and epoch of its peer. */
+/** The peer and the epoch of a producer or member, with which its name begins. */
 export function processOf(name: string): { id: PeerId; epoch: number } {
   const [id, epoch] = name.split("-") as [PeerId, string];
   return { id, epoch: Number.parseInt(epoch, 36) };

@@ -14,7 +14,7 @@ export type Span = readonly [first: number, last: number];
 
 /** What a cron schedule remembers in case the machine's clock is set. */
 export interface CronHistory {
-  /** The `nextAt` that it belongs to. Release 0.6 advances an entry without updating its history. */
+  /** The `nextAt` for which this history was written. Release 0.6 advances an entry without updating its history. */
   readonly nextAt: number;
   /** The times whose runs have started or were removed, in ascending order. */
   readonly taken: readonly Span[];
@@ -40,12 +40,12 @@ export interface ScheduleEntry {
 /** A schedule with a cron expression. */
 export type CronSchedule = ScheduleEntry & { readonly timing: CronTiming };
 
-/** Whether a schedule follows the machine's clock. */
+/** Whether a schedule has a cron expression, and so follows the machine's clock. */
 export function isCronSchedule(schedule: ScheduleEntry): schedule is CronSchedule {
   return schedule.timing !== undefined && "cron" in schedule.timing;
 }
 
-/** The template for jobs like this one. */
+/** Takes the parts of a job that a schedule repeats. The payload becomes base64, because an entry is JSON. */
 export function templateOf({ priority, settings, payload }: JobRecord): JobTemplate {
   return { priority, settings, base64: Buffer.from(payload, "latin1").toString("base64") };
 }

@@ -1,4 +1,4 @@
-/** What the job of a schedule's run tells about its past. `now` is on the machine's clock. */
+/** Tells from the job of a schedule's run whether it has started or been moved. `now` is on the machine's clock. */
 import { hasRunFor, mayHaveRunFor } from "./cron-plan.js";
 import { dueAtOf, type StoredJob } from "./job-index.js";
 import type { StateRecord } from "./records.js";
@@ -15,7 +15,10 @@ function isUntouched(job: StoredJob): boolean {
   return versionOf(job) <= 1 && job.state?.extension?.placement !== "last";
 }
 
-/** A run is due at another time on the queue's clock. Unlike a job that an application moves, it keeps its `delayMs`. */
+/**
+ * The state that gives a run another due time on the queue's clock. Unlike a job that an application moves, the run
+ * keeps its `delayMs`.
+ */
 export function retimed(job: StoredJob, dueAt: number): StateRecord {
   return next(job, "requeue", { at: dueAt }, {});
 }
@@ -31,14 +34,17 @@ export function isAsPlanned(job: StoredJob): boolean {
   return isUntouched(job) || keepsDelay(job);
 }
 
-/** Whether a run has a state, but can't have started. One that a worker has handed back differs only in its time. */
+/**
+ * Whether a run has been {@link retimed}, and can't have started. A run that a worker has handed back has the same
+ * state, so the run's time must also lie ahead.
+ */
 export function isRetimedAhead(job: StoredJob, now: number): boolean {
   return keepsDelay(job) && timeOf(job) > now;
 }
 
 /**
- * Whether the run of a definition that has lost may be removed. One that has started before, or that an application has
- * promoted, must be finished.
+ * Whether a run may be removed after its definition of the schedule has lost a merge. A run that has started before, or
+ * that an application has promoted, must be finished.
  *
  * @param winner - undefined if the schedule was removed
  */
@@ -49,11 +55,13 @@ export function isUnused(job: StoredJob, winner: ScheduleEntry | undefined, now:
 }
 
 /**
- * New replicas may define a schedule again before those with its files have returned. The same arguments must change
- * nothing, so the overdue run of the earlier definition still happens, unless the new one has a run for that time. The
- * earlier entry is gone by then, so the run itself must show that the arguments were the same.
+ * Whether a run of an earlier definition is overdue, and must still happen.
  *
- * @param queue - the time on the queue's clock, and when the winner was defined by it
+ * New replicas may define a schedule again before the replicas with its files have returned. The same arguments must
+ * change nothing, so the overdue run of the earlier definition still happens, unless the new one has a run for that
+ * time. The earlier entry is gone by then, so the run itself must show that the arguments were the same.
+ *
+ * @param queue - the present time, and when the winner was defined, both on the queue's clock
  * @throws Error if this process can't compute the winner's times
  */
 export function isMissedRun(
@@ -65,7 +73,8 @@ export function isMissedRun(
   const { timing, template } = winner;
   const { priority, settings, base64 } = templateOf(job.record);
   if (priority !== template.priority || settings !== template.settings || base64 !== template.base64) return false;
-  // The new interval has other times. Its first run stands for one that is nearer to it than to the definition.
+  // The new interval has other times. Its first run replaces an old run that is nearer to that first run than to the
+  // time of the definition.
   if (timing !== undefined && "everyMs" in timing)
     return dueAtOf(job) <= Math.min(queue.now, queue.definedAt + timing.everyMs / 2);
   if (!isCronSchedule(winner)) return false;

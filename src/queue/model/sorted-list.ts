@@ -18,11 +18,14 @@ export function firstReaching<Item>(items: readonly Item[], hasReached: (item: I
   return low;
 }
 
-/** No two items may compare as equal, and their order must not change while they are in the list. */
+/**
+ * A list in the order of `compare`. No two items may compare as equal, and their order must not change while they are
+ * in the list.
+ */
 export class SortedList<Item> {
   readonly #writable: Writable<SortedList<Item>> = this;
   readonly size: number = 0;
-  /** None is empty. */
+  /** No block is empty. */
   readonly #blocks: Item[][] = [];
   readonly #compare: (one: Item, other: Item) => number;
 
@@ -43,7 +46,7 @@ export class SortedList<Item> {
     return this.#blocks.at(-1)?.at(-1);
   }
 
-  /** The end is the usual place, and needs no search. */
+  /** Adds an item. Most items belong at the end, which needs no search. */
   add(item: Item): void {
     const tail = this.#blocks.at(-1);
     this.#writable.size++;
@@ -67,7 +70,7 @@ export class SortedList<Item> {
     return block?.[firstReaching(block, hasReached)];
   }
 
-  /** The items from that one on. The list must not change during the iteration. */
+  /** The items from the first that has reached a point in the order. The list must not change during the iteration. */
   *from(hasReached: (item: Item) => boolean): Generator<Item, void, void> {
     const blocks = this.#blocks;
     for (let index = this.#blockOf(hasReached); index < blocks.length; index++) {

@@ -57,7 +57,10 @@ export function recordsOf(job: StoredJob): QueueRecord[] {
   return [job.record, ...changesOf(job)];
 }
 
-/** Upper bound for the content of a job. Every finished job needs that twice, so it counts no bytes of UTF-8. */
+/**
+ * Upper bound for the bytes of a job's content. It is computed twice for every finished job, so it assumes three bytes
+ * for each character instead of counting them.
+ */
 export function largePartsOf({ record, state, attributes }: StoredJob): number {
   const { payload, settings, dedupeKey, key = "" } = record;
   return (
@@ -71,7 +74,7 @@ function emptyTiers(): Record<Tier, Footprint> {
   return { pinned: noFootprint(), failed: noFootprint(), completed: noFootprint() };
 }
 
-/** The state of one replica. */
+/** The jobs, entries and history of one replica, with the sums that its limits need. */
 export class Store {
   readonly #writable: Writable<Store> = this;
   readonly index: JobIndex = new JobIndex();
@@ -85,11 +88,11 @@ export class Store {
   readonly pause: PauseRecord = neverPaused;
   readonly history: History = [];
   readonly vote: VoteRecord = { type: "vote", term: 0, leader: "" };
-  /** The number of the queue's replicas, as the last leader has said it. */
+  /** The number of the queue's replicas, according to the last leader. See `replica-count.ts`. */
   readonly replicaCount: number = 0;
   /** An unknown job that was added up to this time may have been completed and forgotten. */
   readonly horizon: number = neverForgotten;
-  /** Whether it was emptied because other replicas had the jobs, and has had no copy since. */
+  /** Whether the store was emptied because other replicas had the jobs, and has had no copy since. */
   readonly isCleared: boolean = false;
   /** The order of arrival of the next job. */
   readonly arrivals: number = 0;
@@ -108,7 +111,7 @@ export class Store {
     return pinned.bytes + failed.bytes + completed.bytes + this.entries.bytes;
   }
 
-  /** What a tier takes. All that is not a job is pinned. The result is a copy. */
+  /** What the jobs of a tier take, in a new object. Entries and completion records count as pinned. */
   footprint(tier: Tier): Footprint {
     if (tier !== "pinned") return { ...this.#tiers[tier] };
     const { bytes, tombstoneBytes } = this.entries;
@@ -117,12 +120,15 @@ export class Store {
     return addTo(rest, this.#tiers.pinned);
   }
 
-  /** The jobs that must not be lost. Completed ones are kept only while that costs nothing else. */
+  /** The number of jobs that must not be lost. Completed jobs don't count, because they are kept only as history. */
   get uncompleted(): number {
     return this.size - this.index.completed.size;
   }
 
-  /** Whether it is no copy of a queue with a past: it was emptied, or knows of no job, not even a completed one. */
+  /**
+   * Whether the store says nothing about the queue's past: it was emptied, or knows of no job, not even a completed
+   * one.
+   */
   get isBlank(): boolean {
     return this.isCleared || this.#producers.size === 0;
   }
@@ -139,7 +145,7 @@ export class Store {
     );
   }
 
-  /** The latest term whose log it contains. 0 if it has no history. */
+  /** The latest term whose log the store contains. 0 if it has no history. */
   get term(): number {
     return this.history.at(-1)?.term ?? 0;
   }
@@ -154,7 +160,7 @@ export class Store {
   }
 
   /**
-   * The job that has this ID, or else this key. A key can be any string, such as the ID of the job that has added it.
+   * The job that has this ID, or else this key. A key can be any string, even the ID of another job.
    *
    * @param by - says which of the two the name is
    */
@@ -233,7 +239,7 @@ export class Store {
         this.#writable.pause = record;
         return true;
       case "horizon":
-        // It ends every snapshot.
+        // Every snapshot ends with a horizon, so from here on a cleared store is a copy again.
         if (record.at <= this.horizon && !this.isCleared) return false;
         this.#writable.horizon = Math.max(this.horizon, record.at);
         this.#writable.isCleared = false;
@@ -247,8 +253,8 @@ export class Store {
   }
 
   /**
-   * Applies the blocks of a file to an empty store. A job has had several states there, so it is indexed only at the end.
-   * Nothing may read the store until the iteration is over, which pauses after each step.
+   * Applies the blocks of a file to an empty store. A file has several states for most jobs, so the jobs are indexed
+   * only at the end. Nothing may read the store until the iteration is over, which pauses after each step.
    */
   *load(blocks: Iterable<readonly QueueRecord[]>): Iterable<void> {
     this.#isLoading = true;
@@ -266,7 +272,10 @@ export class Store {
       }
   }
 
-  /** Jobs may be missing. So an unknown job is no longer a sign of a forgotten one, and it supersedes no other copy. */
+  /**
+   * Notes that jobs may be missing. An unknown job is then no longer a sign of a forgotten one, and this copy
+   * supersedes no other.
+   */
   markIncomplete(): void {
     this.#writable.horizon = neverForgotten;
     this.#writable.history = [];
@@ -274,7 +283,7 @@ export class Store {
 
   /**
    * If the completion records of an emptied replica expired before the others have returned, the horizon would make
-   * their jobs doubtful. So the age of those records counts from when a leader gets them.
+   * their jobs doubtful. So this restarts the age of those records when a leader gets them.
    */
   renewIfCleared(now: number): void {
     if (this.isCleared) for (const producer of this.#idle) producer.doneAt = Math.max(producer.doneAt, now);
@@ -306,7 +315,7 @@ export class Store {
   /**
    * The jobs and values, read lazily. Records that are applied after this call must follow it.
    *
-   * @param withEvents - whether it is for another replica. Files have no events
+   * @param withEvents - whether the snapshot is for another replica. Files have no events
    */
   snapshot(describe: (job: StoredJob) => QueueRecord[] = recordsOf, withEvents = false): Iterable<QueueRecord> {
     const parts = [this.completions(), this.values(), withEvents ? [...this.events.after(0)] : []];
@@ -316,7 +325,7 @@ export class Store {
     function* records(): Iterable<QueueRecord> {
       for (const part of parts) yield* part;
       for (const job of jobs) if (isHeld(job)) yield* describe(job);
-      // Last, because it is true only for a replica that has all jobs.
+      // The horizon comes last, because it is true only for a replica that has all jobs.
       yield { type: "horizon", at: horizon };
     }
     return records();
@@ -438,7 +447,10 @@ export class Store {
     return this.#producers.delete(name);
   }
 
-  /** An outdated file may return together with this one, so the completion records stay. */
+  /**
+   * Drops the jobs. The completion records stay, because an outdated file with those jobs may return together with this
+   * one.
+   */
   #clear(): void {
     for (const producer of this.#producers.values()) {
       for (const job of producer.jobs.values()) job.list = undefined;

@@ -1,7 +1,7 @@
 /** The UTC offsets of time zones, as this process's `Intl` knows them. All functions throw for an unknown zone. */
 import { lruSet } from "../../core/collections/lru.js";
 
-/** Making a format takes far longer than using it. */
+/** Creating a format takes far longer than using it, so formats are cached. */
 const formats = new Map<string, Intl.DateTimeFormat>();
 const formatsMax = 512;
 
@@ -31,8 +31,8 @@ export function offsetMsAt(timeZone: string, at: number): number {
 }
 
 /**
- * The instant after `from`, and up to `to`, at which a new offset begins. The two may be at most two days apart, because
- * changes that cancel each other are not found.
+ * The instant after `from`, and up to `to`, at which a new offset begins. `from` and `to` may be at most two days
+ * apart, because changes that cancel each other are not found.
  */
 export function offsetChangeIn(timeZone: string, from: number, to: number): number | undefined {
   const offsetMs = offsetMsAt(timeZone, from);

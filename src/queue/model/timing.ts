@@ -23,7 +23,7 @@ export type Timing = { readonly everyMs: number } | CronTiming;
 /** The first time of a cron expression after an instant. Infinity if there is none. */
 export type CronTimes = (after: number) => number;
 
-/** No offset, and no change of one, is larger. */
+/** No UTC offset, and no change of an offset, is larger than a day. */
 const dayMs = 86_400_000;
 
 /**
@@ -60,7 +60,7 @@ function followsRealTime(cron: string): boolean {
 
 function nextFixedTime(localTimes: CronTimes, timeZone: string, after: number): number {
   const localOf = (at: number): number => at + offsetMsAt(timeZone, at);
-  // In the second pass of a repeated hour, the local time has already been further.
+  // In the second pass of a repeated hour, the search begins at the latest local time of the first pass.
   const lastChange = offsetChangeIn(timeZone, after - dayMs, after);
   const local = localTimes(Math.max(localOf(after), localOf(lastChange === undefined ? after : lastChange - 1)));
   if (!Number.isFinite(local)) return local;

@@ -66,14 +66,17 @@ export function next(
   return Object.assign(plain, { extension });
 }
 
-/** The job stays in its state, with another extension. */
+/** The record that changes a job's extension, and leaves the job in its state. */
 export function amended(job: StoredJob, extended: Partial<StateExtension>): StateRecord {
   if (job.state === undefined) return next(job, "requeue", {}, extended);
   const placement = job.turn < 0 ? "first" : "kept";
   return { ...job.state, version: versionOf(job) + 1, extension: { ...extensionOf(job), placement, ...extended } };
 }
 
-/** A job that has not started is due after this delay, and then behind the others, unless `extended` says otherwise. */
+/**
+ * The record that makes a job which has not started due after a delay. It then goes behind the others, unless
+ * `extended` says otherwise.
+ */
 export function requeued(
   job: StoredJob,
   now: number,
@@ -83,12 +86,12 @@ export function requeued(
   return next(job, "requeue", { at: now + delayMs }, { placement: "last", delayMs, ...extended });
 }
 
-/** The job is retained as completed. */
+/** The state of a job that has succeeded, and is retained. */
 export function completed(job: StoredJob, now: number, extended?: Partial<StateExtension>): StateRecord {
   return next(job, "complete", { at: now }, extended);
 }
 
-/** The handler has asked to run later. That uses no attempt. */
+/** The state of a job whose handler has asked to run later, which uses no attempt. */
 export function postponed(job: StoredJob, dueAt: number): StateRecord {
   return next(job, "handBack", { attempts: job.state!.attempts - 1, at: dueAt });
 }
@@ -98,14 +101,17 @@ export function isClaimed({ state }: StoredJob): boolean {
   return (state?.extension?.leaseMs ?? 0) > 0;
 }
 
-/** A claim is lost. Its worker decides about retries, so that counts as a crash, but not as an attempt. */
+/**
+ * The state of a job whose claim is lost. A claiming worker decides about retries itself, so the loss counts as a
+ * crash, but not as an attempt.
+ */
 export function stalled(job: StoredJob, now: number, extended?: Partial<StateExtension>): StateRecord {
   const { attempts, crashes } = job.state!;
   const change = { attempts: attempts - 1, crashes: crashes + 1, at: now };
   return next(job, "handBack", change, { placement: "first", token: "", isStalled: true, ...extended });
 }
 
-/** 0 before the first attempt. */
+/** The version of a job's state. 0 until the job has a state record. */
 export function versionOf({ state }: Pick<StoredJob, "state">): number {
   return state?.version ?? 0;
 }
@@ -115,13 +121,16 @@ export function workerOf({ state }: Pick<StoredJob, "state">): string | undefine
   return state?.phase === "running" || state?.phase === "detached" ? state.detail : undefined;
 }
 
-/** An attempt counts from its start, so that a job which crashes every process still runs out of attempts. */
+/**
+ * The state of a job that starts. The attempt counts from now, so that a job which crashes every process still runs out
+ * of attempts.
+ */
 export function started(job: StoredJob, worker: string, claim?: Partial<StateExtension>): StateRecord {
   const extended = claim ?? (isClaimed(job) ? { leaseMs: 0 } : undefined);
   return next(job, "start", { attempts: (job.state?.attempts ?? 0) + 1, detail: worker }, extended);
 }
 
-/** A worker has reported an attempt that this leader did not know of, or had given up. */
+/** The state for an attempt that a worker has reported, and that this leader did not know of or had given up. */
 export function adopted(
   job: StoredJob,
   worker: string,
@@ -133,12 +142,18 @@ export function adopted(
   return next(job, "adopt", { version, attempts, detail: worker }, isClaimed(job) ? { token: "" } : undefined);
 }
 
-/** A later leader that finds the worker gone must not take that for a crash. */
+/**
+ * The state of a running job while the last replicas shut down. It tells a later leader that finds the worker gone not
+ * to count a crash.
+ */
 export function detached(job: StoredJob): StateRecord {
   return next(job, "detach", { detail: job.state!.detail });
 }
 
-/** The attempt has never reached a handler, or a graceful stop has interrupted it. The job keeps its place in the queue. */
+/**
+ * The state after an attempt that never reached a handler, or that a graceful stop interrupted. The job keeps its place
+ * in the queue.
+ */
 export function returned(job: StoredJob): StateRecord {
   const unclaimed = isClaimed(job) ? { token: "", claims: Math.max(0, extensionOf(job).claims - 1) } : undefined;
   return next(job, "handBack", { attempts: job.state!.attempts - 1 }, unclaimed);
@@ -161,7 +176,10 @@ export function isLastAttempt(
   return kind === "fatal" || made >= attempts || (kind === "crash" && crashes + 1 >= maxCrashes);
 }
 
-/** The running attempt has failed. */
+/**
+ * The state after the running attempt has failed: the job waits for its backoff, or is failed if that attempt was its
+ * last.
+ */
 export function attemptFailed(job: StoredJob, { kind, error }: Failure, now: number, random: Random): StateRecord {
   const { backoff = defaultBackoff } = settingsOf(job.record);
   const made = job.state!.attempts;
@@ -171,17 +189,17 @@ export function attemptFailed(job: StoredJob, { kind, error }: Failure, now: num
   return next(job, "backOff", { at: now + pauseMs, crashes });
 }
 
-/** The job is listed as failed. */
+/** The state of a job that is listed as failed, whatever attempts it has left. */
 export function failed(job: StoredJob, error: string, now: number): StateRecord {
   return next(job, "fail", { at: now, detail: error });
 }
 
-/** The job may have finished long ago. */
+/** The state of a job that is set aside as doubtful, because it may have finished long ago or be a duplicate. */
 export function doubted(job: StoredJob, now: number): StateRecord {
   return next(job, "doubt", { at: now });
 }
 
-/** A finished job runs again, by default with all its attempts. */
+/** The state that lets a finished job run again, by default with all its attempts. */
 export function retried(
   job: StoredJob,
   now: number,
@@ -202,17 +220,20 @@ export function isRetriedSince({ state }: Pick<StoredJob, "state">, version: num
   return (state?.retriedVersion ?? 0) > version;
 }
 
-/** The job is completed or removed. */
+/** The completion record of one job, which deletes it for good. */
 export function done({ producer, seq }: JobKey, now: number): DoneRecord {
   return { type: "done", producer, seq, last: seq, at: now };
 }
 
-/** The job is deleted, once that is confirmed. */
+/** The record that hides a job until its deletion is confirmed. See {@link RemovalRecord}. */
 export function removal({ producer, seq }: JobKey, now: number, isOutcome = false): RemovalRecord {
   return { type: "removal", producer, seq, at: now, isOutcome };
 }
 
-/** What becomes of a job whose completion record may have expired. A completed one has no work left that could be lost. */
+/**
+ * Sets aside a job whose completion record may have expired. A completed job has no work left that could be lost, so it
+ * is deleted.
+ */
 export function quarantined(job: StoredJob, now: number): StateRecord | DoneRecord {
   return stateOf(job) === "completed" ? done(job.record, now) : doubted(job, now);
 }

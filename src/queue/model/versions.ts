@@ -6,7 +6,7 @@
 /** A job that changes more often than this in one term continues in the next one's range, which is harmless. */
 const versionsPerTerm = 2 ** 20;
 
-/** The highest term that a clock may propose. Twice as many still give exact integers. */
+/** The highest term that a clock may propose. The versions of twice as many terms are still exact integers. */
 const clockTermMax = 2 ** 32;
 
 /** The version that follows `previous` in a term. */
@@ -15,8 +15,8 @@ export function versionAfter(previous: number, term: number): number {
 }
 
 /**
- * The term for an election. Replicas that start without the others can't know of their terms, so it also follows the
- * clock, in seconds. Safety does not depend on that.
+ * The term for an election. Replicas that start without the others can't know of their terms, so the term also follows
+ * the clock, in seconds. Safety does not depend on the clock.
  *
  * @param highest - the highest term that the candidate knows of
  */

@@ -17,7 +17,11 @@ export function currentRecordOf({ record, attributes }: StoredJob): JobRecord {
   return payload === undefined ? record : { ...record, payload };
 }
 
-/** @param maxBytes - a merge can give a job more attributes than a message holds. Those that don't fit are left out */
+/**
+ * The records of a job's view.
+ *
+ * @param maxBytes - a merge can give a job more attributes than a message holds. Those that don't fit are left out
+ */
 export function viewRecordsOf(job: StoredJob, maxBytes: number): QueueRecord[] {
   const record = currentRecordOf(job);
   const records: QueueRecord[] = job.state === undefined ? [record] : [record, job.state];
@@ -31,7 +35,7 @@ export function viewRecordsOf(job: StoredJob, maxBytes: number): QueueRecord[] {
   return records;
 }
 
-/** For people: why a job's view would not fit into a message with these attributes. Undefined if it would. */
+/** The error message if a job's view would not fit into a message after these changes. Undefined if it would fit. */
 export function whyViewTooLarge(
   { record, attributes }: StoredJob,
   changes: readonly AttributeRecord[],

@@ -122,7 +122,7 @@ export function encodePage(records: readonly QueueRecord[], headBytes: number): 
       producer = record.producer;
       to.uint(codes.producer).string(producer);
     }
-    // These three precede the code of the record that they extend.
+    // These three codes are prefixes: each precedes the code of the record that it extends.
     if (record.type === "state" && (record.retriedVersion || record.payloadVersion))
       to.uint(codes.calledState)
         .uint(record.retriedVersion ?? 0)
@@ -231,7 +231,7 @@ function readOutcome(from: PageReader): Outcome {
   return outcome === "returned" && text !== "" ? { outcome: "postponed", delayMs: Number(text) } : { outcome };
 }
 
-/** The records share no memory with the page. @throws Error if it is malformed */
+/** Decodes a page. The records share no memory with it. @throws Error if the page is malformed */
 export function decodePage(page: Buffer): QueueRecord[] {
   const from = new PageReader(page);
   const records: QueueRecord[] = [];

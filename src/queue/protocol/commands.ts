@@ -12,9 +12,9 @@ import type { JobListState, QueueSettings, QueueStatus, RateLimit, Retention } f
 /** Some of the jobs in one state. */
 export interface Selection {
   readonly state: JobListState;
-  /** Of waiting jobs: the lowest and the highest priority. */
+  /** For waiting jobs: the lowest and the highest priority. */
   readonly priorities?: readonly [number, number];
-  /** Of delayed jobs: only those that are due sooner than this. */
+  /** For delayed jobs: only those that are due sooner than this. */
   readonly dueWithinMs?: number;
 }
 
@@ -23,7 +23,9 @@ export interface Cursor {
   readonly position: readonly (number | string)[];
   /** The position of the last job when the listing began, so that a loop which retries or adds jobs ends. */
   readonly until: readonly (number | string)[];
-  /** The member that made it. Each replica breaks ties with its own numbers. */
+  /**
+   * The leader that made the cursor. Each replica breaks ties with its own numbers, so another leader must adjust it.
+   */
   readonly leader: string;
 }
 
@@ -36,26 +38,26 @@ export interface Range {
   readonly copy?: string | undefined;
 }
 
-/** One page of a {@link Range}. */
+/** What a reply says about its part of a {@link Range}. `rest` is the range to ask for next. */
 export interface RangePage {
   readonly total: number;
   readonly rest: Range | undefined;
-  /** The leader does not have the copy, so this page may not continue the earlier ones. */
+  /** Set if the leader does not have the copy of the range, so that this page may not continue the earlier ones. */
   readonly hasShifted?: boolean | undefined;
 }
 
 /** A worker's request for a job. */
 export interface ClaimTerms {
-  /** Whoever finishes the job must name it. */
+  /** Identifies the claim. Whoever finishes the job must name this token. */
   readonly token: string;
-  /** Whether it is sent together with a `finish` that has the same token. */
+  /** Whether the claim is sent together with a `finish` that has the same token. */
   readonly followsFinish?: boolean;
   readonly claimer: string;
   /** After this time without a renewal, `reclaim` takes the job away. */
   readonly leaseMs: number;
-  /** By the worker's clock. */
+  /** When the job was claimed, by the worker's clock. */
   readonly at: number;
-  /** Applies if the queue has none. */
+  /** The worker's own limit, which applies if the queue has none. */
   readonly rateLimit?: RateLimit | undefined;
   /** A job that has just exceeded this number of lost claims is granted only so that the worker fails it. */
   readonly maxCrashes: number;
@@ -66,13 +68,16 @@ export type Destination =
   | { readonly to: "waiting"; readonly delayMs: number; readonly isFirst: boolean; readonly usesAttempt: boolean }
   | {
       readonly to: "completed" | "failed";
-      /** By the worker's clock. */
+      /** When the job finished, by the worker's clock. */
       readonly at: number;
-      /** Is applied once, to all jobs in that state. `expiredMax` limits those that go because of their age. */
+      /**
+       * A retention rule that is applied once, to all jobs in that state. `expiredMax` limits how many are deleted for
+       * their age.
+       */
       readonly keep: Retention & { readonly expiredMax?: number | undefined };
-      /** The job's limit, for the event. */
+      /** The job's limit of attempts, for the event. */
       readonly attempts?: number | undefined;
-      /** Counts the job in a history of this length. */
+      /** If set, the job is counted in a history of this many minutes. */
       readonly historyMinutes?: number | undefined;
     };
 
@@ -91,7 +96,7 @@ export interface FailedCursor extends JobKey {
   readonly until: number;
 }
 
-/** The last thing in a page of an export. */
+/** Where an export continues: the last entry, job and attribute of the previous page. */
 export interface ExportCursor {
   /** Undefined once all entries are listed. Until then, `job` is the run of this schedule. */
   readonly entry?: string | undefined;
@@ -102,15 +107,15 @@ export interface ExportCursor {
 /** What an import has done with its jobs. */
 export interface ImportCounts {
   added: number;
-  /** The queue had them already. */
+  /** Jobs that the queue had already. */
   present: number;
-  /** The queue remembers that they were completed or removed. */
+  /** Jobs that the queue remembers as completed or removed. */
   finished: number;
-  /** Another job has their key, or is the next run of their schedule. */
+  /** Jobs whose key is taken, or whose schedule has another next run. */
   duplicates: number;
   /** Completed jobs for which the queue had no space. */
   dropped: number;
-  /** Not jobs: the settings, schedules and other entries that were added. */
+  /** The settings, schedules and other entries that were added. */
   entries: number;
 }
 
@@ -125,25 +130,28 @@ export interface AddVerdicts {
   readonly refused: Record<number, { readonly id: string } | { readonly error: "busy" | "failed" }>;
   /** The key or ID of a job's duplicate, unless they share their key. A parked job has one, and is not refused. */
   readonly duplicates: Record<number, string>;
-  /** For people: the reason for each error. */
+  /** The message for each kind of error. */
   readonly reasons: { busy?: string | undefined; failed?: string | undefined };
 }
 
-/** Where the jobs of a command belong. */
+/** Says which bulk the jobs of a command belong to, and where in it. */
 export interface BulkPage {
-  /** Tells a sender's bulks apart. It stages one at a time. */
+  /** Tells a sender's bulks apart. A sender stages one bulk at a time. */
   readonly bulk: number;
   /** The index of the first job. */
   readonly from: number;
-  /** With the first of several pages: what the jobs take that can't be duplicates. A refusal then evicts no history. */
+  /**
+   * Sent with the first of several pages: the footprint of the jobs that can't be duplicates. A bulk that can't fit is
+   * then refused before it has evicted history.
+   */
   readonly least?: Footprint | undefined;
   /** Whether an earlier leader may have added the bulk. */
   readonly isInDoubt: boolean;
 }
 
-/** A page of the duplicates among the jobs of a bulk. There is none if it has no duplicates. */
+/** A page of the duplicates among the jobs of a bulk. The reply to a bulk without duplicates has no such page. */
 export interface BulkVerdicts {
-  /** Each one's number, the name of the job that stays, and whether it is parked behind that one. */
+  /** For each duplicate: its number, the name of the job that stays, and whether it is parked behind that job. */
   readonly duplicates: readonly (readonly [seq: number, name: string, isParked: boolean])[];
   readonly hasMore: boolean;
 }
@@ -161,12 +169,15 @@ interface Signatures {
   /** Carries the last page, and adds all jobs of the bulk or none. `missing`: the leader lacks the earlier pages. */
   addBulk: [BulkPage, BulkVerdicts];
   bulkVerdicts: [{ bulk: number; from: number }, BulkVerdicts];
-  /** The sender has been told that these jobs of its own were not added. An earlier leader's copy may still have them. */
+  /**
+   * Gives completion records to jobs of the sender that were refused on a resend. An earlier leader's copy may still
+   * have them.
+   */
   withdraw: [{ seqs: readonly number[] }, never];
 
   /** `now`: the queue's clock. */
   status: [object, { status: QueueStatus; now: number }];
-  /** Release 0.6 does not know it. */
+  /** Release 0.6 does not know this command. */
   activity: [object, Activity];
   /** Replies with a page of jobs and their states. */
   failed: [{ cursor: FailedCursor | undefined; doubtful: boolean }, { cursor: FailedCursor | undefined; now: number }];
@@ -196,19 +207,25 @@ interface Signatures {
       window: { starts: number; leftMs: number } | undefined;
     },
   ];
-  /** Both reply with entries. */
+  /** Replies with the schedule's entry. */
   schedule: [Named, { isPending: boolean; runKey: string | undefined }];
-  /** `byTime`: a range in the order of their next runs. Release 0.6 ignores it, and sends no `page`. */
+  /**
+   * Replies with entries. `byTime`: a range in the order of their next runs. Release 0.6 ignores `byTime`, and sends no
+   * `page`.
+   */
   schedules: [{ after?: string | undefined; byTime?: Range }, { hasMore: boolean; skewMs: number; page?: RangePage }];
   dedupeHolder: [{ dedupeKey: string }, string];
-  /** `minutes` begins with the latest full one. */
+  /** `minutes` begins with the latest full minute. */
   history: [{ state: "completed" | "failed" }, History & { minutes: number[] }];
   /** The value is the ID of the last event. */
   subscribe: [object, number];
 
   /** Carries a page of an export. With `whyFull`, the remaining jobs did not fit. */
   import: [object, { imported: ImportCounts; whyFull: string | undefined }];
-  /** `unlessRetriedSince`: a version of the job, from a sender whose resends the leader can't recognize. */
+  /**
+   * `unlessRetriedSince`: the version of the job that an older release has seen. The leader can't recognize such a
+   * sender's resends, so this keeps them from retrying twice.
+   */
   retry: [OfJob & { unlessRetriedSince?: number }, boolean];
   remove: [OfJob, boolean];
   pause: [object, never];
@@ -244,7 +261,10 @@ interface Signatures {
   configure: [{ settings?: Record<string, unknown>; labels?: Record<string, string | null> }, { existed: string[] }];
   /** Deletes a page of everything in a paused queue, and resumes it after the last. The value: whether more is left. */
   erase: [{ evenRunning: boolean }, boolean];
-  /** Both carry a job as the template. `ifRun`, `ifPending`: what the caller has read of the next run. */
+  /**
+   * This command and `planRun` carry a job as the template. `ifRun`, `ifPending`: what the caller has read of the next
+   * run.
+   */
   setSchedule: [Named & { timing: Timing }, never];
   planRun: [
     Named & { ifRun: string | undefined; ifPending: boolean; nextAt: number; adapter: unknown; isAdvance: boolean },
@@ -253,7 +273,10 @@ interface Signatures {
   removeSchedule: [Named, boolean];
   releaseDedupeKey: [{ dedupeKey: string; holder?: string }, boolean];
 
-  /** Replies with a view. Without one, the worker is woken when a job can start, unless it must wait for `limitedMs`. */
+  /**
+   * Replies with a job's view. If there is no job, the worker is woken when one can start, unless it must wait for
+   * `limitedMs`.
+   */
   claim: [{ session: string; terms: ClaimTerms }, { limitedMs?: number; isOverCrashLimit?: boolean }];
   /** May carry attributes. `claim`: how the attempt began, if the sender has claimed it. Without a token, any claim ends. */
   finish: [
@@ -265,11 +288,14 @@ interface Signatures {
     never,
   ];
   renew: [OfJob & { token: string; leaseMs: number }, never];
-  /** Ends expired claims. The value names them, and the claims that crashes have ended since the last call. */
+  /** Ends expired claims. The value names their jobs, and those whose claims a crash has ended since the last call. */
   reclaim: [object, string[]];
   /** Carries attributes. */
   annotate: [OfJob, never];
-  /** May carry a line as an attribute, and then drops all but `keep` lines. The value is their number. */
+  /**
+   * May carry a line as an attribute. It then drops all but `keep` lines. The value is the number of lines that are
+   * left.
+   */
   log: [OfJob & { keep?: number | undefined }, number];
   throttle: [{ forMs: number }, boolean];
   /** Carries an event. The value is its ID. */
@@ -277,10 +303,10 @@ interface Signatures {
   trimEvents: [{ keep: number }, number];
 }
 
-/** The name of a command. */
+/** The name of a command. A new one needs a signature above, an entry in {@link lanes}, and a handler. */
 export type CommandName = keyof Signatures;
 
-/** The arguments of a command. */
+/** The JSON arguments of a command, without the records that it carries. */
 export type ArgsOf<Name extends CommandName> = Readonly<Signatures[Name][0]>;
 
 /** Refusals that become a `HearsayError` with this code. */
@@ -300,26 +326,26 @@ export type Refusal =
   | "unattached"
   | "deferred";
 
-/** The result of any command. */
+/** What the leader replies to a command: a value and records, or a refusal. */
 export interface CommandResult<Value = unknown> {
   readonly value?: Value | undefined;
   readonly refusal?: Refusal;
-  /** For people. */
+  /** The message that explains the refusal. */
   readonly reason?: string;
   readonly records?: readonly QueueRecord[] | undefined;
 }
 
-/** The result of one command. */
+/** The result of the command with this name, with the type of its value. */
 export type ResultOf<Name extends CommandName> = CommandResult<Signatures[Name][1]>;
 
-/** A command on its way. */
+/** A command as a lane sends it. */
 export interface Command {
   readonly name: CommandName;
   /** Rises with each command of its sender and lane. */
   readonly number: number;
   readonly args: object;
   readonly records?: readonly QueueRecord[] | undefined;
-  /** Whether a leader may have run it before. */
+  /** Whether a leader may have run the command before. */
   readonly isResent?: boolean;
 }
 
@@ -329,7 +355,7 @@ export interface CommandContext {
   readonly number: number;
   readonly records: readonly QueueRecord[];
   readonly isResent: boolean;
-  /** How large the records of its result may be. */
+  /** The space that the reply has left for the records of this command's result. */
   readonly freeBytes: number;
 }
 
@@ -345,7 +371,8 @@ export type Handlers<Names extends CommandName> = {
  *   subscribed before jobs start again.
  * - `read` waits until the leader knows that it still leads, and that what it has read is confirmed.
  * - `add` and `change` wait until `copies` replicas have the change.
- * - `work` is what running jobs need. It goes on with a full disk or missing copies, because finishing jobs helps then.
+ * - `work` is what running jobs need. It goes on with a full disk or missing copies, so that running jobs can finish
+ *   and free space.
  */
 export type LaneName = "status" | "read" | "add" | "change" | "work";
 

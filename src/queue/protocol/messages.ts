@@ -12,7 +12,7 @@ const versions = { older: 1, latest: 2 } as const;
 /** The version, and the length of the JSON. */
 const prefixBytes = 5;
 
-/** Any message may have records. */
+/** The page of records that any request or reply may have. */
 export interface WithRecords {
   readonly records?: readonly QueueRecord[] | undefined;
 }
@@ -37,10 +37,10 @@ export interface ClockReading {
   readonly claimedNow?: number | undefined;
 }
 
-/** A replica's vote for a leader. */
+/** A replica's vote for a leader, with what the leader needs to merge its copy and to outwait earlier leaders. */
 export interface Vote {
   readonly history: History;
-  /** The leases that it has granted, and that still last. `holder` is empty if that was before a restart. */
+  /** The leases that the replica has granted, and that still last. `holder` is empty for one from before a restart. */
   readonly leases: readonly { readonly holder: string; readonly leftMs: number }[];
 }
 
@@ -49,11 +49,11 @@ type Lacking = InSession & { readonly lacksFrom?: JobKey | undefined };
 type Page = ClockReading & { readonly hasMore: boolean };
 
 interface WorkerState {
-  /** Its concurrency, or 0 if it has stopped. */
+  /** The worker's concurrency, or 0 if it has stopped. */
   readonly slots: number;
-  /** Whether it claims jobs. */
+  /** Whether the worker claims jobs. */
   readonly claims: boolean | undefined;
-  /** Whether it has more to tell of the time before this session. */
+  /** Whether the worker has more attempts and results to report from before this session. */
   readonly hasMore: boolean;
 }
 
@@ -62,8 +62,8 @@ type Nothing = Record<never, never>;
 /** From any process to the leader: each request, and its reply. */
 interface ToLeader {
   /**
-   * The results are those of the first commands, in order. With `mayConfirm`, the sender can be the second copy. The
-   * reply then `awaits`: it holds only once the sender's replica has reached that position.
+   * The results are those of the first commands, in order. With `mayConfirm`, the sender's replica can be the second
+   * copy. The reply may then have `awaits`, and is valid only once that replica has reached this position.
    */
   commands: [
     { lane: LaneName; member: string; commands: readonly Packed<Command>[]; mayConfirm?: boolean | undefined },
@@ -78,7 +78,7 @@ interface ToLeader {
 /** From the leader to a replica. `vote` begins a session, and ends the one before. */
 interface ToReplica {
   vote: [InSession & { term: number }, Vote];
-  /** `skipsVote`: it begins the session itself, because its leader knows no elections. */
+  /** `skipsVote`: this request begins the session, because the leader runs an older release without elections. */
   open: [Lacking & { skipsVote?: boolean }, Page];
   list: [Lacking, Page];
   fetch: [Lacking, Page];
@@ -103,15 +103,15 @@ interface ToWorker {
 /** From the leader to a member that listens. */
 interface ToListener {
   /**
-   * `after`: the ID after which the leader has looked for these events. The reply names the ID after which the next page
-   * must begin, if anybody listens.
+   * `after`: the ID after which the leader has looked for these events. The reply names the ID after which the next
+   * page must begin, unless the member no longer listens.
    */
   events: [InSession & { after?: number | undefined }, { after: number | undefined }];
 }
 
 type Exchanges = ToLeader & ToReplica & ToWorker & ToListener;
 
-/** The name of a request. */
+/** The name of any request between the members of a queue, apart from a {@link StallRequest}. */
 export type Op = keyof Exchanges;
 /** The requests that the leader answers. */
 export type LeaderOp = keyof ToLeader;
@@ -129,16 +129,16 @@ export type Request<Names extends Op = Op> = { [Name in Names]: { readonly op: N
 /** The reply to a request that has succeeded. */
 export type Answer<Name extends Op> = { readonly ok: true } & Readonly<Exchanges[Name][1]> & WithRecords;
 
-/** The sender should try again, with a new session or another leader. */
+/** The reply to a request that has not succeeded. The sender should try again, with a new session or another leader. */
 export interface Refusal {
   readonly ok: false;
-  /** For people. */
+  /** Explains the refusal in the error of a call that times out. */
   readonly reason?: string | undefined;
-  /** Of `commands`: the leader has changed its state, but that change has too few copies so far. */
+  /** For `commands`: the leader has changed its state, but that change has too few copies so far. */
   readonly isApplied?: boolean;
-  /** Of the leader's own `release`: no replica can come, and no job is left to run. */
+  /** For the leader's own `release`: no other replica can join, and no job is left to run. */
   readonly isHopeless?: boolean;
-  /** Of `vote`: the term for which the replica has voted instead. */
+  /** For `vote`: the term for which the replica has voted instead. */
   readonly votedTerm?: number;
 }
 
@@ -184,7 +184,7 @@ export interface StallRequest {
   readonly op: "ping" | "check";
 }
 
-/** Whether a request is about stalls. */
+/** Whether a request goes to the stall detector, and not to one of the process's roles. */
 export function isStallRequest(request: Request | StallRequest): request is StallRequest {
   return request.op === "ping" || request.op === "check";
 }

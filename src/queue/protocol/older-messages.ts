@@ -4,7 +4,7 @@ import type { QueueStatus } from "../types.js";
 import type { ExportCursor, FailedCursor, ImportCounts } from "./commands.js";
 import type { StreamPosition, WithRecords } from "./messages.js";
 
-/** One such request. */
+/** A request of an older release that is a command today. */
 export type OlderRequest = WithRecords &
   (
     | { readonly op: "add"; readonly resent: readonly number[]; readonly isFirstTry: boolean }
@@ -40,12 +40,12 @@ export function isOlderOp(name: string): name is OlderRequest["op"] {
   return olderOps.has(name);
 }
 
-/** They share one reply. */
+/** The reply to any {@link OlderRequest}. Each request uses only some of the fields. */
 export interface OlderReply extends WithRecords {
   readonly ok: boolean;
   readonly isApplied?: boolean | undefined;
   readonly reason?: string | undefined;
-  /** By the job's number: the ID of its duplicate, or empty if it is refused for `outdated` or `reason`. */
+  /** By the job's number: the ID of its duplicate, or empty if the job is refused for `outdated` or `reason`. */
   readonly refused?: Readonly<Record<number, string>>;
   readonly duplicates?: Readonly<Record<number, string>> | undefined;
   readonly outdated?: string | undefined;
@@ -60,7 +60,7 @@ export interface OlderReply extends WithRecords {
   readonly imported?: ImportCounts;
 }
 
-/** For people: why a call is refused under a leader of release 0.5. */
+/** The error message for a call that a leader of release 0.5 does not support. */
 export function whyTooOldForCall(address: string): string {
   return `the replica at ${address} runs release 0.5, which has no keys, listings, retention, schedules, limits, progress or events, and cannot export or import: upgrade all replicas first`;
 }

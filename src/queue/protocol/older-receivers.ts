@@ -7,7 +7,7 @@ import { lanes } from "./commands.js";
 import type { Reply, Request } from "./messages.js";
 import { isOlderOp, type OlderReply, type OlderRequest, whyTooOldForCall } from "./older-messages.js";
 
-/** The process that is asked. */
+/** A process of an older release, and the way to ask it. */
 export interface OlderReceiver {
   readonly format: number;
   readonly address: string;
@@ -15,19 +15,22 @@ export interface OlderReceiver {
   ask(request: Request | OlderRequest): Promise<OlderReply | undefined>;
 }
 
-/** Such a leader remembers no results, so the caller remembers what it has heard of a command. By its arguments. */
+/**
+ * An older leader stores no results, so the caller remembers what earlier replies have said. The key is a command's
+ * arguments.
+ */
 const heard = new WeakMap<object, { version?: number | undefined; isApplied?: boolean | undefined }>();
 
-/** @returns undefined if there is no reply */
+/** Sends a request to an older process, and translates its reply. @returns undefined if there is no reply */
 export async function askOlder(request: Request, to: OlderReceiver): Promise<Reply | undefined> {
-  // Its copy has no history, and it grants no lease.
+  // An older replica does not vote: its copy has no history, and it grants no lease.
   if (request.op === "vote") return { ok: true, history: [], leases: [] };
   if (request.op !== "commands") return (await to.ask(request)) as Reply | undefined;
   const commands = unpack<Command>(request.commands, request.records);
   const first = commands[0]!;
   if (to.format === 1 && (!isOlderOp(first.name) || first.name === "export" || first.name === "import"))
     return answerOf({ refusal: "failed", reason: whyTooOldForCall(to.address) });
-  // It knows no bulks, so the sender must begin again with plain adds.
+  // An older leader knows no bulks, so the sender must begin again with plain adds.
   if (first.name !== "add" && lanes[first.name] === "add") return answerOf({ refusal: "missing" });
   if (isOlderOp(first.name)) return askAlone(first.name, first, request.mayConfirm === true, to);
   const end = commands.findIndex(({ name }) => isOlderOp(name));

@@ -44,7 +44,7 @@ function olderResult(result: ResultRecord): ResultRecord {
   return Object.assign(resultOf(result, { outcome: "returned" }), { error: String(result.delayMs) });
 }
 
-/** The records as an older format says them. What it can't say is left out. */
+/** Translates records into an older format. What that format can't express is left out. */
 export function toOlder(records: readonly QueueRecord[], format: number): QueueRecord[] {
   return records.flatMap((record): QueueRecord | [] => {
     switch (record.type) {
@@ -74,7 +74,7 @@ export function toOlder(records: readonly QueueRecord[], format: number): QueueR
   });
 }
 
-/** What a record of an older format means. */
+/** Translates a record of an older format into today's. */
 export function fromOlder(record: QueueRecord): QueueRecord {
   if (record.type === "result" && record.outcome === "error" && record.error === closedWorkerError)
     return resultOf(record, { outcome: "crashed" });

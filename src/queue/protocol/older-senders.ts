@@ -12,7 +12,7 @@ export async function answerOlder(payload: Buffer, respond: Respond): Promise<Ui
   const request = decodeMessage<Request | OlderRequest>(payload);
   if (request === undefined) return encodeMessage(refusal, 1);
   if (!isOlderOp(request.op)) return encodeMessage(await respond(todaysRequest(request as Request)), 2);
-  // Nothing tells which of the two releases has asked, and either can read the failed jobs in format 1.
+  // The request does not show whether 0.5 or 0.6 has sent it, and both can read the failed jobs in format 1.
   return encodeMessage(await runAsCommand(request as OlderRequest, respond), request.op === "failed" ? 1 : 2);
 }
 
@@ -20,7 +20,7 @@ function todaysRequest(request: Request): Request {
   if (request.op === "open") return { ...request, skipsVote: true };
   if (request.op !== "append") return request;
   const { records = [] } = request;
-  // No history describes what such a leader does to a copy.
+  // An older leader keeps no history, so whatever it appends makes this copy's history untrue.
   return { ...request, isStandby: records[0]?.type === "clear", records: [{ type: "history", spans: [] }, ...records] };
 }
 

@@ -2,21 +2,21 @@
 
 /** What a leader knows of one other replica. */
 export interface Follower {
-  /** The position in the leader's log that it has confirmed. -1 without a complete copy. */
+  /** The position in the leader's log that the replica has confirmed. -1 without a complete copy. */
   readonly position: number;
-  /** Whether it does not drain. */
+  /** False while the replica drains. */
   readonly isStaying: boolean;
 }
 
 /** The followers of a leader. */
 export interface Followers {
   readonly links: readonly Follower[];
-  /** Those whose confirmation counts for a commit. */
+  /** The followers whose confirmation counts for a commit. */
   readonly counted: readonly Follower[];
   readonly neededHealthy: number;
-  /** The one that no job can crash, if the leader needs one. */
+  /** The follower that no job can crash, if the leader needs one. */
   readonly safeFollower: Follower | undefined;
-  /** How many of them must have the jobs in memory for jobs to run. */
+  /** How many followers must have the jobs in memory for jobs to run. */
   readonly neededHolders: number;
 }
 
@@ -33,7 +33,10 @@ const quorums = {
     [neededHealthy, counted],
     all(safeFollower ? [safeFollower] : []),
   ],
-  /** For a replica that leaves. A supervisor may not replace it until it has exited, so it asks only for what exists. */
+  /**
+   * For a replica that leaves. A supervisor may not replace it until it has exited, so no more followers are required
+   * than exist.
+   */
   handedOver({ neededHolders, links }) {
     const staying = links.filter(({ isStaying }) => isStaying);
     return [[Math.min(neededHolders, staying.length), staying]];
@@ -42,7 +45,7 @@ const quorums = {
   everywhere: ({ links }) => [all(links.filter(({ position }) => position >= 0))],
 } satisfies Record<string, (followers: Followers) => Quorum[]>;
 
-/** What a change must be durable for. */
+/** The name of a durability level. Each needs its own quorum of followers. */
 export type Durability = keyof typeof quorums;
 
 /** Whether enough followers have the log up to a position. */

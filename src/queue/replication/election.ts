@@ -9,7 +9,7 @@ import type { Term } from "./term.js";
 /**
  * - `voting`: votes or copies are missing. The candidate only takes the reports of running jobs.
  * - `waiting`: an earlier leader may still hold a lease.
- * - `won`: it stays so until the term ends.
+ * - `won`: the candidate is elected until its term ends.
  */
 export type ElectionState = "voting" | "waiting" | "won";
 
@@ -18,7 +18,7 @@ export interface MergedVote extends Vote {
   readonly member: string;
 }
 
-/** The election of one term. */
+/** Counts a candidate's votes, and then waits until the leases of earlier leaders have ended. */
 export class Election {
   readonly #term: Term;
   readonly #onWon: () => void;
@@ -54,7 +54,10 @@ export class Election {
     this.#cancelWait?.();
   }
 
-  /** It votes for itself only now. A replica that has been alone for a moment would otherwise depose a healthy leader. */
+  /**
+   * The candidate votes for itself only now. A replica that has been alone for a moment would otherwise depose a
+   * healthy leader.
+   */
   #win(): void {
     const { copy, group, number } = this.#term;
     this.#state = "won";

@@ -9,13 +9,15 @@ import type { Merge } from "./merge.js";
 export interface FollowerSnapshot {
   /** The jobs that the follower lacks, completion records and events. They are read lazily, and applied page by page. */
   readonly additions: Iterable<QueueRecord>;
-  /** What takes the place of the follower's own records. It is one group. */
+  /** The records that replace the follower's own states and values. They are one group. */
   readonly replacements: QueueRecord[];
 }
 
 /**
+ * Computes what a follower lacks of the leader's copy.
+ *
  * @param held - the jobs that the follower has
- * @param merge - what is known of them. Undefined if it has been a standby since
+ * @param merge - what the leader has learned of those jobs. Undefined if the follower has been a standby since
  */
 export function followerSnapshot(
   store: Store,
@@ -34,10 +36,11 @@ export function followerSnapshot(
   }
   replacements.push({ type: "resetValues" });
   for (const record of store.values()) replacements.push(record);
-  // Last, because it is true only for a replica that has all jobs.
+  // The horizon comes last, because it is true only for a replica that has all jobs.
   if (!store.isCleared) replacements.push({ type: "horizon", at: store.horizon });
-  // The follower of an emptied leader would pass for a copy, and silence the warning that jobs are missing. So it is
-  // emptied too. That record can't come first, because release 0.6 would then take itself for a standby.
+  // The follower of an emptied leader would pass for a copy, and silence the warning that jobs are missing. So the
+  // follower is emptied too. The `clear` record can't come first, because release 0.6 would then take itself for a
+  // standby.
   const first: QueueRecord[] = store.isCleared ? [store.pause, { type: "clear" }] : [];
   if (!hasCopy && store.history.length > 0 && !merge?.hadHistory)
     first.push({ type: "history", spans: partialHistory });

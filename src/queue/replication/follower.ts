@@ -24,13 +24,13 @@ const ownCopyTimeoutMs = 250;
 
 /** The states of a session, each with the requests that it takes. `vote` begins a new session in any state. */
 const takes = {
-  /** It has voted, and will take no change from an earlier term again. */
+  /** The replica has voted, and will take no change from an earlier term again. */
   voted: ["open"],
-  /** The leader reads its copy. The first `append` says that the leader has merged all of it. */
+  /** The leader reads the replica's copy. The first `append` says that the leader has merged all of it. */
   listing: ["list", "fetch", "append"],
-  /** It gets all changes. */
+  /** The replica gets all changes. */
   following: ["list", "append"],
-  /** It gets only the pause, the settings and the schedules. */
+  /** The replica gets only the pause, the settings and the schedules. */
   standby: ["list", "append"],
 } as const satisfies Record<string, readonly ReplicaOp[]>;
 
@@ -54,13 +54,13 @@ function summaryOf(job: StoredJob): QueueRecord[] {
   return job.state === undefined ? [{ type: "key", producer, seq }, ...changesOf(job)] : changesOf(job);
 }
 
-/** The follower of one replica. */
+/** Answers the leader's requests to a replica, and remembers the leases that they grant. */
 export class Follower {
   readonly #group: Group;
   readonly #copy: LocalCopy;
   readonly #allowance: () => Allowance | undefined;
   #session: Session | undefined;
-  /** When it has last granted a lease, by holder. */
+  /** When this replica has last granted a lease, by holder. */
   readonly #grants = new Map<string, number>();
   /** The last leader that was reported as unable to take over. */
   #reportedLeader: string | undefined;
@@ -75,14 +75,17 @@ export class Follower {
     return this.#session?.state === "following";
   }
 
-  /** The leases that it has granted, and that still last. */
+  /** The leases that this replica has granted, and that still last. */
   leases(): Vote["leases"] {
     const now = this.#monotonicMs;
     for (const [holder, at] of this.#grants) if (at + leaseMs <= now) this.#grants.delete(holder);
     return Array.from(this.#grants, ([holder, at]) => ({ holder, leftMs: Math.ceil(at + leaseMs - now) }));
   }
 
-  /** It has read its file. The process before this one may have granted a lease just before it ended. */
+  /**
+   * Is called once the file is read. The file's last process may have granted a lease just before it ended, so one is
+   * assumed.
+   */
   opened(): void {
     if (this.#copy.store.vote.term > 0) this.#grants.set("", this.#monotonicMs);
   }
@@ -91,7 +94,7 @@ export class Follower {
     this.#session = undefined;
   }
 
-  /** Answers the replica that it takes for the leader. */
+  /** Answers the replica that this process takes for the leader. */
   respond(request: Request<ReplicaOp>): Reply<ReplicaOp> | Promise<Reply<ReplicaOp>> {
     const outdated = whyOutdated(this.#group.leader!);
     if (outdated !== undefined) return this.#refuseLeader(outdated);
@@ -118,7 +121,10 @@ export class Follower {
     this.#session = { name, state: "voted", listing: sourceOf([]), listed: [], merged: 0, staged: [], position: -1 };
   }
 
-  /** The vote is in the file before the leader counts it. After a restart, an earlier leader could otherwise go on. */
+  /**
+   * Votes for a term. The vote is in the file before the leader counts it, or after a restart this replica could follow
+   * an earlier leader again.
+   */
   async #vote({ term, session }: Request<"vote">): Promise<Reply<"vote">> {
     const copy = this.#copy;
     const { vote } = copy.store;
@@ -159,7 +165,10 @@ export class Follower {
     };
   }
 
-  /** The leader fetches jobs in the order of the listing, so it has all before the first that it lacks. */
+  /**
+   * Notes which jobs the leader has. It fetches them in the order of the listing, so it has all before the first that
+   * it lacks.
+   */
   #noteMerged(session: Session, lacksFrom: JobKey): void {
     const { store, holdings } = this.#copy;
     const { some } = holdings.of(this.#group.leader!);
@@ -171,8 +180,8 @@ export class Follower {
     const { now, position = -1, isPartial, isStandby, records = [] } = request;
     const copy = this.#copy;
     const { changes, leader } = this.#group;
-    // A request is never early, so the highest reading is the most accurate one. But until the first job, the
-    // leader may still set its clock back to that of a replica with jobs.
+    // A request takes time to arrive, so the highest reading of the leader's clock is the most accurate one. But until
+    // the first job, the leader may still set its clock back to that of a replica with jobs.
     if (session.state !== "following" || copy.store.isBlank || now > copy.now) copy.setClock(now);
     session.state = isStandby ? "standby" : "following";
     session.listed = [];
@@ -189,7 +198,7 @@ export class Follower {
     return copy.journal === undefined ? confirm(true) : changes.until(copy.flush()).then(confirm);
   }
 
-  /** The leader can't receive what this replica has. That is reported once for each leader. */
+  /** Refuses a leader that can't receive what this replica has, and reports that once for each leader. */
   #refuseLeader(reason: string): Refusal {
     const { queue, hooks, leader } = this.#group;
     if (this.#reportedLeader !== leader!.name) {

@@ -17,7 +17,10 @@ import { holdMs, type Term, type Work } from "./term.js";
 const handoverHoldMs = 20_000;
 /** A new replica counts as ready before its announcement has spread, so the last one waits this long for it. */
 const successorMs = 2_000;
-/** A process that is not shutting down must not wait long for a replica that it does not need. */
+/**
+ * The longest wait of {@link Handover.spread}, whose process is not shutting down, and does not need the other
+ * replicas.
+ */
 const spreadMs = 5_000;
 /** Replicas that are stopped together announce that within this time of each other. */
 const togetherMs = 250;
@@ -28,11 +31,11 @@ const togetherMs = 250;
  * - `staying`: the leader does not drain. A draining replica leads only if all replicas drain, as in the other states.
  * - `saving`: a file has the jobs. None starts, because it could finish when no replica is left to take its result.
  * - `awaiting`: no file has them, and a successor may be about to announce itself.
- * - `stranded`: none has. The jobs run without regard to `copies`, since that is their best chance.
+ * - `stranded`: no successor has come. The jobs run without regard to `copies`, since that is their best chance.
  */
 export type HandoverState = "staying" | "saving" | "awaiting" | "stranded";
 
-/** The handovers of one term. */
+/** Decides when a draining replica may leave, which may be the leader itself. */
 export class Handover {
   readonly #term: Term;
   readonly #replication: Replication;
@@ -67,7 +70,10 @@ export class Handover {
     return this.#replication.links.some((link) => link.isStaying && !link.isSynced);
   }
 
-  /** An empty leader would hold up the queue until it had fetched the backlog. So this one sends it, and keeps serving. */
+  /**
+   * Sends the backlog to the replicas that stay, while this leader keeps serving. An empty leader would hold up the
+   * queue until it had fetched the backlog.
+   */
   async fillSuccessors(): Promise<void> {
     const { changes, group, replica } = this.#term;
     await changes.until(() => !this.hasEmptySuccessors, togetherMs);
@@ -75,11 +81,14 @@ export class Handover {
       !link.isStaying || link.copyPlan !== "hold" || link.isSynced || link.state === "unfit";
     const replication = this.#replication;
     await changes.until(() => replication.links.every(isFilled), replica.waitLeftMs);
-    // The next leader would get the rest no faster by fetching it, and all replicas would list their jobs first.
+    // After half of the timeout, only the next leader is awaited. It would get the rest no faster by fetching it, and
+    // all replicas would list their jobs first.
     await changes.until(() => replication.links.every((link) => link.member !== group.replicas[1] || isFilled(link)));
   }
 
-  /** The leader stays, but may be killed next. Waits until the replicas that hold copies have all its changes. */
+  /**
+   * Waits until the replicas that hold copies have all changes. It is for a leader that stays, but may be killed next.
+   */
   async spread(): Promise<void> {
     const replication = this.#replication;
     const { position } = replication.log;
@@ -98,7 +107,7 @@ export class Handover {
     return reply;
   }
 
-  /** It waits for no worker, because those give their results to this leader. */
+  /** Releases a replica while the leader stays. No worker is awaited, because workers report to the leader. */
   async #releaseToStaying(member: string): Promise<Reply<"release">> {
     const replication = this.#replication;
     const isEmptied = (): boolean => {
@@ -111,7 +120,10 @@ export class Handover {
     return ok ? { ok, isAtRisk: !this.isOnDisk && (replication.isAtRisk || mayAllBeBusy) } : refusal;
   }
 
-  /** Only the leader waits for a new replica, which a supervisor may not start until an old one has exited. */
+  /**
+   * Releases a replica while all replicas drain. Only the leader waits for a new replica, which a supervisor may not
+   * start until an old one has exited.
+   */
   async #releaseToLastLeader(member: string): Promise<Reply<"release">> {
     const isKept = (): boolean => this.isOnDisk || this.#term.replica.state !== "released";
     const ok = await this.#confirm("everywhere", () => this.#isMerged(member) && this.#mayShutDown(isKept()));
@@ -133,7 +145,10 @@ export class Handover {
     return isHopeless && !this.#term.changes.isEnded ? { ok: false, isHopeless } : refusal;
   }
 
-  /** A successor ends this term. Without the wait, the jobs would stay behind in this replica's file. */
+  /**
+   * Waits briefly for a new replica, whose arrival ends this term. Without the wait, the jobs would stay behind in this
+   * replica's file.
+   */
   async #awaitSuccessor(): Promise<void> {
     const { group, changes, replica } = this.#term;
     await changes.until(() => !group.mayGrow, Math.min(successorMs, replica.waitLeftMs));
@@ -141,13 +156,16 @@ export class Handover {
     this.#term.changed();
   }
 
-  /** Whether the leader has all that this replica has, and no longer counts on it. */
+  /** Whether the leader has merged all that a replica has, and knows that the replica drains. */
   #isMerged(member: string): boolean {
     const link = this.#replication.linkTo(member);
     return link?.isReconciled === true && !link.isStaying;
   }
 
-  /** Workers that shut down together with the last replicas have nobody else to give their results to. */
+  /**
+   * Whether the last replicas may leave. They wait for workers that shut down with them, which have no other replica to
+   * report to.
+   */
   #mayShutDown(areJobsKept: boolean): boolean {
     const work = this.#work;
     const { store, dispensableRuns } = this.#term.copy;

@@ -5,15 +5,15 @@ import type { ReplicaMember } from "../group/members.js";
 import type { StoredJob } from "../model/job-index.js";
 import type { Store } from "../model/store.js";
 
-/** What one other replica has. */
+/** Which of this replica's jobs one other replica is known to have. */
 export class Holding {
   member: ReplicaMember;
-  /** Whether it has confirmed that its file has these jobs. */
+  /** Whether the other replica has confirmed that its file has these jobs. */
   isOnDisk = false;
-  /** It has all jobs whose order of arrival is below this. */
+  /** The other replica has all jobs whose order of arrival is below this. */
   readonly below: number = 0;
   readonly #writable: Writable<Holding> = this;
-  /** It also has these, during a merge or a snapshot. */
+  /** The further jobs that the other replica has, during a merge or a snapshot. */
   readonly some = new Set<StoredJob>();
 
   constructor(member: ReplicaMember) {
@@ -24,14 +24,14 @@ export class Holding {
     return job.order < this.below || this.some.has(job);
   }
 
-  /** It has exactly the jobs that arrived before this one. */
+  /** Notes that the other replica has exactly the jobs whose order of arrival is below `order`. */
   setBelow(order: number): void {
     this.#writable.below = order;
     if (this.some.size > 0) this.some.clear();
   }
 }
 
-/** The knowledge of one replica, which outlives its terms and sessions. */
+/** A {@link Holding} for each other replica. They outlive this replica's terms and sessions. */
 export class Holdings {
   readonly #store: Store;
   readonly #dispensable: () => ReadonlySet<StoredJob>;
@@ -70,8 +70,8 @@ export class Holdings {
   }
 
   /**
-   * The jobs that end with this replica. If draining replicas relied on each other, none would report a loss, so the
-   * memory of one that drains counts only if it leads.
+   * The jobs that end with this replica. If draining replicas relied on each other, none would report a loss, so a
+   * draining replica's copy in memory counts only if it leads.
    */
   unsaved(leader: ReplicaMember | undefined): StoredJob[] {
     const keepers = [...this.#holdings.values()].filter(

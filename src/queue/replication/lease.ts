@@ -7,12 +7,15 @@
  */
 import type { Group } from "../group/group.js";
 
-/** A failover may have to wait this long. A leader whose round trips take longer needs one for each read and start. */
+/**
+ * The length of a lease. A failover may have to wait this long. A leader whose round trips take longer needs a round
+ * trip for each read and start.
+ */
 export const leaseMs = 250;
 
 /** The last request that a follower has taken. */
 export interface Grant {
-  /** By `schedule.now`, which also counts the time in which a machine sleeps. */
+  /** When the request was sent, by `schedule.now`, which also counts the time in which a machine sleeps. */
   readonly sentAt: number;
   /** {@link Lease.round} at that time. */
   readonly round: number;
@@ -25,7 +28,9 @@ interface Holder {
   changed(): void;
 }
 
-/** The lease of one term. Nothing renews it while the queue is idle. */
+/**
+ * Tells from the followers' grants whether the leader still leads. Nothing renews the lease while the queue is idle.
+ */
 export class Lease {
   readonly #term: Holder;
   readonly #followers: () => readonly { readonly grant: Grant }[];
@@ -36,7 +41,7 @@ export class Lease {
     this.#followers = followers;
   }
 
-  /** A follower whose last grant has a lower round must be called. */
+  /** Counts the checks that had to ask. A follower whose last grant has a lower round must be called. */
   get round(): number {
     return this.#round;
   }
@@ -47,7 +52,10 @@ export class Lease {
     return this.#hasQuorum(({ sentAt }) => now < sentAt + leaseMs);
   }
 
-  /** A predicate: whether the leader is known to have led now or later. It asks the followers if it has to. */
+  /**
+   * A predicate: whether the leader is known to have led at the time of this call or later. Without a lease, this asks
+   * the followers.
+   */
   check(): () => boolean {
     if (this.isHeld) return () => true;
     const round = ++this.#round;

@@ -9,7 +9,7 @@ import type { Term } from "./term.js";
 /** How long the queue waits for a member that is alive, but makes no progress in reconciling. */
 const reconcileTimeoutMs = 10_000;
 
-/** Unwinds a session. */
+/** Is thrown to end a session, after which the link begins a new one. */
 export class SessionEnded extends Error {
   /** Undefined unless the member has refused a request. */
   readonly refusal: Refusal | undefined;
@@ -20,7 +20,7 @@ export class SessionEnded extends Error {
   }
 }
 
-/** One member, as its leader sees it. */
+/** Runs sessions with one member until it is closed, with a backoff between them. */
 export abstract class Link<Remote extends Member = Member> {
   readonly #writable: Writable<Link<Remote>> = this;
   member: Remote;
@@ -28,8 +28,9 @@ export abstract class Link<Remote extends Member = Member> {
   /** Whether the leader knows all that the member knows. */
   readonly isReconciled: boolean = false;
   /**
-   * Whether the queue waits for that, because the member may know that a job has run. It waits only once: a later
-   * session usually follows a timeout, and a member that computes must not stall the others.
+   * Whether the queue waits until the member is reconciled, because the member may know that a job has run. It waits
+   * only once: a later session usually follows a timeout, and a member with a blocked event loop must not stall the
+   * others.
    */
   readonly isAwaited: boolean = true;
   protected readonly term: Term;
@@ -48,7 +49,7 @@ export abstract class Link<Remote extends Member = Member> {
     this.isGreeted = true;
   }
 
-  /** The queue does not wait for this member at all. Call it before the first session. */
+  /** Keeps the queue from waiting for this member at all. Call it before the first session. */
   exempt(): void {
     this.#writable.isAwaited = false;
   }
@@ -78,7 +79,8 @@ export abstract class Link<Remote extends Member = Member> {
     const reply = await group.call<Name>(this.member, request);
     if (this.#isClosed || reply === undefined) throw new SessionEnded();
     if (!reply.ok) throw new SessionEnded(reply as Refusal);
-    // A replica that votes in each session, and then refuses, makes no progress.
+    // A vote does not count as progress, or a replica that votes in each session and then refuses would be awaited for
+    // ever.
     if (op !== "vote") {
       this.#cancelTimeout?.();
       this.#cancelTimeout = undefined;

@@ -13,12 +13,12 @@ import { Holdings } from "./holdings.js";
 import { mergedJob, recordsOfSummary, summaryOf } from "./merge-job.js";
 import { QueueClock } from "./queue-clock.js";
 
-/** A smaller lead of the clock over its record in the file is not worth a write. */
+/** A smaller rise of the clock's skew is not worth a write to the file. */
 const skewStepMs = 100;
 
 const isEvent = ({ type }: QueueRecord): boolean => type === "event";
 
-/** The copy of one replica. */
+/** Applies records to a replica's store, and queues them for its file. */
 export class LocalCopy {
   readonly store = new Store();
   readonly holdings = new Holdings(this.store, () => this.dispensableRuns);
@@ -65,12 +65,12 @@ export class LocalCopy {
     return this.clock.now;
   }
 
-  /** Whether it has a file that can be written. */
+  /** Whether the replica has a file that can be written. */
   get isOnDisk(): boolean {
     return this.journal !== undefined && this.journal.error === undefined;
   }
 
-  /** Whether it has lost the lock of its file. Another process may then be running the same jobs. */
+  /** Whether the replica has lost the lock of its file. Another process may then be running the same jobs. */
   get isDisplaced(): boolean {
     return this.journal !== undefined && this.journal.lock !== "held";
   }
@@ -84,7 +84,10 @@ export class LocalCopy {
     return nextRunsAfter(this.store, Math.min(this.now, this.#releasedAt));
   }
 
-  /** The rest of a shutdown may take long, and a run that becomes due meanwhile must not fail it after all. */
+  /**
+   * Notes when the last replica was allowed to leave. The rest of a shutdown may take long, and a run that becomes due
+   * meanwhile must not count as lost.
+   */
   noteRelease(at: number): void {
     this.#releasedAt = Math.min(this.#releasedAt, at);
   }
@@ -93,7 +96,8 @@ export class LocalCopy {
   async open(): Promise<void> {
     await this.journal?.open();
     const byMachine = this.#group.schedule.clockMs() + (this.journal?.skewMs ?? 0);
-    // The machine's clock may be behind. That lead is not saved, since the clock may be right at the next start.
+    // The machine's clock may be behind the stored jobs, and the queue's clock then starts at the latest of them. That
+    // difference is not saved, since the machine's clock may be right at the next start.
     this.clock.set(
       this.store
         .jobs()
@@ -127,7 +131,11 @@ export class LocalCopy {
     else this.persist(records.filter((record) => this.store.apply(record)));
   }
 
-  /** Queues a change for the file, which the store has applied. Files have no events. @param bytes - its size, if known */
+  /**
+   * Queues a change that the store has applied for the file, without its events.
+   *
+   * @param bytes - the change's size, if known
+   */
   persist(change: Change, bytes?: number): void {
     if (this.journal === undefined) return;
     if ("type" in change ? change.type !== "event" : !change.some(isEvent)) this.journal.append(change, bytes);
@@ -148,8 +156,9 @@ export class LocalCopy {
   }
 
   /**
-   * Merges by versions, and leaves the rest to the next leader, to which an empty history says that this copy may have
-   * diverged. Either side may be older than the other's completion records.
+   * Merges the store of a replaced replica, or of a retaken file, into this copy by versions. The empty history then
+   * tells the next leader that this copy may have diverged. Either store may have jobs whose completion records the
+   * other has forgotten, and those become doubtful.
    */
   absorb(other: Store): void {
     const { store } = this;
@@ -174,7 +183,10 @@ export class LocalCopy {
     store.apply({ type: "history", spans: [] });
   }
 
-  /** A skew in the file that is too high would start jobs early after a restart, so a lower one is always saved. */
+  /**
+   * Saves the clock's skew. If the file's is too high, jobs would start early after a restart, so a lower one is always
+   * saved.
+   */
   #saveSkew(riseMinMs: number): void {
     const { journal } = this;
     if (journal === undefined || !this.#isOpen) return;

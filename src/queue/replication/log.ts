@@ -17,22 +17,22 @@ import type { StoredJob } from "../model/job-index.js";
 import type { QueueRecord, RemovalRecord } from "../model/records.js";
 import type { Term } from "./term.js";
 
-/** Completion records that are written in one turn of the event loop. */
+/** The limit for the removals that get their completion records in one turn of the event loop. */
 const completionsMax = 16_384;
 
 /** A replica to which the log is sent. */
 export interface LogReader {
-  /** The position that it has confirmed. -1 without a complete copy. */
+  /** The position that the replica has confirmed. -1 without a complete copy. */
   readonly position: number;
   push(change: Change, bytes: number): void;
 }
 
-/** The log of one term. */
+/** Applies a leader's records, passes them to its file and followers, and tracks how far they are confirmed. */
 export class Log {
   readonly #writable: Writable<Log> = this;
   /** The number of records written. */
   readonly position: number = 0;
-  /** It never falls, and never exceeds {@link position}. */
+  /** The position up to which the log is confirmed. It never falls, and never exceeds {@link position}. */
   readonly confirmed: number = 0;
   /** The position of the record that has added this term to the history. Undefined until the leader is elected. */
   readonly begunAt: number | undefined;
@@ -43,7 +43,10 @@ export class Log {
   readonly #onChange: () => void;
   /** Set while a group is being written. */
   #group: QueueRecord[] | undefined;
-  /** The positions that are on their way into the leader's own file, and the last one that has arrived or failed. */
+  /**
+   * The marked positions that are on their way into the leader's own file. `#writtenAt` is the last that has arrived or
+   * failed.
+   */
   readonly #writes = new Queue<{ readonly position: number; readonly isWritten: () => boolean }>();
   #markedAt = 0;
   #writtenAt = 0;
@@ -94,7 +97,10 @@ export class Log {
     }
   }
 
-  /** The leader is elected. From now on, a copy that has its log supersedes those of earlier terms. */
+  /**
+   * Adds this term to the history, once the leader is elected. From now on, a copy that has its log supersedes those of
+   * earlier terms.
+   */
   begin(): void {
     const { copy, group, number } = this.#term;
     if (this.begunAt !== undefined || number <= copy.store.term)
@@ -105,9 +111,9 @@ export class Log {
   }
 
   /**
-   * The record that tells a follower that it has the log up to this position. If the other replicas are enough to
-   * continue without all that have a change, the follower must not wait to learn that it is confirmed: a power loss in
-   * between would have the change discarded.
+   * The record that tells a follower that it has the log up to this position. With 2 × `copies` replicas or more, the
+   * others could continue without any replica that has a change. The record then counts the position as confirmed at
+   * once, or a power loss before the confirmation would have the change discarded.
    */
   markAt(position: number): QueueRecord {
     const { group, settings } = this.#term;
@@ -120,18 +126,21 @@ export class Log {
     const { position } = this;
     if (this.begunAt === undefined || position === this.#markedAt) return;
     this.#markedAt = position;
-    // Without a file, nothing reads it before the next `markConfirmed`.
+    // Without a file, nothing reads the mark before the next `markConfirmed`.
     if (this.#term.copy.journal !== undefined) this.markConfirmed();
     this.#writes.push({ position, isWritten: this.#term.copy.barrier() });
   }
 
-  /** Notes what has been confirmed since, although no record has followed. With one copy, that is all of it. */
+  /**
+   * Notes the confirmed position in the leader's own copy, even if no record has followed. With `copies: 1`, every
+   * marked position is confirmed.
+   */
   markConfirmed(): void {
     if (this.begunAt !== undefined)
       this.#term.copy.apply(this.#markOf(this.#markedAt, this.#term.settings.copies === 1));
   }
 
-  /** Takes in the progress of the file and the followers. */
+  /** Raises {@link confirmed} to what the leader's file and enough followers have. */
   advance(): void {
     while (this.#writes.first?.isWritten()) this.#writtenAt = this.#writes.shift()!.position;
     if (this.#writtenAt > this.confirmed) {
@@ -144,13 +153,16 @@ export class Log {
     }
   }
 
-  /** Gives the confirmed removals their completion records. One covers many, since jobs finish roughly in order. */
+  /**
+   * Gives the confirmed removals their completion records. One record covers many jobs, since jobs finish roughly in
+   * order.
+   */
   completeRemovals(): void {
     const byProducer = new Map<string, number[]>();
     for (let count = 0; count < completionsMax && this.confirmed > 0 && this.#removals.size > 0; count++) {
       if (this.#removals.first!.position > this.confirmed) break;
       const { job, removal } = this.#removals.shift()!;
-      // A merge has discarded it, and the job may have an unconfirmed one by now.
+      // A merge has discarded this removal, and the job may have an unconfirmed one by now.
       if (job.removal !== removal) continue;
       if (!byProducer.has(removal.producer)) byProducer.set(removal.producer, []);
       byProducer.get(removal.producer)!.push(removal.seq);

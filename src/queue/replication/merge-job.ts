@@ -8,7 +8,7 @@ import { isRetriedSince, versionOf, workerOf } from "../model/transitions.js";
 /** What one copy says of a job. */
 export interface JobSummary {
   readonly state: StateRecord | undefined;
-  /** Named ones first, and then the log. */
+  /** The named attributes first, and then the log. */
   readonly attributes: readonly AttributeRecord[];
   readonly removal: RemovalRecord | undefined;
 }
@@ -17,12 +17,15 @@ const noAttributes: readonly AttributeRecord[] = [];
 
 const isLine = ({ name }: AttributeRecord): boolean => name.startsWith(logPrefix);
 
-/** What the own copy says. */
+/** The summary of a job in this replica's copy. */
 export function summaryOf({ state, attributes, removal }: StoredJob): JobSummary {
   return { state, attributes: attributes?.records() ?? noAttributes, removal };
 }
 
-/** Whether two copies agree. Two leaders of release 0.6 can give different states one version. */
+/**
+ * Whether two copies agree on a job. Equal versions are not enough: two leaders of release 0.6 can give different
+ * states one version.
+ */
 export function areSame(one: JobSummary, other: JobSummary): boolean {
   const [a, b] = [one.state, other.state];
   const isSameState =
@@ -42,8 +45,8 @@ export function areSame(one: JobSummary, other: JobSummary): boolean {
 }
 
 /**
- * Whether the end of an attempt counts although its copy has lost. It is a fact, and discarding it would repeat the
- * job. But a later call may have asked for just that, by a retry, a delay or a new payload.
+ * Whether the end of an attempt counts although its copy has lost the merge. The attempt has happened, and discarding
+ * its end would repeat the job. But a later call may have asked for a repetition, by a retry, a delay or a new payload.
  */
 function stands(finished: JobSummary, winner: JobSummary): boolean {
   const endedVersion = winner.state?.extension?.endedVersion ?? 0;
@@ -53,7 +56,10 @@ function stands(finished: JobSummary, winner: JobSummary): boolean {
   );
 }
 
-/** Outdated copies may return with any state of a doubtful job. Only an operator's retry of that doubt lets it run. */
+/**
+ * Whether a doubt overrules the winner of a merge. Outdated copies may return with any state of a doubtful job, so only
+ * a retry that came after the doubt lets the job run.
+ */
 function staysDoubtful({ state }: JobSummary, winner: JobSummary): boolean {
   if (state?.phase !== "doubtful" || winner.state?.phase === "completed" || winner.state?.phase === "doubtful")
     return false;
@@ -61,8 +67,9 @@ function staysDoubtful({ state }: JobSummary, winner: JobSummary): boolean {
 }
 
 /**
- * The copy that supersedes the other wins. Between diverged copies, each record wins by its version. So it does for a
- * running job, because its worker reports to whichever replica it reaches, even to one without enough copies.
+ * Merges two copies of a job. The copy that supersedes the other wins. Between diverged copies, each record wins by its
+ * version. Versions also decide for a running job, because its worker reports to whichever replica it reaches, even to
+ * one without enough copies.
  */
 export function mergedJob(own: JobSummary, other: JobSummary, relation: Relation): JobSummary {
   const isOtherLater = versionOf(other) > versionOf(own);
@@ -95,7 +102,8 @@ export function mergedJob(own: JobSummary, other: JobSummary, relation: Relation
 
 /**
  * What remains of a job that only a superseded copy has. The calls that have changed or removed it were not confirmed
- * either. Their callers have resent them to the next leader, so they would take effect twice. Parking is part of `add`.
+ * either. Their callers have resent them to the next leader, so keeping them would make them take effect twice. A
+ * parked state stays, because it is part of the `add`.
  */
 export function lateJob(summary: JobSummary): JobSummary {
   const state = summary.state?.extension?.dedupeRole === "parked" ? summary.state : undefined;

@@ -38,7 +38,7 @@ function isFurtherRun(record: QueueRecord, other: QueueRecord | undefined): bool
   return record.at === other.at && record.step > other.step && record.value !== "" && other.value !== "";
 }
 
-/** One merge. */
+/** Compares one replica's listing with the leader's copy, and writes the outcome to the log. */
 export class Merge {
   /** The jobs that the leader lacks, in the order of the listing. */
   readonly wanted = new Queue<ListedJob>();
@@ -55,7 +55,7 @@ export class Merge {
   readonly #values: QueueRecord[] = [];
   /** The runs of schedules that only a superseded copy had. */
   readonly #lateRuns: StoredJob[] = [];
-  /** The last job. The next page may have more of its records. */
+  /** The last job of the listing so far. The next page may have more of its records. */
   #open: ListedJob | undefined;
   #horizon = -1;
   #replicaCount = 0;
@@ -79,7 +79,10 @@ export class Merge {
     return this.#replicaCount;
   }
 
-  /** An elected leader has all that was confirmed, so whatever another copy claims, it does not take that one's place. */
+  /**
+   * How the other copy relates to the leader's. An elected leader has all that was confirmed, so a copy that claims to
+   * be ahead of it counts as diverged.
+   */
   get relation(): Relation {
     const relation = relationOf(this.#log.history, this.#history);
     return relation === "ahead" && this.#log.begunAt !== undefined ? "diverged" : relation;
@@ -103,7 +106,7 @@ export class Merge {
     }
   }
 
-  /** @returns false if the leader does not know the job */
+  /** Notes whether the two copies agree on a job. @returns false if the leader does not know the job */
   compare(listed: ListedJob): boolean {
     const { store } = this.#term.copy;
     const job = store.getEvenRemoved(listed);
@@ -164,7 +167,7 @@ export class Merge {
     if (areSame(merged, listed)) this.agreed.set(job, job.revision);
   }
 
-  /** The leader's own copy is the superseded one. */
+  /** Undoes the unconfirmed changes of the jobs that only the leader has, when its own copy is the superseded one. */
   #resetLateJobs(): void {
     const { store } = this.#term.copy;
     for (const job of store.jobsEvenRemoved()) {
@@ -184,7 +187,10 @@ export class Merge {
     for (const change of recordsOfSummary(summary)) this.#term.write(change);
   }
 
-  /** A run that has started is a fact too. Its schedule would otherwise wait for a job that has finished. */
+  /**
+   * Merges the pause, the entries and the results of commands. A schedule's advance counts even from the copy that
+   * loses, or the schedule would wait for a run that has finished.
+   */
   #mergeValues(relation: Relation): void {
     const term = this.#term;
     const { entries } = term.copy.store;
@@ -201,8 +207,9 @@ export class Merge {
   }
 
   /**
-   * Only a superseded copy has this job, so its caller has probably given up or is still resending it. It can't be
-   * dropped on that guess. It counts as an `add` that arrives late, and must not displace a job that is confirmed.
+   * Admits a job that only a superseded copy has. Its caller has probably given up or is still resending it, but the
+   * job can't be dropped on that guess. It counts as an `add` that arrives late, and must not displace a job that is
+   * confirmed.
    */
   #admitLate(job: StoredJob): void {
     const { copy } = this.#term;
@@ -213,14 +220,17 @@ export class Merge {
       return;
     }
     const holders = [index.byKey.all(record.key ?? ""), index.byDedupeKey.all(record.dedupeKey)];
-    // What else its `add` has done, such as opening a window, is discarded. Only a resend can do that again.
+    // The other effects of the job's `add`, such as opening a window, are discarded. Only a resend can repeat them.
     const isIncomplete = Object.values(settingsOf(record).dedupe ?? {}).some(Boolean) && !isFinished(job.state);
     if (!isIncomplete && !holders.some((jobs) => jobs.length > 1 && jobs.includes(job))) return;
     if (stateOf(job) === "completed") this.#term.write(removal(record, copy.now));
     else if (this.#term.write(doubted(job, copy.now))) this.#doubts.duplicates++;
   }
 
-  /** The call that has defined the run's schedule is discarded. A schedule creates the run that it needs itself. */
+  /**
+   * Removes a late run whose definition of the schedule has been discarded. The schedule that stays creates its own
+   * run.
+   */
   #dropIfUnplanned(job: StoredJob): void {
     const { store, now } = this.#term.copy;
     const { record } = job;
@@ -229,13 +239,13 @@ export class Merge {
     if (!isPlanned && !isFinished(job.state)) this.#term.write(removal(record, now));
   }
 
-  /** Its completion record may have expired. Running it and dropping it would both be guesses. */
+  /** Sets aside a job whose completion record may have expired. Running it and dropping it would both be guesses. */
   #quarantine(job: StoredJob): void {
     if (stateOf(job) !== "doubtful" && stateOf(job) !== "completed") this.#doubts.outdated++;
     this.#term.write(quarantined(job, this.#term.copy.now));
   }
 
-  /** Listeners may have passed the ID of an event that another leader has logged meanwhile. So that one is repeated. */
+  /** Logs another leader's event. Listeners may already have passed its ID, and then it is repeated under a new one. */
   #mergeEvent(event: EventRecord): void {
     const term = this.#term;
     const { events } = term.copy.store;

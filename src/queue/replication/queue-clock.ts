@@ -12,7 +12,7 @@ import type { Schedule } from "../../api/scheduling/schedule.js";
 /** Smaller differences between two clocks come from reading one after the other. */
 const stepMinMs = 50;
 
-/** The clock of one replica. */
+/** Follows the peer's clock at an offset, and holds back its forward steps until they are confirmed. */
 export class QueueClock {
   readonly #schedule: Pick<Schedule, "now" | "clockMs" | "runner">;
   readonly #stepped: () => void;
@@ -45,7 +45,7 @@ export class QueueClock {
     this.#offsetMs = offsetMs;
   }
 
-  /** Steps up to now are judged by the replicas that were there before. */
+  /** Notes whether other replicas exist. Any step up to now is still judged by the earlier value. */
   setAlone(isAlone: boolean): void {
     this.#peerNow();
     this.#isAlone = isAlone;

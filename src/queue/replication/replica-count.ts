@@ -4,8 +4,8 @@
  * to continue without it may be running.
  *
  * For that, each copy has the number of the queue's replicas: the most that have answered a leader at one time. The
- * list of members would not do, because it shows a crashed process beside its successor. The number falls only after a
- * leader has released a replica, because a frozen one can't tell what the others did before they left.
+ * list of members would not do, because it shows a crashed process next to its successor. The number falls only after a
+ * leader has released a replica, because a frozen leader can't tell what the others did before they left.
  */
 import type { Lease } from "./lease.js";
 import type { ReplicaLink } from "./replica-link.js";
@@ -14,7 +14,7 @@ import type { Term } from "./term.js";
 /** A replica that restarts is back within this time. Until then, it may turn up on the other side of a partition. */
 const restartMs = 60_000;
 
-/** Keeps that number during one term. */
+/** Raises and lowers the stored number of replicas, for one leader. */
 export class ReplicaCount {
   readonly #term: Term;
   readonly #lease: Lease;
@@ -39,7 +39,10 @@ export class ReplicaCount {
     this.#released.add(member);
   }
 
-  /** Asks the replicas whether they are still there, if another has joined. */
+  /**
+   * Lowers the number after released replicas have gone. If a replica has joined, this asks the others whether they are
+   * still there.
+   */
   linksChanged(before: readonly ReplicaLink[], links: readonly ReplicaLink[]): void {
     const gone = before.filter((link) => !links.includes(link));
     if (gone.length > 0) this.end();
@@ -51,7 +54,7 @@ export class ReplicaCount {
     for (const link of before) link.greeted();
   }
 
-  /** Takes in the replies of the replicas. */
+  /** Updates the number from the replicas' latest replies. */
   advance(links: readonly ReplicaLink[]): void {
     if (this.#lowering?.leads?.()) {
       this.end();
@@ -64,7 +67,7 @@ export class ReplicaCount {
     this.raise(1 + answered);
   }
 
-  /** There have been this many at one time. */
+  /** Notes that `count` replicas have run at one time. */
   raise(count: number): void {
     if (count > this.#stored) this.#set(count);
   }

@@ -2,27 +2,29 @@
 import { broken } from "../../core/invariant.js";
 
 const successors = {
-  /** It reads its file. */
+  /** The replica reads its file. */
   opening: ["joining", "ended"],
-  /** It waits until it knows the other members, because its rank must be above theirs. */
+  /** The replica waits until it knows the other members, because its rank must be above theirs. */
   joining: ["serving", "draining", "displaced", "ended"],
-  /** It is a member that stays. */
+  /** The replica is a member that stays. */
   serving: ["leaving", "draining", "displaced", "ended"],
-  /** It is about to drain, but keeps the lead until its successors have a copy. The others see it as serving. */
+  /**
+   * The replica is about to drain, but keeps the lead until its successors have a copy. The others see it as serving.
+   */
   leaving: ["draining", "displaced", "ended"],
-  /** It has announced that it leaves, and asks the leader whether it may. */
+  /** The replica has announced that it leaves, and asks the leader whether it may. */
   draining: ["released", "displaced", "ended"],
-  /** The jobs no longer depend on it. It keeps serving, and asks again before it ends. */
+  /** The jobs no longer depend on the replica. It keeps serving, and asks again before it ends. */
   released: ["draining", "displaced", "ended"],
-  /** Another process has its file. It is not a member until it has retaken the file. */
+  /** Another process has the replica's file. The replica is not a member until it has retaken the file. */
   displaced: ["joining", "ended"],
   ended: [],
 } as const;
 
-/** The name of a state. */
+/** Where a replica is between reading its file and closing it. */
 export type ReplicaState = keyof typeof successors;
 
-/** @returns the new state. @throws Error if it can't follow the old one, which is a bug */
+/** Checks a change of state. @returns the new state @throws Error if it can't follow the old one, which is a bug */
 export function transition(from: ReplicaState, to: ReplicaState): ReplicaState {
   const allowed: readonly ReplicaState[] = successors[from];
   return allowed.includes(to) ? to : broken(`a replica that is ${from} can become ${to}`);

@@ -20,28 +20,33 @@ import type { Term } from "./term.js";
 
 /** A follower whose backlog exceeds the whole state by this much starts again from a snapshot. */
 const backlogSlackBytes = 524_288 * recordOverheadBytes;
-/** How long a new replica may be waiting for the old ones to leave. */
+/** How long a new replica counts as part of a rollout, in which it waits for the old ones to leave. */
 const newcomerMs = 600_000;
 /** If the next leader takes longer than this for a page, other replicas no longer wait for it. */
 const successorStallMs = 2_000;
 
 /** The states of a session, and those that may follow each. Any state can end the session, or lead to `unfit`. */
 const successors = {
-  /** The leader asks for its vote. */
+  /** The leader asks for the replica's vote. */
   voting: ["merging"],
-  /** The leader reads its copy, and sends it nothing. */
+  /** The leader reads the replica's copy, and sends it nothing. */
   merging: ["copying", "standby"],
-  /** It gets a snapshot, and the changes that were made meanwhile. It keeps its old history until it has both. */
+  /**
+   * The replica gets a snapshot, and the changes that were made meanwhile. It keeps its old history until it has both.
+   */
   copying: ["following", "standby"],
-  /** It has a complete copy. Only in this state does it count toward `copies`. */
+  /** The replica has a complete copy. Only in this state does it count toward `copies`. */
   following: ["standby"],
-  /** Enough others have the jobs. It gets the pause, the settings and the schedules, once they are confirmed. */
+  /**
+   * Enough other replicas have the jobs. This one gets the pause, the settings and the schedules, once they are
+   * confirmed.
+   */
   standby: ["copying"],
-  /** It can't store the queue, because a record is too large or its release too old. */
+  /** The replica can't store the queue, because a record is too large or its release too old. */
   unfit: [],
 } as const;
 
-/** The name of such a state. */
+/** How far the leader's current session with a replica has come. */
 export type LinkState = keyof typeof successors;
 
 /** What a link needs of the leader's replication. */
@@ -60,30 +65,33 @@ export interface LinkOwner {
 
 const keyOf = ({ producer, seq }: JobKey): JobKey => ({ producer, seq });
 
-/** Positions are those of the leader's {@link Log}. */
+/** The leader's view of one other replica. Positions are those of the leader's {@link Log}. */
 export class ReplicaLink extends Link<ReplicaMember> {
   readonly #writable: Writable<ReplicaLink> = this;
-  /** `hold`: it should have a copy. `keep`: only if it has one already. `drop`: enough others have one. */
+  /**
+   * `hold`: the replica should have a copy. `keep`: it is kept up to date only if it has one. `drop`: enough others
+   * have one.
+   */
   copyPlan: "hold" | "keep" | "drop" = "keep";
   readonly state: LinkState = "voting";
-  /** Set from `merging` on. */
+  /** The replica's vote. Set from `merging` on. */
   readonly vote: Vote | undefined;
-  /** The position that it has confirmed. -1 unless it is `following`. */
+  /** The position that the replica has confirmed. -1 unless it is `following`. */
   readonly position: number = -1;
   readonly grant: Grant = { sentAt: Number.NEGATIVE_INFINITY, round: 0 };
-  /** Why it can't write its file. */
+  /** Why the replica can't write its file. */
   readonly fileError: string | undefined;
-  /** What its heap allowed at its last reply. Undefined if it has limits of its own, or runs release 0.6. */
+  /** What the replica's heap allowed at its last reply. Undefined if it has limits of its own, or runs release 0.6. */
   readonly allowance: Allowance | undefined;
-  /** Set while it is `unfit`. */
+  /** Why the replica is `unfit`, while it is. */
   readonly unfitError: string | undefined;
-  /** Whether its store is not blank, as far as the leader has seen. */
+  /** Whether the replica's store is not blank, as far as the leader has seen. */
   readonly hasCopy: boolean = false;
-  /** Whether that was so when it was merged. */
+  /** Whether the replica had a copy when it was merged. */
   readonly broughtCopy: boolean = false;
-  /** What it has yet to be sent. Undefined until it is merged. */
+  /** The changes that have yet to be sent. Undefined until the replica is merged. */
   #backlog: Backlog | undefined;
-  /** What the last {@link flush} has asked it to be told. */
+  /** The position and the confirmed position that the last {@link flush} has asked to send. */
   #flushed = { position: 0, confirmed: 0 };
   /** The position up to which a standby has what it needs. */
   #standbyAt = -1;
@@ -103,7 +111,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
     return !this.member.replica.isDraining;
   }
 
-  /** Whether it has started recently and found jobs stored, as the replicas of a rollout do. */
+  /** Whether the replica has started recently and found jobs stored, as the replicas of a rollout do. */
   get isNewcomer(): boolean {
     return this.#hasJoinedBacklog === true && this.term.copy.now - this.member.replica.rank < newcomerMs;
   }
@@ -112,17 +120,17 @@ export class ReplicaLink extends Link<ReplicaMember> {
     return this.state === "following";
   }
 
-  /** Whether it counts as a copy for `add`. */
+  /** Whether the replica counts as a copy for `add`. */
   get isHealthy(): boolean {
     return this.isSynced && this.fileError === undefined;
   }
 
-  /** Whether its copy outlives its process. */
+  /** Whether the replica's copy outlives its process. */
   get isOnDisk(): boolean {
     return this.isHealthy && this.member.replica.hasFile;
   }
 
-  /** Whether it is being kept up to date, and has yet to get what it needs of the log up to a position. */
+  /** Whether the replica is being kept up to date, and has yet to get what it needs of the log up to a position. */
   lags(position: number): boolean {
     return this.state === "standby" ? this.#standbyAt < position : this.isSynced && this.position < position;
   }
@@ -137,7 +145,11 @@ export class ReplicaLink extends Link<ReplicaMember> {
       this.reset();
   }
 
-  /** @param withConfirmed - whether it must also learn what is confirmed, even if it has all records */
+  /**
+   * Starts to send the queued changes.
+   *
+   * @param withConfirmed - whether the replica must also learn what is confirmed, even if it has all records
+   */
   flush(withConfirmed = false): void {
     const { position, confirmed } = this.#owner.log;
     this.#flushed = { position, confirmed: withConfirmed ? confirmed : this.#flushed.confirmed };
@@ -202,7 +214,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
 
   /**
    * Gets the jobs that the leader lacks. Several replicas usually have the same ones, so they take turns, and each job
-   * is sent once. One that waits is told of the progress, so that it knows what a timeout would lose.
+   * is sent once. A replica that waits is told of the progress, so that it knows which jobs would be lost if its
+   * handover timed out.
    */
   async #fetch(merge: Merge): Promise<void> {
     const { copy, group } = this.term;
@@ -270,7 +283,7 @@ export class ReplicaLink extends Link<ReplicaMember> {
         if (job !== undefined) held.add(job);
       }
     }
-    // The pages may show changes up to here, without the rest of their groups.
+    // The snapshot was read lazily, so its pages may show changes up to this position without the rest of their groups.
     const completeAt = log.position;
     let isOnePage = false;
     for (let records = replacements, sentBelow: number | undefined = arrivals; ; ) {
@@ -305,15 +318,15 @@ export class ReplicaLink extends Link<ReplicaMember> {
     }
   }
 
-  /** @throws SessionEnded if the backlog has overflowed */
+  /** Whether the replica's copy is no longer needed. @throws SessionEnded if the backlog has overflowed */
   #isDropped(backlog: Backlog): boolean {
     if (this.#backlog !== backlog) throw new SessionEnded();
     return this.copyPlan === "drop";
   }
 
   /**
-   * Keeps the replica a standby until its copy is needed. A merge takes a standby's values by their versions, so it must
-   * never get one that may be discarded.
+   * Keeps the replica a standby until its copy is needed. A merge takes a standby's values by their versions, so a
+   * standby gets only confirmed values.
    */
   async #standBy(): Promise<void> {
     const { store } = this.term.copy;
@@ -336,12 +349,12 @@ export class ReplicaLink extends Link<ReplicaMember> {
       const records = backlog.take(Number.POSITIVE_INFINITY);
       if (records.length > 0 && position > log.confirmed) this.#owner.flush();
       await this.until(() => isNeeded() || records.length === 0 || log.confirmed >= position);
-      // Its copy has missed changes meanwhile.
+      // A copy that the replica still has lacks the changes since it became a standby, so it must be merged again.
       if (isNeeded() && (this.hasCopy || this.#backlog !== backlog)) throw new SessionEnded();
       if (isNeeded()) return;
       if (this.hasCopy || needsMark()) {
         isMarked = hasHadJobs();
-        // That warning would be false before the queue's first job, so until then a horizon removes the mark.
+        // Before the queue's first job that warning would be false, so until then a horizon removes the mark.
         if (!isMarked) records.unshift({ type: "horizon", at: -1 });
         records.unshift({ type: "clear" });
         this.#holding.setBelow(0);
@@ -360,7 +373,10 @@ export class ReplicaLink extends Link<ReplicaMember> {
     return last === undefined ? this.#holding.below : store.get(last)!.order + 1;
   }
 
-  /** A timeout spares one whole copy, but not two halves. So a leader that leaves fills the next leader first. */
+  /**
+   * Holds this snapshot back while a leaving leader fills the next leader. If the handover times out, one whole copy
+   * saves the jobs, but two half copies do not.
+   */
   async #yieldToSuccessor(): Promise<void> {
     const { group, replica, changes } = this.term;
     const successorOf = (): ReplicaLink | undefined =>
@@ -373,7 +389,10 @@ export class ReplicaLink extends Link<ReplicaMember> {
     }
   }
 
-  /** Sending a record that the replica can't take would break the connection. So it is no copy until that one is gone. */
+  /**
+   * Keeps the replica `unfit` until the cause is gone. Sending it a record that is too large would break the
+   * connection.
+   */
   async #waitOut(reason: string, isGone: () => boolean): Promise<never> {
     const { group } = this.term;
     this.reset();
@@ -392,7 +411,8 @@ export class ReplicaLink extends Link<ReplicaMember> {
     records: readonly QueueRecord[],
     { position, isStandby }: Pick<Body<"append">, "position" | "isStandby">,
   ): Promise<void> {
-    // A page of a caller's jobs grows by their events. Half of a message is free for that, which saves a round trip.
+    // A page of a caller's jobs grows by their events. Half of a message is free, so a larger page fits, which saves a
+    // round trip.
     const maxBytes = 1.5 * this.term.group.pageBytes;
     const source = sourceOf(records);
     do {

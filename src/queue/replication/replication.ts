@@ -13,12 +13,12 @@ import { ReplicaCount } from "./replica-count.js";
 import { type LinkOwner, ReplicaLink } from "./replica-link.js";
 import type { Term } from "./term.js";
 
-/** What nobody waits for is batched for this long: completions, and everything for the spare copy. */
+/** Changes that no caller waits for are batched for this long: completions, and everything for the spare copy. */
 const lazyFlushMs = 50;
 /** Replicas that start together have all joined after this time. */
 const holdersAwaitedMs = 10_000;
 
-/** The followers and standbys of a leader. */
+/** Keeps a link to each other replica, and runs the election, the log and the lease of one term. */
 export class Replication implements Followers, LinkOwner {
   readonly #writable: Writable<Replication> = this;
   /** In order of preference. */
@@ -31,7 +31,7 @@ export class Replication implements Followers, LinkOwner {
   /** The position of the last call on which a start may depend. */
   #calledAt = 0;
   readonly #term: Term;
-  /** The position after the last merge. A copy may be dropped only when others have all that came from it. */
+  /** The position after the last merge. A replica's copy may be dropped only when others have all that came from it. */
   #mergedAt = 0;
   #hasMergedCopy = false;
   #isMergeWritten = (): boolean => false;
@@ -50,7 +50,7 @@ export class Replication implements Followers, LinkOwner {
     this.replicaCount = new ReplicaCount(term, this.lease);
     this.#election = new Election(term, () => {
       this.log.begin();
-      // What it has merged may contain calls that no leader has confirmed.
+      // The merged copies may contain calls that no leader has confirmed, and no job may start because of those.
       this.noteCall();
       this.flush(this.links);
     });
@@ -72,7 +72,10 @@ export class Replication implements Followers, LinkOwner {
     return this.#count((link) => link.state !== "unfit") < this.neededHolders;
   }
 
-  /** Whether too few other replicas exist to continue the queue without it, and those that it sees have voted for it. */
+  /**
+   * Whether too few other replicas exist to continue the queue without this leader, and those that it sees have voted
+   * for it.
+   */
   get isOnlySide(): boolean {
     return !this.replicaCount.allowsOtherSide && this.links.every((link) => link.state !== "voting");
   }
@@ -82,14 +85,18 @@ export class Replication implements Followers, LinkOwner {
     return Math.max(0, this.neededHealthy - this.#count((link) => link.isHealthy));
   }
 
-  /** Whether it is elected, and enough replicas have the jobs in memory. A full disk must not stop the workers, which free it. */
+  /**
+   * Whether the leader is elected, and enough replicas have the jobs in memory. Files don't count here, because a full
+   * disk must not stop the workers, which free it.
+   */
   get isReplicated(): boolean {
     return this.#term.isStranded || (this.isElected && this.#count((link) => link.isSynced) >= this.neededHolders);
   }
 
   /**
-   * The follower that lets a leader without a file run jobs: no job can destroy its copy. Every commit includes it.
-   * A leader can have jobs from before its election or that follower's `work`, and then an idle worker serves too.
+   * The follower whose copy no job can destroy, which lets a leader without a file run jobs. Every commit includes it.
+   * The leader may have jobs from before its election, or from before that follower called `work`. Then a follower with
+   * an idle worker serves too.
    */
   get safeFollower(): ReplicaLink | undefined {
     const term = this.#term;
@@ -107,7 +114,7 @@ export class Replication implements Followers, LinkOwner {
     );
   }
 
-  /** The name of the replica that gets no jobs, so that those which crash their workers can't destroy every copy. */
+  /** The name of the replica that gets no jobs, so that jobs which crash their workers can't destroy every copy. */
   get reserved(): string | undefined {
     if (!this.#needsReserve) return undefined;
     const safeFollower = this.safeFollower;
@@ -115,7 +122,7 @@ export class Replication implements Followers, LinkOwner {
     return safeFollower.isOnDisk ? undefined : safeFollower.member.name;
   }
 
-  /** Whether the reserved replica still has jobs from before. */
+  /** Whether the reserved replica still runs jobs from before it was reserved. */
   get isAtRisk(): boolean {
     const { reserved } = this;
     return reserved !== undefined && this.#term.isBusy(reserved);
@@ -167,7 +174,10 @@ export class Replication implements Followers, LinkOwner {
     if (store.history !== history) this.#writable.adoptions++;
   }
 
-  /** Takes in the progress of the file and the other replicas. */
+  /**
+   * Updates the election, the confirmed position and the plan for copies, after the file or a replica has made
+   * progress.
+   */
   advance(): void {
     if (this.#election.state === "voting" && this.isReconciled)
       this.#election.count(
@@ -181,8 +191,9 @@ export class Replication implements Followers, LinkOwner {
   }
 
   /**
-   * `copies` followers hold the jobs, which makes one spare. So does the next leader, for a quick failover, and so do up
-   * to `copies` newcomers, because all older replicas may be about to leave together.
+   * Decides which replicas hold copies. `copies` followers do, which with the leader makes one spare. So does the next
+   * leader, for a quick failover, and so do up to `copies` newcomers, because all older replicas may be about to leave
+   * together.
    */
   planCopies(): void {
     const { settings, group } = this.#term;
@@ -218,19 +229,22 @@ export class Replication implements Followers, LinkOwner {
     return () => isWritten() && hasQuorum(durability, position, this);
   }
 
-  /** A call has changed something that may let a job start, or change how it runs. */
+  /** Notes that a call has changed something that may let a job start, or change how it runs. */
   noteCall(): void {
     this.#calledAt = this.log.position;
   }
 
-  /** A predicate: whether what the leader has read just now is true. It may never be so while copies are missing. */
+  /**
+   * A predicate: whether what the leader has read just now is confirmed, and it still leads. That may never be so while
+   * copies are missing.
+   */
   mayAnswer(): () => boolean {
     return this.#confirmation(this.log.position);
   }
 
   /**
-   * The same for the jobs that it has just started. A start needs no copy, because workers tell the next leader of it.
-   * But a job must not run because of a call that may still be discarded.
+   * Like {@link mayAnswer}, for the jobs that the leader has just started. A start needs no copy, because workers
+   * report it to the next leader. But a job must not run because of a call that may still be discarded.
    */
   mayStart(): () => boolean {
     return this.#confirmation(this.#calledAt);
@@ -270,7 +284,7 @@ export class Replication implements Followers, LinkOwner {
     if (this.#term.settings.copies !== 2 || this.neededHealthy !== 1) return undefined;
     const follower = this.counted.find(({ member }) => member.id === id);
     if ((this.safeFollower ?? follower) !== follower) return undefined;
-    // One that has everything gets no further request, and a snapshot tells it no position.
+    // A follower that has everything gets no further request, and might wait for the position in vain.
     return follower !== undefined && follower.position < this.log.position ? follower : undefined;
   }
 
@@ -286,7 +300,7 @@ export class Replication implements Followers, LinkOwner {
     return isWritten && this.#term.copy.journal?.error === undefined ? awaits : undefined;
   }
 
-  /** For people: why a change can't be committed. */
+  /** Why a change can't be committed, for the error of a call that times out. */
   get whyUnready(): string {
     const { fileError, links } = this;
     return fileError ?? links.find((link) => link.unfitError)?.unfitError ?? "its replicas are still synchronizing";
@@ -304,7 +318,7 @@ export class Replication implements Followers, LinkOwner {
 
   /**
    * A replica that returns from a stall may begin the next one at once, and would hold up the queue each time. An
-   * elected leader need not wait for it, because it has every confirmed change.
+   * elected leader need not wait for that replica, because the leader has every confirmed change.
    */
   #newLink(member: ReplicaMember): ReplicaLink {
     const link = new ReplicaLink(this.#term, member, this);
@@ -319,8 +333,8 @@ export class Replication implements Followers, LinkOwner {
   }
 
   /**
-   * The followers also learn what is confirmed, even if no record follows. If they later return to a queue that has
-   * continued without all of them, their last changes would otherwise be discarded.
+   * Flushes after a short delay. The followers also learn what is confirmed, even if no record follows. If they later
+   * return to a queue that has continued without all of them, their last changes would otherwise be discarded.
    */
   #flushSoon(): void {
     this.#cancelFlush ??= this.#term.group.schedule.after(lazyFlushMs, () => {
@@ -353,7 +367,10 @@ export class Replication implements Followers, LinkOwner {
       .filter((link, index) => index < needed || (link.isStaying && link.copyPlan === "hold"));
   }
 
-  /** After a power loss, standbys may return first. Their queue would look healthy and empty. */
+  /**
+   * Warns if an emptied leader finds no replica with a copy. After a power loss, standbys may return first, and their
+   * queue would look healthy and empty.
+   */
   async #reportIfStillEmpty(): Promise<void> {
     const { changes, copy, group, settings } = this.#term;
     await changes.until(() => false, holdersAwaitedMs);
@@ -367,9 +384,9 @@ export class Replication implements Followers, LinkOwner {
   }
 
   /**
-   * The file of a replica that leaves may return when its jobs have long been finished and forgotten. So it is emptied
-   * once `copies` replicas that stay have all its jobs in their own files. If the queue has never had a job, the file
-   * stays as it is, or its replica would later warn of jobs that it has left to others.
+   * Whether the file of a leaving replica should be emptied. That file may return when its jobs have long been finished
+   * and forgotten. So it is emptied once `copies` replicas that stay have all its jobs in their own files. If the queue
+   * has never had a job, the file stays as it is, or its replica would later warn of jobs that it has left to others.
    */
   #isFileObsolete({ member, position, isReconciled }: ReplicaLink): boolean {
     const { copy, replica, settings } = this.#term;

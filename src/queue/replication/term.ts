@@ -20,7 +20,7 @@ export type Totals = { -readonly [Name in keyof QueueTotals]: number } & {
 
 /** What a handover must know about the workers. */
 export interface Work {
-  /** Whether all replicas and workers have told what they know. */
+  /** Whether all replicas and workers have reported what they know. */
   readonly isReconciled: boolean;
   /** Whether a worker that shuts down still has jobs. The last replica is the only one that can take their results. */
   readonly awaitsResults: boolean;
@@ -33,12 +33,17 @@ export interface Work {
 /** What a term must know about its own replica. */
 export interface OwnReplica {
   readonly state: ReplicaState;
-  /** How long it can still wait for something that only makes its handover better: until half of its timeout. */
+  /**
+   * How long the replica can still wait for something that only makes its handover safer: until half of its timeout.
+   */
   readonly waitLeftMs: number;
   readonly follower: Follower;
-  /** What its heap allows now. Undefined if it has limits of its own. Reading it also tells the other queues what it takes. */
+  /**
+   * What the replica's heap allows now. Undefined if it has limits of its own. Reading this also updates the
+   * `HeapShare`.
+   */
   readonly allowance: Allowance | undefined;
-  /** A replica has voted for a term that is at least as high. That ends this one, and begins a higher one. */
+  /** Ends this term and begins a higher one, because a replica has voted for a term that is at least as high. */
   outranked(votedTerm: number): void;
 }
 
@@ -54,11 +59,11 @@ export interface Term {
    * `copies`, since that is their best chance.
    */
   readonly isStranded: boolean;
-  /** Whether it is elected and has enough followers, or is stranded. */
+  /** Whether the leader is elected and has enough followers, or is stranded. */
   readonly isReplicated: boolean;
-  /** The term that it asks the other replicas to vote for. */
+  /** The term that the leader asks the other replicas to vote for. */
   readonly number: number;
-  /** It ends with the term. */
+  /** Notified after each {@link changed}. It ends with the term. */
   readonly changes: Condition;
   /** Applies a record, and queues it for the file and the followers. @returns false if it is outdated */
   write(record: QueueRecord): boolean;
@@ -68,6 +73,6 @@ export interface Term {
   isBusy(member: string): boolean;
   /** Soon starts the jobs that can start, and notifies {@link changes}. */
   changed(): void;
-  /** Like {@link changed}, after a member has told what it did under other leaders. */
+  /** Like {@link changed}, after a member has reported what it did under other leaders. */
   merged(): void;
 }

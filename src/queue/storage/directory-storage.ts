@@ -15,12 +15,15 @@ import { type Interest, needsReplicas, type QueueFacts, type StoragePolicy, Stor
 
 /** A process that has run for this long is not a script. */
 const settledMs = 5_000;
-/** The holder may be stalled, or have another secret. After this time, a listing has the queues that are known. */
+/**
+ * How long `listQueues` waits for the holder, which may be stalled or have another secret. It then lists the queues
+ * that are known.
+ */
 const openMaxMs = 30_000;
-/** In the global registry, like the open queues. */
+/** The symbol is global, because a process may load several copies of this module. */
 const storageKey = Symbol.for("hearsay.queues.directory");
 
-/** The directory of one peer. */
+/** Decides which queues a peer's data directory stores, and with which options. */
 export class DirectoryStorage implements StoragePolicy {
   readonly #peer: Peer;
   readonly #hooks: ExtensionHooks;
@@ -43,7 +46,7 @@ export class DirectoryStorage implements StoragePolicy {
     return Reflect.get(peer, storageKey);
   }
 
-  /** Makes a peer take part in holding its directory, unless it does already. */
+  /** Makes a peer take part in holding its directory. A second call does nothing. */
   static start(peer: Peer, hooks: ExtensionHooks, folder: QueueFolder): void {
     if (!(storageKey in peer))
       Object.defineProperty(peer, storageKey, { value: new DirectoryStorage(peer, hooks, folder) });
@@ -140,8 +143,9 @@ export class DirectoryStorage implements StoragePolicy {
   }
 
   /**
-   * The process that has asked for an option may only be restarting, so a raised limit stays, and so does the number of
-   * copies among several machines. Any other option ends with its process, or one script could block the application.
+   * Merges the options that processes ask for. The process that has asked for an option may only be restarting, so a
+   * raised limit stays, and so does the number of copies among several machines. Any other option ends with its
+   * process, or one script could block the application.
    */
   optionsOf({ requests, options: before }: QueueFacts): ReplicaOptions {
     const local = mergedOptions(requests.filter((request) => this.#isLocal(request)));
@@ -168,8 +172,9 @@ export class DirectoryStorage implements StoragePolicy {
   }
 
   /**
-   * Calls go to a killed holder until their process has declared it dead. One that had no link to it, as the holder's
-   * successor under a supervisor, would take seconds to find out. So each process checks a holder that was replaced.
+   * Calls go to a killed holder until their process has declared it dead. A process that had no link to the holder,
+   * such as its successor under a supervisor, would take seconds to find out. So each process checks a holder that was
+   * replaced.
    */
   #checkReplacedHolders(): void {
     const { processes } = this.#requests;
@@ -192,8 +197,9 @@ export class DirectoryStorage implements StoragePolicy {
   }
 
   /**
-   * The directory stays a copy if another of its processes stays. And processes of the directory take the files when
-   * they need them, so only those elsewhere have reason to wait for the last holder.
+   * Whether a leaving holder must hand its jobs over. The directory stays a copy if another of its processes stays. And
+   * the directory's processes take the files when they need them, so only processes elsewhere have reason to wait for
+   * the last holder.
    */
   #needsHandover(): boolean {
     const siblings = this.#siblings();
@@ -202,7 +208,7 @@ export class DirectoryStorage implements StoragePolicy {
     return present.some(({ isSelf, id }) => !isSelf && !siblings.some((sibling) => sibling.id === id));
   }
 
-  /** The holder's log may be the one that nobody reads. */
+  /** Repeats the holder's errors in each process that uses the queue, because the holder's log may go unread. */
   #passErrorsOn(queues: ReadonlySet<string>): void {
     if (this.#holder.state === "holding" || this.#holder.state === "failing") return;
     for (const queue of this.#reported.keys()) if (this.errorOf(queue) === undefined) this.#reported.delete(queue);

@@ -26,7 +26,7 @@ export function storeForFactory(
   const context = { peer, hooks, requests: Requests.of(peer, hooks), folder, isBullmq: true };
   const queues = new StoredQueues(context, new FactoryPolicy(peer, options, folder !== undefined));
   queues.start();
-  // A replica that begins to drain leaves a place, and says so only to the members of its queue.
+  // A replica that begins to drain frees a place for a volunteer, and announces that only in its queue's presence list.
   const changed = new Set<string>();
   const reviewSoon = hooks.schedule.once(() => {
     const names = [...changed];
@@ -82,14 +82,17 @@ class FactoryPolicy implements StoragePolicy {
     const others = requests.filter((one) => one.id !== id && one.stored);
     const first = options.copies === undefined ? (others[0] ?? this.#options) : options;
     const { copies = 2, maxJobs, maxBytes } = others.find(({ isVolunteer }) => !isVolunteer) ?? first;
-    // Replicas that no factory of this release runs tell only their number of copies.
+    // A replica that no factory of this release runs publishes no options. Only its `copies` is known, from its
+    // announcement.
     const unlisted = this.#replicasOf(name).find(
       (one) => one.id !== id && !others.some((other) => other.id === one.id && other.isBullmq),
     );
     return { copies: unlisted?.replica.copies ?? copies, maxJobs, maxBytes, adoptFrom: this.#options.adoptFrom };
   }
 
-  /** The application may keep the files of native queues next to them. */
+  /**
+   * Only BullMQ's files are opened, because the application may keep the files of native queues in the same directory.
+   */
   opensFileOf(queue: string): boolean {
     return isBullmqName(queue);
   }

@@ -19,14 +19,17 @@ const precedenceMs = 250;
 const pauseMinMs = 5_000;
 
 /**
- * - `starting`: it has not read the lock yet, or is about to take it.
+ * - `starting`: the process has not read the lock yet, or is about to take it.
  * - `waiting`: another process holds the files, or this one has opted out.
- * - `holding`: this one does.
+ * - `holding`: this process holds the files.
  * - `failing`: the lock can't be used.
  */
 export type HolderState = "starting" | "waiting" | "holding" | "failing";
 
-/** Lower is better: a long-running process without workers, one with workers, what may be a script, one that leaves. */
+/**
+ * How well a process suits as the holder. Lower is better: a long-running process without workers, one with workers,
+ * what may be a script, and one that leaves.
+ */
 function rankOf({ hasWorked, isSettled, isLeaving }: ProcessTraits): number {
   if (isLeaving) return 3;
   return isSettled ? Number(hasWorked) : 2;
@@ -50,7 +53,7 @@ export interface HolderParts {
 export class Holder {
   readonly #writable: Writable<Holder> = this;
   readonly state: HolderState = "starting";
-  /** Why it is `failing`. */
+  /** Why the state is `failing`. */
   readonly failure: string | undefined;
   /** See `ProcessTraits.replaced`. */
   readonly replaced: string | undefined;
@@ -59,10 +62,13 @@ export class Holder {
   readonly #parts: HolderParts;
   /** The lock as this process has taken it. Set until its files are closed. */
   #held: DirectoryLock | undefined;
-  /** The last lock that it has read, apart from those of a deleted directory whose holder has yet to return. */
+  /**
+   * The last lock that this process has read. The new lock of a deleted directory does not count while the earlier
+   * holder may still take it back.
+   */
   #known: DirectoryLock | undefined;
   #checks = 0;
-  /** `DataDirectory.restores` when it has last made sure of its lock. */
+  /** The value of `DataDirectory.restores` when this process last checked its lock. */
   #restores = 0;
 
   constructor(parts: HolderParts) {
@@ -98,7 +104,8 @@ export class Holder {
     for (let repeats = 0; !this.changes.isEnded; ) {
       try {
         const lock = directory.readLock();
-        // A connection can also end because this process has too many open files.
+        // The same holder twice in a row means a backoff, because a connection to it can also fail when this process
+        // has too many open files.
         repeats = lock.holder === before ? repeats + 1 : 0;
         before = lock.holder;
         if (!this.#awaitsRestore(lock)) this.#known = lock;
@@ -129,13 +136,14 @@ export class Holder {
   async #abstain(lock: DirectoryLock): Promise<void> {
     const checks = this.#checks;
     this.#enter("waiting");
-    // A request for the lock may still be answered, and the next check finds that.
+    // This process may have asked for the lock earlier, and may still get it. The next check finds that.
     await this.changes.until(() => this.#parts.isWilling() || (lock.holder !== undefined && checks !== this.#checks));
   }
 
   /**
-   * A deleted directory has a free lock and no files, so whoever took it would serve empty queues. The jobs are in the
-   * memory of the earlier holder. So the lock is left to that one for as long as gossip shows its replicas.
+   * Whether a lock must be left to the earlier holder. A deleted directory has a free lock and no files, so whoever
+   * took it would serve empty queues. The jobs are in the memory of the earlier holder. So the lock is left to that
+   * holder for as long as gossip shows its replicas.
    */
   #awaitsRestore(lock: DirectoryLock): boolean {
     const { requests, directory } = this.#parts;
@@ -164,7 +172,11 @@ export class Holder {
     requests.setTraits(traits());
   }
 
-  /** Waits while another process holds the lock. @returns true if that has ended or stalls, false if the lock may have changed */
+  /**
+   * Waits while another process holds the lock.
+   *
+   * @returns true if that process has ended or stalls, false if the lock may have changed
+   */
   async #outlasts(holder: string): Promise<boolean> {
     const { directory, hooks } = this.#parts;
     const maxPauseMs = directory.maxPauseMsOf(holder);
@@ -206,8 +218,9 @@ export class Holder {
   }
 
   /**
-   * Gossip can't tell a stalled holder from one that this process merely can't reach, and two such processes would take
-   * the lock from each other for ever. So the holder must also fail to answer through the directory.
+   * Checks whether the holder answers. Gossip can't tell a stalled holder from one that this process merely can't
+   * reach, and two such processes would take the lock from each other for ever. So the holder must also fail to answer
+   * through the directory.
    */
   #probe(holder: string, timeoutMs: number, onEnd: (hasAnswered: boolean) => void): () => void {
     const { directory, hooks } = this.#parts;
@@ -228,7 +241,7 @@ export class Holder {
     const { directory, queues, isWilling } = this.#parts;
     this.#held = lock;
     this.#restores = this.#parts.directory.restores;
-    // The lock that it had asked for may come when it is already leaving.
+    // The lock that this process asked for may arrive when it is already leaving.
     if (!isWilling()) return this.#unlock(undefined);
     queues.start();
     this.#enter("holding");
@@ -248,8 +261,9 @@ export class Holder {
   }
 
   /**
-   * If another process has taken the lock, the files are the truth, and the copy in memory is outdated. If the directory
-   * was deleted, that copy is the only one. So the lock is then taken back, even from a process that has started since.
+   * Whether this process is still the holder. If another process has taken the lock, the files are the truth, and the
+   * copy in memory is outdated. If the directory was deleted, that copy is the only one. So the lock is then taken
+   * back, even from a process that has started since.
    */
   #keepsLock(): boolean {
     const { directory } = this.#parts;
@@ -286,7 +300,10 @@ export class Holder {
     }
   }
 
-  /** The rest of a close may wait for a stalled peer, so the lock is passed on as soon as the files are closed. */
+  /**
+   * Closes the files and frees the lock. The rest of a close may wait for a stalled peer, so the lock does not wait for
+   * it.
+   */
   async #close(): Promise<void> {
     this.changes.end();
     if (this.#held === undefined) return;

@@ -18,7 +18,7 @@ const listName = "\u0001hearsay/storage";
 const publishersMax = 1_000;
 const processKey = "process";
 const queueKeyPrefix = "queue/";
-/** In the global registry, like the open queues. */
+/** The symbol is global, because a process may load several copies of this module. */
 const requestsKey = Symbol.for("hearsay.queues.requests");
 
 /** The options of a replica that a process can ask another one for. */
@@ -26,38 +26,43 @@ export type ReplicaOptions = Pick<QueueOptions, "copies" | "maxJobs" | "maxBytes
 
 /** What a process says about one queue. */
 export interface QueueRequest extends ReplicaOptions {
-  /** `wanted`: it has the queue open. `declined`: the same, but its data directory need not store it. */
+  /**
+   * `wanted`: the process has the queue open. `declined`: it has the queue open, but its data directory need not store
+   * it.
+   */
   readonly use?: "wanted" | "declined" | undefined;
   readonly isBullmq?: boolean | undefined;
-  /** Set if the process stores the queue by itself. `erased`: it has been obliterated, and is still empty. */
+  /** Set if the process stores the queue by itself. `erased`: the queue has been obliterated, and is still empty. */
   readonly stored?: "serving" | "erased" | undefined;
-  /** Whether a factory stores it only because other processes use it. */
+  /** Whether a factory stores the queue only because other processes use it. */
   readonly isVolunteer?: boolean | undefined;
-  /** Why it can't store the queue. */
+  /** Why the process can't store the queue. */
   readonly error?: string | undefined;
 }
 
 /** What a process with a data directory says about itself. */
 export interface ProcessTraits {
-  /** It stays set, so that the files don't move back and forth. */
+  /** Whether the process has ever had a worker. It stays set, so that the files don't move back and forth. */
   readonly hasWorked: boolean;
-  /** Whether it has run for longer than a script does. */
+  /** Whether the process has run for longer than a script does. */
   readonly isSettled: boolean;
-  /** Whether it drains, or stores nothing. */
+  /** Whether the process drains, or stores nothing. */
   readonly isLeaving: boolean;
-  /** The process from which it has last taken the lock, because that had ended or stalled. */
+  /** The holder from which the process has last taken the lock, because that holder had ended or stalled. */
   readonly replaced?: string | undefined;
 }
 
 /** Who has published a value: the id of its peer, and its name in a data directory. */
 export type Published<Value> = Value & { readonly id: string; readonly process: string };
 
-/** The names of BullMQ's queues have a prefix. A native handle may open them too. */
+/** Whether a queue's name has a prefix, as those of BullMQ's queues do. A native handle may open such a queue too. */
 export function isBullmqName(queue: string): boolean {
   return queue.includes(":");
 }
 
-/** The largest of each limit, because the smaller one would refuse jobs that a process has allowed for. */
+/**
+ * Takes the largest of each limit, because a smaller one would refuse jobs that one of the processes expects to fit.
+ */
 export function mergedOptions(all: readonly ReplicaOptions[]): ReplicaOptions {
   const largest = (name: "copies" | "maxJobs" | "maxBytes"): number | undefined =>
     Math.max(0, ...all.map((options) => options[name] ?? 0)) || undefined;
@@ -205,7 +210,7 @@ export class Requests {
       for (const key of this.#unpublished) this.#publish(key);
       this.#failures = 0;
     } catch {
-      // Full shared maps refuse the entry. The queues' own entries report that.
+      // Full shared maps refuse the entry. The queues' own announcements are refused too, and report the error.
       this.#hooks.schedule.after(repeatDelayMs(this.#failures++), this.#refreshSoon);
     }
     const changed = this.#changed;

@@ -12,7 +12,9 @@ import { checkName, type ReplicaSettings, replicaSettingsOf, sharedLimitsOf } fr
 import type { Replica } from "../replica.js";
 import type { ReplicaOptions, Requests } from "./requests.js";
 
-/** A file that can't be opened may be large, and stays so until somebody repairs it. */
+/**
+ * The backoff after a file could not be opened. The file may be large, and stays unusable until an operator repairs it.
+ */
 const retryFirstMs = 1_000;
 const retryMaxMs = 10_000;
 
@@ -28,7 +30,10 @@ export interface StorageContext {
   readonly needsHandover?: () => boolean;
 }
 
-/** One such queue. Its steps run one after the other, so a file is never opened while it is being closed. */
+/**
+ * Starts and stops the replica of one queue. Its steps run one after the other, so a file is never opened while it is
+ * being closed.
+ */
 export class StoredQueue {
   readonly name: string;
   /** See `QueueFacts.isOwn`. */
@@ -59,7 +64,7 @@ export class StoredQueue {
 
   /**
    * Whether the application has used the queue through this factory. The replica is then as binding as one of
-   * `openQueue`. Any other gives way to a handle or factory that wants the queue or the file.
+   * `openQueue`. Any other replica gives way to a handle or factory that wants the queue or the file.
    */
   get isAskedFor(): boolean {
     return this.#isAskedFor;
@@ -79,7 +84,7 @@ export class StoredQueue {
     return this.#failure?.retryAt;
   }
 
-  /** Whether it was obliterated, and has got nothing since. */
+  /** Whether the queue was obliterated, and has got no job, setting or schedule since. */
   get isErased(): boolean {
     const store = this.replica?.copy.store;
     if (store === undefined || store.size > 0 || store.pause.isPaused) return false;
@@ -99,7 +104,7 @@ export class StoredQueue {
   /**
    * Starts the replica, or gives it other options. It does nothing if a handle of this peer has a replica of its own.
    *
-   * @param isAsked - whether the application waits for it. It then gets the error, which is otherwise reported
+   * @param isAsked - whether the application waits for it. The caller then gets the error, which is otherwise reported
    * @throws HearsayError as a rejection, if `isAsked`: see `openQueue`
    */
   start(options: ReplicaOptions, isAsked: boolean): Promise<void> {
@@ -130,12 +135,12 @@ export class StoredQueue {
     return this.#step(async () => await this.replica?.closed);
   }
 
-  /** Tells the other processes how it is doing. */
+  /** Tells the other processes whether this one stores the queue, or why it can't. */
   publish(): void {
     const { requests, isBullmq } = this.#context;
     const stored = this.#running && (this.isErased ? "erased" : "serving");
     const error = this.#failure?.message;
-    // The replica of a factory has no handle, whose request would have its options.
+    // A factory's replica has no handle whose request would carry its options, so they are published here.
     const ofFactory = isBullmq && { ...this.#options, isBullmq, isVolunteer: !this.isOwn || undefined };
     requests.set(this.name, this, stored || error ? { ...ofFactory, stored, error } : undefined);
   }
@@ -167,7 +172,8 @@ export class StoredQueue {
     try {
       const mayTake = this.#isAskedFor && endpoint.onReplicaTaken !== undefined;
       if (endpoint.hasReplica && !mayTake) return await endpoint.release();
-      // It is kept between tries, because only repeated looks show that a lock of another host was abandoned.
+      // The file object is kept between tries, because only repeated checks show that a lock of another host was
+      // abandoned.
       const file = this.#unopened ?? folder?.fileOf(this.name);
       this.#unopened = file;
       file?.setSpare?.(this.#context.isBullmq && !this.#isAskedFor);

@@ -4,16 +4,16 @@ import type { Replica } from "../replica.js";
 import type { Published, QueueRequest, ReplicaOptions } from "./requests.js";
 import { type StorageContext, StoredQueue } from "./stored-queue.js";
 
-/** The other replicas get the last changes, and see what this one has published, well within this time. */
+/** Within this time, the other replicas get the last changes, and see what this process has published. */
 const settleMs = 1_000;
-/** As for a drain. */
+/** The same as the default timeout of a drain. */
 const handoverTimeoutMs = 25_000;
 
 /** What a policy knows of one queue. */
 export interface QueueFacts {
   readonly name: string;
   readonly requests: readonly Published<QueueRequest>[];
-  /** Whether the application of this process has asked for it, or it had a file at the start. */
+  /** Whether the application of this process has asked for the queue, or the queue had a file at the start. */
   readonly isOwn: boolean;
   /** The options that its replica has now, or had last. */
   readonly options: ReplicaOptions;
@@ -30,12 +30,18 @@ export interface StoragePolicy {
   opensFileOf(queue: string): boolean;
 }
 
-/** Whether a request needs replicas. Those of an obliterated queue must not keep each other running. */
+/**
+ * Whether a request needs replicas. The replicas of an obliterated queue must not keep each other running, so theirs do
+ * not.
+ */
 export function needsReplicas({ use, stored }: QueueRequest): boolean {
   return use !== undefined || stored === "serving";
 }
 
-/** It runs from {@link start} to {@link stop}, and may then be started again. */
+/**
+ * Starts and stops replicas as its policy says. It runs from {@link start} to {@link stop}, and may then be started
+ * again.
+ */
 export class StoredQueues {
   readonly #context: StorageContext;
   readonly #policy: StoragePolicy;
@@ -61,7 +67,7 @@ export class StoredQueues {
     context.hooks.onClose(() => this.close());
   }
 
-  /** Something has changed that the policy reads for these queues. */
+  /** Asks the policy about these queues again, because something that it reads has changed. */
   changed(queues: Iterable<string>): void {
     this.#review(queues);
     this.#reviewLater();
@@ -108,7 +114,7 @@ export class StoredQueues {
     if (queue.replica !== undefined) this.#kept.add(name);
   }
 
-  /** Notices files that were deleted, which an idle replica would not. */
+  /** Checks whether files were deleted, which an idle replica would not notice. */
   checkFiles(): void {
     for (const { replica } of this.#queues.values()) replica?.copy.journal?.checkFile();
   }
@@ -125,7 +131,7 @@ export class StoredQueues {
     await Promise.all([...this.#queues.values()].map((queue) => queue.stop()));
   }
 
-  /** The peer closes, and its endpoints end the replicas. Resolves when their files are closed. */
+  /** Resolves when the files are closed. It is for the end of the peer, whose endpoints end the replicas. */
   async close(): Promise<void> {
     this.#isRunning = false;
     await Promise.all([...this.#queues.values()].map((queue) => queue.whenClosed()));
@@ -195,8 +201,8 @@ export class StoredQueues {
   }
 
   /**
-   * The file records that the jobs are gone. A replica that has missed that would bring them back, so the files stay
-   * until all replicas have said that they know.
+   * Deletes the file of an obliterated queue. The file records that the jobs are gone, and a replica that has missed
+   * that would bring them back. So the files stay until all replicas have published that they know.
    */
   async #dropErased(queue: StoredQueue, asked: readonly QueueRequest[]): Promise<void> {
     const { requests } = this.#context;
@@ -212,8 +218,8 @@ export class StoredQueues {
   }
 
   /**
-   * Peers of release 0.6 publish no requests, and still need a factory's replica. Any peer without one may be such, and
-   * one that has just ended may be restarting.
+   * Peers of release 0.6 publish no requests, and still need a factory's replica. Any peer without a request may be one
+   * of them, and a peer that has just ended may be restarting.
    */
   get #mayHaveSilentClients(): boolean {
     const { peer, requests } = this.#context;

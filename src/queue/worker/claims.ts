@@ -16,7 +16,7 @@ import type { ClaimTerms, CommandResult, Destination, Refusal, ResultOf } from "
 
 /** What claims need of their worker. */
 export interface ClaimHost {
-  /** The name of its session with the leader. */
+  /** The name of the worker's session with the leader. */
   session(): string | undefined;
   restartSession(): void;
   /** {@link Claims.isActive} has changed. */
@@ -36,7 +36,7 @@ export interface Grant {
 
 interface Claim {
   readonly id: string;
-  /** Its token and its job's name. */
+  /** The claim's token and its job's name, by which `finish` finds it. */
   readonly handle: string;
   readonly state: StateRecord;
   readonly claimer: object;
@@ -45,7 +45,7 @@ interface Claim {
 
 const handleOf = (token: string | undefined, name: string): string => `${token} ${name}`;
 
-/** The claims of one process on one queue. */
+/** Asks the leader for jobs, and tracks this process's open claims on one queue. */
 export class Claims {
   /** Notified with each wake-up. */
   readonly changes: Condition;
@@ -75,7 +75,7 @@ export class Claims {
     return this.#byId.size;
   }
 
-  /** How often the leader has said that a job may be there. */
+  /** How often the leader has said that a job may be waiting. */
   get wakeUps(): number {
     return this.#wakeUps;
   }
@@ -115,7 +115,10 @@ export class Claims {
     return {};
   }
 
-  /** The claimer pauses until its next claim. The leader must know, or it may reserve the only replica that works. */
+  /**
+   * Notes that a claimer pauses until its next claim. The leader must know, or it may reserve the only replica that
+   * works.
+   */
   rest(claimer: object): void {
     if (this.#claimers.delete(claimer) && !this.isActive) this.#host.announce();
   }
@@ -157,7 +160,10 @@ export class Claims {
     });
   }
 
-  /** The claimer asks for no more jobs. Its claims stay open, since whoever has their tokens may still finish them. */
+  /**
+   * Notes that a claimer asks for no more jobs. Its claims stay open, since whoever has their tokens may still finish
+   * them.
+   */
   close(claimer: object): void {
     this.#closed.add(claimer);
     this.rest(claimer);
@@ -165,7 +171,7 @@ export class Claims {
     this.changes.notify();
   }
 
-  /** The process shuts down, so nothing is claimed from now on. */
+  /** Ends all claiming, because the process shuts down. */
   stop(): void {
     const wasActive = this.isActive;
     this.#isStopped = true;
@@ -191,15 +197,15 @@ export class Claims {
     if (claim !== undefined) this.#giveUp(claim, true);
   }
 
-  /** The leader has ended the claim that began with this version. */
+  /** Forgets the claim that began with this version, because the leader has ended it. */
   revoke(id: string, version: number): void {
     const claim = this.#byId.get(id);
     if (claim?.state.version === version) this.#forget(claim);
   }
 
-  /** @returns undefined if it must ask again */
+  /** Sends one `claim`. @returns undefined if the claimer must ask again */
   #ask(claimer: object, session: string, terms: ClaimTerms): Promise<Grant | undefined> {
-    // A wake-up can overtake the reply.
+    // The count is read before the request, because a wake-up can overtake the reply.
     const emptyAt = this.#wakeUps;
     return new Promise((resolve, reject) => {
       const onResult = (result: ResultOf<"claim">): void => {
@@ -238,7 +244,7 @@ export class Claims {
     return {};
   }
 
-  /** A drain must not wait for jobs on which nobody works. */
+  /** Hands back the jobs of closed claimers during a drain, which must not wait for jobs that no handler runs. */
   #handBackAbandoned(): void {
     if (!this.#isStopped || !this.#group.hooks.hasDrainBegun) return;
     for (const claim of [...this.#byId.values()]) if (this.#closed.has(claim.claimer)) this.#giveUp(claim, true);

@@ -10,7 +10,11 @@ import { badOption, delayOf } from "../options.js";
 import { whyTooOldForCall } from "../protocol/older-messages.js";
 import type { JobActions } from "./jobs.js";
 
-/** A value as JSON. Responders return `json(value)`, so that means the same here. @throws HearsayError */
+/**
+ * Converts a result or a progress to JSON. A value from `json()` is accepted too, as from a responder.
+ *
+ * @throws HearsayError
+ */
 export function jsonOf(what: "result" | "progress", value: unknown, maxBytes: number): string {
   let text: string | undefined;
   let cause: unknown;
@@ -26,14 +30,17 @@ export function jsonOf(what: "result" | "progress", value: unknown, maxBytes: nu
   return text;
 }
 
-/** Handlers seldom await progress or a log line, and an unhandled rejection would end their process. */
+/**
+ * Marks a call's rejection as handled. Handlers seldom await progress or a log line, and an unhandled rejection would
+ * end their process.
+ */
 function optional(call: () => Promise<unknown>): Promise<void> {
   const promise = (async () => void (await call()))();
   void Promise.allSettled([promise]);
   return promise;
 }
 
-/** The actions of one worker. */
+/** Implements `progress`, `log` and `postpone` for the jobs of one worker. */
 export function jobActions(group: Group, client: Client, postpone: JobActions["postpone"]): JobActions {
   return {
     progress: (job, value) =>
@@ -52,7 +59,7 @@ export function jobActions(group: Group, client: Client, postpone: JobActions["p
       }),
     postpone(job, delayMs) {
       const { leader, queue } = group;
-      // It would ignore the delay, and start the job again at once.
+      // A leader of release 0.5 would ignore the delay, and start the job again at once.
       if (leader !== undefined && formatOf(leader) === 1)
         throw errorOf(queue, { refusal: "failed", reason: whyTooOldForCall(leader.address) });
       postpone(job, delayOf({ delayMs }));

@@ -9,12 +9,12 @@ import type { DataDirectory } from "../../api/data-directory.js";
 import type { Schedule } from "../../api/scheduling/schedule.js";
 import { Queue } from "../../core/collections/queue.js";
 
-/** After a shorter handler, even ten turns are over soon enough. */
+/** A shorter handler needs no break: even if one runs before each of ten turns, a write finishes soon enough. */
 const longHandlerMs = 50;
 /** A break lasts for this share of the handler's time, within which an idle member can send its next request. */
 const breakShare = 0.05;
 const breakMaxMs = 10;
-/** It goes on while a file is being written, up to this share. */
+/** A break is extended while a file is being written, up to this share of the handler's time. */
 const writeShare = 0.25;
 
 /** A replica in the same process. */
@@ -22,7 +22,7 @@ export interface LocalReplica {
   readonly isWriting: boolean;
 }
 
-/** The starter of one peer. */
+/** Starts handlers one at a time, with a break after each long one if the peer has a replica. */
 export class JobStarter {
   readonly #schedule: Schedule;
   readonly #replicas: () => readonly LocalReplica[];

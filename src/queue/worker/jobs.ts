@@ -26,7 +26,7 @@ export interface JobActions {
   postpone(job: RunningJob, delayMs: number): void;
 }
 
-/** One attempt at a job. */
+/** The job that a handler gets. Each attempt has its own. */
 export class RunningJob extends ReceivedMessage implements Job {
   readonly attempt: number;
   readonly key: string | undefined;
@@ -53,7 +53,7 @@ export class RunningJob extends ReceivedMessage implements Job {
     return this.#id;
   }
 
-  /** Made on demand: that takes longer than the rest of a small job. */
+  /** The controller is created on demand, because that takes longer than the rest of a small job. */
   get signal(): AbortSignal {
     this.#controller ??= new AbortController();
     return this.#controller.signal;
@@ -77,12 +77,12 @@ export class RunningJob extends ReceivedMessage implements Job {
   }
 }
 
-/** BullMQ takes any value for a name, such as the number of an enum. */
+/** A job's label as a string. BullMQ accepts any value as a job's name, such as the number of an enum. */
 function nameIn(label: unknown): string | undefined {
   return typeof label === "string" ? label : JSON.stringify(label ?? undefined);
 }
 
-/** An entry of the dead-letter list. */
+/** A failed or doubtful job, as `Queue.failed` yields it. */
 export class DeadLetter<Value> extends WithPayload<Value> implements FailedJob<Value> {
   readonly id: string;
   readonly name: string | undefined;
@@ -138,7 +138,7 @@ export class JobSnapshot<Value> extends WithPayload<Value> implements JobInfo<Va
 
   /**
    * @param skewMs - how far the queue's clock is ahead of the leader's machine's
-   * @param startedAt - of an assigned attempt, on the queue's clock
+   * @param startedAt - the start of an assigned attempt, on the queue's clock
    */
   constructor({ record, state, attributes }: JobView, listState: JobListState, skewMs: number, startedAt?: number) {
     super();

@@ -33,14 +33,14 @@ import { messageOf, stackOf } from "./thrown.js";
 const leaderlessMs = 5_000;
 /** How long a worker that closes waits for the leader to take its last results. */
 const lastReportMs = 1_000;
-/** A message names this many jobs. */
+/** The limit for the job IDs in a message about unsaved results. */
 const namedJobsMax = 5;
 
 interface Attempt {
   readonly job: RunningJob;
   readonly record: JobRecord;
   readonly state: StateRecord;
-  /** On the queue's clock. */
+  /** When the attempt started, on the queue's clock. */
   readonly startedAt: number;
   cancelTimeout: (() => void) | undefined;
   /** Set if the handler has asked to run again after this delay. */
@@ -50,14 +50,14 @@ interface Attempt {
 interface Session {
   readonly name: string;
   readonly unsent: Queue<ResultRecord>;
-  /** Whether the leader is still reading what was there at the session's start. */
+  /** Whether the leader is still reading the attempts and results from before the session. */
   isAttaching: boolean;
   /** Whether a reply is about to take the results along. */
   isReplying: boolean;
   isReporting: boolean;
 }
 
-/** The worker of one queue in one process. */
+/** Runs the jobs that the leader assigns to this process, and keeps each result until the leader has replicated it. */
 export class Worker {
   readonly claims: Claims;
   readonly #actions: JobActions;
@@ -66,7 +66,7 @@ export class Worker {
   readonly #attempts = new Map<string, Attempt>();
   /** Results that the leader has not confirmed as replicated, by job id. */
   readonly #results = new Map<string, ResultRecord>();
-  /** Those of them that have reached no leader yet. */
+  /** The results that have reached no leader yet. */
   readonly #unreported = new Set<ResultRecord>();
   #active: { readonly handler: JobHandler; readonly slots: number } | undefined;
   #session: Session | undefined;
@@ -102,7 +102,7 @@ export class Worker {
     return this.#attempts.size + this.claims.size;
   }
 
-  /** @returns a function that stops it */
+  /** Begins to take jobs. @returns a function that stops taking them */
   start(handler: JobHandler, slots: number): () => void {
     if (this.#active !== undefined) {
       throw new HearsayError(
@@ -142,8 +142,8 @@ export class Worker {
 
   /**
    * Aborts the running jobs. A handler may return early when its signal fires, so what it does from now on is ignored.
-   * Only a graceful stop hands them back. Programs close their peer after a fatal error, and a job that causes one
-   * each time would otherwise never fail.
+   * Only a graceful stop hands the jobs back. Any other counts as a crash. Programs close their peer after a fatal
+   * error, and a job that causes one each time would otherwise never fail.
    */
   abort({ isGraceful } = { isGraceful: true }): void {
     const error = closedError();
@@ -154,7 +154,7 @@ export class Worker {
     }
   }
 
-  /** Whether it has jobs or results of which the leader must be told before it goes. */
+  /** Whether the worker has jobs or results that it must report to the leader before it ends. */
   get hasOpenWork(): boolean {
     return this.running > 0 || this.#unreported.size > 0;
   }
@@ -165,14 +165,15 @@ export class Worker {
     this.stop();
     this.abort({ isGraceful });
     const session = this.#session;
-    // The loop of reports needs time to pass, which a test network may not allow during a close.
+    // `#report` waits for a turn of the event loop, which a test network may not allow during a close. A local leader
+    // is called directly.
     if (session !== undefined && group.leader?.name === group.self)
       while (session.unsent.size > 0 && (await this.#reportPage(session)));
     const isOver = (): boolean => !this.hasOpenWork || group.leader === undefined || group.changes.isEnded;
     await group.schedule.runner.settle(isOver, lastReportMs);
   }
 
-  /** At the end of the queue. @throws HearsayError `storage` if finished attempts have reached no leader */
+  /** Is called when the queue ends. @throws HearsayError `storage` if finished attempts have reached no leader */
   reportUnsaved(): void {
     const { queue, hooks, schedule } = this.#group;
     const jobIds = [...this.#unreported]
@@ -203,7 +204,7 @@ export class Worker {
     if (records.length > 0) {
       session.isReplying = true;
       this.#take(records, now, now - schedule.clockMs());
-      // Quick jobs need no message of their own for their results.
+      // Waiting for a moment lets the results of quick jobs travel in this reply, instead of a message of their own.
       await this.#starter.started();
       if (this.running > 0) await schedule.runner.nextTurn();
       session.isReplying = false;
@@ -309,7 +310,10 @@ export class Worker {
     }
   }
 
-  /** The work is done, so a result that can't be stored must not make the job run again. */
+  /**
+   * The handler's value as JSON. The work is done, so a value that can't be stored is reported and dropped, and the job
+   * does not run again.
+   */
   #resultOf({ job, record }: Attempt, value: unknown): string {
     const { hooks, jobMaxBytes } = this.#group;
     try {

@@ -1,10 +1,10 @@
 /** What a leader keeps in memory between two pages of one call. */
 import type { Schedule } from "../../../api/scheduling/schedule.js";
 
-/** The caller may have died, and nothing would tell. So its value is dropped after this time without a request. */
+/** The leader can't tell whether a caller has died. So a value is dropped after this time without a request. */
 const unusedMs = 30_000;
 
-/** Such values by name. */
+/** Values by name, each of which expires unless the call's next page takes it. */
 export class BetweenPages<Value> {
   readonly #schedule: Schedule;
   readonly #onExpiry: ((value: Value) => void) | undefined;
@@ -24,7 +24,7 @@ export class BetweenPages<Value> {
     this.#kept.set(name, { value, cancelExpiry });
   }
 
-  /** Returns a value, and no longer keeps it. */
+  /** Removes a value and returns it. Undefined if it has expired, or if another leader had it. */
   take(name: string): Value | undefined {
     const kept = this.#kept.get(name);
     kept?.cancelExpiry();

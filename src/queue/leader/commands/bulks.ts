@@ -23,7 +23,7 @@ interface Staged {
 
 type Duplicates = BulkVerdicts["duplicates"];
 
-/** The bulks of one term. */
+/** Collects the pages of each sender's bulk, and pages through the duplicates of the reply. */
 export class Bulks {
   readonly handlers: Handlers<"stage" | "addBulk" | "bulkVerdicts"> = {
     stage: (page, context) => this.#stage(page, context),
@@ -62,7 +62,7 @@ export class Bulks {
     this.#duplicates.end();
   }
 
-  /** Each page is checked, so that bulks which can't fit never fill the heap. */
+  /** Collects one page. The capacity is checked at each page, so that a bulk which can't fit never fills the heap. */
   #stage(
     { bulk: number, from, least, isInDoubt }: BulkPage,
     { member, records }: CommandContext,
@@ -78,7 +78,7 @@ export class Bulks {
     }
     const fits = (demand: Footprint = bulk.demand): boolean =>
       demand.jobs === 0 || capacity.fits(addTo({ ...this.demand }, demand));
-    // As for a resent job, `busy` would promise that the jobs will not run.
+    // `busy` guarantees that the jobs will not run, so a bulk that an earlier leader may have added is never refused.
     if (!isInDoubt && !(fits() && fits(least)))
       return { refusal: "busy", reason: `no job of the bulk was added, because ${capacity.whyFull}` };
     this.#staged.keep(member, bulk);
@@ -98,7 +98,7 @@ export class Bulks {
     for (let bytes = 0; to < duplicates.length && bytes < pageBytes / 2; to++)
       bytes += duplicateBytes + nameBytes(duplicates[to]![1]);
     const hasMore = to < duplicates.length;
-    // The executor keeps the first page for a resend. Any other may be asked for again.
+    // The executor keeps the first page for a resend. Any later page may be asked for again, so the list stays.
     if (hasMore || from > 0) this.#duplicates.keep(name, duplicates);
     return to === 0 ? {} : { value: { duplicates: duplicates.slice(from, to), hasMore } };
   }

@@ -8,12 +8,18 @@ import { holdMs, type Term } from "../../replication/term.js";
 import type { Scheduler } from "../scheduler.js";
 import type { Executor } from "./executor.js";
 
-/** A partition may follow a call at once, so its reply waits this long for the replicas that it does not need. */
+/**
+ * How long a reply waits for the replicas that its call does not need. A partition may follow the call at once, and a
+ * standby must then have the new pause or settings.
+ */
 const standbysMs = leaseMs;
 
 type Batch = Request<"commands">;
 
-/** Whether a batch only adds jobs that no key can make duplicates. The last page of a bulk does not show that. */
+/**
+ * Whether a batch only adds jobs that have no key, and so can't be duplicates. The last page of a bulk says nothing of
+ * its earlier pages.
+ */
 function addsPlainJobs({ lane, commands, records = [] }: Batch): boolean {
   return (
     lane === "add" &&
@@ -28,7 +34,7 @@ function mayBeRepeated({ name, args }: Batch["commands"][number]): boolean {
   return name === "claim" || name === "renew" || name === "reclaim";
 }
 
-/** The requests of one term. */
+/** Holds each batch until the leader is ready for it, and each reply until the batch's changes are durable. */
 export class CommandRequests {
   readonly #term: Term;
   readonly #executor: Executor;
@@ -65,7 +71,8 @@ export class CommandRequests {
     const { group } = this.#term;
     const replication = this.#replication;
     const { state, isOnDisk } = this.#handover;
-    // Another process can wait for the next replica. This one's handlers must finish, and its drain reports the loss.
+    // No file has the jobs, and all replicas drain. Another process can wait for the next replica. The handlers of this
+    // process must finish, so their jobs are accepted, and its drain reports the loss.
     const addsJobs = batch.lane === "add" || batch.commands.some(({ name }) => name === "import");
     if (addsJobs && state !== "staying" && !isOnDisk && from !== group.leader!.id)
       return { ok: false, reason: "all its replicas are shutting down" };
@@ -79,7 +86,7 @@ export class CommandRequests {
     const { answer, isApplied } = this.#run(batch);
     if (!addsPlainJobs(batch)) replication.noteCall();
     const isForStandbys = replication.log.forStandbysAt > forStandbysAt;
-    // So the start of a new job shares its write.
+    // New jobs start before the commit, so that a job and its start share one write.
     this.#scheduler.run();
     const follower = batch.mayConfirm ? replication.soleFollower(from) : undefined;
     const awaits = follower && (await replication.commitWith(follower));
@@ -120,7 +127,7 @@ export class CommandRequests {
 
   #run(batch: Batch): { answer: Answer<"commands">; isApplied: boolean; hasStartedJob: boolean } {
     const { log } = this.#replication;
-    // The timer for due jobs may be late, and commands must see the present.
+    // The timer for due jobs may be late, and a command must see a job that is due as waiting.
     if (batch.lane !== "add" && batch.lane !== "status") this.#scheduler.run();
     const { position } = log;
     const { hasStartedJob, ...results } = this.#executor.run(batch);

@@ -16,15 +16,15 @@ export interface BatchResults extends Pick<Answer<"commands">, "results" | "reco
 
 type StoredResults = Record<number, CommandResult>;
 
-/** These can run again, like reads. A worker never resends a claim. */
+/** Commands that are safe to run twice, like reads, so their results are not stored. A worker never resends a claim. */
 const repeatable: ReadonlySet<CommandName> = new Set(["claim", "renew", "stage", "bulkVerdicts"]);
 
-/** Whether the result of a command is kept. */
+/** Whether a command's result is stored, so that a resend returns it instead of running again. */
 function isRemembered(name: CommandName): boolean {
   return lanes[name] !== "read" && lanes[name] !== "status" && !repeatable.has(name);
 }
 
-/** The executor of one term. */
+/** Calls the handler of each command, unless the store has its result from an earlier try. */
 export class Executor {
   readonly #term: Term;
   readonly #log: Log;
@@ -55,12 +55,12 @@ export class Executor {
     for (const command of unpack<Command>(commands, page)) {
       const { name, number } = command;
       const remembers = isRemembered(name);
-      // The result of a change can take a page, and it can't be dropped once the command has run.
+      // A change stops the batch earlier than a read: its result can take a page, and can't be dropped once it has run.
       if (bytes > group.pageBytes / (remembers ? 2 : 1)) break;
       let result: CommandResult | undefined;
       if (remembers && known !== undefined && number <= known.last) {
         earlier ??= JSON.parse(known.results) as StoredResults;
-        // The jobs of an `add` have IDs, by which it recognizes them itself.
+        // An `add` without a stored result runs again, because it recognizes its jobs by their IDs.
         result = earlier[number] ?? (name === "add" ? undefined : {});
       }
       const freeBytes = answered.length === 0 ? Number.POSITIVE_INFINITY : group.jobMaxBytes - bytes;

@@ -36,7 +36,10 @@ function compareAttributes(one: AttributePosition, other: AttributePosition): nu
   return rankOf(one) - rankOf(other) || compareStrings(one.name, other.name);
 }
 
-/** The exports of one term. They share the latest listing, which has everything that is older than any of them. */
+/**
+ * Answers `export`. Concurrent exports share the latest listing, which has everything that was stored before any of
+ * them began.
+ */
 export class ExportPages {
   readonly #term: Term;
   #listing: Listing | undefined;

@@ -10,7 +10,7 @@ export function isUnstarted(state: StateRecord | undefined): boolean {
   return state === undefined || (state.phase === "waiting" && state.attempts === 0 && !state.extension?.claims);
 }
 
-/** @returns undefined if the job needs none */
+/** Adapts an exported job's state to this queue. @returns undefined if the job needs no state record */
 export function stateOnImport(
   { record: { producer, seq, dueAt }, state }: WholeJob,
   now: number,

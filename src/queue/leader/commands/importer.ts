@@ -28,7 +28,7 @@ import { isUnstarted, stateOnImport } from "./imported-state.js";
 /** What has become of a record. Undefined if it is not counted. */
 type Verdict = keyof ImportCounts | "full" | undefined;
 
-/** The imports of one term. */
+/** Answers `import`: adds the jobs, attributes and entries of a page that the queue does not have. */
 export class Importer {
   readonly #parts: LeaderParts;
 
@@ -72,13 +72,13 @@ export class Importer {
     // With its original time, a merge could take the job for a leftover of a stale file.
     term.write({ ...record, addedAt: now, dueAt: Math.max(now, record.dueAt) });
     if (state !== undefined) term.write(state);
-    // Its holder may have finished, or be missing from the export.
+    // The job that holds its `dedupeKey` may have finished, or be missing from the export.
     if (stateOf(job) === "parked") writer.unpark(record.dedupeKey);
     term.totals.added++;
     return "added";
   }
 
-  /** Whether its key is taken, or it is the next run of a schedule that this queue has defined by itself. */
+  /** Whether a job's key is taken, or the job is the next run of a schedule that this queue has defined by itself. */
   #isDuplicate({ record, state }: WholeJob): boolean {
     const { term, schedules } = this.#parts;
     if (!record.key || isDoubtful(state)) return false;

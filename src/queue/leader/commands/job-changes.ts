@@ -40,7 +40,7 @@ function isReadable({ record }: StoredJob, payload: string): boolean {
   }
 }
 
-/** Their handlers for one term. */
+/** The handlers of the commands that change jobs, bound to one leader's parts. */
 export function jobChanges({
   term,
   writer,
@@ -59,7 +59,7 @@ export function jobChanges({
     if (job === undefined) return { refusal: "missing" };
     let attributes = records as readonly AttributeRecord[];
     let reason = whyViewTooLarge(job, attributes, group.jobMaxBytes);
-    // The last failure gives way to what the application stores.
+    // The stored last failure is deleted to make space for what the application stores.
     if (reason !== undefined && !isOfBullmq(job.record)) {
       attributes = [...failureDeletions(job), ...attributes];
       reason = whyViewTooLarge(job, attributes, group.jobMaxBytes);
@@ -80,7 +80,7 @@ export function jobChanges({
     const more = footprintOfText(growth);
     if (growth > 0 && !capacity.makeSpace(more) && !(job.list === store.index.running && capacity.hasReserve(more)))
       return { refusal: "busy", reason: capacity.whyFull };
-    // Making space may have evicted it.
+    // Making space may have evicted this job.
     if (job.list === undefined) return { refusal: "missing" };
     for (const { name, value } of attributes) writer.annotate(job, name, value);
     return {};
@@ -105,7 +105,7 @@ export function jobChanges({
     if (job.attributes?.get(outcome) !== undefined) writer.annotate(job, outcome, "");
   }
 
-  /** @returns false if the job is spared */
+  /** Applies the action of a `sweep` to one job. @returns false if the job is spared */
   function act(job: StoredJob, action: ArgsOf<"sweep">["action"]): boolean {
     if (action === "rerun") rerun(job, {});
     else if (action === "promote") writer.requeue(job, requeued(job, copy.now, 0));
@@ -207,7 +207,8 @@ export function jobChanges({
       if (job === undefined) return { refusal: "missing" };
       const line = records[0] as AttributeRecord | undefined;
       const name = `${logPrefix}${member}.${number}`;
-      // A line outlives the result of its command if its leader is superseded.
+      // A merge keeps the log lines of a superseded leader, but not its results of commands. So a resent line is
+      // recognized by its name.
       if (line !== undefined && !(isResent && job.attributes?.lines.some((one) => one.name === name))) {
         const bytes = attributeBytes({ ...line, name });
         const growth = Math.min(bytes, Math.max(bytes, logLimit) - (job.attributes?.logBytes ?? 0));

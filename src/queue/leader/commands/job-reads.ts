@@ -10,7 +10,7 @@ import type { JobListState } from "../../types.js";
 import type { LeaderParts } from "../leader-parts.js";
 import { countOf, nameBytes, sliceOf, visit } from "./selections.js";
 
-/** Their handlers for one term. */
+/** The handlers of the commands that read jobs, bound to one leader's parts. */
 export function jobReads({
   term,
   writer,
@@ -30,7 +30,7 @@ export function jobReads({
       },
       range,
     );
-    // The jobs of a later page may have moved on.
+    // The jobs of a later page come from a copy of the range, and may have changed their state since.
     const jobs = items.filter((job) => job.list !== undefined && store.index.listStateOf(job) === state);
     const starts = state === "running" ? jobs.map((job) => startOf(job) ?? null) : undefined;
     return { value: { skewMs: writer.skewMs, starts, page }, records: jobs.flatMap(viewOf) };

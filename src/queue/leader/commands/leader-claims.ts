@@ -44,7 +44,7 @@ import { nameBytes } from "./selections.js";
 
 const refusedTokensMax = 10_000;
 
-/** The claims of one term. */
+/** Answers `claim`, `finish`, `renew` and `reclaim`. */
 export class LeaderClaims {
   readonly handlers: Handlers<"claim" | "finish" | "renew" | "reclaim"> = {
     claim: (args, context) => this.#claim(args, context),
@@ -57,8 +57,9 @@ export class LeaderClaims {
     reclaim: () => this.#reclaim(),
   };
   /**
-   * A worker whose result is refused tries to fail the job next, with the same token. So the claim that has come with
-   * that result gets no job: it could be that very job, for which the token would then be valid again.
+   * The tokens of refused results. A worker whose result is refused tries to fail the job next, with the same token. So
+   * the claim that has come with that result gets no job: it could get that very job, for which the token would then be
+   * valid again.
    */
   readonly #refusedTokens = new Map<string | undefined, true>();
   readonly #writer: JobWriter;
@@ -109,7 +110,8 @@ export class LeaderClaims {
     const { claims, isStalled } = extensionOf(job);
     const isOverCrashLimit = isStalled && job.state!.crashes > maxCrashes && !this.#isScheduled(job);
     if (!isOverCrashLimit) this.#limits.countStart(now, rateLimit);
-    // A leader of release 0.6 may have left its delay, and it must not count as delayed if it comes back.
+    // A leader of release 0.6 may have left a delay in the state. It is reset, so that the job does not count as
+    // delayed if it is handed back.
     const claim = { token, claimer, leaseMs, claimedAt: at, claims: claims + 1, delayMs: 0 };
     this.#writer.start(job, started(job, member, claim));
     link.grant(job, now + leaseMs);
@@ -119,7 +121,7 @@ export class LeaderClaims {
     };
   }
 
-  /** BullMQ never gives up the run of an existing schedule because it has stalled. */
+  /** Whether a job is the run of a schedule that still exists. BullMQ never fails such a run for having stalled. */
   #isScheduled({ record }: StoredJob): boolean {
     const name = scheduleOf(record);
     return name !== undefined && Boolean(this.#writer.term.copy.store.entries.record("schedule", name)?.value);
@@ -223,7 +225,7 @@ export class LeaderClaims {
 
   #reclaim(): ResultOf<"reclaim"> {
     const { copy, group } = this.#writer.term;
-    // Each goes to the front, so the oldest must go last.
+    // Each stalled job goes to the front of the queue, so the oldest must be handled last.
     for (const job of [...copy.store.index.running].reverse()) {
       if (this.isLeased(job)) continue;
       this.#scheduler.links.get(workerOf(job)!)!.revoke(job.record);
@@ -239,7 +241,7 @@ export class LeaderClaims {
   }
 }
 
-/** By its worker's clock, which is the one that BullMQ's applications see. */
+/** When a job finished by its worker's clock, which is the one that BullMQ's applications see. */
 function finishedAtOf(job: StoredJob): number {
   const { finishedAt } = extensionOf(job);
   return finishedAt < 0 ? job.state!.at : finishedAt;

@@ -29,7 +29,7 @@ type Names =
   | "emit"
   | "trimEvents";
 
-/** Their handlers for one term. */
+/** The handlers of the commands about the whole queue, bound to one leader's parts. */
 export function queueCommands({ term, writer, admission, limits, schedules, ranges }: LeaderParts): Handlers<Names> {
   const { copy, group } = term;
   const { store } = copy;

@@ -1,6 +1,6 @@
 /**
- * Answers a {@link Range} in pages. Its indexes shift whenever the list changes, so a later page could skip an item. So a
- * range of several pages is copied when its first page is read.
+ * Answers a {@link Range} in pages. Indexes shift whenever the list changes, so a later page could skip an item. A
+ * range of several pages is therefore copied when its first page is read.
  */
 
 import type { Range, RangePage } from "../../protocol/commands.js";
@@ -30,7 +30,7 @@ function copyOf<Item>({ total, slice }: Indexed<Item>, range: Range): Copy<Item>
   return { items: range.isReversed ? slice(total - to, total - start).reverse() : slice(start, to), start, total };
 }
 
-/** The ranges that are being read in one term. */
+/** Keeps the copies of the ranges that callers are reading from this leader. */
 export class Ranges {
   readonly #term: Term;
   readonly #copies: BetweenPages<Copy<unknown>>;

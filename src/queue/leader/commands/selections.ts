@@ -14,7 +14,7 @@ interface Span {
   readonly end: number;
 }
 
-/** Jobs that one command visits. */
+/** The limit for the jobs that one command visits, so that it does not block the event loop. */
 export const visitsMax = 2_048;
 
 const claimedAtOf = ({ state }: StoredJob): number => state!.extension?.claimedAt ?? 0;
@@ -54,7 +54,10 @@ function comparePositions(one: Position, other: Position): number {
   return index < 0 ? 0 : one[index]! < other[index]! ? -1 : 1;
 }
 
-/** Another leader's tie-breakers mean nothing here. So the jobs of that millisecond are repeated, rather than skipped. */
+/**
+ * Adapts a cursor of another leader, whose tie-breakers mean nothing here. The jobs of that millisecond are repeated,
+ * rather than skipped.
+ */
 function localCursor(cursor: Cursor, state: JobListState, leader: string): Cursor {
   if (cursor.leader === leader || (state !== "waiting" && state !== "delayed" && state !== "running")) return cursor;
   return {
@@ -64,7 +67,7 @@ function localCursor(cursor: Cursor, state: JobListState, leader: string): Curso
   };
 }
 
-/** The number of jobs in a selection. */
+/** Counts the jobs of a selection without visiting them. */
 export function countOf(term: Term, selection: Selection): number {
   if (selection.state === "running") return term.copy.store.index.running.size;
   return spansOf(term, selection).reduce((sum, { start, end }) => sum + end - start, 0);
