@@ -38,7 +38,7 @@ test("a log of several pages survives a failover during the export, and a repeat
   expect(await network.until(client.logs("report"))).toEqual(large);
 });
 
-test("a schedule that advances during the export goes on once, on another clock and after a second import", async () => {
+test("a schedule that advances during the export repeats no run, even on another clock and after a second import", async () => {
   const source = await transferWorld({}, -7_200_000);
   await source.network.until(source.client.configure({ keepCompleted: {} }));
   await source.network.until(source.client.schedule("tick", "tick", { everyMs: 60_000 }));
@@ -57,7 +57,7 @@ test("a schedule that advances during the export goes on once, on another clock 
   expect([runs, await counts()]).toEqual([["tick", "tick", "tick"], { ...empty, delayed: 41 }]);
 });
 
-test("the queue's own keys, settings and schedules win, and a removed schedule comes back", async () => {
+test("an import keeps the queue's own keys, settings and schedules, and restores a removed schedule", async () => {
   const { network, client, add, imported } = await transferWorld();
   const [id] = await add(["mine"], { key: "welcome" });
   await network.until(client.configure({ concurrency: 1 }));
@@ -77,7 +77,7 @@ test("the queue's own keys, settings and schedules win, and a removed schedule c
   }
 });
 
-test("new IDs reach attributes, schedules and deduplication windows", async () => {
+test("an import with new job IDs also changes the IDs in attributes, schedules and deduplication windows", async () => {
   const { network, client, add, imported } = await transferWorld();
   await imported((await storedItems()).map((item) => withProducers(item, (producer) => `${producer}x`)));
   const id = "3f9c2a-lp0a1b-1x.1";
@@ -87,7 +87,7 @@ test("new IDs reach attributes, schedules and deduplication windows", async () =
 });
 
 test.each([[["holder", "follower"]], [["follower"]]])(
-  "a parked job runs after its holder, if it has one: %j",
+  "an imported parked job runs after the holder of its dedupeKey, if the import has one: %j",
   async (payloads) => {
     const { network, imported, start, runs } = await transferWorld();
     (await start()).work(10_000);
@@ -100,7 +100,7 @@ test.each([[["holder", "follower"]], [["follower"]]])(
   },
 );
 
-test("an import ends a claim, but not the claims that follow", async () => {
+test("an imported running job waits again, without its claim's token or ended version", async () => {
   const { imported, exported } = await transferWorld();
   const { record, state } = (await storedItems()).filter(isJob).find((job) => job.state?.phase === "running")!;
   await imported([
@@ -109,7 +109,7 @@ test("an import ends a claim, but not the claims that follow", async () => {
   expect(await exported()).toMatchObject([{ state: { phase: "waiting", extension: { token: "", endedVersion: 0 } } }]);
 });
 
-test("completed jobs make way for others, and never stop an import", async () => {
+test("a full queue evicts or drops completed jobs instead of stopping an import", async () => {
   const [run, completed] = (await storedItems()).filter(isJob);
   const evicting = await transferWorld({ maxJobs: 1 });
   expect(await evicting.imported([completed!, run!])).toMatchObject({ added: 2 });

@@ -32,7 +32,7 @@ test("an export lists each remaining job once, although jobs come and go and the
   ).toEqual(ids.filter(lasting).sort());
 });
 
-test("imported jobs keep their order and due time, whatever the clock of the queue says", async () => {
+test("imported jobs keep their order and due time, even if the clocks of the two queues differ by hours", async () => {
   const source = await transferWorld({}, -7_200_000);
   const other = await source.start();
   for (const text of numbers(6)) await source.network.until((Number(text) % 2 ? source.client : other.queue).add(text));

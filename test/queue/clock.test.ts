@@ -71,7 +71,7 @@ test.each([
   expect(runs).toEqual(["a"]);
 });
 
-test("time that all replicas have slept through counts", async () => {
+test("a forward step of all replicas' clocks counts as a sleep, and makes delayed jobs due", async () => {
   const { network, replica, add, counts, runs } = await worldWithClocks();
   const all = [await replica({}), await replica({})];
   await add(["due"], { delayMs: hourMs });
@@ -83,7 +83,7 @@ test("time that all replicas have slept through counts", async () => {
 });
 
 test.each(["while it runs", "between two starts"])(
-  "a replica that starts with a clock that is behind starts no job early if that is corrected %s",
+  "a replica whose clock is behind at its start runs no job early if the clock is corrected %s",
   async (when) => {
     const { network, replica, add, counts, runs } = await worldWithClocks();
     const file = new TestDisk();

@@ -1,4 +1,4 @@
-/** A member of a queue that computes must not stall the others. */
+/** A member of a queue whose event loop is blocked must not stall the others. */
 import { expect, test, vi } from "vitest";
 import type { Peer } from "../../src/index.js";
 import { Endpoint } from "../../src/queue/endpoint.js";
@@ -28,7 +28,7 @@ async function longestWaitMs({ network, add, runs }: Awaited<ReturnType<typeof q
   return longestMs;
 }
 
-test("a worker that computes beyond the timeout of a call holds back only the job that it was sent", async () => {
+test("a worker that is blocked beyond the timeout of a call holds back only the job that it was sent", async () => {
   const world = await queueWorld();
   const { network, replica, start, add, runs, counts } = world;
   const leader = await replica({ copies: 1 });
@@ -46,7 +46,7 @@ test("a worker that computes beyond the timeout of a call holds back only the jo
   expect([runs.filter((name) => name === "sent"), await counts()]).toEqual([["sent"], empty]);
 });
 
-test("a worker that computes from its start is not awaited", async () => {
+test("a worker that is blocked from its start does not delay the jobs of other workers", async () => {
   const world = await queueWorld();
   (await world.replica({ copies: 1 })).work();
   const slow = await world.start();
@@ -56,7 +56,7 @@ test("a worker that computes from its start is not awaited", async () => {
   expect(await longestWaitMs(world, 5)).toBeLessThan(100);
 });
 
-test("a follower that computes beyond the timeout of a call is not awaited again", async () => {
+test("a follower that is blocked beyond the timeout of a call does not delay jobs", async () => {
   const world = await queueWorld();
   const replicas = [];
   for (const file of ["a", "b", "c"]) replicas.push(await world.replica({ file }));
@@ -66,7 +66,7 @@ test("a follower that computes beyond the timeout of a call is not awaited again
   expect(await longestWaitMs(world, 45)).toBeLessThan(200);
 });
 
-test("a write of one queue waits for one computing handler of another, and not for its whole batch", async () => {
+test("a write of one queue waits for one blocking handler of another queue, and not for a whole batch", async () => {
   const { network, replica, add } = await queueWorld();
   const { peer, queue } = await replica({ copies: 1 });
   const file = new TestDisk();

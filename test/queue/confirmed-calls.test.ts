@@ -60,7 +60,7 @@ describe.each([1, 2, 3])("if the leader fails %i ms after a call, and returns", 
   );
 });
 
-test("a call that waits in the socket of a frozen leader does not run again when that one leads again", async () => {
+test("a call that waits in the socket of a frozen leader does not run again when that leader resumes", async () => {
   const { network, replicas, app, until } = await cluster("ABC");
   network.freeze(replicas[0].peer);
   expect(await until(app.queue.remove("k"))).toBe(false);
@@ -85,7 +85,7 @@ test("a resent add that is a duplicate never runs, although the first leader has
   expect(await until(Promise.all([app.queue.count("delayed"), app.queue.count("doubtful")]))).toEqual([0, 0]);
 });
 
-test("a replace that a cut-off leader's own process resends takes effect after all", async () => {
+test("a replace in a cut-off leader's own process takes effect when it is resent after the partition", async () => {
   const { network, replicas, app, until } = await cluster("ABC");
   await until(app.queue.add("old", { key: "k", ...later }));
   network.partition([replicas[0].peer]);
@@ -126,7 +126,7 @@ test("the failure of an attempt whose worker was taken for dead does not undo a 
   expect([failers.length, (await until(app.queue.get("k"))).state]).toEqual([1, "delayed"]);
 });
 
-test("a job that has succeeded at a cut-off leader is not repeated after it returns", async () => {
+test("a job that has succeeded at a cut-off leader is not repeated after that leader returns", async () => {
   const { network, replicas, app, start, until } = await cluster("ABC");
   await until(app.queue.configure({ keepCompleted: { count: 10 } }));
   const finishers = [];
@@ -162,7 +162,7 @@ test.each([{ payload: "new", ...later }, { payload: "new" }])(
   },
 );
 
-test("a follower whose session breaks right after a call does not undo the next one", async () => {
+test("a follower whose session breaks right after a call does not undo the next call", async () => {
   const { network, replicas, app, until } = await cluster("ABC", { file: undefined, store: true });
   await until(app.queue.add("old", { key: "k", ...later }));
   await network.advance(1_000);
@@ -194,7 +194,7 @@ test("a cut-off leader creates no runs that outlive an unschedule", async () => 
   expect(runs).toBe(0);
 });
 
-test("the resend of an add that opens a deduplication window opens it after all", async () => {
+test("an add at a cut-off leader opens its deduplication window when it is resent", async () => {
   const { network, replicas, app, until } = await cluster("ABC");
   function add({ peer }, payload: string) {
     const { client, group } = registryOf(peer).byName.get("mail");
@@ -209,7 +209,7 @@ test("the resend of an add that opens a deduplication window opens it after all"
   expect([await until(add(app, "second")), await until(listed(app.queue, "delayed"))]).toEqual([id, ["first"]]);
 });
 
-test("a power loss right after a call does not undo it if two replicas that lack it start first", async () => {
+test("a call survives a power loss right after it, even if two replicas that lack the call start first", async () => {
   const { network, replicas, app, start, until } = await cluster("ABCD");
   const id = await until(app.queue.add("mail", later));
   await network.advance(1_000);
@@ -220,7 +220,7 @@ test("a power loss right after a call does not undo it if two replicas that lack
   expect(await until(app.queue.get(id))).toBeUndefined();
 });
 
-test("a stored result that is too large for a new replica does not keep it from being a copy", async () => {
+test("a stored result that is too large for a new replica does not keep that replica from synchronizing", async () => {
   const { network, app, until, warnings } = await cluster("A", { copies: 1 });
   await until(Promise.all(numbers(500).map((text) => app.queue.add(text, later))));
   expect(await until(app.queue.purge("delayed"))).toBe(500);
@@ -231,7 +231,7 @@ test("a stored result that is too large for a new replica does not keep it from 
   expect([(await until(app.queue.status())).replicas[1].isSynced, warnings]).toEqual([true, []]);
 });
 
-test("removals that can't be confirmed do not make the file be rewritten again and again", async () => {
+test("removals that can't be confirmed cause no repeated rewrites of the file", async () => {
   const { network, app, start, until } = await cluster("");
   const file = new TestDisk();
   await start("A", { file });
@@ -252,7 +252,7 @@ describe("a leader without enough replicas", () => {
   const reads = (queue) => Promise.allSettled([queue.get("k", { waitMs: 5_000 }), queue.counts({ waitMs: 5_000 })]);
   const outcomes = (settled) => settled.map(({ status, reason }) => reason?.code ?? status);
 
-  test.each([0, 2_000, 60_000])("answers only `status` %i ms after two others are cut off from it", async (afterMs) => {
+  test.each([0, 2_000, 60_000])("answers only `status` %i ms after it is cut off from two other replicas", async (afterMs) => {
     const { network, replicas, until } = await cluster("ABC");
     network.partition([replicas[0].peer]);
     await network.advance(afterMs);
@@ -285,7 +285,7 @@ describe("a leader without enough replicas", () => {
     expect(await until(replicas[1].queue.get("k"))).toBeUndefined();
   });
 
-  test("answers no read from its file, until a second replica has started", async () => {
+  test("answers no read after a restart from its file, until a second replica has started", async () => {
     const { network, replicas, app, start, until } = await cluster("ABC");
     for (const { peer } of replicas) network.crash(peer);
     await network.advance(20_000);
@@ -331,7 +331,7 @@ describe("a leader without enough replicas", () => {
   });
 
   test.each([
-    ["the only other one has crashed", "AB", "crash"],
+    ["the only other replica has crashed", "AB", "crash"],
     ["the others have left", "ABC", "drain"],
   ])("answers reads if %s", async (_, names, end) => {
     const { network, replicas, app, until } = await cluster(names);
@@ -373,7 +373,7 @@ describe("a schedule whose call has timed out", () => {
   });
 });
 
-test("a key that is another job's ID names its own job", async () => {
+test("a key that equals another job's ID is found by { key }, and the ID by { id }", async () => {
   const { network, app, until } = await cluster("A", { copies: 1 });
   const { queue } = app;
   const stop = queue.work(async (job) => {
@@ -396,10 +396,10 @@ test("a key that is another job's ID names its own job", async () => {
 });
 
 test.each([
-  ["a shorter window ends the open one", { max: 2, perMs: 1_000 }, 10],
-  ["a higher limit continues its count", { max: 5, perMs: dayMs }, 5],
-  ["the same limit frees no job", { max: 3, perMs: dayMs }, 3],
-  ["no limit frees all", null, 10],
+  ["a shorter perMs ends the open window", { max: 2, perMs: 1_000 }, 10],
+  ["a higher limit continues the count of the open window", { max: 5, perMs: dayMs }, 5],
+  ["the same limit starts no further job", { max: 3, perMs: dayMs }, 3],
+  ["removing the limit starts all jobs", null, 10],
 ])("a changed rate limit applies at once: %s", async (_, rateLimit, started) => {
   const { network, app, until } = await cluster("A", { copies: 1 });
   let runs = 0;

@@ -66,7 +66,7 @@ test("a page of failed jobs reads hardly more jobs than it returns", () => {
   expect([seqs, value.cursor !== undefined]).toEqual([Array.from({ length: 100 }, (_, index) => 10_000 - index), true]);
 });
 
-test("the oldest waiting job is found without reading all of them, whatever its priority", () => {
+test("the oldest waiting job is found without reading every job, whatever its priority", () => {
   const store = new Store();
   const job = jobOf("p", "", {}, 100);
   let reads = 0;

@@ -61,7 +61,7 @@ describe("a directory is one copy", () => {
     expect(world.now - killedAt).toBeLessThan(1_000);
   });
 
-  test("a stalled holder is replaced only after its pause, and gives way when it wakes", async () => {
+  test("a stalled holder is replaced only after its maxPauseMs, and becomes a client when it resumes", async () => {
     const world = new DirectoryWorld();
     const [first, second] = [await producer(world, "a"), await producer(world)];
     const thaw = world.disturb(first, "freeze");
@@ -88,7 +88,7 @@ describe("a directory is one copy", () => {
     expect(await world.until(listed(await second.open("reports"), "waiting"))).toEqual(["a"]);
   });
 
-  test("the holder writes a deleted directory again, and says so", async () => {
+  test("the holder writes a deleted directory again, and reports the deletion", async () => {
     const world = new DirectoryWorld();
     const [first, second] = [await producer(world, "a"), await producer(world)];
     world.disturb(first, "delete");
@@ -147,7 +147,7 @@ describe("a directory is one copy", () => {
   });
 });
 
-test("the options of a script end with it, apart from a raised limit", async () => {
+test("the options that a script passes end when it exits, apart from a raised limit", async () => {
   const world = new DirectoryWorld();
   const api = await producer(world, "a");
   const script = await world.start();
@@ -186,7 +186,7 @@ describe("a busy worker does not stall the API", () => {
     expect([first.stored(), api.stored()]).toEqual([[], ["mail"]]);
   });
 
-  test("a process that has started during a leader's stall does not wait for it once the others have declared it dead", async () => {
+  test("a process that has started during a leader's stall does not wait for that leader once the others have declared it dead", async () => {
     const { world, processes } = await threeMachines();
     const mail = await processes[1].open();
     await world.until(mail.add("a"));
@@ -224,7 +224,7 @@ describe("a busy worker does not stall the API", () => {
     expect(world.holders()).toEqual([first.number, second.number]);
   });
 
-  test("after a kill, a process without workers comes before one with workers", async () => {
+  test("after a kill, a process without workers takes the files before one with workers", async () => {
     const world = new DirectoryWorld();
     const [first, , api] = [await producer(world), await worker(world), await producer(world)];
     await world.advance(10_000);

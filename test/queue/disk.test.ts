@@ -84,7 +84,7 @@ test("the lock of an earlier process with the same id does not block a restart",
   await disk.close();
 });
 
-test("a file that was truncated to no bytes is reported, and a new one in new directories is not", async () => {
+test("a file that was truncated to no bytes is reported, and a new file in new directories is not", async () => {
   const { folder, file } = temporaryFile();
   writeFileSync(file, "");
   await using peer = await start();
@@ -96,10 +96,10 @@ test("a file that was truncated to no bytes is reported, and a new one in new di
 });
 
 test.each([
-  ["is renewed", true, true, false],
-  ["is no longer renewed", true, false, true],
-  ["was taken by release 0.5", undefined, false, false],
-])("whether a lock that %s becomes free", (_, isRenewed, renews, isFree) => {
+  ["is renewed stays taken", true, true, false],
+  ["is no longer renewed is free", true, false, true],
+  ["release 0.5 has taken stays taken", undefined, false, false],
+])("a lock of another host that %s after 11 s", (_, isRenewed, renews, isFree) => {
   const { file } = temporaryFile();
   const clock = vi.spyOn(performance, "now").mockReturnValue(0);
   onTestFinished(() => clock.mockRestore());

@@ -15,7 +15,7 @@ test.each([
   ["throws", () => Promise.reject(new Error("down")), { message: "down" }, [false, true]],
   ["throws an AnswerError", () => Promise.reject(new AnswerError("no", "never")), { message: "never" }, [true]],
   ["times out", untilAborted, { code: "timeout" }, [false, true]],
-])("each attempt that %s has one event", async (_, handle, error, areLast) => {
+])("each attempt that %s emits attempt-failed once", async (_, handle, error, areLast) => {
   const { network, replica, start, add } = await queueWorld();
   const [leader, worker] = [await replica({ copies: 1 }), await start()];
   const events = failuresOf(leader.peer, worker.peer);
@@ -27,7 +27,7 @@ test.each([
   );
 });
 
-test("the leader has an event for each attempt whose worker has crashed", async () => {
+test("the leader emits attempt-failed for each attempt whose worker has crashed", async () => {
   const { network, replica, start, add } = await queueWorld();
   const events = failuresOf((await replica({ copies: 1 })).peer);
   const [jobId] = await add(["poison"], { maxCrashes: 2 });
@@ -41,7 +41,7 @@ test("the leader has an event for each attempt whose worker has crashed", async 
   ]);
 });
 
-test("an attempt that is removed or interrupted has no event", async () => {
+test("an attempt that is removed or interrupted emits no attempt-failed", async () => {
   const { network, client, replica, start, add } = await queueWorld();
   const [leader, worker] = [await replica({ copies: 1 }), await start()];
   const events = failuresOf(leader.peer, worker.peer);

@@ -48,10 +48,10 @@ test("a new file and each new directory are synced into their parents", async ()
 });
 
 test.each([
-  ["is no longer renewed", true, 60_000, "opened"],
-  ["is renewed", true, 0, "already uses it"],
-  ["was taken by release 0.5", undefined, 60_000, "already uses it"],
-])("without start times, a lock names a running pid and %s", async (_, isRenewed, ageMs, outcome) => {
+  ["is no longer renewed is taken over", true, 60_000, "opened"],
+  ["is renewed is respected", true, 0, "already uses it"],
+  ["release 0.5 has taken is respected", undefined, 60_000, "already uses it"],
+])("without start times, a lock of a running pid that %s", async (_, isRenewed, ageMs, outcome) => {
   const { disk } = temporaryDisk("mail");
   const now = Date.now();
   vi.spyOn(Date, "now").mockReturnValue(now);

@@ -56,7 +56,7 @@ test("a write that fails while the replica closes is tried once more", async () 
   expect(await counts()).toEqual({ ...empty, waiting: 1 });
 });
 
-test("a graceful restart of everything runs no job twice", async () => {
+test("a graceful restart of all processes runs no job twice", async () => {
   const { network, replica, start, add, runs } = await queueWorld();
   const startAll = async () => [await replica({ file: "a" }), await replica({ file: "b" }), await start()];
   const before = await startAll();
@@ -78,7 +78,7 @@ test("the last replica hands over to a successor that has only just opened its o
   expect(await counts()).toEqual({ ...empty, waiting: 1 });
 });
 
-test("a full disk accepts nothing, loses nothing, and is used again when it has room", async () => {
+test("a full disk accepts nothing, loses nothing, and is used again when it has space", async () => {
   const { network, replica, add, events, runs, counts } = await queueWorld();
   const file = new TestDisk();
   const first = await replica({ copies: 1, file });
@@ -150,7 +150,7 @@ test.each([
   [0, 1, 2],
   [2, 1, 0],
   [1, 2, 0],
-])("old files %i, %i and %i leave a finished job doubtful until it is retried", async (...order) => {
+])("old files that return in the order %i, %i, %i leave a finished job doubtful until it is retried", async (...order) => {
   const { network, client, replica, add, runs, doubtful, counts } = await queueWorld();
   const file = new TestDisk();
   const first = await replica({ copies: 1, file });
@@ -206,7 +206,7 @@ test("compaction shrinks the file, and keeps the jobs that are added meanwhile",
   expect(await counts()).toEqual({ ...empty, waiting: 4 + added });
 });
 
-test("a cut or a changed byte anywhere costs at most one block, and never goes unnoticed", () => {
+test("a truncation or a changed byte anywhere in a file costs at most one block, and never goes unnoticed", () => {
   const marker = newMarker();
   const blocks = [1, 2, 3].map((at) => blockOf([{ type: "horizon", at }], marker));
   const file = Buffer.concat([headOf("mail", marker), blockOf([], marker), ...blocks]);
@@ -233,7 +233,7 @@ test("a cut or a changed byte anywhere costs at most one block, and never goes u
 /** Never write this file again: every later release must open it. */
 const version1 = () => readFileSync(new URL("format-1.queue", import.meta.url));
 
-test("a file of format 1 opens whole", async () => {
+test("a file of format 1 opens with all its jobs and its pause", async () => {
   const { network, replica, client, add, failed, events } = await queueWorld();
   const { queue } = await replica({ copies: 1, file: diskWith(version1()) });
   expect(await network.until(client.status())).toMatchObject({
@@ -268,7 +268,7 @@ test("the file of another queue or of a later release is refused, and stays as i
   }
 });
 
-test.each(["leads", "follows"])("an emptied file that %s keeps an outdated one from repeating jobs", async (role) => {
+test.each(["leads", "follows"])("a replica with an emptied file that %s keeps an outdated file from repeating jobs", async (role) => {
   const { network, replica, start, add, runs, counts } = await queueWorld();
   const pair = [new TestDisk(), new TestDisk()];
   const [first, outdated] = [await replica({ file: pair[0] }), await replica({ file: pair[1] })];
@@ -286,7 +286,7 @@ test.each(["leads", "follows"])("an emptied file that %s keeps an outdated one f
   expect([runs, await counts()]).toEqual([["x", "y"], empty]);
 });
 
-test.each(["leads", "follows"])("an old emptied file that %s is no copy, and makes no job doubtful", async (role) => {
+test.each(["leads", "follows"])("a replica with an old emptied file that %s does not count as a copy, and makes no job doubtful", async (role) => {
   const { network, client, replica, add, events, doubtful, counts } = await queueWorld();
   const files = numbers(3).map(() => new TestDisk());
   const all = [];
@@ -313,7 +313,7 @@ test.each([
   ["an earlier retry", "follows", 2 ** 24 + 2, -1_000, []],
   ["a later retry", "leads", 2 ** 24 + 1, 1_000, ["old"]],
   ["a later retry", "follows", 2 ** 24 + 1, 1_000, ["old"]],
-])("a doubt of release 0.5 yields only to a later retry: a file with %s %s", async (_, role, version, afterMs, ran) => {
+])("a doubtful job of release 0.5 runs only after a later retry: a file with %s %s", async (_, role, version, afterMs, ran) => {
   const { network, replica, start, runs, doubtful } = await queueWorld();
   const key = { producer: "aaaa-1-1", seq: 1 };
   const [addedAt, doubtedAt] = [network.now - 9e8, network.now - 1e8];
@@ -335,7 +335,7 @@ test.each([
   expect([runs, await doubtful()]).toEqual([ran, ran.length === 0 ? ["old"] : []]);
 });
 
-test("a file of format 2 opens whole, also after it has been rewritten", async () => {
+test("a file of format 2 opens with all its data, also after it has been rewritten", async () => {
   const { network, client, replica } = await queueWorld();
   const file = diskWith(readFileSync(new URL("format-2.queue", import.meta.url)));
   network.crash((await replica({ copies: 1, file })).peer);
@@ -350,7 +350,7 @@ test("a file of format 2 opens whole, also after it has been rewritten", async (
   ]);
 });
 
-test("a file of format 3 opens whole, also after it has been rewritten", async () => {
+test("a file of format 3 opens with all its data, also after it has been rewritten", async () => {
   const { network, client, replica, doubtful } = await queueWorld();
   const file = diskWith(readFileSync(new URL("format-3.queue", import.meta.url)));
   network.crash((await replica({ copies: 1, file })).peer);

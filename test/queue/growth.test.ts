@@ -37,7 +37,7 @@ test("unawaited progress keeps few calls pending, and the latest value is stored
   expect((await network.until(client.get(id!)))!.progress).toBe(5_000);
 });
 
-test("the failed runs of a schedule give way to new jobs, and other failed jobs stay", async () => {
+test("a full queue evicts the failed runs of a schedule for new jobs, and other failed jobs stay", async () => {
   const { network, client, replica, add, failed, counts } = await queueWorld();
   const { queue } = await replica({ copies: 1, maxJobs: 10 });
   const stop = queue.work(() => Promise.reject(new Error("down")));

@@ -71,7 +71,7 @@ describe("a blue-green rollout", () => {
     expect(green.map(({ local }) => local().storedJobs)).toEqual([0, 0, 0]);
   });
 
-  test("saves the backlog in the time that one copy takes", async () => {
+  test("sends the whole backlog to the next leader before it fills the other new replicas", async () => {
     const { network, three, add, transfer, events } = await countingWorld();
     const [blue, green] = [await three(), await three()];
     await add(largeJobs(40), later);
@@ -116,7 +116,7 @@ test("an empty leader fetches each job once, although three replicas offer it to
 });
 
 describe("a handover that times out", () => {
-  test.each(["before", "after"])("reports only what a successor that started %s it lacks", async (when) => {
+  test.each(["before", "after"])("reports as lost only what its successor lacks, if that started %s the drain", async (when) => {
     const { network, replica, three, add, transfer, events } = await countingWorld();
     const blue = await three();
     let green = when === "before" ? await replica() : undefined;
@@ -138,7 +138,7 @@ describe("a handover that times out", () => {
   test.each([
     [0, 1],
     [1, 0],
-  ])("reports no loss if replica %i drains while replica %i has the jobs, but computes", async (leaving, computing) => {
+  ])("reports no loss if replica %i drains while replica %i has the jobs, but is blocked", async (leaving, computing) => {
     const { network, add, events } = await queueWorld();
     const peers = [network.addPeer({ maxPauseMs: 60_000 }), network.addPeer({ maxPauseMs: 60_000 })];
     for (const peer of peers) {
@@ -153,7 +153,7 @@ describe("a handover that times out", () => {
   });
 });
 
-test("a leader's drain does not wait for a separate worker that computes", async () => {
+test("a leader's drain does not wait for a separate worker that is blocked", async () => {
   const { network, three, add } = await countingWorld();
   const [leader] = await three();
   const worker = network.addPeer({ maxPauseMs: 60_000 });
@@ -194,14 +194,14 @@ describe("the last replica without a file", () => {
     return { ...world, last };
   }
 
-  test("names the jobs that it loses, although one of them has crashed a worker and would crash it too", async () => {
+  test("names the jobs that it loses, although one of them has crashed a worker and would crash this replica too", async () => {
     const { network, last, runs, events } = await afterCrashIn("poison", ["delayed"]);
     await expect(network.until(last.peer.drain())).rejects.toMatchObject({ code: "storage" });
     expect(runs).toEqual(["poison", "a", "b"]);
     expect(events.flatMap((event) => event.lost?.keys ?? [])).toHaveLength(2);
   });
 
-  test("runs a job whose worker has crashed when no other is left to lose", async () => {
+  test("runs a job whose worker has crashed when no other job is left to lose", async () => {
     const { network, last, runs, events } = await afterCrashIn("innocent");
     await network.until(last.peer.drain());
     expect([runs, events]).toEqual([["innocent", "a", "b", "innocent"], []]);
@@ -259,7 +259,7 @@ test.each([
   ["follower", 3, 0],
   ["leader", 2, 1],
   ["follower", 2, 1],
-])("a %s that drains as one of %i replicas with files keeps %i jobs in its own", async (role, count, kept) => {
+])("a %s that drains as one of %i replicas with files keeps %i jobs in its own file", async (role, count, kept) => {
   const { network, replica, add } = await queueWorld();
   const files = numbers(count).map(() => new TestDisk());
   const all = [];

@@ -18,18 +18,18 @@ test.each([
   ["has confirmed more than the next leader got", "1:4/5 2:1/1", "1:6/9", "diverged"],
   ["has confirmed a term of its own", "1:5/5 3:1/1", "1:5/5 2:1/1", "diverged"],
   ["has no history", "1:5/5", "", "diverged"],
-])("a copy that %s", (_, own, other, relation) => {
+])("a copy that %s (histories %j and %j) counts as %s", (_, own, other, relation) => {
   expect(relationOf(history(own), history(other))).toBe(relation);
   expect(relationOf(history(other), history(own))).toBe(relation === "behind" ? "ahead" : relation);
 });
 
-test("a union supersedes both copies, and any complete copy a partial one", () => {
+test("the union of two histories supersedes both, and a partial history too", () => {
   const [one, other] = [history("1:5/5 3:1/1"), history("1:7/7 2:1/1")];
   const union = unionOf(one, other);
   expect([one, other, partialHistory].map((copy) => relationOf(union, copy))).toEqual(["behind", "behind", "behind"]);
 });
 
-test("a full history supersedes a recent copy, and has diverged from one that it no longer reaches", () => {
+test("a history of maximal length supersedes a recent copy, and has diverged from a copy older than all its terms", () => {
   const upTo = (last: number) =>
     Array.from({ length: last }, (_, index) => history(`${index + 1}:1/1`)).reduce((all, span) => unionOf(all, span));
   expect([98, 40].map((term) => relationOf(upTo(100), upTo(term)))).toEqual(["behind", "diverged"]);

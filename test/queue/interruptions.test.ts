@@ -41,7 +41,7 @@ test.each(Object.entries(shutdowns))("jobs that %s interrupts count no attempt, 
 });
 
 test.each(Object.entries(shutdowns))(
-  "jobs that %s interrupts in a lone replica are due in its file",
+  "jobs that %s interrupts in a lone replica are waiting after its restart",
   async (_, stop) => {
     const { network, replica, add, counts } = await queueWorld();
     const first = await replica({ copies: 1, file: "mail" });
@@ -53,7 +53,7 @@ test.each(Object.entries(shutdowns))(
   },
 );
 
-test("a worker that leaves without a word, as in release 0.5, has not crashed", async () => {
+test("a worker that leaves without reporting its jobs, as in release 0.5, does not count as crashed", async () => {
   const { network, replica, start, add, counts } = await queueWorld();
   await replica({ copies: 1 });
   const worker = await start();

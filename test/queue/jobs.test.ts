@@ -79,7 +79,7 @@ test("an attempt that hangs times out and frees its slot", async () => {
   expect(await failed()).toMatchObject([{ error: "the attempt timed out after 100 ms" }]);
 });
 
-test("a loop that retries several pages of failing jobs sees each once", async () => {
+test("a loop that retries several pages of failing jobs sees each job once", async () => {
   const { network, add, queue, client } = await single();
   queue.work(() => Promise.reject(new AnswerError("invalid")));
   const ids = await add(numbers(20).map((one) => one.padEnd(40_000)));
@@ -124,7 +124,7 @@ test.each([{ maxJobs: 2 }, { maxBytes: 2 }])("with %o, a third job is refused at
   expect(runs).toEqual(["a", "b", "d"]);
 });
 
-test("add names the missing replicas, and succeeds once they come", async () => {
+test("add says how many replicas are missing, and succeeds once they have started", async () => {
   const { network, client, add, replica, counts } = await queueWorld();
   await expect(add(["a"])).rejects.toThrow(/no replica.*dataDir/);
   await replica();
@@ -136,7 +136,7 @@ test("add names the missing replicas, and succeeds once they come", async () => 
   expect(await counts()).toEqual({ ...empty, waiting: 1 });
 });
 
-test("the largest job keeps every byte, also beside the longest error", async () => {
+test("the largest job keeps every byte, even together with the longest error", async () => {
   const { network, client, replica, failed } = await queueWorld({ config: { maxPayloadBytes: 16_384 } });
   await replica();
   (await replica()).queue.work(() => Promise.reject(new AnswerError("no", "€".repeat(2_000))));
@@ -147,7 +147,7 @@ test("the largest job keeps every byte, also beside the longest error", async ()
   expect((await failed()).map((job) => [job.payload.equals(payload), job.error.length])).toEqual([[true, 1_000]]);
 });
 
-test("invalid arguments are refused by name", async () => {
+test("the error for an invalid argument names that argument", async () => {
   const { peer, queue, work } = await single();
   const invalid = {
     delay: 1,
@@ -185,7 +185,7 @@ test("an observer finds a queue and reads its status, and leaves nothing behind"
   expect(localQueues(observer)).toEqual([]);
 });
 
-test("a job that runs during a drain can add another, which runs after the restart", async () => {
+test("a job that runs during a drain can add another job, which runs after the restart", async () => {
   const { network, peer, queue, add, replica, runs } = await single({ file: "mail" });
   queue.work(() => sleep(peer, 1_000).then(() => queue.add("second")));
   await add(["first"]);

@@ -21,7 +21,7 @@ async function contestedKey() {
   return { ...world, other, loser, heal };
 }
 
-test("a loser that has started keeps its remaining attempts", async () => {
+test("a job that loses its key in a merge, but has started, keeps its remaining attempts", async () => {
   const { network, other, heal, doubtful, counts } = await contestedKey();
   other.peer.on("handler-error", () => {});
   const stop = other.queue.work(() => Promise.reject(new Error("later")));
@@ -31,7 +31,7 @@ test("a loser that has started keeps its remaining attempts", async () => {
   expect([await doubtful(), await counts()]).toMatchObject([[], { waiting: 1, delayed: 1 }]);
 });
 
-test("a loser that an operator has retried is not set aside again", async () => {
+test("a job that has lost its key is not set aside again after an operator has retried it", async () => {
   const { network, client, other, loser, heal, doubtful, runs } = await contestedKey();
   await heal();
   expect(await doubtful()).toEqual(["loser"]);

@@ -77,7 +77,7 @@ test("purge respects its state, age and limit, and spares the next run of a sche
   ]);
 });
 
-test("replies that exceed one message together are all answered", async () => {
+test("calls whose replies together exceed one message are all answered", async () => {
   const { network, client, replica, add } = await queueWorld();
   await replica({ copies: 1 });
   const ids = await add(numbers(4).map((digit) => digit.repeat(600_000)));
@@ -118,7 +118,7 @@ test.each([
   [(queue) => queue.schedule("s", "x", { cron: "61 * * * *" }), "not a valid cron expression"],
   [(queue) => queue.schedule("s", "x", { cron: "0 0 30 2 *" }), "not a valid cron expression"],
   [(queue) => queue.schedule("s", "x", { cron: "0 9 * * *", timeZone: "Berlin" }), "there is no time zone"],
-])("a bad argument is refused without a leader (%#)", async (call, message) => {
+])("a bad argument is refused even if the queue has no leader (%#)", async (call, message) => {
   const { client } = await queueWorld();
   await expect(call(client)).rejects.toMatchObject({ code: "bad-option", message: expect.stringContaining(message) });
 });

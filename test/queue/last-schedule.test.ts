@@ -14,7 +14,7 @@ async function scheduledWorld(everyMs: number, copies = 1) {
   return { ...world, last, lost, drain };
 }
 
-test.each([1, 2])("a next run neither delays nor fails the drain of the last %i replicas", async (copies) => {
+test.each([1, 2])("a schedule's next run neither delays nor fails the drain of the last %i replicas", async (copies) => {
   const { network, last, events, drain } = await scheduledWorld(3_600_000, copies);
   last.work();
   const begunAt = network.now;
@@ -23,7 +23,7 @@ test.each([1, 2])("a next run neither delays nor fails the drain of the last %i 
   expect(events).toEqual([]);
 });
 
-test("a next run is no loss when the last replica closes", async () => {
+test("a schedule's next run is not reported as lost when the last replica closes", async () => {
   const { network, last, events } = await scheduledWorld(3_600_000);
   await network.until(last.peer.close());
   expect(events).toEqual([]);
@@ -36,14 +36,14 @@ test("a loss report names a delayed job, but not the next run", async () => {
   expect(lost()).toEqual(ids);
 });
 
-test("a run that is due counts as a job", async () => {
+test("a schedule's run that is due is reported as lost", async () => {
   const { network, lost, drain } = await scheduledWorld(1_000);
   await network.advance(2_000);
   await expect(drain()).rejects.toMatchObject({ code: "storage" });
   expect(lost()).toHaveLength(1);
 });
 
-test("a run that waits for its next attempt counts as a job, unlike its successor", async () => {
+test("a run that waits for its next attempt is reported as lost, unlike the schedule's next run", async () => {
   const { network, last, lost, drain } = await scheduledWorld(100_000);
   const ids: string[] = [];
   last.peer.on("handler-error", () => {});
@@ -56,14 +56,14 @@ test("a run that waits for its next attempt counts as a job, unlike its successo
   expect([ids.length, lost()]).toEqual([1, ids]);
 });
 
-test("a run that becomes due during the rest of the shutdown does not fail it", async () => {
+test("a run that becomes due during the rest of the shutdown does not fail the drain", async () => {
   const { last, events, drain } = await scheduledWorld(6_000);
   last.peer.onDrain(() => sleep(last.peer, 10_000));
   await drain();
   expect(events).toEqual([]);
 });
 
-test("a replica that stays still gets the next run", async () => {
+test("the next run is handed over to a replica that stays", async () => {
   const { network, replica, runs, drain } = await scheduledWorld(10_000);
   (await replica({ copies: 1 })).work();
   await drain();

@@ -48,7 +48,7 @@ describe.runIf(hasRelease(releases["0.5"]))("with a process of release 0.5", () 
     library = await buildRelease(releases["0.5"], tempFolder());
   });
 
-  test.each(["leads", "follows"])("its replica that %s is refused with the upgrade path", async (role) => {
+  test.each(["leads", "follows"])("a replica of 0.5 that %s is refused with the upgrade path", async (role) => {
     const { open, openOld, warnings } = await start(library);
     const options = { store: true, copies: 1 };
     const first = await (role === "leads" ? openOld : open)(options);
@@ -59,7 +59,7 @@ describe.runIf(hasRelease(releases["0.5"]))("with a process of release 0.5", () 
     expect(await first.counts()).toMatchObject({ waiting: 2 });
   });
 
-  test("its leader takes plain calls, and newer ones are refused with the reason", async () => {
+  test("a leader of 0.5 takes plain calls, and newer calls are refused with the reason", async () => {
     const { open, openOld, peer } = await start(library);
     await openOld({ store: true, copies: 1 });
     const queue = await open({});
@@ -74,13 +74,13 @@ describe.runIf(hasRelease(releases["0.5"]))("with a process of release 0.5", () 
     expect((await queue.status()).format).toBe(1);
   });
 
-  test("its producer and worker use today's leader", async () => {
+  test("a producer and a worker of 0.5 use today's leader", async () => {
     const { open, openOld } = await start(library);
     await open({ store: true, copies: 1 });
     await expectPlainCalls(await openOld({}));
   });
 
-  test("its worker runs changed jobs, and it leaves a newer file alone", async () => {
+  test("a worker of 0.5 runs updated jobs, and a replica of 0.5 leaves a newer file unchanged", async () => {
     const { open, openOld } = await start(library);
     const file = join(tempFolder(), "mail.queue");
     const queue = await open({ file, copies: 1 });
@@ -103,11 +103,11 @@ describe.runIf(hasRelease(releases["0.6"]))("with a process of release 0.6", () 
     library = await buildRelease(releases["0.6"], tempFolder());
   });
 
-  test("its build loads outside of this project, as the soak needs it to", () => {
+  test("the build of 0.6 loads outside of this project, which the soak test needs", () => {
     expect(() => execFileSync(process.execPath, [join(dirname(library), "queue.js")])).not.toThrow();
   });
 
-  test.each(["leads", "calls"])("all calls work between the releases if it %s", async (role) => {
+  test.each(["leads", "calls"])("all calls work between the releases if 0.6 %s", async (role) => {
     const { open, openOld } = await start(library);
     const [openLeader, openCaller] = role === "leads" ? [openOld, open] : [open, openOld];
     await openLeader({ store: true, copies: 1 });
@@ -122,7 +122,7 @@ describe.runIf(hasRelease(releases["0.6"]))("with a process of release 0.6", () 
     await expectPlainCalls(queue);
   });
 
-  test("its leader lists, promotes and runs schedules, and a worker's stack does not reach it", async () => {
+  test("list, promote and runSchedule work under a leader of 0.6, which stores no stack", async () => {
     const { open, openOld, peer } = await start(library);
     await openOld({ store: true, copies: 1 });
     const queue = await open({});

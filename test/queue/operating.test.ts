@@ -56,7 +56,7 @@ test.each([
   ["a timeout", () => new Promise(() => {}), "the attempt timed out after 100 ms"],
   ["a string", () => Promise.reject("plain"), "plain"],
   ["a broken stack", () => Promise.reject(Object.defineProperty(new Error("odd"), "stack", { get: sendMail })), "odd"],
-])("%s does not show the stack of the attempt before it", async (_, second, error) => {
+])("an attempt that fails with %s does not show the previous attempt's stack", async (_, second, error) => {
   const { network, client, replica, add } = await queueWorld();
   (await replica({ copies: 1 })).queue.work(({ attempt }) => (attempt === 1 ? sendMail("first") : second()));
   await add([""], { key: "k", timeoutMs: 100, ...slowly });
@@ -66,7 +66,7 @@ test.each([
   expect(await network.until(client.get("k"))).toMatchObject({ attempts: 2, error, stack: undefined });
 });
 
-test("a long message leaves space for the frames", async () => {
+test("the stack of an error with a long message still has its frames", async () => {
   const { network, client, replica, start, add } = await queueWorld();
   await replica({ copies: 1 });
   (await start()).queue.work(() => Promise.reject(new AnswerError("no", "$&€".repeat(5_000))));
@@ -76,7 +76,7 @@ test("a long message leaves space for the frames", async () => {
   expect([error!.length, stack!.length <= 2_000, /…\n +at /.test(stack!)]).toEqual([1_000, true, true]);
 });
 
-test("the errors of an outage never fill a queue, and stacks give way first", async () => {
+test("the errors of an outage never fill a queue, and stacks are left out before messages", async () => {
   const { network, client, replica, add } = await queueWorld();
   (await replica({ copies: 1, maxBytes: 100_000 })).queue.work(() => sendMail("x".repeat(1_000)), { concurrency: 10 });
   await network.until(client.pause());
@@ -89,7 +89,7 @@ test("the errors of an outage never fill a queue, and stacks give way first", as
   expect((await network.until(client.status())).usage).toBeLessThan(0.8);
 });
 
-test("the last failure gives way to a payload that needs its space", async () => {
+test("a job's last failure is deleted if a new payload needs its space", async () => {
   const { network, client, replica, add } = await queueWorld();
   (await replica({ copies: 1 })).queue.work(() => sendMail("x".repeat(1_000)));
   await add([""], { key: "k", ...slowly });
@@ -100,7 +100,7 @@ test("the last failure gives way to a payload that needs its space", async () =>
   expect([job!.payload.length, job!.error]).toEqual([payload.length, undefined]);
 });
 
-test("a running job has its worker and its start, also under the next leader", async () => {
+test("a running job shows its worker and its start time, also under the next leader", async () => {
   const { network, client, replica, start, add } = await queueWorld();
   const [leader] = [await replica(), await replica(), await replica()];
   await add([""], { key: "k" });
@@ -151,7 +151,7 @@ test.each([{ everyMs: 24 * hourMs }, { cron: "0 0 29 2 *" }])(
   },
 );
 
-test("the samples of a busy day stay few, and keep the first and the latest", () => {
+test("the activity samples of a busy day stay few, and keep the first and the latest", () => {
   let samples: Parameters<typeof thinned>[0] = [];
   const dayMs = 24 * hourMs;
   for (let at = 0; at <= dayMs; at += 5_000) samples = thinned([...samples, [at, 0, 0, at, 0]], at);

@@ -49,7 +49,7 @@ function fileOf(network: string) {
   return Object.assign(new TestDisk(), { content });
 }
 
-test("the file of another network is refused until it is adopted, and then belongs to this one", async () => {
+test("the file of another network is refused until it is adopted, and then belongs to this network", async () => {
   const { network, replica, client } = await queueWorld();
   const file = fileOf("staging");
   const { content } = file;
@@ -61,7 +61,7 @@ test("the file of another network is refused until it is adopted, and then belon
   expect(networkOf(file.content)).toBe(peer.network);
 });
 
-test.each(["a", "ü".repeat(127)])("a reader that knows no networks finds no record in their block (%#)", (name) => {
+test.each(["a", "ü".repeat(127)])("the block with the network's name has no records, so older releases skip it (%#)", (name) => {
   const { content } = fileOf(name);
   expect(networkOf(content)).toBe(name);
   expect([...readBlocks(content)].flat()).toEqual([{ type: "pause", version: 1, isPaused: true }]);
@@ -160,7 +160,7 @@ test.each([
   ["an earlier attempt", "memory", 2, -1_000, []],
   ["a later retry", "file", 2 ** 24 + 1, 1_000, ["old"]],
   ["a later retry", "memory", 2 ** 24 + 1, 1_000, ["old"]],
-])("a retaken lock merges a doubt of release 0.5 with %s in the %s", async (_, place, version, afterMs, ran) => {
+])("a replica that retakes its lock merges a doubtful job of release 0.5 with %s in the %s", async (_, place, version, afterMs, ran) => {
   const volume = new Volume();
   const { network, replica, runs, doubtful } = await queueWorld();
   const key = { producer: "aaaa-1-1", seq: 1 };

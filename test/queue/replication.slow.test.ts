@@ -84,7 +84,7 @@ test.each([
   expect(await counts()).toEqual({ ...empty, failed: 1 });
 });
 
-test("a long job at the only heir delays a drain by half of its timeout, and does not fail it", async () => {
+test("a long job at the only replica that stays delays a drain by half of its timeout, and does not fail it", async () => {
   const { network, replica, add } = await queueWorld();
   const { peer } = await replica();
   (await replica()).work(60_000);
@@ -108,7 +108,7 @@ test("a follower that starts to work gets no job while the leader runs one", asy
   expect(pods.map((pod) => pod.local().runningJobs)).toEqual([3, 0]);
 });
 
-test("a leader without a file works if a follower does not", async () => {
+test("a leader without a file runs jobs if a follower has no worker", async () => {
   const { network, replica, add, runs } = await queueWorld();
   (await replica()).work();
   await replica();
@@ -162,7 +162,7 @@ test("if all replicas drain, the leader reports the jobs that it could not save"
   expect(events[0]!.lost).toEqual({ map: "mail", keys: ids });
 });
 
-test("closing a queue hands it over, and the peer can open it again", async () => {
+test("closing a queue hands its jobs over, and the peer can open the queue again", async () => {
   const { network, replica, add, runs } = await queueWorld();
   const [first, second] = [await replica({ copies: 1 }), await replica({ copies: 1 })];
   first.work(500, 1);

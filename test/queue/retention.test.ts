@@ -19,7 +19,7 @@ test("finished jobs are kept by count and by age, also under the next leader", a
   expect(await network.until(client.counts())).toEqual(empty);
 });
 
-test("completed jobs give way to new ones with one warning, and never fail a drain", async () => {
+test("completed jobs are evicted for new ones with one warning, and never fail a drain", async () => {
   const { network, client, replica, add, events } = await queueWorld();
   const { peer, work } = await replica({ copies: 1, maxJobs: 3 });
   await network.until(client.configure({ keepCompleted: {} }));
@@ -78,7 +78,7 @@ test.each([0, 3, 6, 9, 12])(
   },
 );
 
-test("a listener that was frozen catches up, and one that has stopped hears nothing", async () => {
+test("a listener that was frozen catches up, and one that has stopped gets no event", async () => {
   const { network, replica, start, add } = await queueWorld();
   await replica({ copies: 1 });
   const { peer, queue } = await start();
@@ -96,7 +96,7 @@ test("a listener that was frozen catches up, and one that has stopped hears noth
   expect(heard).toEqual(["missed"]);
 });
 
-test("a leader that listens, and was frozen, hears what its successor has done", async () => {
+test("a listener in a leader that was frozen gets the events of that leader's successor", async () => {
   const { network, replica, add } = await queueWorld();
   const { peer, queue } = await replica({ copies: 1 });
   (await replica({ copies: 1 })).work();

@@ -111,7 +111,7 @@ test.each([
   ["a failover", yearMs, [525_601, 2, 3]],
   ["a failover", -hourMs, [-59, -58, 2, 3]],
 ])(
-  "after %s from a clock that was off by %i ms, a cron schedule follows the new one",
+  "after %s from a clock that was off by %i ms, a cron schedule follows the new clock",
   async (fault, errorMs, wanted) => {
     const { network, machine, started, minutes, reach } = await scheduleWorld();
     const file = fault === "a restart" ? new TestDisk() : undefined;
@@ -142,7 +142,7 @@ test("a clock that is far behind for a moment neither adds a run nor brings back
   expect(minutes()).toEqual([2]);
 });
 
-test("a corrected clock leaves a run where an application has put it", async () => {
+test("correcting the clock does not move a run that an application has delayed", async () => {
   const { network, machine, minutes, reach, nextRun } = await scheduleWorld();
   const { queue, work, setError } = await machine();
   work();
@@ -242,9 +242,9 @@ test.each([{ everyMs: 0 }, { cron: "every day", timeZone: "UTC" }, { rule: "dail
 test.each([
   ["an overdue cron run happens", { cron: "2 * * * *" }, 3, "same", 0, [2]],
   ["an overdue run of an interval happens", { everyMs: 4 * minuteMs }, 5, "same", 0, [4]],
-  ["a time that both have runs once", { cron: "2 * * * *" }, 1, "same", 0, [2]],
-  ["a time that both have runs once, also after a corrected clock", { cron: "2 * * * *" }, 1, "same", -5_000, [2]],
-  ["the overdue run of other arguments is dropped", { cron: "2 * * * *" }, 3, "other", 0, []],
+  ["a time that both definitions have runs once", { cron: "2 * * * *" }, 1, "same", 0, [2]],
+  ["a time that both definitions have runs once, also after a corrected clock", { cron: "2 * * * *" }, 1, "same", -5_000, [2]],
+  ["the overdue run of a definition with other arguments is dropped", { cron: "2 * * * *" }, 3, "other", 0, []],
 ])(
   "if an empty replica defines a schedule before the file returns, %s",
   async (_, timing, minute, payload, errorMs, wanted) => {

@@ -20,7 +20,7 @@ test("a schedule runs once per interval through failovers, however often it is s
   expect(await counts()).toEqual(empty);
 });
 
-test("the runs that fall into a restart happen late and once, with the new payload", async () => {
+test("the runs that are due during an outage become one late run, with the new payload", async () => {
   const { network, replica, runs } = await queueWorld();
   const file = new TestDisk();
   const before = await replica({ copies: 1, file });
@@ -42,7 +42,7 @@ test.each([
   ["runs", async () => {}, ["old"]],
   ["changes", (queue) => queue.schedule("tick", "new", { everyMs: 9_000 }), ["new"]],
   ["removes", (queue) => queue.unschedule("tick"), []],
-])("after a partition in which the other side %s a schedule, it has at most one next run", async (_, act, left) => {
+])("after a partition in which the other side %s a schedule, the schedule has at most one next run", async (_, act, left) => {
   const { network, client, replica } = await queueWorld();
   const [one, other] = [await replica({ copies: 1 }), await replica({ copies: 1 })];
   for (const { work } of [one, other]) work();

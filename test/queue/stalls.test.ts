@@ -73,7 +73,7 @@ describe("a stalled leader", () => {
     expect([runs, await counts()]).toEqual([["held", "next"], empty]);
   });
 
-  test("loses its running job when it exceeds its pause", async () => {
+  test("loses its running job when it exceeds its maxPauseMs", async () => {
     const { network, replicas, runs, add } = await pausingWorld(3);
     replicas[0]!.work(1_000);
     await add(["held"]);
@@ -91,7 +91,7 @@ describe("a stalled leader", () => {
     expect(await addMs((await start()).queue)).toBeLessThan(5_000);
   });
 
-  test("returns as a follower, and does not take the lead back when it drains or greets", async () => {
+  test("returns as a follower, and does not take the lead back when it starts a worker or drains", async () => {
     const { network, replicas, addMs, leaders, status, events } = await pausingWorld(3);
     network.freeze(replicas[0]!.peer);
     await addMs();
@@ -119,7 +119,7 @@ describe("a stalled leader", () => {
     expect(await counts()).toEqual({ ...empty, delayed: 6 });
   });
 
-  test.each([5, 10, 20, 50, 300])("delays no add again if it runs for only %i ms between stalls", async (runsMs) => {
+  test.each([5, 10, 20, 50, 300])("delays no further add if it runs for only %i ms between stalls", async (runsMs) => {
     const { network, replicas, addMs } = await pausingWorld(3);
     const { peer } = replicas[0]!;
     network.freeze(peer);
@@ -143,7 +143,7 @@ describe("a stalled leader", () => {
     expect(await addMs()).toBeLessThan(5_000);
   });
 
-  test("is replaced although nobody calls it, so that a delayed job starts", async () => {
+  test("is replaced although no process calls it, so that a delayed job starts", async () => {
     const { network, replicas, runs, add } = await pausingWorld(3);
     replicas[2]!.work(0);
     await add(["delayed"], { delayMs: 2_000 });
@@ -230,12 +230,12 @@ describe("a report of a stall", () => {
     ).map(({ name }) => name);
   const report = { stalled: { r0: 0 } };
 
-  test("leaves its replica out", () => expect(stalledOf({}, report, {})).toEqual(["r0"]));
+  test("makes the queue continue without the reported replica", () => expect(stalledOf({}, report, {})).toEqual(["r0"]));
 
-  test("has no effect once that replica has a new rank", () =>
+  test("has no effect once the reported replica has a new rank", () =>
     expect(stalledOf({ replica: replica(3) }, report, {})).toEqual([]));
 
-  test("has no effect if too few of the others stay", () =>
+  test("has no effect if too few other replicas stay", () =>
     expect(stalledOf({}, report, { replica: replica(2, true) })).toEqual([]));
 
   test("has no effect while a worker runs an older release", () =>

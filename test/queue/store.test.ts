@@ -18,7 +18,7 @@ seededRuns("ranges that are added in any order merge into one", 30, (randomSeed)
   expect([count, ranges.bounds]).toEqual([1, [1, 60]]);
 });
 
-test("only the last 10,000 finished producers are remembered", () => {
+test("completion records are kept for only the last 10,000 producers without jobs", () => {
   const store = new Store();
   for (let at = 1; at <= 12_000; at++) {
     store.apply({ type: "done", producer: `p${at}`, seq: 1, last: 20, at });

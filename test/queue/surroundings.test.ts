@@ -1,4 +1,4 @@
-/** Queues beside an application's own wildcards, limits, errors and disks. */
+/** Queues together with an application's own wildcards, limits, errors and disks. */
 import { expect, test, vi } from "vitest";
 import { createPeer, HearsayError, type TestNetwork } from "../../src/index.js";
 import { queuePrefix } from "../../src/queue/group/members.js";
@@ -7,7 +7,7 @@ import { empty, hooksOf, numbers, queueWorld, sleep, TestDisk } from "./world.js
 
 const small = { maxPayloadBytes: 32_768 };
 
-test("an application's wildcards match nothing of a queue", async () => {
+test("an application's wildcards match none of a queue's topics and presence lists", async () => {
   const { network, replica } = await queueWorld();
   const application = network.peers[0]!;
   const everyone = application.presence("*");
@@ -25,7 +25,7 @@ test("an application's wildcards match nothing of a queue", async () => {
   expect(await network.until(lateCall)).toBeUndefined();
 });
 
-test("a replica reports full shared maps, and joins when they have room", async () => {
+test("a replica reports full shared maps, and joins when they have capacity", async () => {
   const { network, start, events, counts } = await queueWorld();
   const { peer } = await start();
   const track = vi.spyOn(peer.presence(`${queuePrefix}mail`), "track").mockImplementation(() => {
@@ -58,7 +58,7 @@ async function joinWithLowLimit(network: TestNetwork, options: QueueOptions = {}
 
 const advice = expect.stringContaining("raise its maxPayloadBytes to 48192");
 
-test("a stored job that fits no worker fails without blocking others, and can be retried at a larger one", async () => {
+test("a stored job that fits no worker fails without blocking others, and can be retried at a worker with a higher limit", async () => {
   const { network, client, replica, add, failed, counts, runs } = await queueWorld();
   const { work } = await replica({ copies: 1 });
   const [id] = await add(["x".repeat(40_000), "small"]);
@@ -72,7 +72,7 @@ test("a stored job that fits no worker fails without blocking others, and can be
   expect(runs.map(({ length }) => length)).toEqual([40_000]);
 });
 
-test("a replica that a stored job does not fit is reported, and catches up when the job is gone", async () => {
+test("a replica whose limit is too low for a stored job is reported, and catches up when the job is gone", async () => {
   const { network, client, replica, add, events } = await queueWorld();
   await replica({ copies: 1 });
   const [id] = await add(["x".repeat(40_000)]);
@@ -84,7 +84,7 @@ test("a replica that a stored job does not fit is reported, and catches up when 
   expect(await isSynced()).toBe(true);
 });
 
-test("a handover to a replica that a stored job does not fit fails, and says why", async () => {
+test("a handover to a replica whose limit is too low for a stored job fails, and says why", async () => {
   const { network, replica, add, events } = await queueWorld();
   const { peer } = await replica({ copies: 1 });
   const keys = await add(["x".repeat(40_000)]);
@@ -108,7 +108,7 @@ test.each([
   [null, "null"],
   [{ status: 503 }, '{"status":503}'],
   [new AggregateError([new Error("no IPv6"), new Error("no IPv4")]), "Error: no IPv6; Error: no IPv4"],
-])("a thrown value without a message is described (%#)", async (thrown, error) => {
+])("a thrown value without a message still gives the job a readable error (%#)", async (thrown, error) => {
   const { network, replica, add, failed } = await queueWorld();
   (await replica({ copies: 1 })).queue.work(() => Promise.reject(thrown));
   await add(["job"], { attempts: 1 });
@@ -116,7 +116,7 @@ test.each([
   expect(await failed()).toMatchObject([{ error }]);
 });
 
-test.each([0, 1])("if the disk of replica %i hangs, the others continue, and it can still drain", async (hanging) => {
+test.each([0, 1])("if the disk of replica %i hangs, the others continue, and that replica can still drain", async (hanging) => {
   const { network, replica, add, events, counts } = await queueWorld();
   const files = [new TestDisk(), new TestDisk(), new TestDisk()];
   const replicas = [];

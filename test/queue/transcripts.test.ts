@@ -14,7 +14,7 @@ async function scene(names: string, ...options) {
 
 const later = { delayMs: dayMs };
 
-test("an election, and a first call", async () => {
+test("a leader is elected with a second replica, and confirms a first call", async () => {
   const { network, app, start, until, note, matches } = await scene("A");
   note("B starts, and A can be elected");
   await start("B");
@@ -42,7 +42,7 @@ test("a removal gets its completion record once it is confirmed", async () => {
   await matches("02-removal");
 });
 
-test("a failover with a running job", async () => {
+test("a running job continues through a failover", async () => {
   const { network, replicas, app, until, note, matches } = await scene("ABC");
   const finishers = [];
   app.queue.work(() => new Promise((resolve) => finishers.push(resolve)));
@@ -87,7 +87,7 @@ test("a new leader takes the copy of a follower that is ahead", async () => {
   await matches("05-follower-ahead");
 });
 
-test("a frozen leader returns", async () => {
+test("a frozen leader that returns starts no job that its successor has postponed", async () => {
   const { network, replicas, app, until, note, matches } = await scene("ABC");
   const runs = [];
   replicas[0].queue.work((job) => void runs.push(job.id));
@@ -121,7 +121,7 @@ test("the unconfirmed removal of a crashed leader is discarded", async () => {
   await matches("07-superseded-removal");
 });
 
-test("a job that only a superseded copy has arrives late", async () => {
+test("a job that only a superseded copy has is admitted, unless its key is taken", async () => {
   const { network, replicas, app, start, until, note, matches } = await scene("ABC");
   network.partition([replicas[0].peer]);
   for (const key of ["taken", "free"]) replicas[0].queue.add("late", { key, ...later }).catch(() => {});
@@ -137,7 +137,7 @@ test("a job that only a superseded copy has arrives late", async () => {
   await matches("08-late-jobs");
 });
 
-test("both sides of a partition have continued", async () => {
+test("diverged copies are merged after both sides of a partition have continued", async () => {
   const { network, replicas, app, until, note, matches } = await scene("AB", { copies: 1 });
   const [one, other] = replicas.map(({ queue }) => queue);
   const id = await until(one.add("old", later));
@@ -156,7 +156,7 @@ test("both sides of a partition have continued", async () => {
   await matches("09-diverged");
 });
 
-test("a group that spans pages", async () => {
+test("a follower applies a group that spans pages as a whole", async () => {
   const { network, app, until, note, matches } = await scene("AB");
   await until(app.queue.add("old", { key: "k", ...later }));
   await network.advance(1_000);
@@ -185,7 +185,7 @@ test("a leader hands over to the replicas that stay", async () => {
   await matches("12-handover");
 });
 
-test("the last replicas stop, and start again", async () => {
+test("the last replicas keep the job in their files across a restart", async () => {
   const { network, replicas, app, start, until, note, matches } = await scene("AB");
   await until(app.queue.add("mail", later));
   await network.advance(1_000);

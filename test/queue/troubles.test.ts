@@ -33,7 +33,7 @@ test("a missing replica is reported once within 15 s, and so is its return", asy
   expect(watches[0]!.causes()).toEqual(["missing-copies", "missing-copies ended"]);
 });
 
-test("a process that opens a queue without replicas is told so", async () => {
+test("a process that opens a queue without replicas emits queue-trouble", async () => {
   const { network } = await queueWorld();
   const { events } = troublesOf(network.peers[0]!);
   await network.advance(15_000);
@@ -159,7 +159,7 @@ test("a rollout that leaves a gap of five seconds for each replica and the worke
   expect([runs.length, watches.flatMap(({ events }) => events)]).toEqual([3, []]);
 });
 
-test("jobs from queue.add that wait next to peer.work name that slip", async () => {
+test("the trouble of jobs from queue.add suggests queue.work if a peer has called peer.work instead", async () => {
   const { network, add, message } = await watchedWorld();
   network.addPeer().work("mail", () => {});
   await add(["waits"]);
@@ -167,7 +167,7 @@ test("jobs from queue.add that wait next to peer.work name that slip", async () 
   expect(message()).toContain("call queue.work() instead of peer.work()");
 });
 
-test("jobs from dispatch that wait next to a queue name that slip", async () => {
+test("the no-worker event of dispatch suggests queue.add if a queue has the topic's name", async () => {
   const { network, follower } = await watchedWorld();
   const messages: string[] = [];
   follower.peer.on("no-worker", ({ message }) => messages.push(message));
