@@ -5,7 +5,6 @@
  * process has written it, or has just merged all its entries.
  */
 import { randomBytes } from "node:crypto";
-import { existsSync } from "node:fs";
 import { type FileHandle, open, readFile, rename, stat } from "node:fs/promises";
 import { HearsayError } from "../api/errors.js";
 import type { SavedMap, Snapshot } from "../api/runner.js";
@@ -15,7 +14,7 @@ import { whenUnlocked } from "../net/platform/file-locks.js";
 import { nextTurn } from "../net/platform/next-turn.js";
 import { fileTrouble } from "./file-trouble.js";
 import { type Body, frameOf, headOf, newBody, readSnapshot, writerBytes } from "./snapshot-format.js";
-import { removeDrafts, targetOf, writeWhole } from "./whole-file.js";
+import { damagedPathOf, removeDrafts, targetOf, writeAll, writeWhole } from "./whole-file.js";
 
 /** Pause between two saves that nobody waits for. */
 const pauseMs = 1_000;
@@ -182,8 +181,7 @@ export class SnapshotFile implements Snapshot {
   }
 
   async #setAside(): Promise<void> {
-    let aside = `${this.place}.damaged`;
-    for (let number = 2; existsSync(aside); number++) aside = `${this.place}.damaged.${number}`;
+    const aside = damagedPathOf(this.place);
     await whenUnlocked(() => rename(this.place, aside));
     this.#map.report(`${this.#path} is damaged, or not a snapshot: it was renamed to ${aside}, and not used`);
   }
@@ -193,7 +191,7 @@ export class SnapshotFile implements Snapshot {
     const head = await this.#writePages(file, body, pagesOf(this.#entriesOf(keys)));
     // Sync the body first, or after a power loss the header could refer to bytes that never reached the disk.
     await file.datasync();
-    await writeAt(file, head, 0);
+    await writeAll(file, head, 0);
     await file.datasync();
     return { ...before, head, body };
   }
@@ -204,7 +202,7 @@ export class SnapshotFile implements Snapshot {
     const fill = async (file: FileHandle): Promise<void> => {
       head = await this.#writePages(file, body, pagesOf(this.#map.all()));
       if (body.bytes === 0) head = await this.#writePages(file, body, [[]]);
-      await writeAt(file, head, 0);
+      await writeAll(file, head, 0);
     };
     await writeWhole(this.place, fill, (draft) => rename(draft, this.place));
     return { head, body, bodyMaxBytes: body.bytes + Math.max(body.bytes, growthMinBytes) };
@@ -215,7 +213,7 @@ export class SnapshotFile implements Snapshot {
     const bodyAt = headOf(this.#map.name, body, 0).length;
     for (const page of pages) {
       const position = bodyAt + body.bytes;
-      await writeAt(file, frameOf(body, page), position);
+      await writeAll(file, frameOf(body, page), position);
     }
     return headOf(this.#map.name, body, Math.floor(Date.now()));
   }
@@ -229,12 +227,5 @@ export class SnapshotFile implements Snapshot {
 
   #failure(action: "read" | "write", cause: Error): HearsayError {
     return new HearsayError("storage", `cannot ${action} ${this.#path}: ${fileTrouble(cause)}`, { cause });
-  }
-}
-
-/** A nearly full disk takes only a part of a write, without an error. */
-async function writeAt(file: FileHandle, bytes: Uint8Array, position: number): Promise<void> {
-  for (let done = 0; done < bytes.length; ) {
-    done += (await file.write(bytes, done, bytes.length - done, position + done)).bytesWritten;
   }
 }

@@ -44,6 +44,26 @@ export async function writeWhole(
   await syncFolder(dirname(path));
 }
 
+/**
+ * Writes all of the bytes. One call of `write` is not enough: a nearly full disk takes only a part, without an error.
+ *
+ * @param position - default: the file's current position
+ * @throws the errors of Node.js
+ */
+export async function writeAll(file: FileHandle, bytes: Uint8Array, position?: number): Promise<void> {
+  for (let done = 0; done < bytes.length; ) {
+    const at = position === undefined ? null : position + done;
+    done += (await file.write(bytes, done, bytes.length - done, at)).bytesWritten;
+  }
+}
+
+/** An unused path for keeping a damaged file: `<path>.damaged`, or else `<path>.damaged.2`, and so on. */
+export function damagedPathOf(path: string): string {
+  let aside = `${path}.damaged`;
+  for (let number = 2; existsSync(aside); number++) aside = `${path}.damaged.${number}`;
+  return aside;
+}
+
 /** Creates a folder and those above it, so that they survive a power loss. @throws the errors of Node.js */
 export async function createFolder(path: string, mode?: number): Promise<void> {
   const missing: string[] = [];

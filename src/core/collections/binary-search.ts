@@ -9,3 +9,8 @@ export function partitionPoint(length: number, isBefore: (index: number) => bool
   }
   return low;
 }
+
+/** The index of the first item that has reached a point, or else the length. All later items must have reached it too. */
+export function firstReaching<Item>(items: readonly Item[], hasReached: (item: Item) => boolean): number {
+  return partitionPoint(items.length, (index) => !hasReached(items[index]!));
+}

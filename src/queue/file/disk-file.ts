@@ -3,12 +3,11 @@ import { closeSync, constants, existsSync, fstatSync, openSync, rmSync, statSync
 import { copyFile, type FileHandle, link, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
 import { whenUnlocked } from "../../net/platform/file-locks.js";
-import { createFolder, removeDrafts, targetOf, writeWhole } from "../../storage/whole-file.js";
+import { createFolder, damagedPathOf, removeDrafts, targetOf, writeAll, writeWhole } from "../../storage/whole-file.js";
 import { FileLock, hasOwnerEnded, type LockKind, LockWatch, lockKindOf } from "./lock.js";
-import { type LockedStorage, lockLostMessage } from "./locked-storage.js";
+import { goneMessage, type LockedStorage, lockLostMessage } from "./locked-storage.js";
 import { inUseMessage, type StoredFile } from "./queue-folder.js";
 
-const goneMessage = "it was deleted or replaced";
 const readMaxBytes = 67_108_864;
 /**
  * `O_DSYNC` saves each commit a second trip through the thread pool. It is used only where it is known to equal
@@ -149,8 +148,7 @@ export class DiskFile implements LockedStorage, StoredFile {
 
   /** The damaged file also stays at its path, so a crash before `replace` loses none of the recovered jobs. */
   async setAside(): Promise<string> {
-    let aside = `${this.target}.damaged`;
-    for (let number = 2; existsSync(aside); number++) aside = `${this.target}.damaged.${number}`;
+    const aside = damagedPathOf(this.target);
     await link(this.target, aside).catch(() => copyFile(this.target, aside));
     return aside;
   }
@@ -203,9 +201,4 @@ async function readAll(path: string): Promise<Uint8Array> {
   } finally {
     await file.close();
   }
-}
-
-/** A nearly full disk takes only a part of a write, without an error. */
-async function writeAll(file: FileHandle, bytes: Uint8Array): Promise<void> {
-  for (let done = 0; done < bytes.length; ) done += (await file.write(bytes, done, bytes.length - done)).bytesWritten;
 }

@@ -20,7 +20,7 @@ import {
   newMarker,
   readBlocks,
 } from "./format.js";
-import { asLocked, type LockedStorage, lockLostMessage } from "./locked-storage.js";
+import { asLocked, goneMessage, type LockedStorage, lockLostMessage } from "./locked-storage.js";
 import { type FileOwner, mustFit, mustOwn, validate } from "./validate.js";
 import { Watchdog } from "./watchdog.js";
 
@@ -176,7 +176,7 @@ export class Journal {
   /** Sets {@link error} if the file has been deleted, so that the retry writes it again. */
   checkFile(): void {
     if (this.#state === "current" && this.#writing === undefined && this.#locked?.isDeleted?.())
-      this.#fail(new Error("it was deleted or replaced"));
+      this.#fail(new Error(goneMessage));
   }
 
   /**

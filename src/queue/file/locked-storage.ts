@@ -25,6 +25,9 @@ export interface LockedStorage extends QueueStorage {
 /** Why a write is refused after the lock was lost. */
 export const lockLostMessage = "another process has taken it over, or its lock file was deleted";
 
+/** Why a write is refused after the path has stopped leading to the open file. */
+export const goneMessage = "it was deleted or replaced";
+
 /** The path by which two storages can be compared: symbolic links are resolved if the file is a real one. */
 export function placeOf(storage: QueueStorage | undefined): string | undefined {
   return storage && (asLocked(storage)?.target ?? storage.path);

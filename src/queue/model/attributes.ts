@@ -2,8 +2,8 @@
  * The values of a job that change independently of its state. Each has its own version, so progress from one side of a
  * partition does not undo a new payload from the other. Log lines are attributes too, whose version is their place.
  */
+import { firstReaching } from "../../core/collections/binary-search.js";
 import { type AttributeRecord, contentBytes } from "./records.js";
-import { firstReaching } from "./sorted-list.js";
 
 /** The attributes that callers can set. `trace` holds the stack traces of failed attempts. */
 export type AttributeName = "payload" | "progress" | "result" | "error" | "trace";

@@ -2,21 +2,11 @@
  * A sorted list that stays cheap to change at any place. Inserting into one array would move up to a million items, so
  * they are kept in blocks.
  */
+import { firstReaching } from "../../core/collections/binary-search.js";
 import type { Writable } from "../../core/writable.js";
 
 /** An insertion moves at most this many items. */
 export const blockMax = 512;
-
-/** The index of the first item that has reached a point. All later items must have reached it too. */
-export function firstReaching<Item>(items: readonly Item[], hasReached: (item: Item) => boolean): number {
-  let low = 0;
-  for (let high = items.length; low < high; ) {
-    const middle = (low + high) >> 1;
-    if (hasReached(items[middle]!)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
-}
 
 /**
  * A list in the order of `compare`. No two items may compare as equal, and their order must not change while they are

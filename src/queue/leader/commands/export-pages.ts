@@ -5,11 +5,11 @@
  * A schedule keeps advancing during an export, and is useless without the run that it names. So that run also follows
  * the schedule in the same page, which shows both at the same moment.
  */
+import { firstReaching } from "../../../core/collections/binary-search.js";
 import { logPrefix } from "../../model/attributes.js";
 import { scheduleIn, splitName } from "../../model/export-items.js";
 import type { StoredJob } from "../../model/job-index.js";
 import { contentBytes, type EntryRecord, type JobKey, type QueueRecord, recordBytes } from "../../model/records.js";
-import { firstReaching } from "../../model/sorted-list.js";
 import { currentRecordOf } from "../../model/views.js";
 import type { ExportCursor, ResultOf } from "../../protocol/commands.js";
 import type { Term } from "../../replication/term.js";

@@ -3,6 +3,7 @@
  * is sent again adds nothing.
  */
 
+import { firstReaching } from "../../../core/collections/binary-search.js";
 import { logPrefix } from "../../model/attributes.js";
 import { scheduleIn, splitName, type WholeJob } from "../../model/export-items.js";
 import { footprintOf, footprintOfText } from "../../model/footprint.js";
@@ -19,7 +20,6 @@ import {
   scheduleOf,
 } from "../../model/records.js";
 import type { ScheduleEntry } from "../../model/schedule-entry.js";
-import { firstReaching } from "../../model/sorted-list.js";
 import { done } from "../../model/transitions.js";
 import { emptyImportCounts, type ImportCounts, type ResultOf } from "../../protocol/commands.js";
 import type { LeaderParts } from "../leader-parts.js";
