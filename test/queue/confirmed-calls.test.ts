@@ -252,13 +252,16 @@ describe("a leader without enough replicas", () => {
   const reads = (queue) => Promise.allSettled([queue.get("k", { waitMs: 5_000 }), queue.counts({ waitMs: 5_000 })]);
   const outcomes = (settled) => settled.map(({ status, reason }) => reason?.code ?? status);
 
-  test.each([0, 2_000, 60_000])("answers only `status` %i ms after it is cut off from two other replicas", async (afterMs) => {
-    const { network, replicas, until } = await cluster("ABC");
-    network.partition([replicas[0].peer]);
-    await network.advance(afterMs);
-    expect(outcomes(await until(reads(replicas[0].queue)))).toEqual(["timeout", "timeout"]);
-    expect((await until(replicas[0].queue.status())).leader).toBe(replicas[0].peer.id);
-  });
+  test.each([0, 2_000, 60_000])(
+    "answers only `status` %i ms after it is cut off from two other replicas",
+    async (afterMs) => {
+      const { network, replicas, until } = await cluster("ABC");
+      network.partition([replicas[0].peer]);
+      await network.advance(afterMs);
+      expect(outcomes(await until(reads(replicas[0].queue)))).toEqual(["timeout", "timeout"]);
+      expect((await until(replicas[0].queue.status())).leader).toBe(replicas[0].peer.id);
+    },
+  );
 
   test("answers no read if the others have left while it was frozen", async () => {
     const { network, replicas, app, until } = await cluster("ABC");

@@ -150,34 +150,37 @@ test.each([
   [0, 1, 2],
   [2, 1, 0],
   [1, 2, 0],
-])("old files that return in the order %i, %i, %i leave a finished job doubtful until it is retried", async (...order) => {
-  const { network, client, replica, add, runs, doubtful, counts } = await queueWorld();
-  const file = new TestDisk();
-  const first = await replica({ copies: 1, file });
-  const [id] = await add(["finished"], { attempts: 1 });
-  const stale = [diskWith(file.content)];
-  const stop = first.queue.work(() => Promise.reject(new AnswerError("no")));
-  await network.advance(500);
-  stale.push(diskWith(file.content));
-  stop();
-  await network.until(client.retry(id!));
-  stale.push(diskWith(file.content));
-  first.work();
-  await network.advance(500);
-  await network.until(first.peer.drain());
-  const current = await replica({ copies: 1, file }, 25 * 3_600_000);
-  current.work();
-  await network.until(current.queue.add("new"));
-  for (const index of order) {
-    await replica({ copies: 1, file: stale[index] });
-    await network.advance(2_000);
-    expect([runs, await doubtful(), await counts()]).toEqual([["finished", "new"], ["finished"], empty]);
-  }
-  expect(await network.until(client.status())).toMatchObject({ doubtfulJobs: 1 });
-  await network.until(client.retry(id!));
-  await network.advance(500);
-  expect([runs, await doubtful()]).toEqual([["finished", "new", "finished"], []]);
-});
+])(
+  "old files that return in the order %i, %i, %i leave a finished job doubtful until it is retried",
+  async (...order) => {
+    const { network, client, replica, add, runs, doubtful, counts } = await queueWorld();
+    const file = new TestDisk();
+    const first = await replica({ copies: 1, file });
+    const [id] = await add(["finished"], { attempts: 1 });
+    const stale = [diskWith(file.content)];
+    const stop = first.queue.work(() => Promise.reject(new AnswerError("no")));
+    await network.advance(500);
+    stale.push(diskWith(file.content));
+    stop();
+    await network.until(client.retry(id!));
+    stale.push(diskWith(file.content));
+    first.work();
+    await network.advance(500);
+    await network.until(first.peer.drain());
+    const current = await replica({ copies: 1, file }, 25 * 3_600_000);
+    current.work();
+    await network.until(current.queue.add("new"));
+    for (const index of order) {
+      await replica({ copies: 1, file: stale[index] });
+      await network.advance(2_000);
+      expect([runs, await doubtful(), await counts()]).toEqual([["finished", "new"], ["finished"], empty]);
+    }
+    expect(await network.until(client.status())).toMatchObject({ doubtfulJobs: 1 });
+    await network.until(client.retry(id!));
+    await network.advance(500);
+    expect([runs, await doubtful()]).toEqual([["finished", "new", "finished"], []]);
+  },
+);
 
 test("the full disk of the only follower does not stop the jobs of a leader without a file", async () => {
   const { network, replica, add, runs } = await queueWorld();
@@ -268,44 +271,50 @@ test("the file of another queue or of a later release is refused, and stays as i
   }
 });
 
-test.each(["leads", "follows"])("a replica with an emptied file that %s keeps an outdated file from repeating jobs", async (role) => {
-  const { network, replica, start, add, runs, counts } = await queueWorld();
-  const pair = [new TestDisk(), new TestDisk()];
-  const [first, outdated] = [await replica({ file: pair[0] }), await replica({ file: pair[1] })];
-  const second = await replica({ file: new TestDisk() });
-  await add(["x", "y"]);
-  await network.advance(500);
-  network.crash(outdated.peer);
-  await network.advance(20_000);
-  const third = await replica({ file: new TestDisk() });
-  (await start()).work();
-  await network.advance(2_000);
-  for (const { peer } of [first, second, third]) await network.until(peer.drain());
-  for (const file of role === "leads" ? pair : pair.reverse()) await replica({ file });
-  await network.advance(15_000);
-  expect([runs, await counts()]).toEqual([["x", "y"], empty]);
-});
+test.each(["leads", "follows"])(
+  "a replica with an emptied file that %s keeps an outdated file from repeating jobs",
+  async (role) => {
+    const { network, replica, start, add, runs, counts } = await queueWorld();
+    const pair = [new TestDisk(), new TestDisk()];
+    const [first, outdated] = [await replica({ file: pair[0] }), await replica({ file: pair[1] })];
+    const second = await replica({ file: new TestDisk() });
+    await add(["x", "y"]);
+    await network.advance(500);
+    network.crash(outdated.peer);
+    await network.advance(20_000);
+    const third = await replica({ file: new TestDisk() });
+    (await start()).work();
+    await network.advance(2_000);
+    for (const { peer } of [first, second, third]) await network.until(peer.drain());
+    for (const file of role === "leads" ? pair : pair.reverse()) await replica({ file });
+    await network.advance(15_000);
+    expect([runs, await counts()]).toEqual([["x", "y"], empty]);
+  },
+);
 
-test.each(["leads", "follows"])("a replica with an old emptied file that %s does not count as a copy, and makes no job doubtful", async (role) => {
-  const { network, client, replica, add, events, doubtful, counts } = await queueWorld();
-  const files = numbers(3).map(() => new TestDisk());
-  const all = [];
-  for (const file of files) all.push(await replica({ file }));
-  await network.until(all[0]!.queue.add("delayed", { delayMs: 1e9 }));
-  const [id] = await add(["removed"]);
-  await network.until(client.remove(id!));
-  await network.advance(500);
-  for (const { peer } of all) await network.until(peer.drain());
-  const laterMs = 25 * 3_600_000;
-  const pair = [files[0]!, new TestDisk()];
-  const early = [];
-  for (const file of role === "leads" ? pair : pair.reverse()) early.push(await replica({ file }, laterMs));
-  await network.advance(15_000);
-  expect(events.filter(({ message }) => message.includes("earlier jobs"))).toHaveLength(role === "leads" ? 1 : 0);
-  await network.until(early[0]!.queue.add("new"));
-  await replica({ file: files[2] }, laterMs);
-  expect([await doubtful(), await counts()]).toEqual([[], { ...empty, waiting: 1, delayed: 1 }]);
-});
+test.each(["leads", "follows"])(
+  "a replica with an old emptied file that %s does not count as a copy, and makes no job doubtful",
+  async (role) => {
+    const { network, client, replica, add, events, doubtful, counts } = await queueWorld();
+    const files = numbers(3).map(() => new TestDisk());
+    const all = [];
+    for (const file of files) all.push(await replica({ file }));
+    await network.until(all[0]!.queue.add("delayed", { delayMs: 1e9 }));
+    const [id] = await add(["removed"]);
+    await network.until(client.remove(id!));
+    await network.advance(500);
+    for (const { peer } of all) await network.until(peer.drain());
+    const laterMs = 25 * 3_600_000;
+    const pair = [files[0]!, new TestDisk()];
+    const early = [];
+    for (const file of role === "leads" ? pair : pair.reverse()) early.push(await replica({ file }, laterMs));
+    await network.advance(15_000);
+    expect(events.filter(({ message }) => message.includes("earlier jobs"))).toHaveLength(role === "leads" ? 1 : 0);
+    await network.until(early[0]!.queue.add("new"));
+    await replica({ file: files[2] }, laterMs);
+    expect([await doubtful(), await counts()]).toEqual([[], { ...empty, waiting: 1, delayed: 1 }]);
+  },
+);
 
 test.each([
   ["an earlier attempt", "leads", 2, -1_000, []],
@@ -313,27 +322,30 @@ test.each([
   ["an earlier retry", "follows", 2 ** 24 + 2, -1_000, []],
   ["a later retry", "leads", 2 ** 24 + 1, 1_000, ["old"]],
   ["a later retry", "follows", 2 ** 24 + 1, 1_000, ["old"]],
-])("a doubtful job of release 0.5 runs only after a later retry: a file with %s %s", async (_, role, version, afterMs, ran) => {
-  const { network, replica, start, runs, doubtful } = await queueWorld();
-  const key = { producer: "aaaa-1-1", seq: 1 };
-  const [addedAt, doubtedAt] = [network.now - 9e8, network.now - 1e8];
-  function fileWith(state: Pick<StateRecord, "version" | "phase" | "at" | "detail">) {
-    const marker = newMarker();
-    const records = [
-      { type: "job", ...key, addedAt, dueAt: addedAt, priority: 0, dedupeKey: "", settings: "", payload: "old" },
-      { type: "state", ...key, attempts: 1, crashes: 0, ...state },
-    ] as const;
-    return diskWith(Buffer.concat([headOf("mail", marker, 1), blockOf(records, marker), blockOf([], marker)]));
-  }
-  const pair = [
-    fileWith({ version, phase: "waiting", at: doubtedAt + afterMs, detail: "" }),
-    fileWith({ version: 1, phase: "failed", at: doubtedAt, detail: doubtfulError }),
-  ];
-  for (const file of role === "leads" ? pair : pair.reverse()) await replica({ file });
-  (await start()).work();
-  await network.advance(5_000);
-  expect([runs, await doubtful()]).toEqual([ran, ran.length === 0 ? ["old"] : []]);
-});
+])(
+  "a doubtful job of release 0.5 runs only after a later retry: a file with %s %s",
+  async (_, role, version, afterMs, ran) => {
+    const { network, replica, start, runs, doubtful } = await queueWorld();
+    const key = { producer: "aaaa-1-1", seq: 1 };
+    const [addedAt, doubtedAt] = [network.now - 9e8, network.now - 1e8];
+    function fileWith(state: Pick<StateRecord, "version" | "phase" | "at" | "detail">) {
+      const marker = newMarker();
+      const records = [
+        { type: "job", ...key, addedAt, dueAt: addedAt, priority: 0, dedupeKey: "", settings: "", payload: "old" },
+        { type: "state", ...key, attempts: 1, crashes: 0, ...state },
+      ] as const;
+      return diskWith(Buffer.concat([headOf("mail", marker, 1), blockOf(records, marker), blockOf([], marker)]));
+    }
+    const pair = [
+      fileWith({ version, phase: "waiting", at: doubtedAt + afterMs, detail: "" }),
+      fileWith({ version: 1, phase: "failed", at: doubtedAt, detail: doubtfulError }),
+    ];
+    for (const file of role === "leads" ? pair : pair.reverse()) await replica({ file });
+    (await start()).work();
+    await network.advance(5_000);
+    expect([runs, await doubtful()]).toEqual([ran, ran.length === 0 ? ["old"] : []]);
+  },
+);
 
 test("a file of format 2 opens with all its data, also after it has been rewritten", async () => {
   const { network, client, replica } = await queueWorld();

@@ -116,41 +116,49 @@ test("an empty leader fetches each job once, although three replicas offer it to
 });
 
 describe("a handover that times out", () => {
-  test.each(["before", "after"])("reports as lost only what its successor lacks, if that started %s the drain", async (when) => {
-    const { network, replica, three, add, transfer, events } = await countingWorld();
-    const blue = await three();
-    let green = when === "before" ? await replica() : undefined;
-    const ids = await add(largeJobs(40), later);
-    await network.advance(500);
-    transfer.pageMs = 1_000;
-    const drains = blue.map(({ peer }) => peer.drain({ timeoutMs: 6_000 }).catch(() => {}));
-    green ??= await replica();
-    await network.until(Promise.all(drains));
-    await network.advance(5_000);
-    const saved = green.local().storedJobs;
-    const lost = new Set(events.flatMap((event) => event.lost?.keys ?? []));
-    expect(saved).toBeGreaterThan(8);
-    expect(saved).toBeLessThan(40);
-    // The page that was under way may have arrived.
-    expect([ids.slice(saved), ids.slice(saved - 4)]).toContainEqual([...lost]);
-  });
+  test.each(["before", "after"])(
+    "reports as lost only what its successor lacks, if that started %s the drain",
+    async (when) => {
+      const { network, replica, three, add, transfer, events } = await countingWorld();
+      const blue = await three();
+      let green = when === "before" ? await replica() : undefined;
+      const ids = await add(largeJobs(40), later);
+      await network.advance(500);
+      transfer.pageMs = 1_000;
+      const drains = blue.map(({ peer }) => peer.drain({ timeoutMs: 6_000 }).catch(() => {}));
+      green ??= await replica();
+      await network.until(Promise.all(drains));
+      await network.advance(5_000);
+      const saved = green.local().storedJobs;
+      const lost = new Set(events.flatMap((event) => event.lost?.keys ?? []));
+      expect(saved).toBeGreaterThan(8);
+      expect(saved).toBeLessThan(40);
+      // The page that was under way may have arrived.
+      expect([ids.slice(saved), ids.slice(saved - 4)]).toContainEqual([...lost]);
+    },
+  );
 
   test.each([
     [0, 1],
     [1, 0],
-  ])("reports no loss if replica %i drains while replica %i has the jobs, but is blocked", async (leaving, computing) => {
-    const { network, add, events } = await queueWorld();
-    const peers = [network.addPeer({ maxPauseMs: 60_000 }), network.addPeer({ maxPauseMs: 60_000 })];
-    for (const peer of peers) {
-      peer.on("storage", (event) => events.push(event));
-      await openQueue(peer, "mail", { store: true });
-      await network.advance(3_000);
-    }
-    await add(["a"], later);
-    network.freeze(peers[computing]!);
-    await expect(network.until(peers[leaving]!.drain({ timeoutMs: 4_000 }))).rejects.toMatchObject({ code: "timeout" });
-    expect(events).toEqual([]);
-  });
+  ])(
+    "reports no loss if replica %i drains while replica %i has the jobs, but is blocked",
+    async (leaving, computing) => {
+      const { network, add, events } = await queueWorld();
+      const peers = [network.addPeer({ maxPauseMs: 60_000 }), network.addPeer({ maxPauseMs: 60_000 })];
+      for (const peer of peers) {
+        peer.on("storage", (event) => events.push(event));
+        await openQueue(peer, "mail", { store: true });
+        await network.advance(3_000);
+      }
+      await add(["a"], later);
+      network.freeze(peers[computing]!);
+      await expect(network.until(peers[leaving]!.drain({ timeoutMs: 4_000 }))).rejects.toMatchObject({
+        code: "timeout",
+      });
+      expect(events).toEqual([]);
+    },
+  );
 });
 
 test("a leader's drain does not wait for a separate worker that is blocked", async () => {

@@ -14,14 +14,17 @@ async function scheduledWorld(everyMs: number, copies = 1) {
   return { ...world, last, lost, drain };
 }
 
-test.each([1, 2])("a schedule's next run neither delays nor fails the drain of the last %i replicas", async (copies) => {
-  const { network, last, events, drain } = await scheduledWorld(3_600_000, copies);
-  last.work();
-  const begunAt = network.now;
-  await drain();
-  expect(network.now - begunAt).toBeLessThan(3_000);
-  expect(events).toEqual([]);
-});
+test.each([1, 2])(
+  "a schedule's next run neither delays nor fails the drain of the last %i replicas",
+  async (copies) => {
+    const { network, last, events, drain } = await scheduledWorld(3_600_000, copies);
+    last.work();
+    const begunAt = network.now;
+    await drain();
+    expect(network.now - begunAt).toBeLessThan(3_000);
+    expect(events).toEqual([]);
+  },
+);
 
 test("a schedule's next run is not reported as lost when the last replica closes", async () => {
   const { network, last, events } = await scheduledWorld(3_600_000);

@@ -61,11 +61,14 @@ test("the file of another network is refused until it is adopted, and then belon
   expect(networkOf(file.content)).toBe(peer.network);
 });
 
-test.each(["a", "ü".repeat(127)])("the block with the network's name has no records, so older releases skip it (%#)", (name) => {
-  const { content } = fileOf(name);
-  expect(networkOf(content)).toBe(name);
-  expect([...readBlocks(content)].flat()).toEqual([{ type: "pause", version: 1, isPaused: true }]);
-});
+test.each(["a", "ü".repeat(127)])(
+  "the block with the network's name has no records, so older releases skip it (%#)",
+  (name) => {
+    const { content } = fileOf(name);
+    expect(networkOf(content)).toBe(name);
+    expect([...readBlocks(content)].flat()).toEqual([{ type: "pause", version: 1, isPaused: true }]);
+  },
+);
 
 test("a process that refuses a file does not take its lock", async () => {
   const volume = new Volume();
@@ -160,27 +163,30 @@ test.each([
   ["an earlier attempt", "memory", 2, -1_000, []],
   ["a later retry", "file", 2 ** 24 + 1, 1_000, ["old"]],
   ["a later retry", "memory", 2 ** 24 + 1, 1_000, ["old"]],
-])("a replica that retakes its lock merges a doubtful job of release 0.5 with %s in the %s", async (_, place, version, afterMs, ran) => {
-  const volume = new Volume();
-  const { network, replica, runs, doubtful } = await queueWorld();
-  const key = { producer: "aaaa-1-1", seq: 1 };
-  const [addedAt, doubtedAt] = [network.now - 9e8, network.now - 1e8];
-  const contentWith = (state: Pick<StateRecord, "version" | "phase" | "at" | "detail">) =>
-    contentOf([
-      { type: "job", ...key, addedAt, dueAt: addedAt, priority: 0, dedupeKey: "", settings: "", payload: "old" },
-      { type: "state", ...key, attempts: 1, crashes: 0, ...state },
-    ]);
-  const waiting = contentWith({ version, phase: "waiting", at: doubtedAt + afterMs, detail: "" });
-  const doubt = contentWith({ version: 1, phase: "failed", at: doubtedAt, detail: doubtfulError });
-  volume.disk.content = place === "file" ? doubt : waiting;
-  const { work } = await replica({ copies: 1, file: volume.mount() });
-  await network.advance(1_000);
-  volume.owner = undefined;
-  volume.disk.content = place === "file" ? waiting : doubt;
-  work();
-  await network.advance(5_000);
-  expect([runs, await doubtful()]).toEqual([ran, ran.length === 0 ? ["old"] : []]);
-});
+])(
+  "a replica that retakes its lock merges a doubtful job of release 0.5 with %s in the %s",
+  async (_, place, version, afterMs, ran) => {
+    const volume = new Volume();
+    const { network, replica, runs, doubtful } = await queueWorld();
+    const key = { producer: "aaaa-1-1", seq: 1 };
+    const [addedAt, doubtedAt] = [network.now - 9e8, network.now - 1e8];
+    const contentWith = (state: Pick<StateRecord, "version" | "phase" | "at" | "detail">) =>
+      contentOf([
+        { type: "job", ...key, addedAt, dueAt: addedAt, priority: 0, dedupeKey: "", settings: "", payload: "old" },
+        { type: "state", ...key, attempts: 1, crashes: 0, ...state },
+      ]);
+    const waiting = contentWith({ version, phase: "waiting", at: doubtedAt + afterMs, detail: "" });
+    const doubt = contentWith({ version: 1, phase: "failed", at: doubtedAt, detail: doubtfulError });
+    volume.disk.content = place === "file" ? doubt : waiting;
+    const { work } = await replica({ copies: 1, file: volume.mount() });
+    await network.advance(1_000);
+    volume.owner = undefined;
+    volume.disk.content = place === "file" ? waiting : doubt;
+    work();
+    await network.advance(5_000);
+    expect([runs, await doubtful()]).toEqual([ran, ran.length === 0 ? ["old"] : []]);
+  },
+);
 
 test.each([
   ["joined last", [], 0],

@@ -243,7 +243,14 @@ test.each([
   ["an overdue cron run happens", { cron: "2 * * * *" }, 3, "same", 0, [2]],
   ["an overdue run of an interval happens", { everyMs: 4 * minuteMs }, 5, "same", 0, [4]],
   ["a time that both definitions have runs once", { cron: "2 * * * *" }, 1, "same", 0, [2]],
-  ["a time that both definitions have runs once, also after a corrected clock", { cron: "2 * * * *" }, 1, "same", -5_000, [2]],
+  [
+    "a time that both definitions have runs once, also after a corrected clock",
+    { cron: "2 * * * *" },
+    1,
+    "same",
+    -5_000,
+    [2],
+  ],
   ["the overdue run of a definition with other arguments is dropped", { cron: "2 * * * *" }, 3, "other", 0, []],
 ])(
   "if an empty replica defines a schedule before the file returns, %s",

@@ -42,20 +42,23 @@ test.each([
   ["runs", async () => {}, ["old"]],
   ["changes", (queue) => queue.schedule("tick", "new", { everyMs: 9_000 }), ["new"]],
   ["removes", (queue) => queue.unschedule("tick"), []],
-])("after a partition in which the other side %s a schedule, the schedule has at most one next run", async (_, act, left) => {
-  const { network, client, replica } = await queueWorld();
-  const [one, other] = [await replica({ copies: 1 }), await replica({ copies: 1 })];
-  for (const { work } of [one, other]) work();
-  await network.until(client.schedule("tick", "old", { everyMs: 7_000 }));
-  await network.advance(3_000);
-  network.partition([network.peers[0]!, one.peer], [other.peer]);
-  await network.until(() => other.local().role === "leader", { limitMs: 300_000 });
-  await network.until(act(other.queue));
-  await network.advance(30_000);
-  network.heal();
-  await network.advance(90_000);
-  expect(await network.until(listed(client, "delayed"))).toEqual(left);
-});
+])(
+  "after a partition in which the other side %s a schedule, the schedule has at most one next run",
+  async (_, act, left) => {
+    const { network, client, replica } = await queueWorld();
+    const [one, other] = [await replica({ copies: 1 }), await replica({ copies: 1 })];
+    for (const { work } of [one, other]) work();
+    await network.until(client.schedule("tick", "old", { everyMs: 7_000 }));
+    await network.advance(3_000);
+    network.partition([network.peers[0]!, one.peer], [other.peer]);
+    await network.until(() => other.local().role === "leader", { limitMs: 300_000 });
+    await network.until(act(other.queue));
+    await network.advance(30_000);
+    network.heal();
+    await network.advance(90_000);
+    expect(await network.until(listed(client, "delayed"))).toEqual(left);
+  },
+);
 
 test("removing the next run skips it, and the schedule goes on", async () => {
   const { network, client, replica, runs } = await queueWorld();

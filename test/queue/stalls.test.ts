@@ -230,7 +230,8 @@ describe("a report of a stall", () => {
     ).map(({ name }) => name);
   const report = { stalled: { r0: 0 } };
 
-  test("makes the queue continue without the reported replica", () => expect(stalledOf({}, report, {})).toEqual(["r0"]));
+  test("makes the queue continue without the reported replica", () =>
+    expect(stalledOf({}, report, {})).toEqual(["r0"]));
 
   test("has no effect once the reported replica has a new rank", () =>
     expect(stalledOf({ replica: replica(3) }, report, {})).toEqual([]));

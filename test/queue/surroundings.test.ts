@@ -116,17 +116,20 @@ test.each([
   expect(await failed()).toMatchObject([{ error }]);
 });
 
-test.each([0, 1])("if the disk of replica %i hangs, the others continue, and that replica can still drain", async (hanging) => {
-  const { network, replica, add, events, counts } = await queueWorld();
-  const files = [new TestDisk(), new TestDisk(), new TestDisk()];
-  const replicas = [];
-  for (const file of files) replicas.push(await replica({ file }));
-  files[hanging]!.stall = () => new Promise(() => {});
-  await add(["job"]);
-  await network.until(replicas[hanging]!.peer.drain());
-  expect(events).toMatchObject([{ message: expect.stringContaining("not responding") }]);
-  expect(await counts()).toEqual({ ...empty, waiting: 1 });
-});
+test.each([0, 1])(
+  "if the disk of replica %i hangs, the others continue, and that replica can still drain",
+  async (hanging) => {
+    const { network, replica, add, events, counts } = await queueWorld();
+    const files = [new TestDisk(), new TestDisk(), new TestDisk()];
+    const replicas = [];
+    for (const file of files) replicas.push(await replica({ file }));
+    files[hanging]!.stall = () => new Promise(() => {});
+    await add(["job"]);
+    await network.until(replicas[hanging]!.peer.drain());
+    expect(events).toMatchObject([{ message: expect.stringContaining("not responding") }]);
+    expect(await counts()).toEqual({ ...empty, waiting: 1 });
+  },
+);
 
 test("a disk that hangs in an append and then in the rewrite is used again, and loses nothing", async () => {
   const { network, replica, add, events, counts } = await queueWorld();
