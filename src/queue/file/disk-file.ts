@@ -69,7 +69,12 @@ export class DiskFile implements LockedStorage, StoredFile {
    * closes the peer.
    */
   isDeleted(): boolean {
-    return this.#isHolder !== undefined && this.#file !== undefined && fstatSync(this.#file.fd).nlink === 0;
+    try {
+      return this.#isHolder !== undefined && this.#file !== undefined && fstatSync(this.#file.fd).nlink === 0;
+    } catch {
+      // The next write reports a disk error. Here it would keep the journal from closing the file.
+      return false;
+    }
   }
 
   deleteOnClose(): void {
@@ -108,7 +113,8 @@ export class DiskFile implements LockedStorage, StoredFile {
       return content;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return new Uint8Array(0);
-      await this.close();
+      // The caller needs the error that has made the file unusable, and not one of the clean-up.
+      await this.close().catch(() => {});
       throw error;
     }
   }
@@ -153,15 +159,23 @@ export class DiskFile implements LockedStorage, StoredFile {
     return aside;
   }
 
+  /** A step that fails skips none of the others, so every descriptor is closed, and a second call does nothing. */
   async close(): Promise<void> {
-    if (this.#deletesOnClose && this.#lock?.isHeld) {
-      // Windows can't delete an open file.
-      await this.#closeFile();
-      if (this.#lock.isHeld) rmSync(this.target, { force: true });
-    }
-    this.#lock?.release();
+    const lock = this.#lock;
     this.#lock = undefined;
-    await this.#closeFile();
+    try {
+      if (this.#deletesOnClose && lock?.isHeld) {
+        // Windows can't delete an open file.
+        await this.#closeFile();
+        if (lock.isHeld) rmSync(this.target, { force: true });
+      }
+    } finally {
+      try {
+        lock?.release();
+      } finally {
+        await this.#closeFile();
+      }
+    }
   }
 
   /**
@@ -183,8 +197,11 @@ export class DiskFile implements LockedStorage, StoredFile {
   async #closeFile(): Promise<void> {
     const [file, unsynced] = [this.#file, this.#unsynced];
     this.#file = this.#unsynced = undefined;
-    if (unsynced !== undefined) closeSync(unsynced);
-    await file?.close();
+    try {
+      if (unsynced !== undefined) closeSync(unsynced);
+    } finally {
+      await file?.close();
+    }
   }
 }
 

@@ -260,7 +260,7 @@ export class Journal {
     try {
       await this.#restore(content, state);
     } catch (error) {
-      await this.#storage.close();
+      await this.#storage.close().catch((unclosed) => this.#reportUnclosed(unclosed));
       throw error;
     }
     this.#owner.absorb(state);

@@ -154,11 +154,21 @@ export class FileLock {
     if (!this.isHeld) throw new Error(lockLostMessage);
   }
 
+  /**
+   * Deletes the lock file, unless another process has taken the lock. Only the first call does anything, even if it
+   * throws, because another file may have the descriptor's number by the second.
+   *
+   * @throws the errors of Node.js
+   */
   release(): void {
-    FileLock.#held.delete(this);
-    const { isHeld } = this;
-    // Another file must not get its number while a renewal is under way.
-    if (!this.#isRenewing) closeSync(this.#descriptor);
+    if (!FileLock.#held.delete(this)) return;
+    let isHeld: boolean;
+    try {
+      isHeld = this.isHeld;
+    } finally {
+      // A renewal that is under way still uses the descriptor, and closes it when it ends.
+      if (!this.#isRenewing) closeSync(this.#descriptor);
+    }
     if (isHeld) rmSync(this.#path, { force: true });
   }
 

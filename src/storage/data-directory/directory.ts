@@ -174,7 +174,7 @@ export class DiskDirectory implements DataDirectory {
   #checkLater(): void {
     this.#timer = setTimeout(async () => {
       await this.#check();
-      if (this.#isClosed) return this.close();
+      if (this.#isClosed) return;
       this.#checkLater();
       for (const listener of this.#listeners) listener();
     }, checkIntervalMs);
@@ -211,6 +211,8 @@ export class DiskDirectory implements DataDirectory {
       this.#restoring = this.#restore().finally(() => {
         before?.disconnectAll();
         this.#restoring = undefined;
+        // A `close` during the restore has missed the new socket and entry.
+        if (this.#isClosed) this.close();
       });
     }
     await this.#restoring;

@@ -1,5 +1,5 @@
 /** Creates a data directory, and decides whether this process may use it. */
-import { existsSync, statSync } from "node:fs";
+import { existsSync, rmSync, statSync } from "node:fs";
 import { link } from "node:fs/promises";
 import { join } from "node:path";
 import { HearsayError } from "../../api/errors.js";
@@ -57,6 +57,15 @@ export async function createOnce(path: string, content: string): Promise<void> {
     await writeWhole(path, content, (draft) => link(draft, path));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
+  }
+}
+
+/** Deletes a file that does no harm if it stays. It never throws, so it can't cut a clean-up short. */
+export function removeIfPossible(path: string): void {
+  try {
+    rmSync(path, { force: true });
+  } catch {
+    // The file stays.
   }
 }
 

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync 
 import { join } from "node:path";
 import { parseWireAddress } from "../../core/model/address.js";
 import { type Contact, parsePeerId } from "../../core/model/identity.js";
+import { removeIfPossible } from "./layout.js";
 import { hasEnded, socketNameOf } from "./sockets.js";
 
 /** What a process tells the others of itself. */
@@ -50,7 +51,7 @@ export function writeEntry(folder: string, { name, ...entry }: ProcessEntry): vo
   }
 }
 
-/** Removes the entry and the socket of a process, as far as the file system allows. */
+/** Removes the entry and the socket of a process. If that fails, the next process that finds it ended tries again. */
 export function removeProcess(folder: string, name: string): void {
   for (const file of [name + suffix, socketNameOf(name)]) removeIfPossible(join(folder, file));
 }
@@ -70,13 +71,5 @@ export function removeOrphans(folder: string): void {
     if (!/\.(?:sock|draft)$/.test(file) || used.has(file)) continue;
     const changedAt = statSync(join(folder, file), { throwIfNoEntry: false })?.mtimeMs ?? Date.now();
     if (Date.now() - changedAt > orphanedMs) removeIfPossible(join(folder, file));
-  }
-}
-
-function removeIfPossible(path: string): void {
-  try {
-    rmSync(path, { force: true });
-  } catch {
-    // The next process that starts finds it ended, and tries again.
   }
 }

@@ -6,10 +6,11 @@
  * connections to it once the process has ended, and ends the open ones at that moment.
  */
 import { createHash, randomBytes } from "node:crypto";
-import { closeSync, existsSync, openSync, rmSync, symlinkSync } from "node:fs";
+import { closeSync, existsSync, openSync, symlinkSync } from "node:fs";
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { join } from "node:path";
 import type { ProcessListener } from "../../api/data-directory.js";
+import { removeIfPossible } from "./layout.js";
 
 /** The path of a socket has at most 103 bytes on macOS, and a longer one is cut off without an error. */
 const pathMaxBytes = 100;
@@ -23,7 +24,7 @@ export function socketNameOf(process: string): string {
   return `${hashOf(process)}.sock`;
 }
 
-/** A path of a socket that is short enough. It works until `release` is called. */
+/** A path of a socket that is short enough. It works until `release` is called, which must happen exactly once. */
 function pathOf(folder: string, name: string): { readonly path: string; release(): void } {
   const file = socketNameOf(name);
   if (isWindows) return { path: `\\\\.\\pipe\\hearsay-${hashOf(folder.toLowerCase())}-${file}`, release() {} };
@@ -35,7 +36,7 @@ function pathOf(folder: string, name: string): { readonly path: string; release(
   }
   const link = `/tmp/hearsay-${randomBytes(8).toString("hex")}`;
   symlinkSync(folder, link);
-  return { path: join(link, file), release: () => rmSync(link, { force: true }) };
+  return { path: join(link, file), release: () => removeIfPossible(link) };
 }
 
 /** What a socket needs of its process. */
@@ -110,8 +111,10 @@ export function connectTo(
   };
   const onClose = (): void => void (isWanted && listener.onClose(hasEnded));
   let socket: Socket | undefined;
+  let short: ReturnType<typeof pathOf> | undefined;
   try {
-    const { path, release } = pathOf(folder, name);
+    short = pathOf(folder, name);
+    const { path, release } = short;
     socket = connect(path).on("error", onError).once("close", release).once("close", onClose);
     socket.once("connect", () => {
       socket!.off("close", release).unref();
@@ -121,6 +124,7 @@ export function connectTo(
     });
     socket.on("data", () => listener.onAnswer?.());
   } catch (error) {
+    short?.release();
     onError(error as Error);
     void Promise.resolve().then(onClose);
   }
