@@ -1,4 +1,4 @@
-/** Assembles the backend for one object of BullMQ, and ties its life to that of the peer. */
+/** Assembles the backend of one `Queue`, `Worker` or `QueueEvents`, and closes a worker when its peer ends. */
 
 import { EventEmitter } from "node:events";
 import type { IQueueBackend, QueueEventsOptions, StreamReadRaw, WorkerOptions } from "bullmq";
@@ -19,12 +19,12 @@ import { working } from "./working.js";
 
 type Options = Partial<WorkerOptions & QueueEventsOptions>;
 
-/** Says that a backend is a worker's. */
+/** Given only for the backend of a `Worker`. `worker` is undefined if a wrapper of the factory hides that object. */
 interface Work {
   readonly worker: BullWorker | undefined;
 }
 
-/** The methods about the connection itself. */
+/** The backend's methods for its connection, keys and events. {@link assemble} adds all the others. */
 class BackendBase extends EventEmitter {
   readonly minimumBlockTimeout = 0.001;
   readonly keys = {};
@@ -60,7 +60,7 @@ class BackendBase extends EventEmitter {
     return this.#close(isForced, isForced);
   }
 
-  /** Every `QueueEvents` closes this way, so the peer must still end gracefully. */
+  /** Aborts the calls in progress. Every `QueueEvents` closes like this, so it must not force the peer's shutdown. */
   disconnect(): Promise<void> {
     return this.#close(true, false);
   }
@@ -76,11 +76,13 @@ class BackendBase extends EventEmitter {
     if (wasOpen) this.emit("close");
   }
 
-  /** A sibling opens its queue at its first call, so a flow that is refused opens none. */
+  /**
+   * A backend for another queue of a flow. It opens that queue only at its first call, so a refused flow opens none.
+   */
   forQueue(name: string, prefix: string = this.#prefix): IQueueBackend {
     const key = `${prefix}:${name}`;
     if (!this.#siblings.has(key)) {
-      // It closes with this backend, which then releases the lease for both.
+      // The sibling closes with this backend, which then releases the lease for both.
       const lease = { ...this.#connection.lease, release: async () => {} };
       this.#siblings.set(key, assemble(lease, name, { prefix }, undefined).backend);
     }
@@ -123,7 +125,7 @@ class BackendBase extends EventEmitter {
     return (await this.#connection.send("trimEvents", { keep: integerOf("maxLength", maxLength) })).value!;
   }
 
-  /** These two count the leftover keys that they have deleted from Redis. A queue has no such leftovers. */
+  /** On Redis, this method and the next delete leftover keys, and return their number. A queue has no leftovers. */
   async removeOrphanedJobs(): Promise<number> {
     return 0;
   }
@@ -154,8 +156,9 @@ function assemble(
 }
 
 /**
- * The worker's own close would not wait for jobs that were fetched by hand, and could not be forced when the drain times
- * out. So it comes only after the claims have ended.
+ * Closes a worker during a drain. `worker.close()` does not wait for jobs that were fetched with `getNextJob`, and once
+ * it has begun, it can't be forced when the drain times out. So the worker is paused first, and closed only after its
+ * claims have ended.
  */
 async function closeGracefully(worker: BullWorker, connection: Connection, { hooks }: Queues): Promise<void> {
   await worker.pause(true);
@@ -164,10 +167,10 @@ async function closeGracefully(worker: BullWorker, connection: Connection, { hoo
   await worker.close(schedule.isEnded || schedule.now >= drainDeadline);
 }
 
-/** Makes the end of the peer close a worker. */
+/** Closes a worker gracefully when the peer drains, and by force when the peer closes. */
 function closeWithPeer(worker: BullWorker, backend: IQueueBackend, connection: Connection, queues: Queues): void {
   connection.onClose(queues.peer.onDrain(() => closeGracefully(worker, connection, queues)));
-  // Its timers would keep the process alive, and the results of its jobs can no longer be stored.
+  // Without a peer the worker can't store results, and its timers would keep the process alive.
   connection.onClose(
     queues.hooks.schedule.whenEnded(() =>
       queueMicrotask(() => void Promise.allSettled([worker.close(true), backend.close(true)])),
@@ -189,7 +192,7 @@ export function createBackend(lease: Lease, name: string, options: Options, work
       backend.emit("ready");
     })
     .catch((error) => {
-      // A close abandons the start of the peer, which is no error.
+      // Closing the backend aborts the start of the peer, which is not an error.
       const isAbandoned = connection.closing !== undefined && error?.code === "closed";
       if (!isAbandoned && backend.listenerCount("error") > 0) backend.emit("error", error);
     });

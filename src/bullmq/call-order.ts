@@ -1,26 +1,26 @@
 /**
- * Redis runs the calls of one connection in order, even if they are not awaited. Here adds and removals travel apart, and
- * an add that overtook the removal of its ID would be dropped as a duplicate. So each kind waits for the earlier calls of
- * the other.
+ * Redis runs the calls of one connection in order, even if they are not awaited. Here adds and removals travel
+ * separately, and an add that overtook the removal of the same job ID would be dropped as a duplicate. So an add waits
+ * for earlier removals, and a removal for earlier adds.
  */
 import { HearsayError } from "../api/errors.js";
 import { deferred } from "../api/scheduling/waiting.js";
 import { waitMsOf } from "../queue/options.js";
 import type { Connection } from "./connection.js";
 
-/** A call of the kind `alone` shares its turn with no other. */
+/** Consecutive adds may overlap, and so may consecutive removals. A call of the kind `alone` overlaps with no other. */
 type Kind = "add" | "remove" | "alone";
 
 /** Consecutive calls of one kind. */
 interface Run {
   readonly kind: Kind;
-  /** The end of the run before it. */
+  /** Resolves when the previous run has ended. Undefined if there was none to wait for. */
   readonly start: Promise<void> | undefined;
   readonly end: ReturnType<typeof deferred<void>>;
   open: number;
 }
 
-/** The order of one connection's calls. */
+/** Makes each run of calls wait until the previous run has settled. */
 export class CallOrder {
   readonly #connection: Connection;
   #last: Run | undefined;
@@ -33,7 +33,7 @@ export class CallOrder {
     return this.#last === undefined;
   }
 
-  /** Makes a method wait for its turn. */
+  /** Wraps a method, so that each call of it waits for its turn. */
   of<Args extends unknown[], Value>(
     kind: Kind,
     method: (...args: Args) => Promise<Value>,
@@ -55,7 +55,10 @@ export class CallOrder {
     };
   }
 
-  /** Without a leader, the timeouts of all runs would add up. */
+  /**
+   * Waits for the previous run. Without a leader, each run would wait for a full timeout of its own, one after the
+   * other. So a call fails without being sent if it has already waited that long.
+   */
   async #await(start: Promise<void>): Promise<void> {
     const { clock } = this.#connection;
     const calledAt = clock.monotonicMs();

@@ -30,7 +30,11 @@ type Methods =
   | "removeDeduplicationKey"
   | "deleteDeduplicationKey";
 
-/** Those methods for one connection. */
+/**
+ * Builds the methods that add, change and remove jobs. Adds and removals keep their order: see {@link CallOrder}.
+ *
+ * @param isWorker - a worker changes the data, progress and logs of its jobs with {@link Connection.sendForJob}
+ */
 export function changing(connection: Connection, isWorker: boolean): Pick<IQueueBackend, Methods> {
   const { send } = connection;
   const sendNote = isWorker ? connection.sendForJob : send;
@@ -81,7 +85,7 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
         attributeRecords({ line: String(line) }),
       );
       mustSucceed(refusal, jobId, "addLog");
-      // Later lines have displaced this one before it was stored.
+      // There is no count if later lines displaced this one before it was stored.
       return value ?? 0;
     },
 
@@ -112,7 +116,7 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
       mustSucceed(refusal && "wrong-state", jobId, "promote", "delayed");
     },
 
-    // The result of these two is a cursor, and 0 says that no job is left.
+    // BullMQ repeats this method and the next until they return the cursor 0. Both finish in one call.
     async promoteJobs() {
       await sweepAll({ selection: { state: "delayed" }, action: "promote" });
       return 0;
@@ -146,7 +150,7 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
     },
 
     async drain(withDelayed) {
-      // In this order, a job that becomes due meanwhile is not missed.
+      // Delayed jobs go first, so that a job that becomes due between the two sweeps is not missed.
       if (withDelayed) await sweepAll({ selection: { state: "delayed" }, action: "remove" });
       await sweepAll({ selection: { state: "waiting" }, action: "remove" });
     },

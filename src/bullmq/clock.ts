@@ -14,7 +14,9 @@ export class Clock {
     return this.#schedule?.clockMs() ?? Date.now();
   }
 
-  /** For durations. The core's own time would also count a forward step of the machine's clock. */
+  /**
+   * Milliseconds for measuring durations. The core's time is not used, because it jumps forward with the system clock.
+   */
   monotonicMs(): number {
     if (this.#schedule === undefined) return performance.now();
     return this.#schedule.runner.monotonicMs?.() ?? this.#schedule.now;
@@ -27,9 +29,9 @@ export class Clock {
   }
 
   /**
-   * A worker of BullMQ may outlive its peer, whose timers end with it. A pause that never ended would hang that worker's
-   * close, and pauses that took no time would starve the event loop. So the end of the peer cuts the current pause short,
-   * and later ones use a timer of the process.
+   * Waits for `forMs`. A BullMQ worker may outlive its peer, whose timers end with it. A sleep that never ended would
+   * hang the worker's close, and sleeps that took no time would starve the event loop. So the end of the peer cuts the
+   * current sleep short, and later ones use the global `setTimeout`.
    */
   sleep(forMs: number): Promise<void> {
     const schedule = this.#schedule;

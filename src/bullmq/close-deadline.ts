@@ -1,14 +1,14 @@
 /**
- * Makes a close end. It waits for the calls in progress, and those of a running job have no timeout, because a result must
- * not be dropped while a replica may return. But a supervisor soon kills a process that does not exit, and then nothing
- * reports the result.
+ * Limits how long closing a BullMQ object can take. A close waits for the calls in progress, and the calls of a running
+ * job have no timeout, because a result must not be dropped while a replica may still return. Without a limit, a
+ * supervisor would kill the waiting process, and the lost result would never be reported.
  */
 import type { Clock } from "./clock.js";
 
 /** Enough for a replica to restart, and less than the 30 s that Kubernetes waits by default. */
 export const closeWaitMs = 20_000;
 
-/** The calls of one connection. They are given up if it is closing, and none of them makes progress. */
+/** Rejects the calls of a closing connection when none of them has made progress for {@link closeWaitMs}. */
 export class CloseDeadline {
   readonly #clock: () => Clock;
   readonly #errorOf: () => Error;
@@ -22,17 +22,17 @@ export class CloseDeadline {
     this.#errorOf = errorOf;
   }
 
-  /** The application has begun to close the object. */
+  /** Starts the deadline, when the application begins to close the object. Further calls have no effect. */
   begin(): void {
     if (this.#waitMs === undefined) this.#restart(closeWaitMs);
   }
 
-  /** A replica has answered. */
+  /** Restarts the deadline of a close, because a replica has answered. */
   progressed(): void {
     if (this.#waitMs !== undefined) this.#restart(closeWaitMs);
   }
 
-  /** Settles like the call, unless that is given up first. */
+  /** Settles like the call, but rejects if the deadline passes first. */
   watch<Value>(call: Promise<Value>): Promise<Value> {
     return new Promise((resolve, reject) => {
       const end = (hasSucceeded: boolean): void => {
@@ -63,7 +63,8 @@ export class CloseDeadline {
 
   #giveUp(): void {
     const error = this.#errorOf();
-    // A job may make any number of further calls. The given-up ones are still sent, and restore the wait if they succeed.
+    // A job may make any number of further calls, whose waits must not add up, so those are rejected at once. A
+    // rejected call is still sent, and restores the full wait if it succeeds.
     this.#waitMs = 0;
     for (const reject of this.#rejects) reject(error);
     this.#rejects.clear();

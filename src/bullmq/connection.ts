@@ -15,11 +15,16 @@ import type { OpenQueue, Queues } from "./queues.js";
 
 const presencePrefix = "client/";
 const forever = Number.POSITIVE_INFINITY;
-/** Counted per peer, so that a simulated run does not depend on the runs before it. */
+/**
+ * Numbers the connections for their presence keys. It counts per peer, so that earlier runs don't affect a simulation.
+ */
 const connectionCounts = new WeakMap<Peer, number>();
 const processClock = new Clock(undefined);
 
-/** It is open until {@link close} begins, and ends when its calls have settled. Its first call may start the peer. */
+/**
+ * One BullMQ object's access to its queue. The first call opens the queue, and may start the peer. After {@link close},
+ * the connection ends as soon as its calls have settled.
+ */
 export class Connection {
   /** BullMQ's prefix, a colon, and its name for the queue. */
   readonly name: string;
@@ -46,7 +51,6 @@ export class Connection {
     () => this.#unansweredError(),
   );
   readonly #cleanUps: (() => void)[] = [];
-  /** What waits for the start of the peer. */
   readonly #startListeners: ((queues: Queues) => void)[] = [];
   #queues: Queues | undefined;
   #presenceKey = "";
@@ -64,7 +68,7 @@ export class Connection {
     if (lease.queues !== undefined) this.#attach(lease.queues);
   }
 
-  /** It changes when the peer starts, so it must not be kept. */
+  /** The process's clock until the peer starts, and then the peer's. So callers must not cache it. */
   get clock(): Clock {
     return this.#queues?.clock ?? processClock;
   }
@@ -78,7 +82,7 @@ export class Connection {
     return this.#open;
   }
 
-  /** Whether it or its peer is closing, so that a call in the background is expected to fail. */
+  /** Whether the connection or its peer is closing. Background calls are then expected to fail. */
   get isEnding(): boolean {
     return this.#background.signal.aborted || this.#queues?.peer.isDraining === true;
   }
@@ -102,7 +106,9 @@ export class Connection {
     return this.#opening;
   }
 
-  /** Runs a call that {@link close} waits for. Such a call may need further ones. */
+  /**
+   * Runs a call that {@link close} waits for. It may need further calls, so those are accepted until all have settled.
+   */
   async use<Value>(call: (queue: OpenQueue) => Promise<Value>): Promise<Value> {
     if (this.#isEnded || (this.#closing !== undefined && this.#calls === 0)) throw connectionClosedError();
     this.#calls++;
@@ -116,12 +122,17 @@ export class Connection {
     }
   }
 
-  /** Like {@link use}, for a change that the application makes. `owner` is the one for the queue's client. */
+  /**
+   * Like {@link use}, for a change that the application makes. The call must pass `owner` to the queue's client, so
+   * that an outage or a close can abort it.
+   */
   change<Value>(call: (queue: OpenQueue, owner: object) => Promise<Value>): Promise<Value> {
     return this.#call(this.#changes, call);
   }
 
-  /** Calls back once the peer runs, which may be at once. A connection that has closed by then never does. */
+  /**
+   * Calls the listener once the peer runs, which may be at once. It is not called if the connection has ended by then.
+   */
   onStart(listener: (queues: Queues) => void): void {
     if (this.#queues === undefined) this.#startListeners.push(listener);
     else listener(this.#queues);
@@ -170,7 +181,8 @@ export class Connection {
     this.#background.abort();
     this.deadline.begin();
     for (const cleanUp of this.#cleanUps.splice(0)) cleanUp();
-    // The calls have already got the error of a queue that could not be opened. A start is awaited only for their sake.
+    // An error from opening the queue is ignored here, because the calls have been rejected with it. A peer that is
+    // still starting can take seconds, so the close waits for it only if calls are in progress.
     if (this.#queues !== undefined) await Promise.allSettled([this.#opening]);
     if (this.#calls > 0 && !isForced)
       await new Promise<void>((resolve) => {

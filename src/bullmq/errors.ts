@@ -10,8 +10,8 @@ export function codedError(code: number, message: string): Error {
 /**
  * Throws the error for a refused command, if it was refused.
  *
- * @param operation - BullMQ's name for it
- * @param state - the state that it needs
+ * @param operation - BullMQ's name for the command
+ * @param state - the state that the job had to be in
  */
 export function mustSucceed(refusal: Refusal | undefined, jobId: string, operation: string, state = "active"): void {
   switch (refusal) {

@@ -61,12 +61,13 @@ function fieldsOf({ head, data }: EventRecord): Fields[] {
   }
 }
 
-/** @param after - the ID of the last entry that the reader has */
+/** Appends the stream entries of one event. @param after - the ID of the last entry that the reader already has */
 function addEntries(entries: Entry[], event: EventRecord, after: number): void {
   const all = fieldsOf(event);
   let left = all.length;
   for (const fields of all) {
-    // A leader of release 0.6 leaves no ID free for the first of two entries.
+    // One event can become two entries, and the first takes the ID before the event's. A leader of release 0.6 does not
+    // leave that ID free, so both entries may then have the same one.
     const id = Math.max(event.id - --left, event.previousId + 1);
     const strings: string[] = [];
     for (const name in fields) if (fields[name] !== undefined) strings.push(name, String(fields[name]));
@@ -74,7 +75,7 @@ function addEntries(entries: Entry[], event: EventRecord, after: number): void {
   }
 }
 
-/** Sends an event that the queue itself does not know. @returns its ID */
+/** Publishes a custom event, whose fields the queue passes on without reading them. @returns its stream ID */
 export async function emitEvent({ send }: Connection, fields: Fields): Promise<string> {
   const head = JSON.stringify({ type: "custom" } satisfies EventHead);
   const { value } = await send("emit", {}, [
@@ -83,7 +84,10 @@ export async function emitEvent({ send }: Connection, fields: Fields): Promise<s
   return streamIdOf(value!);
 }
 
-/** The stream of one `QueueEvents`. That takes each page before the next one can arrive, so little is buffered. */
+/**
+ * Buffers the events for one `QueueEvents`, which reads each page before the next can arrive. So the buffer stays
+ * small.
+ */
 export class EventStream {
   readonly #connection: Connection;
   readonly #onError: (error: Error) => void;
@@ -118,7 +122,8 @@ export class EventStream {
     const connection = this.#connection;
     try {
       const { value: lastId } = await connection.sendInBackground("subscribe", {});
-      // A reader that begins in the past expects the oldest events to be gone.
+      // A reader that starts at an earlier ID must expect that old events were trimmed, so its first gap is not an
+      // error.
       let expectsGap = after !== undefined;
       const stop = connection.queue!.endpoint.listeners.add(after ?? lastId!, (events, hasGap) => {
         if (hasGap && !expectsGap)

@@ -9,12 +9,12 @@ import { asWorker } from "./working.js";
 /**
  * Makes a factory whose backends each get a lease from `acquire`.
  *
- * @param entryPoint - its name in errors
+ * @param entryPoint - the module that errors name, such as `hearsay/bullmq`
  */
 export function factoryOf(entryPoint: string, acquire: () => Lease): BackendFactory {
   // BullMQ calls the factory as a method, which is the only way to learn which worker a drain must close.
   return function (this: unknown, name, options, { withBlockingConnection = false } = {}) {
-    // In the place of the factory, BullMQ 5 takes a class for its connection to Redis.
+    // BullMQ 5 takes a connection class in this argument's place, and so calls the factory with `new`.
     if (new.target !== undefined) throw versionError(entryPoint, applicationCopy()?.version);
     return createBackend(acquire(), name, options, withBlockingConnection ? { worker: asWorker(this) } : undefined);
   };

@@ -16,7 +16,7 @@ export interface BullWorker {
   close(isForced?: boolean): Promise<void>;
 }
 
-/** The job, its ID, how long a rate limit lasts, and when to ask again. The leader wakes the worker, so that is 0. */
+/** BullMQ's reply to a fetch. `dueAt` says when to ask again, and is always 0 because the leader wakes the worker. */
 export type NextJob = [job: JobJson | null, id: string | undefined, limitedMs: number, dueAt: 0];
 
 /** BullMQ's token for a call that ignores locks. */
@@ -26,10 +26,10 @@ const tokenMaxBytes = 512;
 /** BullMQ asks again at once after an error or an interrupted wait, which would starve the event loop. */
 const errorPauseMs = 1_000;
 const interruptedPauseMs = 10;
-/** Only a caller of `getNextJob` needs its wait to end after `drainDelay`. */
+/** The shortest wait of a running worker. Only code that calls `getNextJob` itself needs a reply after `drainDelay`. */
 const pollMinMs = 120_000;
 
-/** A grant as BullMQ reads it. */
+/** Converts the result of a claim. BullMQ fails a job that has a `deferredFailure`, instead of running it. */
 export function nextJobOf({ job: view, isOverCrashLimit, limitedMs = 0 }: Grant): NextJob {
   if (view === undefined) return [null, undefined, limitedMs, 0];
   const job = jobJsonOf(view, "running");
@@ -37,12 +37,12 @@ export function nextJobOf({ job: view, isOverCrashLimit, limitedMs = 0 }: Grant)
   return [job, job.id, 0, 0];
 }
 
-/** The claimer of one connection. */
+/** Claims jobs for one connection, and waits for the leader's wake-up while there are none. */
 export class Fetcher {
   readonly #connection: Connection;
   readonly #options: Partial<WorkerOptions>;
   readonly #worker: BullWorker | undefined;
-  /** Of the last claim. The leader sends a wake-up only after one that has found no job. */
+  /** The number of wake-ups when the last claim found no job. Undefined otherwise, and then no wake-up will come. */
   #emptyAt: number | undefined;
   #isInterrupted = false;
   readonly #errorPauses = new Set<() => void>();
@@ -54,7 +54,7 @@ export class Fetcher {
     connection.onClose(() => this.#claims?.close(this));
   }
 
-  /** A claim by itself, as opposed to one that accompanies a result. */
+  /** Claims a job in a request of its own, instead of together with a result. It pauses before it throws an error. */
   async fetch(token: string): Promise<NextJob> {
     if (this.#connection.closing !== undefined) return nextJobOf({});
     try {
@@ -68,18 +68,19 @@ export class Fetcher {
 
   async claim(claims: Claims, token: string, followsFinish = false): Promise<Grant> {
     const claiming = claims.claim(this, this.#termsOf(token, followsFinish), this.#wantsJobs);
-    // A claim can overtake the announcement of its worker. It is then refused, and repeated after a pause.
+    // A claim that overtakes the announcement of its worker is refused, and repeated after a backoff. On a test clock
+    // that stands still, that backoff would never end.
     this.#connection.lease.testClock?.skipBackoffs(claiming);
     const grant = await claiming;
     this.#emptyAt = grant.emptyAt;
     return grant;
   }
 
-  /** @returns false if the time is over and no job has come */
+  /** Waits until a job may be available. @returns false if the timeout came first */
   async wait(timeoutMs: number): Promise<boolean> {
     const emptyAt = this.#emptyAt;
     const claims = this.#claims;
-    // The leader wakes the worker for each job. So its own polls only cost CPU, and make a test slow that skips a day.
+    // The leader wakes the worker for each job, so polling only costs CPU, and slows down a test that skips a day.
     const pollMs = this.#worker?.isRunning() ? Math.max(timeoutMs, pollMinMs) : timeoutMs;
     const limitMs = this.#connection.lease.testClock === undefined ? pollMs : Number.POSITIVE_INFINITY;
     if (claims !== undefined && this.#wantsJobs())
@@ -88,12 +89,12 @@ export class Fetcher {
     return false;
   }
 
-  /** A worker interrupts its waits while it pauses or closes. */
+  /** BullMQ interrupts a worker's waits when the worker pauses or closes, and ends the interruption when it resumes. */
   async setInterrupted(isInterrupted: boolean): Promise<void> {
     this.#isInterrupted = isInterrupted;
-    // A worker that closes calls this just before it sets its own `closing`.
+    // A closing worker calls this just before it sets `closing`, so that field is read one microtask later.
     await undefined;
-    // It then waits for its jobs before it closes its connection.
+    // The worker waits for its jobs before it closes its connection, so the deadline for their calls must start here.
     if (this.#worker === undefined ? isInterrupted : this.#worker.closing) this.#connection.deadline.begin();
     if (!this.#wantsJobs()) {
       this.#claims?.rest(this);
@@ -102,7 +103,9 @@ export class Fetcher {
     this.#claims?.changes.notify();
   }
 
-  /** A worker's close waits for this pause, which would never end on a clock that stands still. So a close ends it. */
+  /**
+   * Closing the worker cuts this pause short. BullMQ's close waits for it, and would hang if a fake clock stands still.
+   */
   async #pauseAfterError(): Promise<void> {
     if (this.#worker?.closing) return;
     const { promise, resolve } = deferred();
@@ -115,7 +118,10 @@ export class Fetcher {
     return this.#connection.queue?.endpoint.worker.claims;
   }
 
-  /** A worker that resumes before its pause is complete never ends the interruption, so its own state is better. */
+  /**
+   * BullMQ never ends the interruption of a worker that resumes before its pause is complete. So `#isInterrupted` is
+   * used only if the worker itself is not known.
+   */
   readonly #wantsJobs = (): boolean => {
     const worker = this.#worker;
     if (this.#connection.isEnding) return false;

@@ -1,6 +1,6 @@
 /**
- * Flows span queues, and each queue has its own leader, so whatever would create one is refused. The methods that only
- * read are answered: no job has children, and Bull Board asks that about every job that it shows.
+ * Flows span queues, and each queue has its own leader, so the methods that would create a flow are refused. Those that
+ * only read must work, because Bull Board asks for the children of every job that it shows.
  */
 import type { IQueueBackend } from "bullmq";
 import { flowError } from "./errors.js";
@@ -19,7 +19,7 @@ type Methods =
 
 const refuse = (): Promise<never> => Promise.reject(flowError());
 
-/** Those methods, which are the same for all connections. */
+/** The methods for flows: changes reject with {@link flowError}, and reads report that a job has no children. */
 export const flows: Pick<IQueueBackend, Methods> = {
   addFlow: refuse,
   moveToWaitingChildren: refuse,

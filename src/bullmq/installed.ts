@@ -1,4 +1,6 @@
-/** Finds the copies of BullMQ around this process. In an application's bundle there may be none to find. */
+/**
+ * Finds the copies of BullMQ that this process has loaded or could load. A bundled application may have none on disk.
+ */
 import { join, resolve } from "node:path";
 
 /** A package of BullMQ on disk. */
@@ -7,15 +9,15 @@ export interface InstalledCopy {
   load(): unknown;
 }
 
-/** A module that every version has, and that each of its classes needs. */
+/** Matches a module that all classes of every BullMQ version load, and captures the directory of its package. */
 const baseModule = /^(.+)[/\\]dist[/\\](?:cjs|esm)[/\\]classes[/\\]queue-base\.js$/;
 
-/** Bundlers rewrite an imported `createRequire`, or warn that they can't. */
+/** Gets `createRequire` at run time, because bundlers rewrite an import of it, or warn that they can't. */
 function requireFrom(file: string): NodeJS.Require {
   return process.getBuiltinModule("node:module").createRequire(file);
 }
 
-/** Whatever fails, from a missing package to a missing permission, only means that nothing is known. */
+/** Returns undefined for any error. A missing package or permission only means that the version is unknown. */
 function attempt<Value>(find: () => Value): Value | undefined {
   try {
     return find();
@@ -30,8 +32,8 @@ function copyFrom(file: string): InstalledCopy {
 }
 
 /**
- * The copy that the main script would import. A process manager has its own script in that place, so the working
- * directory comes next.
+ * The copy that the main script would import. Under a process manager, the main script is the manager's own, so the
+ * fallback is the copy that the working directory resolves to.
  */
 export function applicationCopy(): InstalledCopy | undefined {
   return (

@@ -1,9 +1,11 @@
 /** How a backend gets its queues. BullMQ's factory is synchronous, but the peer behind it may still have to start. */
 import type { Queues } from "./queues.js";
 
-/** A clock that a test may hold still, or advance by days. With it, no call may wait for a timer. */
+/**
+ * A clock that a test may stop, or advance by days. If a lease has one, calls must finish without waiting for a timer.
+ */
 export interface TestClock {
-  /** Cuts the engine's pauses before a retry short, until this call has settled. */
+  /** Skips the queue's backoffs between retries, until this call has settled. */
   skipBackoffs(call: Promise<unknown>): void;
 }
 
@@ -14,7 +16,7 @@ export interface Lease {
   readonly testClock?: TestClock;
   /** Starts the peer, unless it runs. After a rejection, the next call tries again. */
   start(): Promise<Queues>;
-  /** Called once, when the backend has closed. @param isForced - whether the caller wants to wait for nothing */
+  /** Called once, when the backend has closed. @param isForced - whether that close was forced, and must not wait */
   release(isForced: boolean): Promise<void>;
 }
 
@@ -23,7 +25,10 @@ export function leaseOn(queues: Queues): Lease {
   return { queues, start: async () => queues, release: async () => {} };
 }
 
-/** Makes leases on the application's own peer. The process may end as soon as the last one is released. */
+/**
+ * Makes leases on the application's own peer. The process may end as soon as the last one is released, so that release
+ * waits for {@link Queues.secure}.
+ */
 export function leasesOn(queues: Queues): () => Lease {
   let leases = 0;
   const release = async (isForced: boolean): Promise<void> => {

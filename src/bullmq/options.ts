@@ -1,7 +1,7 @@
 /** The public options of `hearsay/bullmq`. */
 import type { QueueOptions } from "../queue/types.js";
 
-/** They apply to each queue that this process stores for BullMQ. A peer with `dataDir` needs none of them. */
+/** Options for each queue that this process stores for BullMQ. A peer with `dataDir` needs none of them. */
 export interface BackendOptions extends Pick<QueueOptions, "copies" | "maxJobs" | "maxBytes" | "adoptFrom"> {
   /**
    * Whether this process stores the jobs of BullMQ's queues, including those that only other processes use. Default: only

@@ -1,29 +1,32 @@
-/** BullMQ's `enableOfflineQueue: false`: a server would rather answer with an error than let its requests wait. */
+/** Implements `enableOfflineQueue: false`, with which calls fail while the queue is unavailable, instead of waiting. */
 import type { QueueBaseOptions } from "bullmq";
 import { HearsayError } from "../api/errors.js";
 import type { Endpoint } from "../queue/endpoint.js";
 import type { Group } from "../queue/group/group.js";
 
-/** A failover on one machine takes less, and must not fail any call. */
+/** How long a queue must be unavailable before calls fail. A failover on one machine is shorter, and so fails none. */
 const outageMs = 1_000;
 
-/** What a kind of call needs. */
+/** Whether a queue can serve each kind of call: a read needs a leader, and a change also needs enough replicas. */
 export const needs = {
   read: ({ leader }: Group): boolean => leader !== undefined,
   change: ({ leader, replicas }: Group): boolean => leader !== undefined && replicas.length >= leader.replica.copies,
 } as const;
 
-/** From when on calls fail during an outage. As on Redis, the first connection is awaited unless that is turned off too. */
+/**
+ * When calls fail during an outage. With `once-available`, they wait until the queue has been available once, as they
+ * wait for the first connection to Redis. `skipWaitingForReady` turns that into `always`.
+ */
 export type FailFast = "never" | "once-available" | "always";
 
-/** What the options of one of BullMQ's objects ask for. Its `connection` may be a client of ioredis. */
+/** Reads the mode from the options of a BullMQ object. Its `connection` may be options, or an ioredis client. */
 export function failFastOf({ connection, skipWaitingForReady }: Partial<QueueBaseOptions>): FailFast {
   const { enableOfflineQueue = undefined, options = undefined } = Object(connection);
   if ((enableOfflineQueue ?? options?.enableOfflineQueue) !== false) return "never";
   return skipWaitingForReady ? "always" : "once-available";
 }
 
-/** Owns the calls of one kind and connection, and rejects them while the queue lacks what they need. */
+/** Owns the reads or the changes of one connection, and rejects them while the queue can't serve that kind of call. */
 export class Outage {
   readonly #isMet: (group: Group) => boolean;
   #endpoint: Endpoint | undefined;
@@ -38,7 +41,11 @@ export class Outage {
     if (this.#isOn && !this.#isMet(this.#endpoint!.group)) throw this.#error();
   }
 
-  /** Runs until the queue is closed, or {@link end} is called. */
+  /**
+   * Watches for outages until the queue is closed, or {@link end} is called.
+   *
+   * @param awaitsFirst - whether outages count only after the queue has been available once
+   */
   async watch(endpoint: Endpoint, awaitsFirst: boolean): Promise<void> {
     const { group, client } = endpoint;
     this.#endpoint = endpoint;
@@ -55,7 +62,7 @@ export class Outage {
     }
   }
 
-  /** Rejects its calls, and stops watching. */
+  /** Rejects the calls in progress, and stops watching. */
   end(endpoint: Endpoint): void {
     this.#isOn = false;
     this.#endpoint = undefined;

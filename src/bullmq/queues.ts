@@ -16,22 +16,27 @@ import type { StoredQueues } from "../queue/storage/stored-queues.js";
 import { Clock } from "./clock.js";
 import type { BackendOptions } from "./options.js";
 
-/** The program of a sandboxed processor. It has no `Worker`, but the files of a directory must not move to it. */
+/**
+ * Matches the main script of a sandboxed processor. Such a process runs jobs without a `Worker`, and must count as a
+ * worker, or the files of a data directory would move to it.
+ */
 const sandboxProgram = /[/\\]dist[/\\](?:cjs|esm)[/\\]classes[/\\]main(?:-worker)?\.js$/;
 
-/** A handle, and the engine behind it. */
+/** An open queue: its public handle, and the endpoint through which the adapter sends commands. */
 export interface OpenQueue {
   readonly handle: Queue;
   readonly endpoint: Endpoint;
 }
 
-/** The queues of one factory. */
+/** Opens the queues of one factory, and decides from its options where this process stores them, if at all. */
 export class Queues {
   readonly peer: Peer;
   readonly hooks: ExtensionHooks;
   readonly clock: Clock;
   readonly #handleOptions: QueueOptions;
-  /** Set if the factory has replicas of its own. Closing a `Queue` of BullMQ must not drop its jobs, so no handle has them. */
+  /**
+   * The factory's own replicas, if it has any. No handle owns them, because closing a `Queue` must not drop its jobs.
+   */
   readonly #stored: StoredQueues | undefined;
 
   /** @throws HearsayError `bad-option` */
@@ -63,7 +68,7 @@ export class Queues {
   /** @throws HearsayError as a rejection: see `openQueue` */
   async open(name: string): Promise<OpenQueue> {
     const opening = openOnDisk(this.peer, name, this.#handleOptions, "bullmq");
-    // The registry forgets it if the peer closes meanwhile.
+    // Read before the `await`, because the registry drops the endpoint if the peer closes meanwhile.
     const endpoint = registryOf<Endpoint>(this.peer).byName.get(name)!;
     const handle = await opening;
     try {
@@ -76,10 +81,11 @@ export class Queues {
   }
 
   /**
-   * The last of BullMQ's objects has closed, and NestJS then kills the process without waiting for a drain. The replicas
-   * stay, because another object may follow.
+   * Waits until the stored jobs would survive the end of this process, and warns about those that would not. It is
+   * called when the last BullMQ object has closed, because NestJS then kills the process without a drain. The replicas
+   * keep running, since the application may create another object.
    *
-   * @param isForced - whether the caller wants to wait for nothing
+   * @param isForced - only warn, without waiting
    */
   async secure(isForced: boolean): Promise<void> {
     const stored = this.#stored ?? DirectoryStorage.of(this.peer)?.queues;

@@ -18,10 +18,10 @@ type Methods =
   | "getDeduplicationJobId"
   | "getMetrics";
 
-/** Redis keeps these as lists with the newest job first, and BullMQ reverses them for an ascending order. */
+/** Redis keeps these states as lists with the newest job first, and BullMQ reverses them itself for ascending order. */
 const listTypes: ReadonlySet<string> = new Set(["wait", "waiting", "active"]);
 
-/** Those methods for one connection. */
+/** Builds the methods that read jobs, logs, counts and metrics. Their results have the shapes of Redis's replies. */
 export function reading(connection: Connection): Pick<IQueueBackend, Methods> {
   const { send, name } = connection;
 
@@ -30,7 +30,10 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> {
     return value && { job: jobJsonOf(viewsOf(records)[0]!, value.state), state: value.state };
   }
 
-  /** `waitUntilFinished` would turn an error into an unhandled rejection, and has a timeout of its own. */
+  /**
+   * Reads a job for `waitUntilFinished`, which would turn a thrown error into an unhandled rejection. So an error is
+   * returned instead. A timeout is retried, because `waitUntilFinished` has a timeout of its own.
+   */
   function readOrError(jobId: string): Promise<Awaited<ReturnType<typeof read>> | Error> {
     return read(jobId).catch((error) =>
       error.code === "timeout" && !connection.isEnding ? readOrError(jobId) : error,
@@ -42,7 +45,7 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> {
     return value === undefined ? "unknown" : stateOf(value.state, value.priority);
   }
 
-  /** In one command, so that no job is counted twice. */
+  /** Counts all selections in one command, so that a job that changes its state is not counted twice. */
   async function count(wanted: readonly (Selection | undefined)[]): Promise<number[]> {
     const { value: counts } = await send("count", { selections: wanted.filter((one) => one !== undefined) });
     return wanted.map((selection) => (selection === undefined ? 0 : counts!.shift()!));

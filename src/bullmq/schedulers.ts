@@ -25,26 +25,31 @@ type Methods =
   | "getJobSchedulersRange"
   | "getJobSchedulersCount";
 
-/** A scheduler under the names that BullMQ reads. `ic` counts its runs, and `opts` is JSON. */
+/** A scheduler's fields, under BullMQ's names. `ic` counts its runs, and `opts` is its template's options as JSON. */
 type Fields = RepeatableOptions & { readonly ic: number; readonly opts: string };
 
 interface Scheduler {
   readonly fields: Fields;
   readonly data: string;
   readonly nextAt: number;
-  /** The due time of the last run that has started. Its job may be deleted, so nothing else shows that it has run. */
+  /** The due time of the last run that has started. That run's job may be deleted, so this is the only record of it. */
   readonly previousAt: number | undefined;
 }
 
 interface StoredScheduler extends Scheduler {
   readonly runId: string;
-  /** The two sides of a partition can give one run different times, so this may not agree with `nextAt`. */
+  /**
+   * The key of the next run's job. It may disagree with `nextAt`, if the sides of a partition gave one run two times.
+   */
   readonly runKey: string | undefined;
   /** Whether the next run has yet to start. */
   readonly isPending: boolean;
 }
 
-/** The last run of a scheduler with a limit never advances it, so the wait for that must end. */
+/**
+ * An upsert polls while a worker advances the scheduler. It gives up in the end, because the last run of a scheduler
+ * with a `limit` never advances it.
+ */
 const advancePollMs = 50;
 const advancePollsMax = 100;
 
@@ -96,7 +101,7 @@ function patternDueAt(
   return isOverdue || hasRun ? old.nextAt : byPattern;
 }
 
-/** The same for an interval, which keeps its phase. */
+/** When the next run of an interval is due after an upsert. An unchanged interval keeps its phase. */
 function intervalDueAt(
   { every = 0, offset, startDate }: RepeatableOptions,
   old: StoredScheduler | undefined,
@@ -108,7 +113,10 @@ function intervalDueAt(
   return offset ? nextSlot(every, offset, now) : now;
 }
 
-/** If a run has started during the upsert, only its worker can name the next time, and is about to do so. */
+/**
+ * Reads a scheduler for an upsert. If a run has started since the upsert began, this waits until that run's worker has
+ * stored the next due time, which only the worker can compute.
+ */
 async function readAdvanced(
   connection: Connection,
   name: string,
@@ -130,12 +138,15 @@ function stringsOf({ fields, data }: Scheduler): Record<string, string> {
   return Object.fromEntries(given.map(([name, value]) => [name, String(value)]));
 }
 
-/** BullMQ marks what it has not computed with null or NaN, which Redis drops. */
+/**
+ * Drops the fields that are null or NaN, as the Redis backend does. BullMQ uses both for values that it has not
+ * computed.
+ */
 function withoutNulls<Value>(value: Value): Value {
   return JSON.parse(JSON.stringify(value), (_name, one) => one ?? undefined);
 }
 
-/** Those methods for one connection. */
+/** Builds the methods for job schedulers. The upserts and removals of one scheduler take effect in their call order. */
 export function schedulers(connection: Connection): Pick<IQueueBackend, Methods> {
   const { send, sendForJob } = connection;
 
@@ -197,7 +208,8 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
         const dueAt = every
           ? intervalDueAt(repeat, old, now)
           : patternDueAt(repeat, integerOf("the next time", byPattern), old, calledAt, now);
-        // A run of an earlier pattern may have this ID. Redis would overwrite that job, so here a millisecond is added.
+        // An earlier run may already have the job ID for this time. Redis would overwrite that job. Here the new run
+        // moves instead, by one interval or, for a pattern, by one millisecond.
         const nextAt = dueAt + takenSlots * (every || 1);
         const offset = repeat.offset || (old?.isPending ? (old.fields.offset ?? 0) : every && nextAt % every);
         const fields = { ...repeat, offset, ic: old?.fields.ic ?? 1, opts: JSON.stringify(templateOptions) };
@@ -214,7 +226,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
     async updateJobSchedulerNextMillis(name, byPattern, _data, runOptions, startedId) {
       const now = connection.clock.now();
       const old = await read(sendForJob, name);
-      // A retry or a stalled run starts again, and has advanced the scheduler before.
+      // A retried or stalled run starts more than once, and must advance the scheduler only the first time.
       if (old === undefined || (old.runKey !== startedId && runKeyOf(name, old.nextAt) !== startedId)) return null;
       const { every, offset = 0, ic } = old.fields;
       const nextAt = every ? afterRun(old.nextAt, every, offset, now) : integerOf("the next time", byPattern);

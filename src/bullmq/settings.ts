@@ -1,4 +1,4 @@
-/** The methods about a queue as a whole. BullMQ keeps its limits among its metadata, where the queue has settings. */
+/** The methods for a queue as a whole: pausing, obliterating, rate limits and metadata. */
 import type { IQueueBackend } from "bullmq";
 import { checkedKey } from "../queue/options.js";
 import type { Connection } from "./connection.js";
@@ -21,7 +21,10 @@ type Methods =
 /** What Redis answers for the remaining time of a key that does not exist. */
 const noWindow = -2;
 
-/** Those methods for one connection. */
+/**
+ * Builds the methods for a whole queue. BullMQ's metadata fields `concurrency`, `max` and `duration` are stored as the
+ * queue's settings, and all others as its labels.
+ */
 export function settings(connection: Connection): Pick<IQueueBackend, Methods> {
   const { send } = connection;
 
@@ -41,7 +44,7 @@ export function settings(connection: Connection): Pick<IQueueBackend, Methods> {
     return fields.map((field) => (Object.hasOwn(meta, field) ? meta[field]! : null));
   }
 
-  /** Null deletes a field. @returns how many of the fields had a value */
+  /** Sets metadata fields, and deletes those that are null. @returns how many of the fields had a value before */
   async function change({
     concurrency,
     max,
@@ -60,7 +63,8 @@ export function settings(connection: Connection): Pick<IQueueBackend, Methods> {
         value === null ? null : String(value),
       ]),
     );
-    // Each new `Queue` writes its version, and nobody waits for that.
+    // Each new `Queue` writes BullMQ's version without awaiting it, so that call must neither time out nor delay a
+    // close.
     const { existed } = (
       await ("version" in labels ? connection.sendInBackground : send)("configure", { settings: limits, labels })
     ).value!;

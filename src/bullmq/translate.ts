@@ -34,19 +34,24 @@ export function stateOf(state: JobListState, priority: number): JobState | "unkn
   return state === "running" ? "active" : state === "doubtful" ? "unknown" : state;
 }
 
-/** BullMQ passes on whatever the application gave it, which Redis would parse. @throws HearsayError `bad-option` */
+/**
+ * Converts a value to a number, rounds it up, and clamps it to the bounds. BullMQ passes on whatever the application
+ * gave it, such as a numeric string, and relies on Redis to parse it.
+ *
+ * @throws HearsayError `bad-option` if the value is not numeric
+ */
 export function integerOf(name: string, value: unknown, least = 0, most: number = Number.MAX_SAFE_INTEGER): number {
   const number = Math.ceil(Number(value));
   if (Number.isNaN(number)) throw badOption(name, "a number", value);
   return Math.min(most, Math.max(least, number));
 }
 
-/** A number of milliseconds that the queue can store. */
+/** Like {@link integerOf}, for milliseconds up to the longest duration that the queue can store. */
 export function durationOf(name: string, value: unknown, least = 0): number {
   return integerOf(name, value, least, durationMaxMs);
 }
 
-/** Indexes as in Redis. */
+/** A range of indexes as in Redis: `end` is included, and negative indexes count from the last item. */
 export function rangeOf(start: number, end: number, isReversed: boolean): Range {
   return {
     start: integerOf("start", start, Number.MIN_SAFE_INTEGER),
@@ -55,7 +60,7 @@ export function rangeOf(start: number, end: number, isReversed: boolean): Range 
   };
 }
 
-/** The items in such a range. */
+/** The items from `start` to `end`, with indexes as in {@link rangeOf}. */
 export function sliced<Item>(items: readonly Item[], start: number, end: number): Item[] {
   return items.slice(start, Number(end) + 1 || undefined);
 }
@@ -71,7 +76,7 @@ function dedupeModeOf({
   return { windowMs, extends: extend, replaces: replace, reschedules: reschedule, follows: keepLastIfActive };
 }
 
-/** What BullMQ says of a new job. */
+/** The fields of BullMQ's job that {@link recordOf} needs. */
 export type NewJob = Pick<JobJson, "name" | "data" | "opts" | "timestamp" | "parentKey" | "repeatJobKey">;
 
 /**
@@ -112,7 +117,10 @@ export function recordOf(
   });
 }
 
-/** BullMQ would throw outside of the processor for a job that is not JSON, and never finish it. So it gets a string. */
+/**
+ * A job's data as JSON. A native producer may have added a payload that is not JSON. BullMQ would throw on it outside
+ * of the processor, and never finish the job, so such a payload becomes a JSON string.
+ */
 function dataOf(record: JobRecord): string {
   const text = Buffer.from(record.payload, "latin1").toString();
   try {

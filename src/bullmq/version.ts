@@ -9,7 +9,9 @@ export function isTooOld(version: string | undefined): boolean {
   return version !== undefined && Number.parseInt(version, 10) < majorMin;
 }
 
-/** The error for a BullMQ that has proved too old. `version` is the best guess at which one that is. */
+/**
+ * The error for a BullMQ that is too old. It names `version` if that is too old, or else an old copy that is loaded.
+ */
 export function versionError(entryPoint: string, version: string | undefined): HearsayError {
   const found = [version, ...loadedVersions()].find(isTooOld);
   return new HearsayError(
@@ -20,8 +22,8 @@ export function versionError(entryPoint: string, version: string | undefined): H
 }
 
 /**
- * An old copy may belong to another package, while the application has its own. So this throws only if the process has
- * loaded an old copy, and no sign of a newer one is there.
+ * Rejects a BullMQ that is too old. An old copy may belong to another package, while the application has a newer one.
+ * So this throws only if all loaded copies are too old, and the application's own copy is too.
  *
  * @throws HearsayError `bad-option`
  */

@@ -1,4 +1,4 @@
-/** The methods with which BullMQ takes jobs, and says where each goes afterwards. */
+/** The methods with which a BullMQ worker fetches jobs, renews their locks, and moves them to their next state. */
 
 import type { IQueueBackend, KeepJobs, WorkerOptions } from "bullmq";
 import { HearsayError } from "../api/errors.js";
@@ -29,7 +29,7 @@ type Finished = Extract<Destination, { to: "completed" | "failed" }>;
 type Removal = boolean | number | KeepJobs | undefined;
 
 interface Move {
-  /** BullMQ's name for it, in errors. */
+  /** BullMQ's name for the move, which errors quote. */
   readonly operation: string;
   readonly destination: Destination;
   readonly result?: string | undefined;
@@ -77,7 +77,7 @@ function reportDroppedResult({ hooks, queue, self }: Group, jobId: string, error
   hooks.emit({ type: "handler-error", kind: "work", topic: queue, origin: processOf(self).id, error, message });
 }
 
-/** The methods of one connection's worker. */
+/** Builds the methods of a worker. BullMQ's lock on a job is a claim of the queue, with the same token. */
 export function working(
   connection: Connection,
   options: Partial<WorkerOptions>,
@@ -86,7 +86,10 @@ export function working(
 ): Pick<IQueueBackend, Methods> {
   const fetcher = new Fetcher(connection, options, worker);
 
-  /** The claims whose end a close has stopped waiting for. A replica may still take it, so no other end may follow. */
+  /**
+   * The errors of moves that were given up during a close, by token and job. A replica may still apply such a move, so
+   * a second move of the same job is rejected with the same error.
+   */
   const unanswered = new Map<string, unknown>();
 
   async function move(jobId: string, token: string, how: Move): Promise<NextJob | []> {
@@ -97,7 +100,7 @@ export function working(
     } catch (error) {
       if (!(error instanceof HearsayError && error.code === "timeout")) throw error;
       unanswered.set(claim, error);
-      // A worker that closes swallows the error.
+      // A closing worker swallows the thrown error, so it is also emitted.
       onError(new HearsayError("storage", `the job ${JSON.stringify(jobId)} may run again, because ${error.message}`));
       throw error;
     }
@@ -107,7 +110,7 @@ export function working(
     const { operation, destination, result, failure, fetchesNext } = how;
     const { claims } = endpoint.worker;
     const attributes = failure === undefined ? { result } : failureAttributes(failure, endpoint.group.jobMaxBytes);
-    // Both travel in one request.
+    // The result and the next claim travel in one request.
     const [finished, claimed] = await Promise.allSettled([
       claims.finish(jobId, token === anyToken ? undefined : String(token), destination, attributes),
       fetchesNext ? fetcher.claim(claims, token, true) : undefined,
@@ -119,7 +122,8 @@ export function working(
     if (finished.status === "fulfilled") mustSucceed(finished.value, jobId, operation);
     else if (result === undefined || finished.reason?.code !== "too-large") throw finished.reason;
     else {
-      // The work is done, and BullMQ would take an error for a failure of the job.
+      // The result is too large to store. BullMQ would treat an error as a failure of the job, although its work is
+      // done, so the job completes without a result.
       await finish(endpoint, jobId, token, { operation, destination });
       reportDroppedResult(endpoint.group, jobId, finished.reason);
       return [];
@@ -148,8 +152,9 @@ export function working(
   }
 
   /**
-   * A skipped day has thousands of stalled checks per worker. In a test store all claims are those of this process, so
-   * without any a check only has to read the clock, which may have been set.
+   * Whether a test store can skip the check for stalled jobs, which runs thousands of times in a skipped day. All its
+   * claims belong to this process, so no job can stall if there are none. The clock is still read, because the test may
+   * have set it.
    */
   function isIdleInTest(): boolean {
     if (connection.lease.testClock === undefined) return false;

@@ -72,7 +72,7 @@ test("another process can finish a job with its token, and the process that fetc
   expect(await queue.getJobState(id)).toBe("completed");
 });
 
-test("jobs and schedulers outlive a restart, and an upsert keeps the run that fell into it", async () => {
+test("jobs and schedulers outlive a restart, and an upsert keeps the run that became due during the restart", async () => {
   const options = { copies: 1, dataDir: tempFolder() };
   const [before] = await bullPeers(options);
   const run = await before.queue().upsertJobScheduler("yearly", { pattern: "0 0 1 1 *", immediately: true });
@@ -103,7 +103,7 @@ test("a sandboxed processor reports progress and its result to another process",
   expect((await queue.getMetrics("completed")).meta.count).toBe(1);
 });
 
-test("a huge result or error is dropped, and a full queue evicts completed jobs before failed ones", async () => {
+test("a huge result is dropped and a huge error is cut, and a full queue evicts completed jobs before failed ones", async () => {
   const [store, client] = await bullPeers({ ...alone, maxJobs: 3 }, {});
   const [queue, events] = [store.queue(), client.events()];
   const huge = "é".repeat(2_000_000);
@@ -178,7 +178,7 @@ test("an upsert that races with the start of an overdue run neither fails nor sk
   await expect((await openQueue(one.peer, "bull:mail")).remove(run.id)).rejects.toThrow("remove the scheduler instead");
 });
 
-test("a drain waits for a job that was fetched by hand, but not for a rate limit", async () => {
+test("a drain waits for a job that was fetched with getNextJob, but not for a rate limit", async () => {
   const [store, leaving] = await bullPeers(alone, {});
   const queue = store.queue();
   await queue.addBulk([

@@ -21,7 +21,7 @@ test.each([
   expect(await until(queue.getWaitingCount())).toBe(bulk.length);
 });
 
-test("duplicates need no space, and resolve with the ID of the job that stays", async () => {
+test("duplicates in a bulk use no capacity, and resolve with the ID of the existing job", async () => {
   const { until, start } = await virtualWorld();
   const queue = (await start({ ...alone, maxJobs: 3 })).queue();
   const first = await until(queue.add("job", 0, { deduplication: { id: "a" } }));

@@ -1,10 +1,10 @@
-/** History never blocks new work, and the queues of a process share its heap. */
+/** Finished jobs are evicted before new ones are refused, and the queues of a process share its heap. */
 import { expect, test } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
 import { jobsOf, virtualWorld } from "./virtual-world.js";
 import { alone } from "./world.js";
 
-/** Its share holds about 38 of these jobs. */
+/** The queues' share of this heap holds about 38 jobs with the payload `mail`. */
 const smallHeap = 2_000_000;
 const mail = "x".repeat(10_000);
 
@@ -15,7 +15,7 @@ async function fill(until, queue) {
   }
 }
 
-test("a full queue evicts completed jobs, then the oldest failed ones, and says so", async () => {
+test("a full queue evicts completed jobs, then the oldest failed ones, and warns about each kind", async () => {
   const { until, start } = await virtualWorld();
   const store = await start({ ...alone, maxJobs: 5 });
   const [queue, { run }] = [store.queue(), store.worker()];
@@ -43,7 +43,7 @@ test("a failed native job is never evicted, even from a queue of BullMQ", async 
   expect(await until(queue.getFailed())).toMatchObject([{ id: native, data: "no JSON" }]);
 });
 
-test("the queues of a process have one capacity, which returns when jobs go", async () => {
+test("the queues of a process share one capacity, and removing jobs from one frees it for another", async () => {
   const { until, start } = await virtualWorld();
   const store = await start(alone, smallHeap);
   const [one, other] = [store.queue("one"), store.queue("other")];
@@ -57,9 +57,9 @@ test("the queues of a process have one capacity, which returns when jobs go", as
 });
 
 test.each([
-  ["its own", 0],
+  ["the leader's", 0],
   ["a follower's", 1],
-])("the history of one queue gives way to the jobs of another in %s heap", async (_whose, smallIndex) => {
+])("the finished jobs of one queue are evicted for the new jobs of another, if %s heap is full", async (_whose, smallIndex) => {
   const { network, until, start } = await virtualWorld();
   const replicas = [];
   for (const index of [0, 1]) replicas.push(await start({ store: true }, index === smallIndex ? smallHeap : undefined));
@@ -128,7 +128,7 @@ test("the stack traces of retried jobs can't multiply the size of a full queue",
   expect(store.heap.usedBytes).toBeLessThan(1.6 * store.heap.maxBytes);
 });
 
-test("the events of all queues have a limit in common", async () => {
+test("the events of all queues share one memory limit", async () => {
   const { until, start } = await virtualWorld();
   const store = await start(alone, smallHeap);
   const queues = [];
@@ -145,7 +145,7 @@ test("the events of all queues have a limit in common", async () => {
   expect(store.errors).toEqual([]);
 });
 
-test("unawaited progress and log lines end with the latest ones, before the job completes", async () => {
+test("of many unawaited progress updates and log lines, the latest are stored before the job completes", async () => {
   const { until, start } = await virtualWorld();
   await start(alone);
   const client = await start();

@@ -5,7 +5,7 @@ import { jobsOf, virtualWorld } from "./virtual-world.js";
 import { alone } from "./world.js";
 
 test.each(["crash", "freeze"] as const)(
-  "a worker closes after a %s of the only replica, and names the result",
+  "a worker closes after a %s of the only replica, and reports the job whose result is unsaved",
   async (fault) => {
     const { network, until, start } = await virtualWorld();
     const store = await start(alone);
@@ -24,7 +24,7 @@ test.each(["crash", "freeze"] as const)(
   },
 );
 
-test("the waits of a closing worker's calls do not add up", async () => {
+test("the unanswered calls of a closing worker share one deadline", async () => {
   const { network, until, start } = await virtualWorld();
   const [store, client] = [await start(alone), await start()];
   await until(store.queue().add("job", 0));
@@ -58,7 +58,7 @@ test("a close waits for a replica that returns in time", async () => {
   expect([await until(queue.getCompletedCount()), client.warnings]).toEqual([1, []]);
 });
 
-test("the last close gives another replica all jobs", async () => {
+test("closing the last BullMQ object first copies all jobs to another replica", async () => {
   const { network, until, start } = await virtualWorld();
   const old = await start(alone);
   const queue = old.queue();
@@ -70,7 +70,7 @@ test("the last close gives another replica all jobs", async () => {
   expect([await until(successor.getWaitingCount()), old.warnings]).toEqual([3, []]);
 });
 
-test("the last close names jobs that only this process has, and keeps them", async () => {
+test("closing the last BullMQ object warns about jobs that only this process has, and keeps them", async () => {
   const { until, start } = await virtualWorld();
   const store = await start(alone);
   const [queue, other] = [store.queue(), store.queue()];
@@ -82,7 +82,7 @@ test("the last close names jobs that only this process has, and keeps them", asy
 });
 
 test.each([true, false])(
-  "during a drain, the last close waits for its outcome (successor: %s)",
+  "during a drain, closing the last BullMQ object waits for the handover (successor: %s)",
   async (hasSuccessor) => {
     const { network, until, start } = await virtualWorld();
     const old = await start(alone);

@@ -76,7 +76,7 @@ async function transcript(bull: ReturnType<typeof bullOn>, randomSeed: number) {
   });
   const failure = () =>
     Object.assign(pick(new Error("down"), new UnrecoverableError("bad")), { stack: `stack ${step}` });
-  /** The latest state of a job that was added, or else its first one. */
+  /** Picks a recently added job, and reads it again. A removed job is returned as it was added. */
   const some = async () => {
     const job = pick(...jobs.slice(-8));
     return (await queue.getJob(job.id!)) ?? job;
@@ -178,7 +178,7 @@ async function transcript(bull: ReturnType<typeof bullOn>, randomSeed: number) {
       code,
       message: message.replace(/(?<=[Jj]ob )\S*[^\s.]/, alias),
     }));
-    // The delay of a scheduled run depends on the time of the test.
+    // Scheduled runs are compared only by ID and data, because their delay depends on when the test runs.
     const all = await Promise.all(states.map((state) => queue.getJobs([state], 0, -1, true)));
     steps.push({
       step,

@@ -35,7 +35,7 @@ test("a factory opens its files at the start, and gives one up to a process that
   expect(await queue().getWaitingCount()).toBe(2);
 });
 
-test("a queue that another factory of the peer has stored moves to the one that uses it, with its file", async () => {
+test("a queue that one factory of a peer has stored moves, with its file, to the factory that uses it", async () => {
   const [first, second] = [tempFolder(), tempFolder()];
   const peer = await startPeer();
   bullOf(peer, { dataDir: first, copies: 1 });
@@ -51,7 +51,7 @@ test("the file of an obliterated queue is deleted, and written again for a clien
   const peer = await startPeer();
   const mail = bullOf(peer, { dataDir, copies: 1 }).queue();
   await mail.add("job", 1);
-  // Until it opens a queue, nothing tells it from a peer of release 0.6.
+  // A peer that has not opened a queue looks like one of release 0.6, which may be using the queue unseen.
   const before = await startPeer({ peers: [peer.address] });
   await until(() => peer.peers().some(({ id }) => id === before.id), "the peers have met");
   await before.close();

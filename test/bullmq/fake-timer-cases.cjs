@@ -46,7 +46,7 @@ module.exports = function defineCases(test, createTestBackendFactory, timers) {
 
   for (const now of [0, Date.UTC(2030, 0, 1)]) {
     withStore(
-      `calls, jobs and events need no timer while the clock stands at ${now}`,
+      `calls, jobs and events need no timer while the clock is stopped at ${now}`,
       async (bull) => {
         const [queue, events, seen] = [bull.queue(), bull.events(), []];
         for (const name of ["added", "active", "progress", "completed", "failed"])
@@ -110,7 +110,7 @@ module.exports = function defineCases(test, createTestBackendFactory, timers) {
     same(bull.runs, ["a 0", "b 0", "c 1", "d 1", "e 2"]);
   });
 
-  withStore("a job that takes longer than its lock keeps it, and an abandoned one stalls", async (bull) => {
+  withStore("a job that runs longer than lockDuration keeps its lock, and an abandoned one stalls", async (bull) => {
     const queue = bull.queue();
     await queue.add("abandoned", {});
     await bull.worker(null, { skipStalledCheck: true }).getNextJob("token");
@@ -168,7 +168,7 @@ module.exports = function defineCases(test, createTestBackendFactory, timers) {
   });
 
   withStore(
-    "a store stays usable while fake timers come and go, and the clock jumps by decades",
+    "a store stays usable while fake timers are installed and removed, and the clock jumps by decades",
     async (bull) => {
       const [queue, events] = [bull.queue(), bull.events()];
       await events.waitUntilReady();

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { jobsOf, virtualWorld } from "./virtual-world.js";
 import { alone } from "./world.js";
 
-test("a due job stays delayed until a worker asks, and a failover changes neither state", async () => {
+test("a due job stays delayed until a worker asks for a job, and a failover keeps waiting and delayed jobs apart", async () => {
   const { network, until, cluster } = await virtualWorld();
   const { replicas, client, queue } = await cluster();
   const [, asked] = await until(queue.addBulk(jobsOf(2, 0, () => ({ delay: 100 }))));
@@ -23,7 +23,7 @@ test("a due job stays delayed until a worker asks, and a failover changes neithe
   await until(overdue.changeDelay(60_000));
 });
 
-test.each([false, true])("a listing has the jobs of one moment (failover: %s)", async (hasFailover) => {
+test.each([false, true])("a listing of several pages misses and repeats no job while jobs move (failover: %s)", async (hasFailover) => {
   const { network, until, cluster } = await virtualWorld();
   const { replicas, client, queue } = await cluster();
   const jobs = await until(queue.addBulk(jobsOf(7_000, 0, () => ({ delay: 3_600_000 }))));
@@ -43,7 +43,7 @@ test.each([false, true])("a listing has the jobs of one moment (failover: %s)", 
   expect([ids.size, jobs.slice(9).filter(({ id }) => !ids.has(id!))]).toEqual([listed.length, []]);
 });
 
-test("a page of job schedulers follows their next runs, as those change", async () => {
+test("job schedulers are paged in the order of their next runs, also after changes", async () => {
   const { network, until, start } = await virtualWorld();
   const queue = (await start(alone)).queue();
   const upsert = (name: string, hours: number) =>

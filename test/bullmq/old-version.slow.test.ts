@@ -32,12 +32,12 @@ const addJob = `
 const message = (entryPoint: string): string => `${entryPoint} needs BullMQ 6 or newer, but found version ${version}`;
 
 describe.runIf(isInstalled).each(Object.entries(factories))("%s", (entryPoint, makeFactory) => {
-  test("names both versions when the factory is made", () => {
+  test("reports the required and the found version when the factory is created", () => {
     const code = `const bullmq = require("bullmq"); ${makeFactory} bullmq.setDefaultBackendFactory(factory);`;
     expect(run(bullProject({ "app.js": main(code) }, old), "app.js").stderr).toContain(message(entryPoint));
   });
 
-  test("names both versions when a queue gets the factory, if BullMQ is loaded only then", () => {
+  test("reports both versions when a queue gets the factory, if BullMQ is loaded only then", () => {
     const project = bullProject({ "app.js": main(makeFactory + addJob) }, old);
     expect(run(project, "app.js").stderr).toContain(message(entryPoint));
   });
@@ -61,13 +61,13 @@ test.each(Object.entries(factories))("%s works in a bundle, where no BullMQ can 
 describe.runIf(isInstalled)("hearsay/bullmq/register", () => {
   const register = "hearsay/bullmq/register";
 
-  test.each(["--import", "--require"])("names both versions with %s, and the application does not start", (flag) => {
+  test.each(["--import", "--require"])("reports both versions with %s, and the application does not start", (flag) => {
     const { stdout, stderr } = run(bullProject({ "app.js": 'console.log("started")' }, old), flag, register, "app.js");
     expect(stderr).toContain(message(register));
     expect(stdout).toBe("");
   });
 
-  test("goes by the copy of the application, if a workspace has another one beside Hearsay", () => {
+  test("checks the application's copy of BullMQ, if Hearsay resolves another one in a workspace", () => {
     const code = 'console.log(require("bullmq").getDefaultBackendFactory() !== require("bullmq").createRedisBackend)';
     const runWith = (atRoot: string, ofApplication: string) => {
       const project = bullProject({}, atRoot);

@@ -13,7 +13,7 @@ async function scene() {
   return { until, app, queue, peer, worker: app.worker(), tool: await until(openQueue(peer, "bull:mail")) };
 }
 
-test("a job has its name, its worker and start while it runs, and its latest error and stack while it retries", async () => {
+test("get shows a BullMQ job's name, its worker and start time while it runs, and its last error before a retry", async () => {
   const { until, app, queue, worker, tool } = await scene();
   await until(queue.add("welcome", {}, { jobId: "k", attempts: 3, backoff: 3_600_000 }));
   for (const reason of ["first", "second"]) {
@@ -35,7 +35,7 @@ test("a job has its name, its worker and start while it runs, and its latest err
   }
 });
 
-test("a tool adds a job with a name and options, and can give it only JSON", async () => {
+test("an operator's tool adds a BullMQ job with a name and options, and its payload must be JSON", async () => {
   const { until, peer, worker, tool } = await scene();
   await expect(addJob(peer, tool, "{", { name: "welcome" })).rejects.toMatchObject({ code: "bad-payload" });
   await expect(addJob(peer, tool, "{}", { name: "welcome", timeoutMs: 1 })).rejects.toMatchObject({
@@ -50,7 +50,7 @@ test("a tool adds a job with a name and options, and can give it only JSON", asy
   expect(await until(job.getState())).toBe("delayed");
 });
 
-test("an extra run of a scheduler has its template, and does not advance it", async () => {
+test("an extra run uses the scheduler's template, and does not advance the scheduler", async () => {
   const { until, queue, worker, tool } = await scene();
   const template = { name: "report", data: { all: true }, opts: { attempts: 4 } };
   await until(queue.upsertJobScheduler("leap", { pattern: "0 0 29 2 *" }, template));

@@ -55,7 +55,7 @@ function application(files: Readonly<Record<string, string>>, variables: object 
 const run = (body: string, variables?: object): Promise<string[]> =>
   application({ "app.mjs": head + body }, variables).run("app.mjs");
 
-describe("loading it", () => {
+describe("loading the register module", () => {
   const files = {
     "app.mjs": head + addJob,
     "app.cjs": `const { Queue } = require("bullmq"), connection = { path: "no-redis.sock" };
@@ -115,7 +115,7 @@ describe("loading it", () => {
 });
 
 describe("the environment", () => {
-  test("is read when the first object is made, which names the variable if it is missing", async () => {
+  test("is read when the first BullMQ object is created, and the error names a missing variable", async () => {
     const body = `
       import { getPeer } from "${register}";
       try { new Queue("mail", { connection }); } catch (error) { console.log(error.code, error.message); }
@@ -141,7 +141,7 @@ describe("the environment", () => {
     await queue.purge("waiting");
   });
 
-  test("that lets no peer start fails the calls and is emitted, and a later call starts one", async () => {
+  test("with an unusable directory makes calls reject and emit the error, until a later call can start the peer", async () => {
     const body = `
       import { rmSync, writeFileSync } from "node:fs";
       writeFileSync("data", "a file");
@@ -198,7 +198,7 @@ describe("the peer", () => {
     expect(await run(body)).toEqual(["0 1 0", "1 1 0", "2 1 0", "3 1 0"]);
   });
 
-  test("is followed by another one for an object that is made while it ends", async () => {
+  test("is replaced by a new peer for an object that is created during its shutdown", async () => {
     const body = `
       let queue = new Queue("mail", { connection });
       for (let microtasks = 1; microtasks < 300; microtasks *= 2) {
@@ -277,7 +277,7 @@ describe("the peer", () => {
   });
 });
 
-test.each([false, true])("a sandboxed processor inherits it and adds a job (threads: %s)", async (useWorkerThreads) => {
+test.each([false, true])("a sandboxed processor inherits the backend and adds a job (threads: %s)", async (useWorkerThreads) => {
   const app = application({
     "processor.mjs": `${head}
       export default async function () {

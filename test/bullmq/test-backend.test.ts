@@ -36,7 +36,7 @@ describe("with Vitest's fake timers", () => {
     expect(runs).toEqual([60_000, expect.any(Number)]);
   });
 
-  test("a delay longer than any timer is kept", async () => {
+  test("a job is due on time although its delay exceeds the limit of setTimeout", async () => {
     vi.useFakeTimers();
     const bull = bullOn(createTestBackendFactory());
     const job = await bull.queue().add("later", {}, { delay: 2 ** 33 });
@@ -47,7 +47,7 @@ describe("with Vitest's fake timers", () => {
     expect(await worker.getNextJob("token", { block: false })).toMatchObject({ id: job.id });
   });
 
-  test("a job is due by the real timers if only Date is faked", async () => {
+  test("real timers make a job due if only Date is faked", async () => {
     vi.useFakeTimers({ toFake: ["Date"] });
     const bull = bullOn(createTestBackendFactory());
     const completed = once(

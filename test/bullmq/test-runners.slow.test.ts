@@ -11,7 +11,7 @@ const cases = readFileSync(new URL("fake-timer-cases.cjs", import.meta.url), "ut
 const head = `
   const { createTestBackendFactory } = require("hearsay/bullmq/test");
   const defineCases = require("./cases.cjs");`;
-/** Its `tick` is synchronous, so promises get a turn after each second. */
+/** The `tick` of `node:test` is synchronous, so `advance` lets promises run after each second. */
 const nodeTimers = `
   const { mock, test } = require("node:test");
   async function advance(ms) {
@@ -37,7 +37,7 @@ async function run(code: string, program: string, ...args: string[]): Promise<st
 const nodes = [process.execPath, ...(others["a newer Node.js"] ?? [])];
 const allPassed = /# pass [1-9]\d*\n# fail 0\n# cancelled 0\n/;
 
-test.each(nodes)("the mock timers of node:test control it, in %s", async (node) => {
+test.each(nodes)("the mock timers of node:test control the test backend, in %s", async (node) => {
   const code = `${nodeTimers}
     defineCases(test, createTestBackendFactory, {
       install: (now) => mock.timers.enable({ apis: ["setTimeout", "setInterval", "Date"], now }),
@@ -49,7 +49,7 @@ test.each(nodes)("the mock timers of node:test control it, in %s", async (node) 
   expect(await run(code, node, "--test-reporter=tap")).toMatch(allPassed);
 });
 
-test.each(nodes)("it follows the timers of node:test if Date is real, in %s", async (node) => {
+test.each(nodes)("the test backend follows the timers of node:test if Date is real, in %s", async (node) => {
   const code = `${nodeTimers}
     const assert = require("node:assert/strict");
     const { Queue, setDefaultBackendFactory, Worker } = require("bullmq");
@@ -71,7 +71,7 @@ test.each(nodes)("it follows the timers of node:test if Date is real, in %s", as
   expect(await run(code, node, "--test-reporter=tap")).toMatch(allPassed);
 });
 
-test.skipIf(hasNoOthers)("Jest's fake timers control it, which also replace nextTick and queueMicrotask", async () => {
+test.skipIf(hasNoOthers)("Jest's fake timers control the test backend, although they also replace nextTick and queueMicrotask", async () => {
   const code = `
     defineCases(test, createTestBackendFactory, {
       install: (now) => jest.useFakeTimers({ now }),
@@ -85,7 +85,7 @@ test.skipIf(hasNoOthers)("Jest's fake timers control it, which also replace next
   expect(output).not.toContain("did not exit");
 });
 
-test.skipIf(hasNoOthers)("Sinon's fake timers control it", async () => {
+test.skipIf(hasNoOthers)("Sinon's fake timers control the test backend", async () => {
   const code = `
     const { test } = require("node:test");
     const { install } = require(${JSON.stringify(within("@sinonjs/fake-timers"))});

@@ -1,4 +1,6 @@
-/** With one copy, a worker waits only until the file has its claims and completions. All other calls wait for the disk. */
+/**
+ * With one copy, claims and completions wait only for the write to the file. All other calls also wait for the sync.
+ */
 import { expect, test } from "vitest";
 import { openQueue } from "../../src/queue/index.js";
 import { sleep, TestDisk } from "../queue/world.js";
@@ -42,7 +44,7 @@ async function world() {
   const store = await startOn(Buffer.alloc(0));
   const [queue, worker] = [store.queue(), store.worker()];
   await until(queue.addBulk(jobsOf(3)));
-  /** What a restart finds now. */
+  /** Crashes the store, and returns the counts after a restart. A power loss keeps only what was synced. */
   async function countsAfter(fault: "crash" | "power loss") {
     const content = fault === "crash" ? store.disk.content : store.disk.synced;
     network.crash(store.peer);
@@ -73,7 +75,7 @@ test.each(["a read", "an add", "a failure", "a pause of 100 ms"])(
   },
 );
 
-test("jobs go on while the disk is full, and are in the file once it has space", async () => {
+test("jobs complete while the disk is full, and reach the file once the disk has space", async () => {
   const { network, store, run, countsAfter } = await world();
   await run(1, "completed");
   store.disk.isFull = true;

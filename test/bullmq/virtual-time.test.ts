@@ -31,7 +31,7 @@ test("the next run of a job scheduler neither delays nor fails the last drain", 
   expect(network.now - startedAt).toBeLessThan(3_000);
 });
 
-test("a worker that wants no jobs pauses in virtual time", async () => {
+test("a paused worker's wait for a job takes virtual time", async () => {
   const { network, worker } = await virtualBull();
   const paused = worker(null);
   await network.until(paused.pause(true));
@@ -40,7 +40,7 @@ test("a worker that wants no jobs pauses in virtual time", async () => {
   expect(network.now - startedAt).toBe(1_000);
 });
 
-test("the end of the peer ends a pause, and later pauses still yield to timers", async () => {
+test("closing the peer ends a wait for a job, and later waits still yield to timers", async () => {
   const [{ peer, queue }] = await bullPeers(alone);
   const backend = queue().getBackend();
   await backend.waitUntilReady();

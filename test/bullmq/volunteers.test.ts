@@ -19,7 +19,7 @@ async function world() {
   return { network, start, status: () => network.until(client.status()) };
 }
 
-test("they fill the places of a queue that one process opens, with that process's limits, and no more", async () => {
+test("storing factories supply only the missing replicas of another process's queue, with its limits", async () => {
   const { network, start, status } = await world();
   const volunteers = [];
   for (let i = 0; i < 4; i++) volunteers.push(await start({ store: true, maxJobs: 5 }));
@@ -33,7 +33,7 @@ test("they fill the places of a queue that one process opens, with that process'
   expect(await status()).toMatchObject({ maxJobs: 50, copies: 2, counts: { waiting: 1 } });
 });
 
-test("they keep a queue that nobody has open any more through a deployment", async () => {
+test("storing factories keep a queue through a deployment, although no process has it open", async () => {
   const { network, start, status } = await world();
   const old = [await start(), await start(), await start()];
   const mail = old[0]!.queue();
@@ -45,7 +45,7 @@ test("they keep a queue that nobody has open any more through a deployment", asy
   expect(await status()).toMatchObject({ missingCopies: 0, counts: { waiting: 1 } });
 });
 
-test("one without files stays out of a queue that has a file, also while that replica restarts", async () => {
+test("a factory without files does not replicate a queue that a replica keeps in a file, even while that replica restarts", async () => {
   const { network, start } = await world();
   const replica = network.addPeer();
   await network.until(openQueue(replica, "bull:mail", { file: "mail.queue", copies: 1 }));
@@ -56,7 +56,7 @@ test("one without files stays out of a queue that has a file, also while that re
   expect(volunteer.stores()).toBe(false);
 });
 
-test("they leave native queues alone", async () => {
+test("storing factories do not replicate native queues", async () => {
   const { network, start } = await world();
   const [volunteer, other] = [await start(), await start()];
   await network.until(openQueue(other.peer, "reports", { store: true }));

@@ -22,7 +22,7 @@ export function bullOn(factory: BackendFactory | undefined, connection = {}) {
   };
 }
 
-/** One peer for each of the options, in this process. A busy machine must not make them take each other for dead. */
+/** Starts one peer for each set of options. The long `maxPauseMs` keeps a busy machine from making any look dead. */
 export async function bullPeers(...all: BackendOptions[]) {
   const peers = await linkedPeers(all.length, { maxPauseMs: 60_000 });
   return peers.map((peer, index) => {

@@ -25,14 +25,15 @@ export function getPeer(): Promise<Peer> {
   return processPeer().keep();
 }
 
-/** @returns false if that copy of BullMQ has no backends */
+/** Sets the default factory of one copy of BullMQ. @returns false if that copy is too old to have backends */
 function registerWith(copy: unknown): boolean {
   const { setDefaultBackendFactory } = copy as Partial<typeof bullmq>;
   setDefaultBackendFactory?.(processPeer().factory);
   return setDefaultBackendFactory !== undefined;
 }
 
-// A bundle has the imported copy. In a workspace, or with a linked package, the application may have another one.
+// In a bundle, the imported copy is the application's. In a workspace, or with a linked package, the application may
+// resolve another copy, so both are registered.
 const isImportedRegistered = registerWith(bullmq);
 const own = applicationCopy();
 if (!(own === undefined ? isImportedRegistered : registerWith(own.load())))

@@ -1,15 +1,17 @@
-/** One peer from its start to its end, which comes with the release of its last lease. */
+/** The lifetime of one peer: the first call of a backend starts it, and releasing the last lease drains it. */
 import { HearsayError } from "../../api/errors.js";
 import { createPeer } from "../../runtime/create-peer.js";
 import type { Lease } from "../lease.js";
 import { Queues } from "../queues.js";
 
-/** After a forced close, the drain only has to hand the abandoned jobs back. What it misses is treated like a crash. */
+/** After a forced close, the drain only has to hand back the abandoned jobs. Any that it misses count as stalled. */
 const forcedDrainMs = 1_000;
 
-/** It is idle, starting, running, and then over. A start that fails makes it idle again. */
+/**
+ * Counts the leases on one peer. A run is idle, starting, running, and then over. A failed start makes it idle again.
+ */
 export class PeerRun {
-  /** The end of the run before it, which may still hold a fixed port. */
+  /** Resolves when the previous run's peer has closed. Until then, that peer may hold a fixed port. */
   readonly #previousEnd: Promise<void> | undefined;
   readonly #abortStart = new AbortController();
   #leases = 0;
@@ -22,8 +24,8 @@ export class PeerRun {
   }
 
   /**
-   * Whether it gives no more leases. A drain that the application has begun does not count until it ends: it waits for
-   * running jobs, and a `Queue` that one of those makes must not wait for the next run.
+   * Whether new leases must come from the next run. That is not yet so during a drain that the application has begun:
+   * the drain waits for running jobs, so a `Queue` that such a job creates would wait forever for the next run.
    */
   get isOver(): boolean {
     return this.#ending !== undefined || this.#queues?.hooks.schedule.isEnded === true;
@@ -42,7 +44,7 @@ export class PeerRun {
     };
   }
 
-  /** Once it is over: resolves when it has released its port and files. Never rejects. */
+  /** For a run that is over: resolves when its peer has released its port and files. Never rejects. */
   async ended(): Promise<void> {
     await Promise.allSettled([this.#previousEnd, this.#ending ?? this.#queues?.peer.close()]);
   }
@@ -62,7 +64,7 @@ export class PeerRun {
   }
 
   async #end(isForced: boolean): Promise<void> {
-    // No call is left that needs the peer, and one that can't reach the others takes seconds to start.
+    // No call needs the peer any more, and a start takes seconds if the other peers are unreachable.
     if (this.#queues === undefined) this.#abortStart.abort();
     await Promise.allSettled([this.#starting]);
     try {

@@ -1,4 +1,4 @@
-/** The peer that all of a thread's BullMQ objects share. It comes from the environment alone. */
+/** The peer that all BullMQ objects of a thread share. Only environment variables configure it. */
 import type { BackendFactory } from "bullmq";
 import { HearsayError } from "../../api/errors.js";
 import type { Peer } from "../../api/peer.js";
@@ -7,13 +7,13 @@ import { factoryOf } from "../factory.js";
 import type { Lease } from "../lease.js";
 import { PeerRun } from "./peer-run.js";
 
-/** Its name in errors. */
+/** The module that errors name. */
 export const entryPoint = "hearsay/bullmq/register";
 
-/** In the global registry, because a process may load both the ES module and the CommonJS copy of this file. */
+/** A global symbol, because a process may load both the ES module and the CommonJS copy of this file. */
 const instanceKey = Symbol.for("hearsay.bullmq.register");
 
-/** It has one run at a time, and begins the next when a lease is needed after the last one has ended. */
+/** Hands out leases on the current {@link PeerRun}, and begins a new run if the last one is over. */
 export class ProcessPeer {
   readonly factory: BackendFactory = factoryOf(entryPoint, () => this.#acquire());
   #run: PeerRun | undefined;
@@ -38,13 +38,13 @@ export class ProcessPeer {
   }
 }
 
-/** The one instance of this thread. */
+/** This thread's {@link ProcessPeer}, which is created at the first call. */
 export function processPeer(): ProcessPeer {
   if (!(instanceKey in globalThis)) Object.defineProperty(globalThis, instanceKey, { value: new ProcessPeer() });
   return Reflect.get(globalThis, instanceKey);
 }
 
-/** A peer without any of these has nowhere to store a job, and each call would time out. */
+/** Requires a data directory, peers or seeds. Without any, no job could be stored, and each call would time out. */
 function checkEnvironment(): void {
   if (["HEARSAY_DATA_DIR", "HEARSAY_PEERS", "HEARSAY_SEEDS"].some((name) => readVariable(name)?.trim())) return;
   throw new HearsayError(

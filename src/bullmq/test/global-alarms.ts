@@ -5,15 +5,18 @@ import type { TestClock } from "../lease.js";
 import { type GlobalClock, timerMaxMs } from "./global-clock.js";
 import type { Turns } from "./turns.js";
 
-/** The engine's first pauses before a retry are shorter than this, and all its timeouts are longer. */
+/**
+ * An alarm that is due within this time counts as a backoff. The queue's first backoffs are shorter, its timeouts
+ * longer.
+ */
 const backoffMaxMs = 1_000;
 const skipsMax = 5;
 
 const noTimer = (): void => {};
 
 /**
- * Each alarm has a timer of its own. If `Date` is not faked, nothing tells how much of a fake timer's delay has passed,
- * so a shared timer would lose that time whenever it was set again.
+ * Gives each alarm its own timer. A shared timer would have to be set again whenever the earliest alarm changes, and
+ * would lose the time that has passed: unless `Date` is faked too, nothing shows how far a fake timer has advanced.
  */
 export class GlobalAlarms implements Pick<Alarms, "set" | "clear">, TestClock {
   readonly #clock: GlobalClock;
@@ -29,13 +32,13 @@ export class GlobalAlarms implements Pick<Alarms, "set" | "clear">, TestClock {
     this.#turns = turns;
   }
 
-  /** Reads the clock, and makes the timers follow it. */
+  /** Reads the clock, and sets all timers again if a test has swapped or moved it. */
   time(): Pick<GlobalClock, "now" | "clockMs"> {
     if (this.#clock.read()) this.#armAll();
     return this.#clock;
   }
 
-  /** While they are disabled, the alarms are kept, but have no timers. */
+  /** Disabled alarms are kept, but have no timers, so that they can't keep a finished test alive. */
   setEnabled(isEnabled: boolean): void {
     this.#isEnabled = isEnabled;
     this.#clock.read();
@@ -55,7 +58,10 @@ export class GlobalAlarms implements Pick<Alarms, "set" | "clear">, TestClock {
     this.#pending.delete(alarm);
   }
 
-  /** The alarm of a job that is nearly due rings too. That is harmless: the leader checks the time, and sets it again. */
+  /**
+   * Rings all brief alarms early until the call has settled. That includes the alarm of a job that is nearly due, which
+   * is harmless: the leader checks the time, and sets the alarm again.
+   */
   async skipBackoffs(call: Promise<unknown>): Promise<void> {
     let isSettled = false;
     void Promise.allSettled([call]).then(() => {
@@ -103,13 +109,17 @@ export class GlobalAlarms implements Pick<Alarms, "set" | "clear">, TestClock {
       else this.#arm(alarm);
     }, delayMs);
     return () => {
-      // Given a timer that has fired or is from an earlier test, the fake of `node:test` removes some other timer.
+      // The fake `clearTimeout` of `node:test` removes some other timer, if it is given one that has fired or belongs
+      // to an earlier test.
       if (isSet && (setTimeout === globalThis.setTimeout || !isFake(setTimeout))) clearTimeout(timer);
       isSet = false;
     };
   }
 
-  /** A test may skip a day in the middle of a call. That call needs no time, so it must finish before its timeout rings. */
+  /**
+   * Rings the due alarms once the peer is idle. A test may skip a day in the middle of a call, which needs no timer to
+   * finish, and so must not time out.
+   */
   async #ringDue(): Promise<void> {
     await this.#turns.idle();
     for (const { ring } of this.#due.splice(0).sort((one, other) => one.at - other.at)) ring?.();

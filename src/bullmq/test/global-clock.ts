@@ -7,14 +7,14 @@ export const timerMaxMs: number = 2 ** 31 - 1;
 /** A real timer may fire this much before `Date` shows its time, because they round differently. */
 const roundingMs = 2;
 
-/** It moves only in {@link read} and {@link reach}. */
+/** A clock that follows the global one. Its time changes only in {@link read} and {@link reach}. */
 export class GlobalClock {
   #setTimeout = globalThis.setTimeout;
   #readDate = Date.now;
   #isDateFake = isReplaced(Date.now);
   #dateMs = Math.floor(Date.now());
   #now = this.#dateMs;
-  /** The time that timers have shown to have passed, and a real `Date` has not. */
+  /** How far fake timers have advanced beyond a real `Date`. */
   #skippedMs = 0;
 
   /** Milliseconds since 1970. It never goes back, so it is ahead of `Date` after that was set back. */
@@ -27,7 +27,7 @@ export class GlobalClock {
     return this.#dateMs + this.#skippedMs;
   }
 
-  /** @returns whether the timers that were set before may now fire at the wrong time, or never */
+  /** Catches up with the global clock. @returns whether existing timers may now fire at the wrong time, or never */
   read(): boolean {
     const isSwapped = globalThis.setTimeout !== this.#setTimeout || Date.now !== this.#readDate;
     if (isSwapped) {
@@ -39,15 +39,18 @@ export class GlobalClock {
     const dateMs = Math.floor(Date.now());
     const stepMs = dateMs - this.#dateMs;
     this.#dateMs = dateMs;
-    // Fake timers that begin in 1970 move the clock forward by decades whenever they are removed. Added up, that would
-    // overflow the IDs of events. So a clock that was set counts only as far as it is ahead of this one.
+    // Fake timers that begin in 1970 move `Date` forward by decades whenever they are removed. Adding up those jumps
+    // would overflow the IDs of events. So after a swap or a huge step, this clock only catches up with `Date`.
     if (isSwapped || stepMs > timerMaxMs) this.#now = Math.max(this.#now, dateMs);
     else this.#now += Math.max(0, stepMs);
     // `setSystemTime` moves a fake `Date` without its timers, and looks the same as a tick from here.
     return isSwapped || (this.#isDateFake && stepMs !== 0);
   }
 
-  /** A timer for this time has fired. A test may fake only the timers or only `Date`, so that is proof enough. */
+  /**
+   * Advances to the time of a timer that has fired. A test may fake only the timers or only `Date`, so `Date` may not
+   * show that time.
+   */
   reach(at: number): void {
     const missingMs = at - this.#now;
     const isRounding = missingMs <= roundingMs && !this.#isDateFake && !isFake(this.#setTimeout);

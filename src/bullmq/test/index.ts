@@ -20,7 +20,7 @@ export function createTestBackendFactory(): BackendFactory {
   checkVersion(entryPoint);
   let store: TestStore | undefined;
   return factoryOf(entryPoint, () => {
-    // Not before, because a test may install its fake timers after it has made the factory.
+    // Created with the first object, because a test may install its fake timers after it has made the factory.
     store ??= new TestStore();
     return store.acquire();
   });

@@ -14,7 +14,7 @@ import { isolated } from "../../net/platform/async-context.js";
 import type { GlobalAlarms } from "./global-alarms.js";
 import type { Turns } from "./turns.js";
 
-/** The ID is part of the IDs of jobs, which are thus the same in each run of a test with a fixed clock. */
+/** Job IDs contain the peer's ID. It is fixed, so that a test with a fixed clock gets the same job IDs in each run. */
 const contact = { id: parsePeerId("0".repeat(31).concat("1"))!, address: parseAddress("127.0.0.1:1")! };
 const network = "test";
 
@@ -23,8 +23,8 @@ function refuse(): never {
 }
 
 /**
- * Starts the peer. Only the timeouts of its API get timers. Those of its core look for other peers every few seconds,
- * which would make skipping a day slow, so they run with whichever call comes next.
+ * Starts the peer. Only the timeouts of its API get timers. The core's own timers look for other peers every few
+ * seconds, which would make skipping a day slow, so they run only when a call finds them due.
  */
 export function startLonePeer(alarms: GlobalAlarms, turns: Turns): Peer {
   const clockMs = (): number => alarms.time().clockMs;

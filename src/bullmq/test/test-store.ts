@@ -1,4 +1,4 @@
-/** The queues of one test factory. */
+/** The in-memory store behind `createTestBackendFactory`. */
 import { type Lease, leaseOn } from "../lease.js";
 import { Queues } from "../queues.js";
 import { GlobalAlarms } from "./global-alarms.js";
@@ -6,7 +6,9 @@ import { GlobalClock } from "./global-clock.js";
 import { startLonePeer } from "./lone-peer.js";
 import { Turns } from "./turns.js";
 
-/** Its peer never closes, so the jobs outlive BullMQ's objects. It has timers only while one of those is open. */
+/**
+ * Stores jobs on a peer that never closes, so they outlive BullMQ's objects. Timers run only while an object is open.
+ */
 export class TestStore {
   readonly #alarms: GlobalAlarms;
   readonly #queues: Queues;
@@ -16,7 +18,7 @@ export class TestStore {
     const turns = new Turns();
     this.#alarms = new GlobalAlarms(new GlobalClock(), turns);
     const peer = startLonePeer(this.#alarms, turns);
-    // A test may well skip a day without a worker, so that is not worth a warning.
+    // A listener suppresses the warning about jobs without a worker, which a test causes just by skipping a day.
     peer.on("queue-trouble", () => {});
     this.#queues = new Queues(peer, { store: true, copies: 1 });
   }

@@ -1,14 +1,17 @@
-/** An event loop made of promises. Fake timers may replace `setImmediate`, `nextTick` and `queueMicrotask`, but not these. */
+/**
+ * An event loop made of promises. Fake timers may replace `setImmediate`, `nextTick` and `queueMicrotask`, but not
+ * `await`.
+ */
 import { isFake } from "../../net/platform/fake-timers.js";
 
-/** Rounds of the microtask queue without a call to the peer. After them, all calls count as finished or waiting. */
+/** The peer is idle after this many rounds of the microtask queue in which it was not called. */
 const quietRounds = 64;
-/** Code that makes calls in an endless loop is never quiet. */
+/** Ends the wait for an idle peer, which would last forever if a test makes calls in an endless loop. */
 const roundsMax = 100_000;
 /** With real timers, one turn in this many is a real one. */
 const turnsPerYield = 100;
 
-/** The turns of one peer. */
+/** Lets one peer yield to other code, and detects when it is idle, without using a timer. */
 export class Turns {
   #activity = 0;
   #turns = 0;
@@ -20,8 +23,9 @@ export class Turns {
   };
 
   /**
-   * A loop that polls a job would keep the processor's own timers and I/O from ever running, so some turns are real. Not
-   * under fake timers: they advance in each real turn, and work that should take no time would then take some.
+   * Yields for one turn. Some turns are real turns of the event loop, because a test that polls a job would otherwise
+   * starve the timers and I/O of the job's processor. Under fake timers none is real: those may advance in each real
+   * turn, and work that should take no time would then take some.
    */
   async next(): Promise<void> {
     this.markActive();
@@ -45,7 +49,9 @@ export class Turns {
   }
 }
 
-/** Not every fake timer can be recognized, and none of them replaces a message channel. */
+/**
+ * Waits for a turn of the event loop. It uses a message channel, which even an unrecognized fake timer leaves alone.
+ */
 function realTurn(): Promise<void> {
   const { port1, port2 } = new (process.getBuiltinModule("node:worker_threads").MessageChannel)();
   return new Promise((resolve) => {
