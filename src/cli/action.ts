@@ -1,12 +1,12 @@
-/** Connects the work of a command to commander. */
+/** Turns the function that runs a command into an action of commander. */
 import type { Command } from "commander";
 import type { OutputOptions } from "./terminal/output.js";
 
 /**
- * The action of a command. The work gets the command's arguments and then its options, and resolves with the exit code.
+ * The action of a command. `work` gets the command's arguments and then its options, and resolves with the exit code.
  *
- * Every start loads the files of all commands, for their flags. So the work loads sockets, the simulator and the
- * endpoint with `import()`: help and errors about flags then come at once.
+ * Every start loads the files of all commands, for their flags. So `work` should load sockets, the simulator and the
+ * admin endpoint with `import()`, which keeps help and usage errors fast.
  */
 export function action<Given extends unknown[]>(
   work: (...given: Given) => Promise<number>,

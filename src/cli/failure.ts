@@ -53,7 +53,7 @@ export function failureOf(error: unknown): Failure {
   return new Failure(`unexpected: ${message.replace(/\s*\n\s*/g, " ")}`, exitFailed, error);
 }
 
-/** Names the options of the command line. {@link ExposedError} names those of the library. */
+/** The remedies in terms of flags. The message of {@link ExposedError} names the library's options instead. */
 const exposedRemedies =
   'Give all peers and seeds the same secret with --secret-file ("npx --no hearsay secret" prints one), or --insecure if you want links without encryption';
 
@@ -75,7 +75,7 @@ const peerCodes: Readonly<Partial<Record<HearsayErrorCode, number>>> = {
   "wrong-secret": exitWrongNetwork,
 };
 
-/** The message and the exit code for an error. Wrong use refers to the help of the command. */
+/** Like {@link failureOf}, but a usage error of commander also points to the help of the command. */
 export function refusalOf(error: unknown, program: Command, args: readonly string[]): Failure {
   if (!(error instanceof CommanderError)) return failureOf(error);
   // Commander has printed the subcommands, and its message is only a placeholder.

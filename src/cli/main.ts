@@ -21,7 +21,7 @@ try {
   if (args.every((word) => word === "--no-color")) program.outputHelp();
   else {
     await program.parseAsync();
-    // Sockets or standard input may still be open.
+    // Exits explicitly, because sockets or standard input may still be open.
     await exitWhenWritten(Number(process.exitCode ?? exitFine), { color });
   }
 } catch (error) {

@@ -13,20 +13,21 @@ import { type NativeOptions, startNative } from "./options/native-start.js";
 import { type Output, type OutputOptions, withProgress } from "./terminal/output.js";
 import { takeTerminal } from "./terminal/shutdown-signal.js";
 
-/** Options for the address of the peer, and for its waits. */
+/** The options of a command that joins as an observer: its contacts, its own address, and its timeout. */
 export interface ObserverOptions extends OutputOptions, ContactOptions, NativeOptions {
   /** Longest wait for another peer, and then for each answer or acknowledgement, in milliseconds. */
   readonly timeout: number;
 }
 
-/** Most reasons that are named if no peer is found. */
+/** Maximum number of reasons in the error if no peer is found. */
 const warningsMax = 3;
 
 /**
  * Joins, does the work, and leaves. Resolves with the exit code of the work.
  *
  * @param unfinished - the error's text if the user ends the command first
- * @param files - with a data directory: the command opens its queues if no other process does. `create`: it may be new
+ * @param files - whether the command opens the queues of a data directory itself if no other process does. With
+ * `create`, the directory need not exist yet
  */
 export async function withObserver(
   options: ObserverOptions,
@@ -46,13 +47,13 @@ export async function withObserver(
   }
 }
 
-/** A peer that joins for a moment. */
+/** A command's own peer. It owns no keys, replays no messages, and explains why it finds no other peer. */
 export class Observer {
   readonly peer: Peer;
   readonly #started: StartedPeer;
   readonly #contacts: Contacts;
   readonly #deadline: number;
-  /** Warnings of the peer, as reasons for the case that no other peer is found. */
+  /** The peer's first warnings, which the error quotes if no other peer is found. */
   readonly #warnings = new Set<string>();
 
   private constructor(started: StartedPeer, contacts: Contacts, timeoutMs: number) {
@@ -82,7 +83,7 @@ export class Observer {
   /**
    * Joins, and waits for a neighbor, which may start at the same time. Throws a {@link Failure} if there is none.
    *
-   * @param opensFiles - whether it needs no neighbor if it has a data directory, because it can open the queues itself
+   * @param opensFiles - with a data directory, open its queues instead of waiting for a neighbor
    */
   async join(output: Output, opensFiles = false): Promise<void> {
     const isSelfSufficient = opensFiles && this.#contacts.dataDir !== undefined;

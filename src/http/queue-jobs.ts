@@ -11,7 +11,7 @@ import {
   payloadPreviewBytes,
 } from "./schemas.js";
 
-/** One page of a listing. */
+/** Skips `offset` jobs of a listing, and converts the next `limit`. It reads one more, to learn whether any follow. */
 export async function jobPage<Job, Answer>(
   listing: AsyncIterable<Job>,
   { offset, limit }: { readonly offset: number; readonly limit: number },
@@ -26,24 +26,26 @@ export async function jobPage<Job, Answer>(
   return { jobs, hasMore: false };
 }
 
-/** A job of the dead-letter list. */
+/** A job of the dead-letter list, with the start of its payload. */
 export function failedJobOf({ id, attempts, error, addedAt, failedAt, payload }: FailedJob): FailedJobAnswer {
   return { id, attempts, error, addedAt, failedAt, ...previewOf(payload) };
 }
 
-/** A queue knows a process only by the id of its peer. The address is empty once the directory has forgotten it. */
+/**
+ * Looks up peers by id, which is all that a queue stores. The address is empty if the directory has forgotten the peer.
+ */
 export function peerRefsOf(peer: Peer): (id: string) => PeerRef {
   const addresses = new Map<string | undefined, string>(peer.peers().map(({ id, address }) => [id, address]));
   return (id) => ({ id, name: null, address: addresses.get(id) ?? "" });
 }
 
-/** A job's whole payload. */
+/** A job's whole payload: as `text`, or as `base64` if it is not UTF-8. */
 export function payloadAnswerOf({ payload }: JobInfo): JobPayloadAnswer {
   const bytes = Buffer.from(payload);
   return isUtf8(bytes) ? { text: bytes.toString(), base64: null } : { text: null, base64: bytes.toString("base64") };
 }
 
-/** A job in any state. */
+/** A job in any state, with null for missing values, and only the start of its payload, progress and result. */
 export function jobAnswerOf(job: JobInfo, peerRefOf: (id: string) => PeerRef): JobAnswer {
   const { id, key = null, name = null, state, priority, attempts, maxAttempts, error, worker } = job;
   const { addedAt, dueAt = null, startedAt = null, finishedAt = null } = job;

@@ -14,7 +14,7 @@ async function service() {
   return { peer, run };
 }
 
-test("hearsay request prints the answer, and tells its failures apart", async () => {
+test("hearsay request prints the answer, and has different exit codes for an error and a missing responder", async () => {
   const { peer, run } = await service();
   peer.answer("shout", (question) => question.text().toUpperCase());
   peer.answer("broken", () => Promise.reject(new AnswerError("sold-out", "no tea left")));
@@ -31,7 +31,7 @@ test("hearsay request prints the answer, and tells its failures apart", async ()
   expect(nobody).toMatchObject({ code: 7, stdout: "", stderr: expect.stringContaining('"unknown"') });
 });
 
-test("hearsay dispatch prints the result, within its attempts and its time", async () => {
+test("hearsay dispatch prints the result, and obeys --attempts and --job-timeout", async () => {
   const { peer, run } = await service();
   let attempts = 0;
   peer.work("double", (job) => job.text().repeat(2));
@@ -45,7 +45,7 @@ test("hearsay dispatch prints the result, within its attempts and its time", asy
   expect([failed.code, attempts, late.code]).toEqual([1, 2, 8]);
 });
 
-test("hearsay topics lists who serves what, and makes control characters visible", async () => {
+test("hearsay topics counts the subscribers, responders and workers of each topic, and makes control characters visible", async () => {
   const { peer, run } = await service();
   peer.listen(["news", "odd\x1b[2J"], () => {});
   peer.answer("shop/price", () => "3");

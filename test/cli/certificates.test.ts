@@ -6,7 +6,7 @@ import { Workshop } from "./running.js";
 const folder = tempFolder();
 const workshop = new Workshop();
 
-test("a seed with certificates answers whoever has some, given by options or variables, and nobody else", async () => {
+test("a seed with certificates answers a client with certificates from flags or variables, and refuses one without", async () => {
   const authority = new TestAuthority(folder, "ours");
   const own = authority.issue("seed");
   const options = ["--tls-cert", own.cert, "--tls-key", own.key, "--tls-ca", own.ca];

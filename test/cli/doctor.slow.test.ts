@@ -20,13 +20,13 @@ const secret = createSecret();
 const withSecret = { HEARSAY_SECRET: secret };
 const hourMs = 3_600_000;
 
-/** The time limit only ends what hangs. */
+/** The timeout is long, so that only a hang reaches it. */
 const doctor = (env: NodeJS.ProcessEnv, ...flags: string[]) =>
   diagnosisOf(workshop.run(["doctor", "--json", "--timeout", "30s", ...flags], "", env));
 const startPeer = (options: PeerOptions) => startTestPeer({ listen: { host: "127.0.0.1" }, ...options });
 const served = async (server: Parameters<typeof serve>[0]) => `127.0.0.1:${await serve(server)}`;
 
-test("beside a healthy service it finds nothing, and the network sees only an observer", async () => {
+test("doctor finds nothing wrong with a healthy service, and the network sees only an observer", async () => {
   const seed = closedAtEnd(await createSeed({ secret, listen: { host: "127.0.0.1" } }));
   const seeds = [`127.0.0.1:${seed.port}`];
   const other = await startPeer({ secret, seeds });
@@ -72,7 +72,7 @@ test("with an env file, the shell's secret does not hide that the service has no
   expect(found.text).toMatch(/not used: the shell's .*HEARSAY_SECRET/);
 });
 
-test("it names a line that Node.js misreads, and prints no secret that another value has swallowed", async () => {
+test("doctor names a line that Node.js misreads, and prints no secret that another value has swallowed", async () => {
   writeFileSync(join(workshop.folder, "cr.env"), `HEARSAY_NETWORK=shop\rHEARSAY_SECRET=${secret}\r`);
   const { causes, text } = await doctor({}, "--env-file", "cr.env");
   expect(causes).toEqual(["problem settings misread-line", "problem settings misread-line"]);
@@ -80,7 +80,7 @@ test("it names a line that Node.js misreads, and prints no secret that another v
   expect(text).not.toContain(secret);
 });
 
-test.each(["a third peer", "one of them"])("through %s it finds two processes with one identity", async (through) => {
+test.each(["a third peer", "one of them"])("through %s, doctor finds two processes with one identity", async (through) => {
   const logger = { debug() {}, info() {}, warn() {}, error() {} };
   const shared = { secret, logger, identity: join(workshop.folder, through) };
   const third = through === "a third peer" ? [(await startPeer({ secret })).address] : [];
@@ -123,7 +123,7 @@ test("a config.txt of the folder does not hide that the service has no seeds", a
   expect((await doctor({}, "--env-file", "bare.env", "--config", "config.txt")).causes).toEqual([]);
 });
 
-test("it names misspelt variables, and lines that programs read differently", async () => {
+test("doctor names misspelled variables, and lines that programs read differently", async () => {
   const lines = [
     ...["HEARSAY_SECERT=x", "hearsay_seeds=x", "HEARSAY_COLOR=red", "DATABASE_URL=x"],
     ...["HEARSAY_NETWORK=shop # ours", "HEARSAY_ADVERTISE"],
@@ -148,7 +148,7 @@ test("it names misspelt variables, and lines that programs read differently", as
   expect(inShell.text).toContain("HEARSAY_PEER use HEARSAY_PEERS");
 });
 
-test("it knows each variable that the manual lists", async () => {
+test("doctor knows each variable that the manual lists", async () => {
   const pages = ["api/create-peer", "cli/README"].map((name) => readFileSync(`docs/${name}.md`, "utf8"));
   const rows = pages.flatMap((page) => page.match(/^\| `HEARSAY_[^|]*/gm) ?? []);
   const names = rows.join().match(/HEARSAY_\w+/g)!;
@@ -159,7 +159,7 @@ test("it knows each variable that the manual lists", async () => {
 describe.each([
   ["with a secret", withSecret],
   ["without a secret", {}],
-])("%s, it tells apart", (_name, env) => {
+])("%s, doctor tells apart", (_name, env) => {
   test("a closed port, a proxy with nothing behind it, other services, and another version", async () => {
     const ignore = () => {};
     const answering = (bytes: Uint8Array | string) =>
@@ -182,12 +182,12 @@ describe.each([
   });
 });
 
-test("a port that accepts and stays silent is named", async () => {
+test("doctor reports a port that accepts connections and stays silent", async () => {
   const found = await doctor({ HEARSAY_PEERS: await served(createServer()) }, "--timeout", "1s");
   expect(found.causes).toEqual(["problem reach no-answer"]);
 });
 
-test("another network, another secret and a secret on one side are told apart", async () => {
+test("doctor tells apart another network, another secret, and a secret on only one side", async () => {
   const peers = await Promise.all([{ secret, network: "other" }, { secret: createSecret() }, {}].map(startPeer));
   const found = await doctor({ ...withSecret, HEARSAY_PEERS: peers.map(({ address }) => address).join() });
   expect(found.causes).toEqual(
@@ -197,7 +197,7 @@ test("another network, another secret and a secret on one side are told apart", 
   expect((await doctor({ HEARSAY_PEERS: peers[0]!.address })).causes).toEqual(["problem reach secret-only-there"]);
 });
 
-test("two deployments with the same name and secret are named, and stay apart", async () => {
+test("doctor reports two deployments with the same name and secret, and does not merge them", async () => {
   const [one, other] = await Promise.all([startPeer({ secret }), startPeer({ secret })]);
   const found = await doctor({ ...withSecret, HEARSAY_PEERS: `${one.address},${other.address}` });
   expect(found.causes).toEqual(["problem members separate-networks"]);
@@ -205,7 +205,7 @@ test("two deployments with the same name and secret are named, and stay apart", 
   expect(one.peers().map(({ id }) => id)).not.toContain(other.id);
 });
 
-test("a service that is alone, a taken port, and an address that leads to another peer are named", async () => {
+test("doctor reports a service that is alone, a taken port, and an address that leads to another peer", async () => {
   const [other, alone] = await Promise.all([startPeer({ secret }), startPeer({ secret })]);
   const env = { ...withSecret, HEARSAY_PEERS: other.address };
   expect((await doctor({ ...env, HEARSAY_LISTEN: alone.address })).causes).toEqual(["problem service not-joined"]);
@@ -215,7 +215,7 @@ test("a service that is alone, a taken port, and an address that leads to anothe
   expect(copied.causes).toEqual(["problem way-back wrong-advertise"]);
 });
 
-test("a peer's clock and version are compared with those here", async () => {
+test("doctor compares a peer's clock and version with its own", async () => {
   const peer = await startPeer({});
   const preload = join(workshop.folder, "elsewhere.mjs");
   writeFileSync(
@@ -243,7 +243,7 @@ describe("certificates", () => {
   });
   const lasting = { to: Date.now() + 100 * hourMs };
 
-  test("that can't be used are named before any dial", async () => {
+  test("that can't be used are reported before any dial", async () => {
     const locked = root.issue("locked");
     const encrypted = { format: "pem", type: "pkcs8", cipher: "aes-256-cbc", passphrase: "phrase" } as const;
     writeFileSync(locked.key, createPrivateKey(readFileSync(locked.key)).export(encrypted));
@@ -260,7 +260,7 @@ describe("certificates", () => {
     }
   });
 
-  test("of an intermediate authority work without its root, or the root is named", async () => {
+  test("of an intermediate authority work without its root, or else doctor asks for the root", async () => {
     const middle = new TestAuthority(workshop.folder, "middle", root);
     const peer = await startPeer({ tls: middle.issue("first") });
     const found = await doctor({
@@ -270,7 +270,7 @@ describe("certificates", () => {
     expect(found.text).toMatch(found.exitCode === 0 ? /ok reach/ : /problem security .*root/);
   });
 
-  test("of another authority are told from a refusal of the service's own, and from another TLS service", async () => {
+  test("of another authority, a refusal of the service's own, and another TLS server are told apart", async () => {
     const foreign = new TestAuthority(workshop.folder, "foreign");
     const stranger = await startPeer({ tls: foreign.issue("stranger") });
     const strict = await startPeer({ tls: { ...root.issue("strict"), ca: foreign.ca } });
@@ -285,7 +285,7 @@ describe("certificates", () => {
   });
 });
 
-test("all faults of the settings are named at once, and no identity file is created", async () => {
+test("doctor reports all faults of the settings in one run, and creates no identity file", async () => {
   mkdirSync(join(workshop.folder, "folder.pem"));
   const found = await doctor(
     { HEARSAY_SEEDS: "no-port", HEARSAY_SECRET: `\${HEARSAY_SECRET}` },

@@ -8,7 +8,7 @@ import { parseEnvFile } from "../../src/cli/commands/doctor/env-file.js";
 const folder = mkdtempSync(join(tmpdir(), "hearsay-"));
 afterAll(() => rmSync(folder, { recursive: true }));
 
-// Which of these Node.js misreads depends on its version, so the running one decides.
+// Which of these files Node.js misreads depends on its version, so the running Node.js supplies the expected value.
 test.each([
   ["a byte order mark", "\ufeffNAME=shop\n"],
   ["a byte order mark", "\ufeff# comment\nNAME=shop\n"],

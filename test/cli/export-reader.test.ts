@@ -15,7 +15,7 @@ async function read(content: string | Buffer, allowIncomplete = false) {
   return jobs;
 }
 
-test("an export of version 1 is read with all that its jobs had", async () => {
+test("an export of version 1 is read with every field of its jobs", async () => {
   const jobs = await read(stored);
   expect(jobs.filter(isJob).map(({ record }) => Buffer.from(record.payload, "latin1"))).toEqual(
     ["\ufeffZoë 😀\r\n\0", Buffer.of(255, 0, 128), "", '{"to":"ann"}', "\ufffd", "old"].map((one) => Buffer.from(one)),
@@ -59,7 +59,7 @@ test("an escaped U+FFFD in an error is not damage", async () => {
   expect(jobs[3]).toMatchObject({ state: { detail: "\ufffd smtp.example.org" } });
 });
 
-test("missing jobs or a missing last line are accepted only on request", async () => {
+test("missing jobs or a missing last line are accepted only with allowIncomplete", async () => {
   const edited = stored.replace(jobLines[1]!, "");
   await expect(read(edited)).rejects.toThrow("line 7: the export had 6 jobs, but this copy has 5");
   expect(await read(edited, true)).toHaveLength(5);
@@ -81,7 +81,7 @@ test.each<[string, string | Buffer]>([
   ['line 3: options has no field "delayMs"', stored.replace("timeoutMs", "delayMs")],
   ["line 7: state must be one of", `\n\n${stored.replace('"failed"', '"done"')}`],
   ["line 9: it follows the last line", stored + stored],
-])("bad input is named: %s", async (message, content) => {
+])("the error names the bad line: %s", async (message, content) => {
   await expect(read(content)).rejects.toThrow(`backup, ${message}`);
 });
 
@@ -96,7 +96,7 @@ test("an export of version 2 is read with all its entries and attributes", async
   );
 });
 
-test("the attributes of a deleted job are skipped only on request", async () => {
+test("the attributes of a deleted job are skipped only with allowIncomplete", async () => {
   const edited = second.replace(/.*"key":"bounce".*\n/, "");
   await expect(read(edited)).rejects.toThrow("line 19: an attribute must follow its job");
   expect((await read(edited, true)).at(-1)).toMatchObject({ record: { seq: 3 }, attributes: [] });
@@ -128,6 +128,6 @@ test.each<[string, string | RegExp, string]>([
   ["adapter must be", '"adapter":{}', '"adapter":null'],
   ["had 6 attributes, but this copy has 5", /.*"trace".*\n/, ""],
   ["had 9 entry lines, but this copy has 8", /.*"concurrency".*\n/, ""],
-])("bad input of version 2 is named: %s", async (message, good, bad) => {
+])("the error explains a bad line of version 2: %s", async (message, good, bad) => {
   await expect(read(second.replace(good, bad))).rejects.toThrow(message);
 });

@@ -21,7 +21,7 @@ async function urlOf(running: Running): Promise<string> {
 }
 
 describe("--http", () => {
-  test("on an address of others refuses to start without a token, and says what to do", async () => {
+  test("on an address that other machines can reach refuses to start without a token, and says what to do", async () => {
     for (const command of ["peer", "seed", "up"]) {
       const port = command === "seed" ? ["--port", "0"] : [];
       const running = workshop.run([command, ...port, "--http", "0.0.0.0:0"], "");
@@ -33,7 +33,7 @@ describe("--http", () => {
     }
   });
 
-  test("takes a token from a file or the environment, and none that can be guessed", async () => {
+  test("takes a token from a file or the environment, and refuses a short or missing one", async () => {
     const file = join(workshop.folder, "token");
     writeFileSync(file, `${token}\n`);
     const peer = workshop.run(["peer", "--http", "0.0.0.0:0", "--http-token-file", file], "");
@@ -63,7 +63,7 @@ describe("--http", () => {
     expect(missing.stderr()).toContain("there is no such file");
   });
 
-  test("of a seed shows who is registered; a port that is taken is said", async () => {
+  test("serves a seed's registrations, and is refused for a taken port, a bad value or a classic peer", async () => {
     const seed = await workshop.listening(["seed", "--port", "0", "--http", "0"]);
     const url = await urlOf(seed);
     expect(await (await fetch(`${url}api/v1/registrations`)).json()).toMatchObject({ total: 0, registrations: [] });
@@ -79,7 +79,7 @@ describe("--http", () => {
 });
 
 describe("hearsay up", () => {
-  test("has an endpoint without being asked, which acts on it, and which top shows; none with --no-http", async () => {
+  test("serves an endpoint unless --no-http is given, and top shows a peer that was frozen through it", async () => {
     const up = workshop.run(["up", "--peers", "3", "--seeds", "1", "--messages", "0", "--json"], "");
     const url = await urlOf(up);
     await until(() => up.stdout().includes('"ready"'), "all are linked", up);
@@ -107,7 +107,7 @@ interface Shown {
 }
 
 describe("hearsay top", () => {
-  test("says when nothing answers, or something else does", async () => {
+  test("fails if nothing answers, or if the server is not an admin endpoint", async () => {
     const nothing = workshop.run(["top", "127.0.0.1:9"], "");
     expect(await nothing.exit()).toBe(1);
     expect(nothing.stderr()).toMatch(/^error: nothing answers at http:\/\/127\.0\.0\.1:9\/: /);
@@ -190,7 +190,7 @@ describe("hearsay top", () => {
         const lines = renderTop(state, { columns, rows }, pc.createColors(false));
         expect(lines.length).toBeLessThanOrEqual(Math.max(1, rows - 1));
         for (const one of lines) expect(stringWidth(one)).toBeLessThanOrEqual(columns);
-        // Neither a code for the terminal nor a character that turns the direction of reading.
+        // No escape code, and no character that changes the reading direction.
         for (const character of ["\u001b", "\u202e"]) expect(lines.join("")).not.toContain(character);
       }
     }

@@ -6,7 +6,7 @@ import { until, Workshop } from "./running.js";
 
 const quick = ["--dialect", "classic", "--port", "0", "--every", "200ms", "--liveness", "1s"];
 
-/** What a program says that is open to everybody, as the original ones are. */
+/** The warning of a program that accepts anyone, as the original programs do. */
 function strangersWarning(port: number): string {
   return `warning: everybody who can reach port ${port} can join, read and publish; --host 127.0.0.1 keeps others out\n`;
 }
@@ -14,7 +14,7 @@ function strangersWarning(port: number): string {
 describe("seeds and classic peers as processes", () => {
   const workshop = new Workshop();
 
-  test("a seed takes its port from a pipe, warns that everybody can reach it, and leaves with 0 on SIGTERM", async () => {
+  test("a seed takes its port from a pipe, warns that anyone can reach it, and exits with 0 on SIGTERM", async () => {
     const seed = await workshop.listening(["seed"], "0\n");
     expect(seed.stdout()).toMatch(/^Enter port number for seed: \nSeed is listening on port \d+\n$/);
     seed.child.kill("SIGTERM");
@@ -23,7 +23,7 @@ describe("seeds and classic peers as processes", () => {
     expect(workshop.read("seedlog.txt")).toBe("");
   });
 
-  test("seeds that share seedlog.txt name themselves in its lines, and not on the screen", async () => {
+  test("seeds that share seedlog.txt add their ports to its lines, but not to stdout", async () => {
     const shared = new Workshop();
     const seeds = [await shared.listening(["seed"], "0\n"), await shared.listening(["seed"], "0\n")];
     const named = seeds.flatMap(({ port }) => ["--seed", `127.0.0.1:${port}`]);
@@ -35,7 +35,7 @@ describe("seeds and classic peers as processes", () => {
     }
   });
 
-  test("a seed that is given its port writes no file, and says that it is for this machine alone", async () => {
+  test("a seed that is given its port writes no file, and says that only this machine can reach it", async () => {
     const seed = await workshop.listening(["seed", "--port", "0"]);
     seed.child.kill("SIGTERM");
     expect(await seed.exit()).toBe(0);
@@ -43,7 +43,7 @@ describe("seeds and classic peers as processes", () => {
     expect(() => workshop.read(`seedlog_${seed.port}.txt`)).toThrow("ENOENT");
   });
 
-  test.each(["seed", "peer"])("a %s with a secret names it by the first digits of its fingerprint", async (command) => {
+  test.each(["seed", "peer"])("a %s with a secret prints the first digits of the secret's fingerprint", async (command) => {
     const made = workshop.run(["secret"]);
     expect(await made.exit()).toBe(0);
     const [, mark] = /^Its fingerprint is ([0-9a-f]{8})/.exec(made.stderr())!;
@@ -64,7 +64,7 @@ describe("seeds and classic peers as processes", () => {
     for (const running of both) await until(() => running.stderr().includes(line), "it warns", running);
   });
 
-  test("a peer names the port that it listens on, also where others reach it by another one", async () => {
+  test("a peer prints the port that it listens on, even if it advertises another one", async () => {
     const peer = await workshop.listening(["peer", "--advertise", "127.0.0.1:9"]);
     expect(peer.port).toBeGreaterThan(1_023);
     expect(peer.stderr()).toContain(`${peer.port}, others reach it at 127.0.0.1:9\n`);
@@ -77,7 +77,7 @@ describe("seeds and classic peers as processes", () => {
     await until(() => peer.stderr().includes(line), "it warns", peer);
   });
 
-  test("with --json the question goes to stderr, and stdout is JSON alone", async () => {
+  test("with --json, the prompt for the port goes to stderr, and stdout has only JSON", async () => {
     const seed = workshop.run(["seed", "--json"], "0\n");
     await until(() => seed.stdout().includes("listening"), "the seed listens", seed);
     seed.child.kill("SIGINT");
@@ -91,14 +91,14 @@ describe("seeds and classic peers as processes", () => {
     });
   });
 
-  test("a seed that its config does not name says so", async () => {
+  test("a seed warns if its --config does not list it", async () => {
     writeFileSync(join(workshop.folder, "others.txt"), "127.0.0.1:1\n");
     const seed = await workshop.listening(["seed", "--port", "0", "--host", "127.0.0.1", "--config", "others.txt"]);
     await until(() => seed.stderr() !== "", "a warning", seed);
     expect(seed.stderr()).toMatch(/^warning: others\.txt names no seed with port \d+: .*\n$/);
   });
 
-  test("two peers live their classic life, chat included; a killed one is reported and removed", async () => {
+  test("two classic peers gossip and chat, and a killed one is reported and removed", async () => {
     const seed = await workshop.listening(["seed", "--port", "0", "--log-dir", "logs"]);
     writeFileSync(join(workshop.folder, "config.txt"), `127.0.0.1:${seed.port}\n`);
     const peer = await workshop.listening(["peer", ...quick, "--messages", "2", "--log-dir", "logs"]);
@@ -132,7 +132,7 @@ describe("seeds and classic peers as processes", () => {
     expect(seedLog).toContain(`Dead Node:127.0.0.1:${chat.port}:`);
   });
 
-  test("a peer whose seeds are away, or have no address, says so and joins when one appears", async () => {
+  test("a peer warns about seeds that are down or don't resolve, and joins when one starts", async () => {
     const probe = { port: await freePort() };
     writeFileSync(join(workshop.folder, "away.txt"), `no-such-name.invalid:5001\n[::1]:${probe.port}\n`);
     const peer = workshop.run(["peer", ...quick, "--config", "away.txt", "--json"]);
@@ -151,7 +151,7 @@ describe("seeds and classic peers as processes", () => {
     });
   });
 
-  test("a reader that goes away is no reason to crash", async () => {
+  test("hearsay up does not crash when its stdout is closed", async () => {
     const up = workshop.run(["up", "--for", "500ms", "--seeds", "1", "--peers", "2"]);
     up.child.stdout.destroy();
     expect(await up.exit()).not.toBeNull();

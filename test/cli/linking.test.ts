@@ -8,7 +8,7 @@ vi.mock("node:timers/promises", async (original) => ({
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
-/** A network of three whose last peer joins after so long. */
+/** Waits for a network of three peers, of which the last joins after `joinMs`. */
 function waitFor(joinMs: number) {
   const startedAt = performance.now();
   const isJoined = () => performance.now() - startedAt >= joinMs;
@@ -25,7 +25,7 @@ function waitFor(joinMs: number) {
   return { warnings, linked: allLinked(network, { linking() {} }, output, { isRequested: false }) };
 }
 
-test("a network that takes long to form is waited for, and whom for is said", async () => {
+test("hearsay up waits for a slow network, and names the missing peers every ten seconds", async () => {
   const { warnings, linked } = waitFor(25_000);
   expect(await linked).toBe(true);
   expect(warnings).toEqual([
@@ -34,7 +34,7 @@ test("a network that takes long to form is waited for, and whom for is said", as
   ]);
 });
 
-test("one that never does is given up after five minutes", async () => {
+test("hearsay up fails after five minutes if a peer never joins", async () => {
   await expect(waitFor(Number.POSITIVE_INFINITY).linked).rejects.toMatchObject({
     message: "no network after 300 s: 2 of 3 peers have joined, not yet p3",
     exitCode: 1,

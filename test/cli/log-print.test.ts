@@ -6,7 +6,7 @@ import { Output, type OutputOptions } from "../../src/cli/terminal/output.js";
 
 afterEach(() => void vi.restoreAllMocks());
 
-/** What a seed prints when a peer registers, renews that, and sends nonsense. */
+/** What a seed prints when a peer registers, renews its registration, and causes a warning. */
 function printed(options: OutputOptions): readonly string[] {
   const all: string[] = [];
   const keep = (piece: string | Uint8Array) => all.push(String(piece).trimEnd()) > 0;
@@ -23,7 +23,7 @@ function printed(options: OutputOptions): readonly string[] {
   return options.json === true ? all.map((line) => /"event":"([^"]+)"/.exec(line)?.[1] ?? line) : all;
 }
 
-test("--log-level says how much of the log is printed, as lines or as JSON", () => {
+test("--log-level decides how much of the log is printed, as lines or as JSON", () => {
   const warning = "warning: nonsense";
   expect(printed({})).toEqual(["Received Connection", warning]);
   expect(printed({ logLevel: "debug" })).toEqual(["Received Connection", "renewed {}", warning]);
@@ -38,7 +38,7 @@ test.each([
   ["stdout", false, /^\((\d+) lines are missing here\)$/],
   ["stderr", false, /^\((\d+) lines are missing here\)$/],
   ["stdout", true, /"event":"log-dropped","count":(\d+)/],
-] as const)("a log on %s that nobody reads is bounded, and says what it lacks; JSON: %s", async (name, json, note) => {
+] as const)("an unread log on %s is bounded, and counts the dropped lines (JSON: %s)", async (name, json, note) => {
   const pipe = new PassThrough();
   vi.spyOn(process, name, "get").mockReturnValue(pipe as never);
   const output = new Output({ json });

@@ -5,8 +5,8 @@ import { scenario } from "../../src/sim/scenario/scenario.js";
 const limits = { node: 4e9, machine: 16e9 };
 const neighbors = { directory: { directory: "neighbors" } } as const;
 
-describe("a network that is too large for this machine", () => {
-  test.each([[{ peers: 5_000 }], [{ peers: 60_000, config: neighbors }]])("is not %j", (parts) => {
+describe("the memory check of hearsay sim", () => {
+  test.each([[{ peers: 5_000 }], [{ peers: 60_000, config: neighbors }]])("accepts a scenario that fits: %j", (parts) => {
     expect(() => checkMemory(scenario(parts), limits)).not.toThrow();
   });
 
@@ -25,7 +25,7 @@ describe("a network that is too large for this machine", () => {
       /need some 60 GB of memory, and this machine has 16 GB: use fewer peers$/,
     ],
     [{ peers: 10, steps: [{ do: "join", atMs: 1, count: 20_000 } as const] }, /^20,010 peers need/],
-  ])("is refused before it grows: %j", (parts, message) => {
+  ])("refuses a scenario that is too large, and says what to do: %j", (parts, message) => {
     expect(() => checkMemory(scenario(parts), limits)).toThrow(message);
   });
 });

@@ -20,9 +20,9 @@ beforeAll(async () => {
 });
 
 describe("hearsay peer", () => {
-  test("is the first one when there is nobody to ask, and says how others join it; they chat", async () => {
+  test("without contacts starts a network, prints how to join it, and chats with a second peer", async () => {
     const first = await workshop.listening(["peer", "--chat", "--log-dir", "logs", "--network", "two"]);
-    // A line of its own, and it may come in a piece of its own.
+    // This line may arrive in a later chunk than the port.
     const invitation = new RegExp(`Others join it with --peer \\S+:${first.port}\n`);
     await until(() => invitation.test(first.stderr()), "it says how others join it", first);
     const other = workshop.run(["peer", "--peer", `127.0.0.1:${first.port}`, "--chat", "--network", "two"]);
@@ -39,7 +39,7 @@ describe("hearsay peer", () => {
     expect(workshop.read(`logs/peerlog_${first.port}.txt`)).toMatch(/^Started, no other peer found yet\nLinked -- /);
   });
 
-  test("--json: its life as events, its own demo messages among them", async () => {
+  test("--json prints the peer's events, including its own test messages", async () => {
     await until(() => relay.stdout().includes("message 3"), "its messages", relay);
     const events = relay.events();
     const named = (name: string) => events.filter(({ event }) => event === name);
@@ -63,7 +63,7 @@ describe("hearsay peer", () => {
 });
 
 describe("hearsay ask", () => {
-  test("prints what peers answer, and who has not, and why", async () => {
+  test("prints the answers, and the reason for each missing one", async () => {
     const one = await createPeer({ seeds: [seedAddress] });
     one.answer("version", () => "1.2.3");
     const asking = workshop.run(["ask", "version", "--seed", seedAddress]);
@@ -79,7 +79,7 @@ describe("hearsay ask", () => {
 });
 
 describe("hearsay get and hearsay set", () => {
-  test("change what is true for all, also for who comes later", async () => {
+  test("set and delete values of a shared map, which later commands read", async () => {
     const run = async (...args: string[]) => {
       const running = workshop.run([...args, "--seed", seedAddress]);
       return { code: await running.exit(), stdout: running.stdout(), stderr: running.stderr() };
@@ -96,7 +96,7 @@ describe("hearsay get and hearsay set", () => {
 });
 
 describe("hearsay publish and hearsay subscribe", () => {
-  test("what is published is heard as it is, and later again by whoever comes late; the id goes to stdout", async () => {
+  test("publish prints the id, and the message reaches current and later subscribers unchanged", async () => {
     const early = workshop.run(["subscribe", "news", "--seed", seedAddress, "--count", "2"]);
     const first = workshop.run(["publish", "news", "all is well", "--seed", seedAddress]);
     expect(await first.exit()).toBe(0);
@@ -111,7 +111,7 @@ describe("hearsay publish and hearsay subscribe", () => {
     const late = workshop.run(["subscribe", "news", "--seed", seedAddress, "--count", "2", "--json"]);
     expect(await late.exit()).toBe(0);
     const heard = late.events().filter(({ event }) => event === "message");
-    // They are of two origins, whose messages come in any order.
+    // The two messages have different origins, so they may arrive in either order.
     expect(heard.find(({ id }) => id === published!.id)).toEqual({
       time: expect.any(String),
       event: "message",
@@ -124,7 +124,7 @@ describe("hearsay publish and hearsay subscribe", () => {
     });
   });
 
-  test("--lines: one message a line, in order; --history none: nothing from before", async () => {
+  test("--lines publishes each line in order, and --history none skips earlier messages", async () => {
     const lines = Array.from({ length: 300 }, (_, index) => `line ${index + 1}`);
     const subscriber = workshop.run(["subscribe", "--seed", seedAddress, "--history", "none", "--json"]);
     await until(() => subscriber.stdout().includes('"joined"'), "it joins", subscriber);
@@ -138,7 +138,7 @@ describe("hearsay publish and hearsay subscribe", () => {
     expect(await subscriber.exit()).toBe(0);
   });
 
-  test("bytes that are no text come in base64, with a note; several topics at once", async () => {
+  test("subscribe takes several topics, and prints a payload that is not UTF-8 in base64, with a note", async () => {
     const topics = ["bytes", "words"];
     const plain = workshop.run(["subscribe", ...topics, "--seed", seedAddress, "--count", "2"]);
     const json = workshop.run(["subscribe", ...topics, "--seed", seedAddress, "--count", "2", "--json"]);
@@ -153,7 +153,7 @@ describe("hearsay publish and hearsay subscribe", () => {
     expect(payloads.sort()).toEqual(["//4A", "a word"]);
   });
 
-  test("a reader that goes away ends a subscription quietly", async () => {
+  test("subscribe exits quietly when its stdout is closed", async () => {
     const subscriber = workshop.run(["subscribe", "pipe", "--seed", seedAddress]);
     subscriber.child.stdout.destroy();
     expect(await workshop.run(["publish", "pipe", "anybody?", "--seed", seedAddress]).exit()).toBe(0);
@@ -161,13 +161,13 @@ describe("hearsay publish and hearsay subscribe", () => {
     expect(subscriber.stderr()).not.toMatch(/EPIPE|error/);
   });
 
-  test("too little within --for: 8", async () => {
+  test("subscribe exits with 8 if fewer than --count messages arrive within --for", async () => {
     const subscriber = workshop.run(["subscribe", "silence", "--seed", seedAddress, "--count", "1", "--for", "500ms"]);
     expect(await subscriber.exit()).toBe(8);
     expect(subscriber.stderr()).toMatch(/error: only 0 of 1 messages arrived in time\n$/);
   });
 
-  test("nobody there: 7, with the reasons, and a word meanwhile", async () => {
+  test("publish prints its progress, and exits with 7 and the reason if it finds no peer", async () => {
     const address = `127.0.0.1:${await freePort()}`;
     const publisher = workshop.run(["publish", "news", "x", "--seed", address, "--timeout", "1500ms"]);
     expect(await publisher.exit()).toBe(7);
@@ -177,13 +177,13 @@ describe("hearsay publish and hearsay subscribe", () => {
     );
   });
 
-  test("a peer that can't be reached is named when it was the only one to ask", async () => {
+  test("publish names its only contact if that peer can't be reached", async () => {
     const publisher = workshop.run(["publish", "news", "x", "--peer", "127.0.0.1:1", "--timeout", "500ms"]);
     expect(await publisher.exit()).toBe(7);
     expect(publisher.stderr()).toMatch(/error: no other peer was found in time: no link to 127\.0\.0\.1:1\n$/);
   });
 
-  test("Ctrl-C before anybody has it: 130; with --lines it ends the reading, and what was read has gone out", async () => {
+  test("Ctrl-C exits with 130 before the acknowledgement, and with 0 once all lines that were read have one", async () => {
     const alone = workshop.run(["publish", "news", "x", "--peer", "127.0.0.1:1"]);
     await until(() => alone.stderr().includes("joining through"), "it looks for others", alone);
     alone.child.kill("SIGINT");
@@ -196,7 +196,7 @@ describe("hearsay publish and hearsay subscribe", () => {
     expect(await reading.exit()).toBe(0);
   });
 
-  test("another network: 9, both named, whether a seed or a peer tells", async () => {
+  test("a seed or peer of another network causes exit code 9, and the error names both networks", async () => {
     const { port } = relay.events()[0]!;
     for (const where of [
       ["--seed", seedAddress],
@@ -211,7 +211,7 @@ describe("hearsay publish and hearsay subscribe", () => {
     expect(seed.stderr()).toContain(`it belongs to the network "other", and this seed to "${environment.network}"`);
   });
 
-  test("a seed of a network of its own name serves that network", async () => {
+  test("a seed with --network serves that network", async () => {
     const own = await workshop.listening(["seed", "--port", "0", "--network", "own"]);
     const where = ["--seed", `127.0.0.1:${own.port}`, "--network", "own"];
     const subscriber = workshop.run(["subscribe", ...where, "--count", "1"]);
@@ -221,7 +221,7 @@ describe("hearsay publish and hearsay subscribe", () => {
   });
 });
 
-test("visiting commands are observers, and a single peer does not warn when they are gone", async () => {
+test("short-lived commands join as observers, and a single peer does not warn when they leave", async () => {
   await using peer = await createPeer();
   const warnings: string[] = [];
   journalOf(peer, { onWarning: (line) => warnings.push(line) });

@@ -27,7 +27,7 @@ function stateOf(local: LocalNetwork, name: string) {
   return local.peers().find((peer) => peer.name === name)!;
 }
 
-/** Who has been given the latest message of a peer. */
+/** The peers to which the latest message of `origin` was delivered. */
 function hearersOf(origin: string): string[] {
   const published = events.findLast((event) => event.type === "published" && event.peer === origin);
   const id = published?.type === "published" ? published.id : "";
@@ -35,7 +35,7 @@ function hearersOf(origin: string): string[] {
 }
 
 describe("a partition of a local network", () => {
-  test("lets nothing through, makes each side take the other for dead, and heals with all that was said", async () => {
+  test("blocks all messages, makes each side declare the other dead, and delivers everything once it heals", async () => {
     const local = await linked(6);
     local.faults.partition([["p1", "p2", "p3"]]);
     expect(local.faults.groupOf("p4")).toBe(1);
@@ -65,7 +65,7 @@ describe("a partition of a local network", () => {
     expect(local.counts().duplicates).toBe(0);
   });
 
-  test("holds for classic peers too", async () => {
+  test("also blocks the messages of classic peers", async () => {
     const local = await linked(3, "classic");
     local.faults.partition([["p1"]]);
     await sleep(300);
@@ -76,7 +76,7 @@ describe("a partition of a local network", () => {
   });
 });
 
-test("over a path that was cut nothing gets through, while all others do", async () => {
+test("a message takes another route if the path between two peers is cut", async () => {
   const local = await linked(3);
   expect(local.faults.cut("p1", "p2")).toBe(true);
   expect(local.faults.cut("p2", "p1")).toBe(false);
@@ -88,7 +88,7 @@ test("over a path that was cut nothing gets through, while all others do", async
 });
 
 describe("a frozen peer", () => {
-  test("says and hears nothing, is dead to all in a while, and comes back with all that it missed", async () => {
+  test("sends and receives nothing, is declared dead, and gets the missed messages when it thaws", async () => {
     const local = await linked(4);
     expect(local.freeze("p2")).toBe(true);
     expect(local.freeze("p2")).toBe(false);
@@ -107,7 +107,7 @@ describe("a frozen peer", () => {
     expect(local.thaw("p2")).toBe(true);
     await until(() => hearersOf("p1").length === 3, "it has the message");
     await until(() => local.connected && stateOf(local, "p2").liveness.type === "ok", "it is alive to all");
-    // Having been away, it takes nobody for dead.
+    // The thawed peer must not blame the others for its own pause.
     expect(
       events.filter((event) => event.type === "status" && event.observer === "p2" && event.status === "dead"),
     ).toEqual([]);
@@ -126,7 +126,7 @@ describe("a frozen peer", () => {
   });
 });
 
-test("a peer that leaves on request has left everywhere, and is not mourned", async () => {
+test("all peers see a graceful leave as left, and none as dead", async () => {
   const local = await linked(3);
   expect(await local.leave("p3")).toBe(true);
   expect(await local.leave("p3")).toBe(false);

@@ -9,11 +9,11 @@ import { until } from "./running.js";
 const folder = tempFolder();
 const running: ChildProcess[] = [];
 afterEach(() => {
-  // npm, its shell, and the program.
+  // Kills the whole process group: npm, its shell, and the program.
   for (const { pid, exitCode } of running) if (exitCode === null) process.kill(-pid!, "SIGKILL");
 });
 
-/** Runs a line of the README, and types the port that it is asked for. It warns once that everybody can reach it. */
+/** Runs a line of the README, and types the port at its prompt. The program must warn once that anyone can reach it. */
 async function run(line: string, port: number): Promise<void> {
   const child = spawn("sh", ["-c", line], { cwd: folder, detached: true, stdio: "pipe" });
   running.push(child);
@@ -33,13 +33,13 @@ async function run(line: string, port: number): Promise<void> {
   expect(complaints.split(warning)).toHaveLength(2);
 }
 
-test("the README's lines start a network in a clone, as they stand but for the ports", async () => {
+test("the README's commands start a classic network in a clone, with only their ports changed", async () => {
   const [block] = /(?<=## Classic seeds and peers\n[^#]*```sh\n)[^`]*/.exec(readFileSync("README.md", "utf8"))!;
   const config = readFileSync("config.txt", "utf8");
   const shownPort = /(?<!\d)[56]\d{3}(?!\d)/g;
   const shown = [...new Set(`${config}${block}`.match(shownPort))];
   expect(shown).toEqual(["5001", "5002", "5003", "6001", "6002"]);
-  // Those of the README may be taken on this machine.
+  // The README's ports may be taken on this machine.
   const ports = await freePorts(shown.length);
   const withPorts = (text: string) => text.replace(shownPort, (port) => String(ports[shown.indexOf(port)]));
   writeFileSync(join(folder, "config.txt"), withPorts(config));

@@ -25,7 +25,7 @@ describe("a slow reader", () => {
 
   test("gets all results, however long it waits", async () => {
     const get = await unreadGet();
-    // Longer than the command waits after a request to end.
+    // Longer than the 2 s for which a command waits for its reader after a shutdown request.
     await sleep(2_500);
     get.child.stdout.resume();
     expect(await get.exit()).toBe(0);
@@ -41,12 +41,12 @@ describe("a slow reader", () => {
     expect(get.stderr()).toContain("error: stopped before the reader of stdout had taken all output");
   });
 
-  test("gets the messages that wait when a subscription ends", async () => {
+  test("gets the messages that are still buffered when subscribe is stopped", async () => {
     const peer = await startTestPeer({});
     const subscribe = workshop.run(["subscribe", "news", "--peer", peer.address]);
     subscribe.child.stdout.pause();
     await peer.once("link");
-    // The subscriber is the only other peer, so its receipt is what resolves these.
+    // The subscriber is the only other peer, so each of these resolves only when it has acknowledged the message.
     await Promise.all(Array.from({ length: 1_000 }, () => peer.publish("news", "x".repeat(1_000))));
     const left = peer.once("leave");
     subscribe.child.kill("SIGTERM");
@@ -69,7 +69,7 @@ describe("publish --lines, with an input that stays open", () => {
     expect(publish.stderr()).toMatch(/^error: line 2: .*; nothing after line 2 was sent$/m);
   });
 
-  test("refuses a line at the limit, before its end", async () => {
+  test("refuses a line as soon as it exceeds the limit, without waiting for its end", async () => {
     const peer = await startTestPeer({});
     const messages = peer.subscribe("log");
     const publish = workshop.run(["publish", "log", "--lines", "--peer", peer.address]);
@@ -81,7 +81,7 @@ describe("publish --lines, with an input that stays open", () => {
   });
 });
 
-test("an error about a key says key", async () => {
+test("the error for an empty key calls it a key, and not a topic", async () => {
   const set = workshop.run(["set", "config", "", "green"]);
   expect(await set.exit()).toBe(2);
   expect(set.stderr()).toContain("A key has 1 to 255 bytes");
@@ -149,7 +149,7 @@ describe("the text of other peers", () => {
     }
   });
 
-  test("reaches a pipe unchanged; a list keeps one entry a line", async () => {
+  test("reaches a pipe unchanged, except that a list escapes line ends", async () => {
     const env = await talkingPeer();
     const printed = async (...words: string[]) => {
       const running = workshop.run(words, "", env);

@@ -29,14 +29,14 @@ beforeAll(async () => {
   await until(() => /Join -- /.test(worker.stderr()), "they know each other", worker);
 });
 
-/** Runs to the end. */
+/** Runs `hearsay peers`, and waits until it exits. */
 async function peers(...args: string[]): Promise<Running & { readonly code: number | null }> {
   const running = workshop.run(["peers", ...args]);
   const code = await running.exit();
   return { ...running, code };
 }
 
-/** A server that says this to whoever connects, and closes. */
+/** A server that sends these bytes to each client, and closes. Without bytes, it stays silent. */
 async function serverThatSays(bytes: string | Uint8Array | undefined): Promise<string> {
   const server = createServer((socket) => {
     socket.on("error", () => {});
@@ -46,7 +46,7 @@ async function serverThatSays(bytes: string | Uint8Array | undefined): Promise<s
 }
 
 describe("hearsay peers", () => {
-  test("prints a table: who was asked, who else is there, what they say of themselves, and how many", async () => {
+  test("prints a table of the asked peer and the others, with their tags and their number", async () => {
     const { stdout, stderr, code } = await peers(address);
     expect([stderr(), code]).toEqual(["", 0]);
     const [head, ...lines] = stdout().trimEnd().split("\n");
@@ -58,7 +58,7 @@ describe("hearsay peers", () => {
     expect(lines).toHaveLength(3);
   });
 
-  test("--json: one object for each", async () => {
+  test("--json prints one object for each peer", async () => {
     const { events, code } = await peers("--json", "--peer", address);
     expect(code).toBe(0);
     const asked = events().find(({ isAsked }) => isAsked === true);
@@ -80,14 +80,14 @@ describe("hearsay peers", () => {
     expect(events().filter(({ isAsked }) => isAsked === false)).toMatchObject([{ rttMs: expect.any(Number) }]);
   });
 
-  test("--seed: who is registered there; the first of several who answers is enough", async () => {
+  test("skips an address that does not answer, and lists the registrations of a seed", async () => {
     const { stdout, code } = await peers("127.0.0.1:1", "--seed", seedAddress);
     expect(code).toBe(0);
     expect(stdout()).toContain("2 alive");
     expect(stdout()).not.toContain("role=worker");
   });
 
-  test("--watch in a pipe: all that there is, then what changes, until Ctrl-C: a peer that comes, dies, and one that leaves", async () => {
+  test("--watch in a pipe prints all peers, and then each join, death and leave until Ctrl-C", async () => {
     const watch = workshop.run(["peers", address, "--watch", "--every", "100ms"]);
     await until(() => watch.stdout().split("\n").length > 2, "the first answer", watch);
     const guests = [];
@@ -114,14 +114,14 @@ describe("hearsay peers", () => {
     expect(stdout()).toMatch(new RegExp(`^127.0.0.1:${victim!.port} .* dead +– +(now|\\d+s ago) {2}guest=one$`, "m"));
   });
 
-  test("--watch --json goes on when nobody answers, says so once, and leaves on SIGTERM", async () => {
+  test("--watch --json keeps polling a peer that is down, warns once, and exits on SIGTERM", async () => {
     const guest = await workshop.listening(["peer", "--port", String(await freePort()), "--peer", address]);
     const watch = workshop.run(["peers", `127.0.0.1:${guest.port}`, "--watch", "--every", "100ms", "--json"]);
     await until(() => watch.stdout().split("\n").length > 2, "the first answer", watch);
     guest.child.kill("SIGKILL");
     await until(() => watch.stderr().includes("refuses connections"), "a warning", watch);
     await new Promise((resolve) => setTimeout(resolve, 600));
-    // It may have been killed in the middle of an answer: that is another trouble, told before.
+    // A kill in the middle of an answer causes a different warning first.
     expect(watch.stderr()).toMatch(/^(warning: .*\n)?warning: \S+ refuses connections\n$/);
     expect(watch.events().every(({ event }) => event === "peer")).toBe(true);
     watch.child.kill("SIGTERM");
@@ -129,37 +129,37 @@ describe("hearsay peers", () => {
   });
 
   test.each<[string, () => Promise<string[]>, number, RegExp]>([
-    ["nobody is there", async () => ["127.0.0.1:1"], 7, /^error: 127\.0\.0\.1:1 refuses connections\n$/],
+    ["the port is closed", async () => ["127.0.0.1:1"], 7, /^error: 127\.0\.0\.1:1 refuses connections\n$/],
     [
-      "it belongs to another network",
+      "the peer belongs to another network",
       async () => [address, "--network", "staging"],
       9,
       /^error: \S+ belongs to the network "t\w+", and not to "staging"\n$/,
     ],
     [
-      "something else answers",
+      "another protocol answers",
       async () => [await serverThatSays("HTTP/1.1 400 Bad Request\r\n\r\n")],
       7,
       /^error: \S+ does not speak this protocol\n$/,
     ],
-    ["what answers hangs up", async () => [await serverThatSays("")], 7, /^error: \S+ does not speak this protocol\n$/],
+    ["the server hangs up", async () => [await serverThatSays("")], 7, /^error: \S+ does not speak this protocol\n$/],
     [
-      "it says nothing",
+      "the server stays silent",
       async () => [await serverThatSays(undefined), "--timeout", "300ms"],
       8,
       /^error: \S+ does not answer\n$/,
     ],
-    ["nobody is named", async () => [], 2, /^error: no seed or peer is given, /],
-    ["the name is none", async () => ["nonsense"], 2, /^error: .*'nonsense'.*Expected ip:port.*\n$/],
-    ["too many are named", async () => [address, address], 2, /^error: too many arguments.*\n$/],
+    ["no address is given", async () => [], 2, /^error: no seed or peer is given, /],
+    ["the address is invalid", async () => ["nonsense"], 2, /^error: .*'nonsense'.*Expected ip:port.*\n$/],
+    ["two addresses are given", async () => [address, address], 2, /^error: too many arguments.*\n$/],
     ["a time has no unit", async () => [address, "--every", "5"], 2, /^error: .*--every.*\n$/],
-  ])("one line, and an exit code: %s", async (_name, args, code, message) => {
+  ])("fails with one line and an exit code if %s", async (_name, args, code, message) => {
     const refusal = await refused(["peers", ...(await args())], workshop.folder);
     expect(refusal.stderr).toMatch(message);
     expect(refusal.code).toBe(code);
   });
 
-  test("Ctrl-C while it waits for an answer ends it in good order", async () => {
+  test("Ctrl-C while it waits for an answer ends it gracefully", async () => {
     const waiting = workshop.run(["peers", await serverThatSays(undefined), "--timeout", "1m"]);
     await until(() => /asking 127/.test(waiting.stderr()), "it says that it waits", waiting);
     waiting.child.kill("SIGINT");
@@ -181,13 +181,13 @@ describe("hearsay peer", () => {
     expect(stderr).toMatch(message);
   });
 
-  test("an identity that is none is told with its file: exit code 5", async () => {
+  test("exits with 5, and names the file, if --identity can't be read", async () => {
     const { code, stderr } = await refused(["peer", "--identity", "."], workshop.folder);
     expect(code).toBe(5);
     expect(stderr).toMatch(/^error: the identity file \. cannot be read: .*\n$/);
   });
 
-  test("comes back as who it was, with --identity, and the others are told of its new life", async () => {
+  test("restarts with --identity as the same directory entry, and other peers see it join again", async () => {
     const before = (await peers(address, "--json")).events().find(({ isAsked }) => isAsked === true);
     const identity = ["--identity", "guest.pem"];
     const first = await workshop.listening([

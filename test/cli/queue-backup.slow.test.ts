@@ -29,7 +29,7 @@ function jobsOf(text: string) {
   return lines.map((line) => ({ ...JSON.parse(line), addedAt: undefined }));
 }
 
-test("an import under another name is exported again with the same jobs, and its running job waits", async () => {
+test("an import under another name is exported again with the same jobs, except that a running job is now waiting", async () => {
   const { run, folder } = await service();
   expect(await run("import", [], stored)).toMatchObject({ code: 0, stdout: "" });
   const expected = jobsOf(stored.replace(/"running"(.*)"attempts":2/, '"waiting"$1"attempts":1'));
@@ -69,7 +69,7 @@ test("a file that is cut off adds nothing, and a queue that fills up says how fa
   });
 });
 
-test("an export of version 2 is restored with everything but the claim, and --new-ids takes no key twice", async () => {
+test("an export of version 2 is restored with everything but the claim, and --new-ids skips keys that are in use", async () => {
   const { run } = await service();
   const second = readFileSync("test/cli/queue-export-2.jsonl", "utf8");
   const body = (text: string) =>

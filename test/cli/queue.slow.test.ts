@@ -66,7 +66,7 @@ test("failed jobs are printed as text, removed and retried", async () => {
   expect(await queue.counts()).toMatchObject({ waiting: 2, failed: 0 });
 });
 
-test("each mistake has its own message and exit code", async () => {
+test("an unknown queue, missing arguments and an unusable directory each get a message and an exit code", async () => {
   const { run, workshop } = await service();
   const unknown = await run(["status", "mail"]);
   expect(unknown.code).toBe(7);

@@ -1,15 +1,15 @@
-/** Command lines that are refused, without a process for each: to start one takes far longer than to say no. */
+/** Runs invalid command lines in this process, because starting a process takes far longer than the refusal itself. */
 import type { EventEmitter } from "node:events";
 import { refusalOf } from "../../src/cli/failure.js";
 import { makeProgram } from "../../src/cli/program.js";
 
-/** What a refusal leaves behind. */
+/** The exit code and the error line that a user would get. */
 export interface Refusal {
   readonly code: number;
   readonly stderr: string;
 }
 
-/** What `hearsay` would answer to these words in this folder. Throws when it takes them. */
+/** Runs `hearsay` with these arguments in this folder, and returns its failure. Throws if the command succeeds. */
 export async function refused(words: readonly string[], folder: string): Promise<Refusal> {
   const program = makeProgram();
   const forget = listenersKept();
@@ -27,7 +27,7 @@ export async function refused(words: readonly string[], folder: string): Promise
   throw new Error(`it is not refused: hearsay ${words.join(" ")}`);
 }
 
-/** A command listens to its process until that ends. Returns what takes away the listeners that were added since. */
+/** Commands never remove their listeners from `process`. Returns a function that removes those added from now on. */
 function listenersKept(): () => void {
   const places: readonly (readonly [EventEmitter, string])[] = [
     [process, "SIGINT"],

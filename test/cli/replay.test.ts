@@ -45,13 +45,13 @@ describe("a trace", () => {
     expect(wantedOf({ peers: [0, 1] })).toEqual([0, 1_000, 2_000]);
     expect(wantedOf({ fromMs: 1_000, toMs: 2_000 })).toEqual([1_000, 1_030, 2_000]);
     expect(wantedOf({ kinds: ["dead", "crash"] })).toEqual([2_000, 3_000]);
-    // A gap tells of each message in it.
+    // A gap matches each message in its range.
     expect(wantedOf({ message: { origin: "1", seq: 1 } })).toEqual([1_000, 1_030, 4_000]);
     expect(wantedOf({ message: { origin: "aaaaaaaa", seq: 2 } })).toEqual([4_000]);
     expect(wantedOf({ message: { origin: "2", seq: 1 } })).toEqual([]);
   });
 
-  test("tells what contradicts a promise in words as well", () => {
+  test("describes the lines that show a violated guarantee", () => {
     const names = new TraceNames();
     for (const line of short) names.note(line);
     const told = (fields: Omit<TraceLine, "at" | "peer">) =>
@@ -62,7 +62,7 @@ describe("a trace", () => {
     expect(told(unknown)).toBe("peer 1 is unknown");
   });
 
-  test("is told in words, with the numbers of peers in place of their ids", () => {
+  test("is printed as text, with the numbers of peers in place of their ids", () => {
     const names = new TraceNames();
     const texts = short.map((line) => {
       names.note(line);
@@ -79,7 +79,7 @@ describe("a trace", () => {
     ]);
   });
 
-  test("names who spoke the classic dialect, and so has no id, by the address", () => {
+  test("identifies a classic peer, which has no id, by its address", () => {
     const names = new TraceNames();
     for (const line of short) names.note(line);
     const text = (fields: object) => lineText({ at: 5_000, peer: 2, event: "link", ...fields }, names).slice(23);
@@ -94,7 +94,7 @@ describe("a trace", () => {
     );
   });
 
-  test("may end in the middle of a character's bytes or of a piece, and in a line without an end", () => {
+  test("is read across chunk boundaries, from any position, and without a final line end", () => {
     const lines = Array.from({ length: 3_000 }, (_, at) => ({ at, peer: 1, event: "tagged", text: `ä${at}` }));
     const path = written("wide.ndjson", lines);
     const read = [...readTrace(path)];
@@ -106,12 +106,12 @@ describe("a trace", () => {
   });
 });
 
-describe("stepping", () => {
+describe("the stepper", () => {
   const lines = Array.from({ length: 5_000 }, (_, n) => ({ at: n * 10, peer: n % 3, event: "tick", n }));
   const steps = (wanted: TraceFilter = {}) => new Stepper(written("long.ndjson", lines), wanted);
   const shown = (stepper: Stepper, rows: number) => stepper.view(rows).map((line) => line.n);
 
-  test("goes on and back, over any distance, and keeps what stands above the present line", () => {
+  test("moves forward and back over any distance, and shows the lines before the current one", () => {
     const stepper = steps();
     expect(stepper.view(3)).toEqual([]);
     stepper.forward();
@@ -119,7 +119,7 @@ describe("stepping", () => {
     stepper.forward(4_500);
     expect(stepper.line?.n).toBe(4_500);
     expect(shown(stepper, 4)).toEqual([4_497, 4_498, 4_499, 4_500]);
-    // By single steps through all that was kept, and beyond.
+    // Single steps back through the lines in memory, and then across the checkpoints.
     for (let n = 4_499; n >= 0; n--) {
       stepper.back();
       if (stepper.line?.n !== n) expect(stepper.line?.n).toBe(n);
@@ -145,7 +145,7 @@ describe("stepping", () => {
     expect(stepper.isAtEnd).toBe(true);
   });
 
-  test("finds nothing where nothing is wanted", () => {
+  test("stays empty if no line matches the filter", () => {
     const stepper = steps({ kinds: ["none"] });
     stepper.forward();
     stepper.back();
@@ -155,7 +155,7 @@ describe("stepping", () => {
 });
 
 describe("hearsay sim replay", () => {
-  test("prints what a run has written, by peer, kind and message, in words and as JSON", async () => {
+  test("prints a run's trace as text or JSON, filtered by peer, kind and message", async () => {
     const run = workshop.run(["sim", "--peers", "5", "--for", "8s", "--calm", "5s", "--trace", "run.ndjson", "--json"]);
     expect(await run.exit()).toBe(0);
     const all = workshop.run(["sim", "replay", "run.ndjson"]);
@@ -184,7 +184,7 @@ describe("hearsay sim replay", () => {
     [['{"at":1,"peer":"x","event":"e"}'], 1, "it has no number of a peer"],
     [[JSON.stringify(short[2]), JSON.stringify(short[1])], 2, "its time goes back, from 1000 to 50"],
     [["x".repeat(1_200_000)], 1, "it is too long"],
-  ])("names the line that is none: %#", async (lines, number, why) => {
+  ])("names the first invalid line: %#", async (lines, number, why) => {
     writeFileSync(join(workshop.folder, "bad.ndjson"), lines.join("\n"));
     const { code, stderr } = await refused(["sim", "replay", "bad.ndjson"], workshop.folder);
     expect(code).toBe(2);
@@ -192,7 +192,7 @@ describe("hearsay sim replay", () => {
     expect(stderr).toContain(why);
   });
 
-  test("says that there is no such file, and what a message's name looks like", async () => {
+  test("explains a missing file, and an invalid --message", async () => {
     const none = await refused(["sim", "replay", "none.ndjson"], workshop.folder);
     expect(none.code).toBe(2);
     expect(none.stderr).toMatch(/^error: cannot read the trace none\.ndjson: ENOENT/);

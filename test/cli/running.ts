@@ -28,8 +28,8 @@ export class Workshop {
   readonly #entry: string;
 
   /**
-   * @param uid - whose processes they are; only root may choose. Left out: this user's
-   * @param entry - the built file to run. Left out: `hearsay`
+   * @param uid - the user who runs the commands, which only root may choose. Default: this user
+   * @param entry - the built file to run. Default: `hearsay`
    */
   constructor(uid?: number, entry = commandLine) {
     this.#user = uid === undefined ? {} : { uid, gid: uid };

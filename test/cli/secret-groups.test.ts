@@ -28,7 +28,7 @@ test("a network without a secret has no lines about secrets", () => {
   expect(linesOf(peers(3, []))).toEqual([]);
 });
 
-test("one line says that all have the same; others name who differs, but not all of many", () => {
+test("each list of secrets gets a line, and the smaller groups name up to five of their peers", () => {
   expect(linesOf(peers(1, [old]))).toEqual(["fingerprints: 3f9c1a2b at the only peer"]);
   expect(linesOf(peers(40, [next, old]))).toEqual(["fingerprints: 77aa01ff, 3f9c1a2b at all 40 peers"]);
   expect(linesOf([...peers(1, []), ...peers(7, [old]), ...peers(32, [old, next])])).toEqual([
@@ -38,7 +38,7 @@ test("one line says that all have the same; others name who differs, but not all
   ]);
 });
 
-test("which one is in use matters, and neither the ended nor classic peers do", () => {
+test("the order of secrets separates groups, and dead, left and classic peers are not counted", () => {
   const entries = [
     ...peers(2, [old, next]),
     ...peers(1, [next, old], { status: "suspect" }),
@@ -52,7 +52,7 @@ test("which one is in use matters, and neither the ended nor classic peers do", 
   ]);
 });
 
-test("a peer that makes up many names can't fill the screen", () => {
+test("at most eight groups are printed, however many fingerprints the peers report", () => {
   const entries = Array.from({ length: 100 }, (_, index) => peers(1, [`${10_000_000 + index}`])).flat();
   expect(linesOf(entries)).toHaveLength(8);
 });

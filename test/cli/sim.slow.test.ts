@@ -10,7 +10,7 @@ const workshop = new Workshop();
 const small = ["sim", "--peers", "10", "--for", "12s", "--calm", "8s"];
 
 describe("hearsay sim", () => {
-  test("prints a curve, a table, and the one command that makes the same run", async () => {
+  test("prints a curve, a table, and the command that repeats the run", async () => {
     const run = workshop.run([...small, "--kill", "20%@5s", "--random-seed", "3"]);
     expect(await run.exit()).toBe(0);
     expect(run.stdout()).toMatch(/^messages that had arrived/);
@@ -19,7 +19,7 @@ describe("hearsay sim", () => {
     expect(run.stdout()).toMatch(/all guarantees held\n$/);
   });
 
-  test("--json: a summary with the run's hash, the same for the same number", async () => {
+  test("--json prints a summary whose hash is the same for the same random seed", async () => {
     const runs = [1, 2].map(() => workshop.run([...small, "--json"]));
     const hashes: unknown[] = [];
     for (const run of runs) {
@@ -62,7 +62,7 @@ describe("hearsay sim", () => {
     const after = workshop.run(["sim", "--scenario", "late.json"]);
     expect(await after.exit()).toBe(2);
     expect(after.stderr()).toMatch(/^error: the scenario late\.json: steps\[0\] \(join\)\.atMs is after the end/);
-    // Its number counts, and is the one that is named, unless another is given.
+    // The file's random seed is used and printed, unless --random-seed overrides it.
     writeFileSync(join(workshop.folder, "five.json"), JSON.stringify({ ...scenario, randomSeed: 5 }));
     const five = workshop.run(["sim", "--scenario", "five.json"]);
     const seven = workshop.run(["sim", "--scenario", "five.json", "--random-seed", "7"]);
@@ -91,15 +91,15 @@ describe("hearsay sim", () => {
     [["--spacetime", "x.svg", "--window", "100s..101s", "--for", "5s"], /--window begins after the end/],
     [["--peers", "1000000"], /^error: 1,000,000 peers need some/],
     [["replay"], /see hearsay sim replay --help$/m],
-  ])("what makes no sense is refused: %j", async (words, why) => {
+  ])("refuses invalid or conflicting flags: %j", async (words, why) => {
     const { code, stderr } = await refused(["sim", ...words], workshop.folder);
     expect(code).toBe(2);
     expect(stderr).toMatch(why);
   });
 
-  test("a trace that a full disk cuts short is said, in its last piece as well", () => {
+  test("exits with 6 if a full disk cuts the trace short, even in its last block", () => {
     const traced = ["sim", "--peers", "20", "--for", "10s", "--calm", "1s", "--trace", "cut.ndjson"];
-    // A limit for files does the same as a disk: it takes a part of what is written.
+    // A file size limit acts like a full disk: a write succeeds only in part.
     const words = ["-c", 'ulimit -f 97; exec "$@"', "bash", process.execPath, resolve("lib/cli/main.js"), ...traced];
     const { status, stderr } = spawnSync("bash", words, { cwd: workshop.folder, encoding: "utf8" });
     expect(stderr).toMatch(/^error: cannot write the trace cut\.ndjson: EFBIG/);
@@ -107,7 +107,7 @@ describe("hearsay sim", () => {
     expect(workshop.read("cut.ndjson").length).toBe(97 * 1_024);
   });
 
-  test("peers that know their neighbors alone keep all promises", async () => {
+  test("--directory neighbors meets all guarantees", async () => {
     const run = workshop.run(["sim", "--peers", "12", "--for", "10s", "--directory", "neighbors", "--json"]);
     expect(await run.exit()).toBe(0);
     expect(run.events()[0]).toMatchObject({ violations: [] });
@@ -121,7 +121,7 @@ describe("hearsay sim", () => {
     expect(await run.exit()).toBe(130);
   });
 
-  test("--cores makes work take time, as processors does in a file", async () => {
+  test("--cores simulates CPU time, like the field processors of a scenario file", async () => {
     const flags = "--peers 4 --for 5s --cores 2 --cost handshakeMs=8.8 --overload 16:100%@2s+1s --json";
     const run = workshop.run(["sim", ...flags.split(" ")]);
     const steps = [{ do: "overload", programs: 16, who: { share: 1 }, atMs: 2_000, forMs: 1_000 }];
@@ -154,7 +154,7 @@ describe("hearsay sim", () => {
     expect(replay.events().map(({ event }) => event)).toContain("settled");
   });
 
-  test("narrow uplinks, clogged ways, slow, suspended and dialing peers make another run, and promises are kept", async () => {
+  test("the flags for bandwidth and faults each change the run, and all guarantees hold", async () => {
     const plain = workshop.run([...small, "--json"]);
     const faults: readonly (readonly string[])[] = [
       ["--bandwidth", "20kB/s"],
@@ -167,7 +167,7 @@ describe("hearsay sim", () => {
     ];
     expect(await plain.exit()).toBe(0);
     const hashes = new Set([plain.events()[0]!.hash]);
-    // What they do is tested in the simulator; here it is that the flags get there.
+    // The simulator's tests cover the faults themselves. This one only checks that the flags reach the simulator.
     const chosen = process.env.HEARSAY_LONG ? faults : faults.filter((_words, index) => index % 2 === 1);
     for (const words of chosen) {
       const run = workshop.run([...small, ...words, "--json"]);
@@ -177,13 +177,13 @@ describe("hearsay sim", () => {
     expect(hashes.size).toBe(1 + chosen.length);
   });
 
-  test("--messages spreads so many over the time", async () => {
+  test("--messages sets the number of messages in the run", async () => {
     const run = workshop.run([...small, "--messages", "3", "--json"]);
     expect(await run.exit()).toBe(0);
     expect(run.events()[0]).toMatchObject({ coverage: { messages: 3 } });
   });
 
-  test("every deed of a scenario file is read", async () => {
+  test("a scenario file can suspend, slow, clog, limit and redial peers, and its ranges are checked", async () => {
     const who = { count: 1 };
     const steps = [
       { do: "suspend", who, forMs: 500 },

@@ -40,7 +40,7 @@ function recorded(parts: ScenarioParts, wanted: SpacetimeOptions = {}): Spacetim
 }
 
 describe("a spacetime diagram", () => {
-  test("follows one message from peer to peer: as many arrows and marks as there were", () => {
+  test("follows one message from peer to peer, with an arrow for each copy and a marker for each delivery", () => {
     const { arrows, markers, highlight, fromMs, toMs, peers } = recorded(eight);
     const published = markers.find(({ kind }) => kind === "published")!;
     expect(highlight).toBe(`#1 of peer ${published.peer}`);
@@ -49,7 +49,7 @@ describe("a spacetime diagram", () => {
     const copies = arrows.filter(({ isHighlighted }) => isHighlighted);
     expect(copies.length).toBeGreaterThanOrEqual(7);
     for (const { sentAt, at: arrived } of arrows) expect(arrived - sentAt).toBeGreaterThanOrEqual(20);
-    // Each peer but the origin has it when the first copy comes.
+    // Each peer but the origin delivers the message when its first copy arrives.
     const delivered = new Map(markers.filter(({ kind }) => kind === "delivered").map(({ peer, at }) => [peer, at]));
     expect(delivered.size).toBe(8);
     for (const [peer, when] of delivered) {
@@ -58,7 +58,7 @@ describe("a spacetime diagram", () => {
     }
   });
 
-  test("shows in a window who was frozen, cut off and killed, from when to when", () => {
+  test("shows when each peer was frozen, cut off or killed within a window", () => {
     const { intervals, markers, lifelines, arrows } = recorded(eight, { window: [6_000, 6_600] });
     expect(intervals).toContainEqual({ peer: 2, kind: "freeze", from: 6_050, to: 6_450 });
     expect(intervals).toContainEqual({ peer: 4, kind: "cut off", from: 6_200, to: 6_500 });
@@ -69,7 +69,7 @@ describe("a spacetime diagram", () => {
     expect(arrows.filter(({ from, sentAt }) => from === 3 && sentAt > 6_100)).toEqual([]);
   });
 
-  test("shows the end of a partition that has a length", () => {
+  test("shows the end of a partition that has a duration", () => {
     const { intervals } = recorded(
       { ...eight, steps: [at(6_200, partition(these(4), 300))] },
       { window: [6_000, 6_600] },
@@ -80,7 +80,7 @@ describe("a spacetime diagram", () => {
     ]);
   });
 
-  test("is a picture with all of that in it", () => {
+  test("renders as an SVG with the peers, the faults and the highlighted message", () => {
     const svg = spacetimeSvg(recorded(eight, { window: [6_000, 6_600] }), "a < b & c");
     expect(svg).toMatch(/^<svg xmlns="http:\/\/www\.w3\.org\/2000\/svg"/);
     expect(svg).toContain("a &lt; b &amp; c");
@@ -96,7 +96,7 @@ describe("a spacetime diagram", () => {
     expect(() => new SaxesParser({ xmlns: true }).write(svg).close()).not.toThrow();
   });
 
-  test("follows the message that was asked for, and says when nobody published it", () => {
+  test("follows the message that was asked for, and throws if no peer published it", () => {
     const first = recorded(
       { ...eight, workload: { everyMs: 500, from: "one" } },
       { highlight: { origin: "1", seq: 5 } },
@@ -105,7 +105,7 @@ describe("a spacetime diagram", () => {
     expect(() => recorded(eight, { highlight: { origin: "1", seq: 99 } })).toThrow("no peer published 1#99");
   });
 
-  test("takes a number for a peer's number, though another one's id begins with it", () => {
+  test("reads a short origin as a peer's number, even if another peer's id begins with it", () => {
     const begin = "0".repeat(31);
     const started = (peer: number, id: string): TraceLine => ({
       at: peer,
@@ -145,20 +145,20 @@ describe("a spacetime diagram", () => {
       return markers.find(({ kind }) => kind === "published")?.at;
     };
     expect(publishedAt(base)).toBe(1_000);
-    // The last ones come at 2.1 s.
+    // The last peer starts at 2.1 s.
     expect(publishedAt({ ...base, joinEveryMs: 420 })).toBe(3_000);
-    // Who joins later, and who ends before it has joined, is not waited for.
+    // The diagram does not wait for peers that a later step adds, or that crash before they have joined.
     const steps = [at(900, join(2)), at(901, crash(these(3)))];
     expect(publishedAt({ ...base, steps })).toBe(1_000);
     expect(publishedAt({ ...base, joinEveryMs: 450, steps: [at(2_251, crash(these(6)))] })).toBe(3_000);
-    // Before all have joined, the last one is nearest.
+    // If no message follows the last join, the latest message is chosen.
     expect(publishedAt({ ...base, joinEveryMs: 1_900 })).toBe(5_000);
     expect(publishedAt(base, { window: [2_500, 3_500] })).toBe(3_000);
     expect(publishedAt(base, { window: [2_100, 2_500] })).toBeUndefined();
   });
 
-  test("of a message that is the last before all have joined shows all copies, and of a silent run the beginning", () => {
-    // More than are kept of a whole run.
+  test("shows all copies of a late message in a long run, and the first second of a run without messages", () => {
+    // This run has more packets than the recorder keeps.
     const long: ScenarioParts = { ...eight, peers: 12, joinEveryMs: 5_000, forMs: 56_000, steps: [] };
     const { arrows, markers, fromMs } = recorded(long);
     expect(fromMs).toBe(54_900);
@@ -169,7 +169,7 @@ describe("a spacetime diagram", () => {
     expect(silent.arrows.length).toBeGreaterThan(20);
   });
 
-  test("is refused where it would be a stain", () => {
+  test("is refused if it would have too many peers or arrows to be readable", () => {
     expect(() => recorded({ ...eight, peers: 31 })).toThrow(/at most 30 peers, and this run has 31/);
     const busy: ScenarioParts = { peers: 20, forMs: 12_000, calmMs: 1_000, workload: { everyMs: 5 } };
     expect(() => recorded(busy, { window: [4_000, 12_000] })).toThrow(/at most 4000 messages; .* shorter --window/);

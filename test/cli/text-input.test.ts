@@ -13,7 +13,7 @@ const forms: Readonly<Record<string, (text: string) => Buffer>> = {
   "UTF-16 of PowerShell": (text) => Buffer.from(windows(text), "utf16le"),
   "UTF-16, big-endian": (text) => Buffer.from(windows(text), "utf16le").swap16(),
 };
-/** In UTF-16 of either order, two of its characters have the bytes of a line end between them. */
+/** In UTF-16 of either byte order, the adjacent halves of two of these characters look like a line end. */
 const name = "\u0100\u0a05\u0100 😀";
 
 function saved(bytes: Buffer): string {
@@ -44,7 +44,7 @@ describe.each(Object.entries(forms))("in %s", (_form, encode) => {
     expect([...readTrace(path, read[1]!.place)]).toEqual(read.slice(1));
   });
 
-  test("standard input has the same lines in pieces of any size, and a long line costs no other", () => {
+  test("standard input has the same lines in chunks of any size, and a line that is too long affects no other", () => {
     const bytes = encode(`${name}\n\n${"é".repeat(11)}\n${"é".repeat(10)}\nlast`);
     for (const pieceBytes of [1, 2, 3, 7, 1_000]) {
       expect(split(bytes, pieceBytes, 20)).toEqual([name, "", tooLong, "é".repeat(10), "last"]);

@@ -5,7 +5,7 @@ import { until, Workshop } from "./running.js";
 const workshop = new Workshop();
 
 describe("hearsay up", () => {
-  test("--for --json: every event a line of JSON, the last one the summary, complete", async () => {
+  test("--for --json prints each event as a line, and ends with a summary in which nothing is missing", async () => {
     const up = workshop.run(["up", "--for", "2s", "--json"]);
     expect(await up.exit()).toBe(0);
     const { summary } = JSON.parse(up.stdout().trimEnd().split("\n").at(-1)!);
@@ -47,7 +47,7 @@ describe("hearsay up", () => {
     expect(up.stderr()).toBe("");
   });
 
-  test("SIGINT ends it in good order, with a summary; a deaf second of it right after changes nothing", async () => {
+  test("SIGINT ends it gracefully with a summary, even if a second SIGINT follows at once", async () => {
     const up = workshop.run(["up", "--seeds", "1", "--peers", "3", "--messages", "2", "--every", "100ms"]);
     await until(() => up.stdout().includes("are linked"), "all are linked", up);
     await sleep(600);
@@ -57,7 +57,7 @@ describe("hearsay up", () => {
     expect(up.stdout()).toMatch(/\n3 peers · 6 messages · 12 of 12 deliveries · 0 missing\n$/);
   });
 
-  test("an --every too slow for --for is said, and what fits is counted", async () => {
+  test("warns if --every is too slow for --for, and counts only the messages that fit", async () => {
     const up = workshop.run(["up", "--seeds", "1", "--peers", "2", "--for", "1s", "--every", "700ms"]);
     expect(await up.exit()).toBe(0);
     expect(up.stderr()).toBe("warning: --for is too short for --every: 1 of 10 messages of each peer will fit\n");

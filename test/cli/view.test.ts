@@ -23,14 +23,14 @@ describe("the live view", () => {
     expect(lines.at(-1)).toBe("a add a peer   k kill one   p publish   q quit");
   });
 
-  test("says how many peers there are that it has no room for, living ones first", () => {
+  test("lists living peers first, and counts those that don't fit", () => {
     const lines = renderView(stateOf(30), { columns: 80, rows: 24 }, plain);
     expect(lines.find((text) => text.startsWith("…"))).toMatch(/^… and \d+ more \(1 killed\)$/);
     expect(lines.some((text) => text.includes("(killed)"))).toBe(false);
     expect(lines.some((text) => text.includes("was killed"))).toBe(true);
   });
 
-  test("says how many of the others know of a death, and who is suspect", () => {
+  test("marks a suspect, and shows how many peers know of a death", () => {
     const [first, second, ...rest] = stateOf(3).peers;
     const peers: PeerState[] = [
       { ...first!, liveness: { type: "suspect" } },
@@ -42,7 +42,7 @@ describe("the live view", () => {
     expect(lines.find((text) => text.startsWith("p2"))).toMatch(/ {2}dead 5\/7$/);
   });
 
-  test("colors change no letter", () => {
+  test("has the same text with and without colors", () => {
     const size = { columns: 61, rows: 20 };
     const start = "\u001b";
     const colored = renderView(stateOf(12), size, pc.createColors(true)).join("\n");
@@ -51,7 +51,7 @@ describe("the live view", () => {
     expect(stripped).toBe(renderView(stateOf(12), size, plain).join("\n"));
   });
 
-  test("never wider or higher than the terminal, whatever there is to show", () => {
+  test("is never wider or higher than the terminal, whatever there is to show", () => {
     const sizes = fc.record({ columns: fc.integer({ min: 1, max: 200 }), rows: fc.integer({ min: 1, max: 60 }) });
     fc.assert(
       fc.property(
@@ -72,7 +72,7 @@ describe("the live view", () => {
   });
 });
 
-test("texts are cut and filled by the columns they take", () => {
+test("strings are cut and padded by their width in columns", () => {
   expect(cut("漢字漢字", 5)).toBe("漢字…");
   expect(cut("exactly", 7)).toBe("exactly");
   expect(cut("a\u001b[31mb", 10)).toBe("a\ufffd[31mb");
@@ -81,7 +81,7 @@ test("texts are cut and filled by the columns they take", () => {
   expect(line(["abc", ["def", (text) => `<${text}>`]], 5)).toBe("abc<d…>");
 });
 
-test("counts what was expected, what came, what came twice, and nothing for the killed", () => {
+test("deliveries are counted as expected, delivered or duplicate, and none is expected at a killed peer", () => {
   const deliveries = new Deliveries();
   const message = { id: "m", origin: "p1", topic: "t", body: "hello", publishedAt: 1 };
   const hop = (peer: string) => ({ peer, from: "p1", round: 1, at: 2 });
@@ -103,7 +103,7 @@ test("counts what was expected, what came, what came twice, and nothing for the 
   ]);
 });
 
-test("the pace: 5 s where it fits, shorter where it must be, as told when told", () => {
+test("the publish interval is --every if given, and otherwise 5 s or as much less as --for requires", () => {
   const order = { everyMs: undefined, defaultMs: 5_000, messages: 10, forMs: undefined };
   expect(publishInterval(order)).toBe(5_000);
   expect(publishInterval({ ...order, forMs: 60_000 })).toBe(5_000);

@@ -29,12 +29,12 @@ describe("wrong use: one line on stderr, and a documented exit code", () => {
     const code = await running.exit();
     return { code, stderr: running.stderr() };
   };
-  /** Nothing reaches another machine without a secret; the remedies are those of the command line. */
+  /** The error for using other machines without a secret. It must name flags, and not the library's options. */
   const exposed = (cause: string) =>
     new RegExp(
       `^error: ${cause}; without a secret, .* --secret-file \\("npx --no hearsay secret" prints one\\), or --insecure if `,
     );
-  // What is given a standard input, be it an empty one, is a process.
+  // A case with an input, even an empty one, runs as a process. The others run in this one.
   const cases: readonly (readonly [args: string, code: number, line: RegExp, input?: string])[] = [
     ["pears", 2, /^error: unknown command 'pears' \(Did you mean peers\?\); see hearsay --help\n$/, ""],
     ["seed 5001", 2, /too many arguments/],
@@ -89,7 +89,7 @@ describe("wrong use: one line on stderr, and a documented exit code", () => {
     });
   }
 
-  test("a taken port → 3, named, in every command", async () => {
+  test("every command exits with 3, and names the port, if its port is taken", async () => {
     writeFileSync(join(workshop.folder, "good.txt"), "127.0.0.1:5001\n");
     const commands = [
       ["seed", "--port", String(takenPort)],
@@ -109,7 +109,7 @@ describe("wrong use: one line on stderr, and a documented exit code", () => {
     }
   });
 
-  test("a privileged port → 4", async (context) => {
+  test("a privileged port causes exit code 4", async (context) => {
     const running = workshop.run(["seed", "--port", "81"], "");
     const code = await Promise.race([running.exit(), new Promise((resolve) => setTimeout(resolve, 1_500, "listens"))]);
     running.child.kill("SIGKILL");
@@ -118,7 +118,7 @@ describe("wrong use: one line on stderr, and a documented exit code", () => {
     expect(running.stderr()).toMatch(/^error: 127\.0\.0\.1:81 is not allowed: ports below 1024 need privileges\n$/);
   });
 
-  test("help and version go to stdout, with 0", async () => {
+  test("help and version go to stdout, with exit code 0", async () => {
     for (const args of [[], ["--help"], ["up", "--help"], ["publish", "--help"], ["--version"]]) {
       const running = workshop.run(args, "");
       expect(await running.exit()).toBe(0);
@@ -128,7 +128,7 @@ describe("wrong use: one line on stderr, and a documented exit code", () => {
   });
 });
 
-test("values of options: what is taken, and what is said about the rest", () => {
+test("the parsers accept valid times, ports, counts and addresses, and explain invalid ones", () => {
   const time = durationValue(100, 86_400_000);
   expect(["250ms", "5s", "1.5m", "1 h", "1d"].map(time)).toEqual([250, 5_000, 90_000, 3_600_000, 86_400_000]);
   expect(["1m30s", "1h 2m 3s", "1s500ms"].map(time)).toEqual([90_000, 3_723_000, 1_500]);

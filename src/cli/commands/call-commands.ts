@@ -24,7 +24,7 @@ interface DispatchCommandOptions extends ObserverOptions {
   readonly jobTimeout?: number;
 }
 
-/** `hearsay request`. */
+/** Defines `hearsay request`, which exits with code 7 if the topic has no responder. */
 export function requestCommand(): Command {
   return callCommand("request", "request")
     .summary("send a request to one responder, and print its answer")
@@ -36,7 +36,7 @@ export function requestCommand(): Command {
     .action(action(runRequest));
 }
 
-/** `hearsay dispatch`. */
+/** Defines `hearsay dispatch`. Its `--timeout` covers only the join, and `--job-timeout` the job. */
 export function dispatchCommand(): Command {
   return callCommand("dispatch", "job")
     .summary("dispatch a job to a worker, and print its result")

@@ -5,7 +5,7 @@ import { lazyAction } from "../action.js";
 import { contactOptions, secondsOption } from "../options/flags.js";
 import { portValue } from "../options/values.js";
 
-/** `hearsay doctor`. */
+/** Defines `hearsay doctor`. Its flags describe the service that it examines, and not the command's own peer. */
 export function doctorCommand(): Command {
   return contactOptions(
     new Command("doctor")

@@ -14,7 +14,7 @@ import { payloadFields, textOrBase64 } from "../terminal/message-print.js";
 import type { Output } from "../terminal/output.js";
 import { withProgress } from "../terminal/output.js";
 
-/** `hearsay get`. */
+/** Defines `hearsay get`, which exits with code 1 if the given key has no value. */
 export function getCommand(): Command {
   return withObserverOptions(
     new Command("get")
@@ -29,7 +29,7 @@ export function getCommand(): Command {
     .action(action(runGet));
 }
 
-/** `hearsay set`. */
+/** Defines `hearsay set`, which takes either a value or `--delete`. */
 export function setCommand(): Command {
   return withObserverOptions(
     new Command("set")

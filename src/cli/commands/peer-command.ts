@@ -20,7 +20,7 @@ import { withRedisFlags } from "../options/redis-flags.js";
 import { countValue, durationValue, portValue, tagValues, topicValues } from "../options/values.js";
 import type { PeerCommandOptions } from "./peer/peer-options.js";
 
-/** `hearsay peer`. */
+/** Defines `hearsay peer`, and loads only the code of the chosen `--dialect`. */
 export function peerCommand(): Command {
   const classic = "; with --dialect classic: ";
   const command = contactOptions(

@@ -5,7 +5,7 @@ import { lazyAction } from "../action.js";
 import { dataDirOption, networkOption, secondsOption, secretOptions } from "../options/flags.js";
 import { addressValue, addressValues } from "../options/values.js";
 
-/** `hearsay peers`. */
+/** Defines `hearsay peers`. It does not join the network, so it has no flags for an address of its own. */
 export function peersCommand(): Command {
   return secretOptions(new Command("peers"))
     .summary("list the peers that a running peer or seed knows")

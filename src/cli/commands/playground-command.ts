@@ -10,14 +10,13 @@ import { portValue } from "../options/values.js";
 import type { OutputOptions } from "../terminal/output.js";
 import { takeTerminal } from "../terminal/shutdown-signal.js";
 
-/** The options of `hearsay playground`. */
 interface PlaygroundCommandOptions extends OutputOptions {
   readonly port: number;
 }
 
 const loopback = "127.0.0.1";
 
-/** `hearsay playground`. */
+/** Defines `hearsay playground`, which listens on loopback only. */
 export function playgroundCommand(): Command {
   return new Command("playground")
     .summary("run the simulator in a browser")

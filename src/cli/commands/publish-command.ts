@@ -13,13 +13,12 @@ import { withProgress } from "../terminal/output.js";
 import { takeTerminal } from "../terminal/shutdown-signal.js";
 import { wholeInput } from "../terminal/whole-input.js";
 
-/** The options of `hearsay publish`. */
 interface PublishCommandOptions extends ObserverOptions {
   /** Publishes each line of standard input as a message. */
   readonly lines?: boolean;
 }
 
-/** `hearsay publish`. */
+/** Defines `hearsay publish`, which takes a message from its argument, from standard input, or from each line of it. */
 export function publishCommand(): Command {
   return contactOptions(
     new Command("publish")

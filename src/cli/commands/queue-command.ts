@@ -19,7 +19,7 @@ const browse = () => import("./queue/browse.js");
 const change = () => import("./queue/change.js");
 const positive = countValue(1, 1e12);
 
-/** `hearsay queue`. */
+/** Defines `hearsay queue` with all its subcommands. Each loads its code from `queue/` only when it runs. */
 export function queueCommand(): Command {
   const commands = [
     clientCommand("list", "list the queues of a network").action(lazyAction(async () => (await inspect()).runList)),

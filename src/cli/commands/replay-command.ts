@@ -5,7 +5,7 @@ import { lazyAction } from "../action.js";
 import { day } from "../options/flags.js";
 import { durationValue, messageValue, numberValues, textValues } from "../options/values.js";
 
-/** `hearsay sim replay`. */
+/** Defines `hearsay sim replay`. Its filters can be combined, and a line must then match all of them. */
 export function replayCommand(): Command {
   const time = durationValue(0, 365 * day);
   return new Command("replay")

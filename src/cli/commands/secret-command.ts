@@ -4,7 +4,7 @@ import { action } from "../action.js";
 import { exitFine } from "../exit-codes.js";
 import { Output, type OutputOptions } from "../terminal/output.js";
 
-/** `hearsay secret`. */
+/** Defines `hearsay secret`, whose stdout has only the secret, so that it can be redirected to a file. */
 export function secretCommand(): Command {
   return new Command("secret")
     .summary("generate a shared secret for encryption and authentication")

@@ -13,7 +13,7 @@ import {
 } from "../options/flags.js";
 import { portValue } from "../options/values.js";
 
-/** `hearsay seed`. */
+/** Defines `hearsay seed`. Without a port, it prompts for one, like the original program. */
 export function seedCommand(): Command {
   return secretOptions(new Command("seed"))
     .summary("run a seed, which tells new peers the addresses of others")

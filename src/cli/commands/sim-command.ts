@@ -12,7 +12,7 @@ import { replayCommand } from "./replay-command.js";
 import { bandwidthValue, faultValues, rateValue, withoutValue } from "./sim/fault-options.js";
 import { coresValue, costValue } from "./sim/processor-options.js";
 
-/** `hearsay sim`. */
+/** Defines `hearsay sim` and its subcommands, and refuses flags that would have no effect. */
 export function simCommand(): Command {
   return new Command("sim")
     .summary("simulate a network with faults")
@@ -149,7 +149,9 @@ export function simCommand(): Command {
     .action(lazyAction(async () => (await import("./sim/run-sim.js")).runSim));
 }
 
-/** The older name of `npm run lab`. Hidden, since the lab is in a clone, but not in the package. The lab reads the arguments. */
+/**
+ * The older name of `npm run lab`. It is hidden because only a clone has the lab, which parses the arguments itself.
+ */
 function experimentCommand(): Command {
   return new Command("experiment")
     .description("Runs npm run lab, in a clone of Hearsay. For its options, see npm run lab -- --help.")
@@ -169,7 +171,7 @@ async function runLab(args: readonly string[]): Promise<void> {
       "the experiments are not in this installation: in a clone of Hearsay, run npm ci and npm run lab",
     );
   }
-  // In this process, so that a signal ends the experiment too.
+  // The lab runs in this process, so that a signal ends the experiment too.
   process.argv = [...process.argv.slice(0, 2), ...args];
   await import(pathToFileURL(lab).href);
 }

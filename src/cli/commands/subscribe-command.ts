@@ -16,7 +16,6 @@ import { messageFields, payloadText } from "../terminal/message-print.js";
 import { type Output, type OutputOptions, withProgress } from "../terminal/output.js";
 import { takeTerminal } from "../terminal/shutdown-signal.js";
 
-/** The options of `hearsay subscribe`. */
 interface SubscribeCommandOptions extends OutputOptions, ContactOptions, NativeOptions {
   /** Number of messages after which the command ends. */
   readonly count?: number;
@@ -24,7 +23,7 @@ interface SubscribeCommandOptions extends OutputOptions, ContactOptions, NativeO
   readonly for?: number;
 }
 
-/** `hearsay subscribe`. */
+/** Defines `hearsay subscribe`. It joins as an observer, and replays retained messages unless `--history none` is given. */
 export function subscribeCommand(): Command {
   return contactOptions(
     new Command("subscribe")
@@ -65,7 +64,7 @@ async function runSubscribe(topics: readonly string[], options: SubscribeCommand
   const { count } = options;
   const enough = deferred();
   let printed = 0;
-  // As fast as stdout accepts them. If too many messages wait, the subscription drops the oldest, and warns.
+  // Prints as fast as stdout accepts. If too many messages wait, the subscription drops the oldest, and warns.
   const printAll = async (topic: string | undefined) => {
     for await (const message of peer.subscribe(topic, { overflow: "drop-oldest" })) {
       if (printed === count) return;
@@ -85,7 +84,7 @@ async function runSubscribe(topics: readonly string[], options: SubscribeCommand
     shutdown.requested,
     enough.promise,
     timeIsUp,
-    // Only a failed join ends the command.
+    // A failed join ends the command, but a successful one must not.
     joining.then(() => shutdown.requested),
   ]);
   await peer.close();

@@ -5,7 +5,7 @@ import { lazyAction } from "../action.js";
 import { messagesMax, secondsOption, tokenOption } from "../options/flags.js";
 import { countValue, endpointValue } from "../options/values.js";
 
-/** `hearsay top`. */
+/** Defines `hearsay top`, which reads an admin endpoint over HTTP, and does not join the network. */
 export function topCommand(): Command {
   return new Command("top")
     .summary("watch a running peer, seed or network in the terminal")

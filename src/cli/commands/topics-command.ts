@@ -27,7 +27,7 @@ const columns: Readonly<Record<string, (state: TopicState) => number | boolean>>
   waiting: ({ waitingJobs, buffered }) => waitingJobs + buffered,
 };
 
-/** `hearsay topics`. */
+/** Defines `hearsay topics`, which exits with code 8 if a peer does not answer. */
 export function topicsCommand(): Command {
   return contactOptions(
     new Command("topics")

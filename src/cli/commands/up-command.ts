@@ -13,7 +13,7 @@ import {
 } from "../options/flags.js";
 import { basePortValue, countValue, durationValue, portValue } from "../options/values.js";
 
-/** `hearsay up`. */
+/** Defines `hearsay up`. Unlike the other commands, it serves the dashboard unless `--no-http` is given. */
 export function upCommand(): Command {
   return new Command("up")
     .summary("run a whole network on this machine, and watch it")

@@ -68,7 +68,7 @@ export function mustBeDataDirectory(path: string): void {
   if (!existsSync(path)) throw usageFailure(`there is no data directory ${path}`);
 }
 
-/** The first three addresses, and the number of the others. */
+/** Names the first three contacts, and counts the others. */
 export function contactsText({ seeds, peers, dataDir }: Contacts): string {
   const all = [...(dataDir === undefined ? [] : [dataDir]), ...seeds, ...peers];
   const shown = all.slice(0, 3).join(", ");

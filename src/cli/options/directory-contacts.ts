@@ -7,11 +7,15 @@ import { type ContactOptions, mustBeDataDirectory } from "./contacts.js";
 import type { NativeOptions } from "./native-start.js";
 import { secretOf } from "./security.js";
 
-/** The options that lead to the running processes of a directory. */
+/** The options with which a command can reach the running processes of a directory. */
 export type DirectoryContacts = Required<Pick<ContactOptions, "peer">> &
   Pick<NativeOptions, "network" | "secretFile" | "host">;
 
-/** @throws Failure if there is no such directory; HearsayError `storage` if it can't be read */
+/**
+ * Reads the addresses and the network of a directory's running processes, and adds its generated secret if they use it.
+ *
+ * @throws Failure if there is no such directory; HearsayError `storage` if it can't be read
+ */
 export async function directoryContacts(path: string, options: NativeOptions): Promise<DirectoryContacts> {
   mustBeDataDirectory(path);
   const { processes, secret } = layoutOf(path);

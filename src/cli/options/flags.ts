@@ -18,7 +18,7 @@ export const day = 86_400_000;
 /** The upper limit of most count flags. */
 export const messagesMax = 1_000_000;
 
-/** Options for the address of a peer, and for joining the network. */
+/** Adds the flags for joining a network: contacts, credentials, and the command's own address. */
 export function contactOptions(command: Command, dataDirText?: string): Command {
   return secretOptions(command)
     .addOption(dataDirOption(dataDirText))
@@ -34,7 +34,7 @@ export function contactOptions(command: Command, dataDirText?: string): Command 
     );
 }
 
-/** Options for encrypted links. */
+/** Adds the flags for a secret, for certificates, and `--insecure`. */
 export function secretOptions(command: Command): Command {
   return command
     .option(
@@ -53,7 +53,7 @@ export function secretOptions(command: Command): Command {
     );
 }
 
-/** `--data-dir`. */
+/** `--data-dir`. A command for which the directory means something else passes its own help text. */
 export function dataDirOption(
   text = "data directory of the application, which replaces addresses and a secret (default: the variable HEARSAY_DATA_DIR)",
 ): Option {
@@ -65,33 +65,33 @@ export function portOption(): Option {
   return new Option("--port <number>", "port to listen on; 0 picks a free port (default: 0)").argParser(portValue);
 }
 
-/** `--host`. */
+/** `--host`, the interface to listen on. It takes no port. */
 export function interfaceOption(): Option {
   const text =
     "IP or hostname of the interface to listen on (default: 127.0.0.1; with a secret, certificates or --insecure: all interfaces)";
   return new Option("--host <ip>", text).argParser(interfaceValue);
 }
 
-/** `--network`. */
+/** `--network`. It has no default value here, so that HEARSAY_NETWORK applies if the flag is missing. */
 export function networkOption(): Option {
   return new Option("--network <name>", `name of the network (default: ${defaultNetwork})`).argParser(networkValue);
 }
 
-/** `--http`. */
+/** `--http`, the address of the admin endpoint. `defaultText` tells the help what happens without the flag. */
 export function httpOption(defaultText: string): Option {
   const text =
     "serve the dashboard and its API at this port or ip:port; without an IP, only this machine can reach them; 0 picks a free port";
   return new Option("--http <place>", `${text} (default: ${defaultText})`).argParser(httpValue);
 }
 
-/** `--http-token-file`. */
+/** `--http-token-file`, for commands that serve an admin endpoint and for those that read one. */
 export function tokenOption(): Option {
   const text =
     "file with the authentication token for the dashboard and its API (default: the variable HEARSAY_HTTP_TOKEN_FILE, or the token in HEARSAY_HTTP_TOKEN)";
   return new Option("--http-token-file <file>", text);
 }
 
-/** `--metrics-token-file`. */
+/** `--metrics-token-file`, whose token lets a scraper read `/metrics` and nothing else. */
 export function metricsTokenOption(): Option {
   const text =
     "file with a token that opens only /metrics (default: the variable HEARSAY_METRICS_TOKEN_FILE, or the token in HEARSAY_METRICS_TOKEN)";
@@ -108,26 +108,26 @@ export function everyOption(text: string): Option {
   return new Option("--every <time>", text).argParser(durationValue(1, day));
 }
 
-/** `--preset`. */
+/** `--preset`, which chooses the timeouts of failure detection by name. */
 export function presetOption(): Option {
   const text = "failure detection timeouts; use the same preset on all peers (default: lan)";
   return new Option("--preset <name>", text).choices([...presetNames]);
 }
 
-/** `--log-level`. */
+/** `--log-level`. Its default depends on `--json`, so `Output` applies it. */
 export function logLevelOption(): Option {
   const text = "minimum log level (default: info; with --json: debug)";
   return new Option("--log-level <name>", text).choices([...logLevels]);
 }
 
-/** `--liveness`. The note ends its help. */
+/** `--liveness`, the probe interval. `note` is appended to its help text. */
 export function livenessOption(note: string): Option {
   return new Option("--liveness <time>", `interval between liveness probes of a neighbor${note}`).argParser(
     durationValue(100, day),
   );
 }
 
-/** `--history`. */
+/** `--history`, which chooses whether the peer replays retained messages. */
 export function historyOption(): Option {
   const text = "replay the retained messages first (retained), or print only new ones (none) (default: retained)";
   return new Option("--history <which>", text).choices(["retained", "none"]);

@@ -32,12 +32,14 @@ export interface HttpOptions {
   readonly metricsTokenFile?: string;
 }
 
-/** Address and tokens of an endpoint. */
+/** Where an admin endpoint will listen, with the tokens that it will accept. */
 export interface EndpointSettings extends HttpAddress {
   readonly tokens: FoundTokens;
 }
 
-/** Address and tokens of the endpoint. Undefined without `--http`. Throws a {@link Failure} if a token is missing. */
+/**
+ * Checks the flags, and reads the tokens. Undefined without `--http`. Throws a {@link Failure} if a token is missing.
+ */
 export async function endpointSettings(options: HttpOptions): Promise<EndpointSettings | undefined> {
   const { http, httpTokenFile, metricsTokenFile } = options;
   if (http === undefined || http === false) {

@@ -28,8 +28,8 @@ export interface NativeOptions extends SecretOptions {
 export function startNative(contacts: Contacts, options: NativeOptions, more: PeerOptions = {}): Promise<StartedPeer> {
   const { port, lastPort, advertise, network, history, tag: tags, observer, identity, preset } = options;
   const { maxPause: maxPauseMs = environment.maxPauseMs } = options;
-  // With a data directory, the default is loopback, which its processes in other containers can't reach. So a command takes
-  // the application's interface, but never its port.
+  // With a data directory, a peer listens on loopback by default, where the directory's processes in other containers
+  // can't reach it. So a command takes the interface from HEARSAY_LISTEN, but not the port, which is the application's.
   const { host = contacts.dataDir === undefined ? undefined : environment.listen?.host } = options;
   const listen = given({ port, lastPort, host });
   const traits = given({ advertise, network, history, tags, observer, identity, preset, maxPauseMs });

@@ -19,7 +19,7 @@ export interface RedisFlags {
   readonly redisPublishCount?: "local" | "network";
 }
 
-/** Adds the flags to a command. */
+/** Adds `--redis`, and the flags that have an effect only together with it. */
 export function withRedisFlags(command: Command): Command {
   return command
     .addOption(
@@ -28,7 +28,7 @@ export function withRedisFlags(command: Command): Command {
         "serve Redis pub/sub clients on this port, by default on loopback, or on a Unix socket such as ./redis.sock; --history then defaults to none",
       )
         .argParser(redisValue)
-        // Redis clients get no earlier messages, and their first new ones would wait until those are fetched.
+        // Redis clients never get retained messages, and a replay of those would only delay the first new ones.
         .implies({ history: "none" }),
     )
     .option(

@@ -34,7 +34,9 @@ export function secretOf({ secretFile, tlsCert, tlsKey, tlsCa, insecure }: Secre
   };
 }
 
-/** Security of a command that does not join. Throws an ExposedError for other machines without a secret. */
+/**
+ * The credentials of a command that only dials. Throws an ExposedError if it would dial another machine without any.
+ */
 export function clientSecurityOf(options: SecretOptions, contacts: readonly Address[]): Promise<Security | undefined> {
   const security = secretOf(options);
   checkExposure(security, { contacts });

@@ -54,7 +54,7 @@ export function durationValue(minMs: number, maxMs: number): (text: string) => n
   };
 }
 
-/** Several parts must come from the largest unit to the smallest: anything else is more likely a typing error. */
+/** The units must go from largest to smallest, as in `1m30s`. Any other order is probably a typing error. */
 function readDuration(text: string): number {
   const expected = "Expected a number with its unit, such as 250ms, 5s or 2m.";
   if (!/^(?:\d+(?:\.\d+)? *[a-z]+ *)+$/i.test(text) || /\de\d/i.test(text)) {

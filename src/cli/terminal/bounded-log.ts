@@ -4,7 +4,7 @@ import type { Writable } from "node:stream";
 /** The same limit as for a log file: some 40,000 lines. */
 const waitingMaxBytes = 4_194_304;
 
-/** Writes lines to a stream. While too much waits there, they are dropped and counted. */
+/** Writes lines to a stream. While the stream's buffer is above the limit, lines are dropped and counted. */
 export class BoundedLog {
   readonly #stream: Writable;
   readonly #noteOf: (count: number) => string;

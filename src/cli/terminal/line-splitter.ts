@@ -1,4 +1,4 @@
-/** Splits a stream of text into lines of limited length. It reads the encodings and line ends of all text files. */
+/** Splits a stream of text into lines of limited length. It reads UTF-8 and UTF-16, with LF, CRLF or CR line ends. */
 import { encodingOf } from "../../net/platform/text-file.js";
 
 /** Stands for a line above the limit. It is reported as soon as the limit is passed, and the rest of it is skipped. */
@@ -27,7 +27,7 @@ export class LineSplitter {
   push(piece: Uint8Array): InputLine[] {
     if (this.#decoder !== undefined) return this.#split(this.#decoder.decode(piece, { stream: true }));
     const start = Buffer.concat([this.#first, piece]);
-    // An empty line must not wait for the next one.
+    // The encoding shows only in the first two bytes. A lone line feed is passed on anyway, so that Enter takes effect.
     if (start.length < 2 && start[0] !== 0x0a) {
       this.#first = start;
       return [];

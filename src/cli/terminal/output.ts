@@ -17,7 +17,7 @@ import { Failure } from "../failure.js";
 import { BoundedLog } from "./bounded-log.js";
 import { printableJson, printableLines } from "./escapes.js";
 
-/** The descriptor itself: the first use of `process.stdout` makes a pipe non-blocking. */
+/** Written to directly, because the first use of `process.stdout` makes a pipe non-blocking. */
 const stdoutFile = 1;
 
 /** Options of every command. */
@@ -61,7 +61,7 @@ export class Output {
     process.stdout.on("error", (error: NodeJS.ErrnoException) => {
       if (this.#readerGone) return;
       if (role === "server" && error.code !== "EPIPE") {
-        // The standard streams stay open after an error, so the log continues when the disk has room.
+        // The standard streams stay open after an error, so the log continues when the disk has space again.
         if (!this.#hasLostLines)
           this.warning(`cannot write to stdout: ${error.message}; lines are lost until it works again`);
         this.#hasLostLines = true;
@@ -84,7 +84,7 @@ export class Output {
     this.text(`${text}\n`);
   }
 
-  /** Like {@link line}, for a line with colors. The caller has made the text of others in it printable. */
+  /** Like {@link line}, but keeps escape codes. The caller must have made any text from other peers printable. */
   coloredLine(text: string): void {
     if (!this.json) this.#write(`${text}\n`);
   }
@@ -147,7 +147,9 @@ export class Output {
     this.#drained = undefined;
   }
 
-  /** Lets {@link waitForDrain} return at once from now on. A command that ends must not depend on its reader for that. */
+  /**
+   * Makes {@link waitForDrain} return at once from now on, so that a slow reader can't keep the command from ending.
+   */
   endWaits(): void {
     this.#waits.abort();
   }
@@ -214,7 +216,7 @@ export function writeWhole(file: number, text: string): void {
   while (bytes.length > 0) bytes = bytes.subarray(writeSync(file, bytes));
 }
 
-/** Work within this time is not reported. */
+/** Work that ends within this time prints no progress. */
 const shortMs = 1_000;
 
 /** Returns the promise's result. Prints `text` on stderr if that takes longer than a second. */

@@ -56,7 +56,9 @@ export class Screen {
     process.stdout.write("\u001b[?25h");
   }
 
-  /** After a resize, the terminal has wrapped the old lines again. So the whole screen is cleared. */
+  /**
+   * Clears the whole screen after a resize. The terminal has rewrapped the old lines, so they can't be erased by count.
+   */
   #startOver(): void {
     this.#draw.clear();
     process.stdout.write("\u001b[2J\u001b[H");

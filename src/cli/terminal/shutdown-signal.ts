@@ -9,7 +9,7 @@ import { Output, type OutputOptions, type OutputRole } from "./output.js";
 
 const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-/** One Ctrl-C may arrive twice: from the terminal, and again from npm, which forwards it. In milliseconds. */
+/** Requests within this time count as one, because a Ctrl-C may arrive from the terminal, and again from npm. */
 const sameRequestMs = 300;
 
 /** Collects requests to end the command: signals, keys, and a closed stdout. */
@@ -41,7 +41,7 @@ export class ShutdownSignal {
     }
   }
 
-  /** Asks the command to end. Further calls have no effect. */
+  /** Like {@link request}, but never forces an exit. */
   requestOnce(): void {
     if (!this.isRequested) this.request();
   }

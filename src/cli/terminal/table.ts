@@ -1,4 +1,4 @@
-/** Aligns rows of numbers to the right. The last cell is a name and is not padded, so a long one needs no cut. */
+/** Right-aligns the columns of a table. The last column holds names and is not padded, so a long name needs no cut. */
 export function tableLines(rows: readonly (readonly string[])[]): string[] {
   const widths = (rows[0] ?? [])
     .slice(0, -1)

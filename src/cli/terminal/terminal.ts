@@ -5,19 +5,19 @@ import stringWidth from "string-width";
 import type { LivenessAnswer } from "../../http/schemas.js";
 
 const graphemes = new Intl.Segmenter("en", { granularity: "grapheme" });
-/** These would move the cursor, break the line, or change its direction. Persian and emoji need the two exceptions. */
+/** Characters that move the cursor, break a line or change its direction. Persian and emoji need the two exceptions. */
 const controls = /(?![\u200c\u200d])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
 
-/** The size of a terminal. */
+/** The size of a terminal, in character cells. */
 export interface Size {
   readonly columns: number;
   readonly rows: number;
 }
 
-/** Functions that color a text. Without colors, they return it as it is. */
+/** Functions that color a string. Without colors, they return it unchanged. */
 export type Colors = ReturnType<typeof createColors>;
 
-/** Cuts a text to at most `columns`, with an ellipsis. Replaces control characters. */
+/** Cuts a string to at most `columns`, with an ellipsis. Replaces control characters. */
 export function cut(text: string, columns: number): string {
   const clean = text.replace(controls, "\ufffd");
   if (stringWidth(clean) <= columns) return clean;
@@ -32,7 +32,7 @@ export function cut(text: string, columns: number): string {
   return `${result}…`;
 }
 
-/** Cuts or pads a text to exactly `columns`. */
+/** Cuts or pads a string to exactly `columns`. */
 export function column(text: string, columns: number, align: "left" | "right" = "left"): string {
   const fitting = cut(text, columns);
   const space = " ".repeat(Math.max(0, columns - stringWidth(fitting)));
@@ -58,7 +58,7 @@ export function line(pieces: readonly Piece[], columns: number): string {
   return result;
 }
 
-/** A duration such as `5s`, `1m05s` or `2h07m`. `secondsUnit` ends one below a minute. */
+/** A duration such as `5s`, `1m05s` or `2h07m`. `secondsUnit` is the suffix for durations below a minute. */
 export function durationText(ms: number, secondsUnit = "s"): string {
   const seconds = Math.max(0, Math.floor(ms / 1_000));
   if (seconds < 60) return `${seconds}${secondsUnit}`;

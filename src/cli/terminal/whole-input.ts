@@ -1,4 +1,4 @@
-/** Standard input as one payload. */
+/** Reads standard input as one payload, for commands that are given `-` as their text. */
 import { peerDefaults } from "../../core/config.js";
 import { usageFailure } from "../failure.js";
 

@@ -7,7 +7,11 @@ import { directoryContacts } from "../../options/directory-contacts.js";
 import type { Findings } from "./findings.js";
 import type { DoctorOptions } from "./service.js";
 
-/** @returns the options, with the directory's processes as peers. Undefined if there is no network to examine */
+/**
+ * Checks the data directory, if the service has one.
+ *
+ * @returns the options, with the directory's processes added as peers. Undefined if there is no network to examine
+ */
 export async function checkDirectory(options: DoctorOptions, findings: Findings): Promise<DoctorOptions | undefined> {
   const path = options.dataDir ?? environment.dataDir;
   if (path === undefined) return options;

@@ -11,7 +11,7 @@ export interface Assignment {
   readonly line: number;
   /** The value that this version of Node.js gives the service. */
   readonly actual: string | undefined;
-  /** Why that is not the value on this line. Undefined if it is. */
+  /** Why `actual` differs from the value that is written on this line. Undefined if they are equal. */
   readonly mistake: Mistake | undefined;
 }
 
@@ -45,7 +45,10 @@ function mistakeInFile(bytes: Buffer, name: string, variables: NodeJS.Dict<strin
   return ["lines end with a carriage return (CR) alone", "save the file with LF or CRLF line endings"];
 }
 
-/** Node.js 20 prepends such lines to the next name. Node.js 24 takes the line after `NAME= ` as the value. */
+/**
+ * Looks for the line that made Node.js misread this one. Node.js 20 prepends a preceding line without `=` to the next
+ * name, and Node.js 24 takes the line after `NAME= ` as the value.
+ */
 function mistakeNear(line: number, lines: readonly string[]): Mistake {
   for (let number = line - 1; number >= 1; number--) {
     const text = lines[number - 1]!;

@@ -54,12 +54,12 @@ export type Cause =
   | "nearly-full"
   | "paused";
 
-/** Something that is wrong, and what to do. */
+/** A problem or warning: `text` says what is wrong, and `remedy` what the operator should do. */
 export interface Fault {
   readonly cause: Cause;
   readonly text: string;
   readonly remedy: string;
-  /** The seed or peer that it is about. */
+  /** The seed or peer that the fault concerns. */
   readonly address?: string;
 }
 
@@ -92,7 +92,7 @@ export class Findings {
     this.#print("skipped", check, { text });
   }
 
-  /** The service works, but not as well as it could. */
+  /** Unlike a problem, a warning leaves the exit code at 0. */
   warning(check: Check, fault: Fault): void {
     this.#print("warning", check, fault);
   }

@@ -6,13 +6,13 @@ import { isLocalAddress } from "./members.js";
 import { type Answer, reach } from "./reach.js";
 import type { Service } from "./service.js";
 
-/** Limit of ids that are checked, and of addresses for each. */
+/** Maximum number of ids to check, and of addresses to dial for each. */
 const dialedMax = 8;
 const remedy = "give each process its own identity file: delete the copy, and restart that process";
 
 /**
- * Dials the ids that were seen at several addresses, and the id of the service's identity file. A sighting alone proves
- * nothing: the peer may have restarted elsewhere.
+ * Dials the ids that were seen at several addresses, and the id in the service's identity file. Two addresses alone
+ * don't prove a duplicate, because the peer may have restarted elsewhere.
  */
 export async function checkIdentities(
   sightings: readonly Contact[],
@@ -31,7 +31,7 @@ export async function checkIdentities(
       findings.problem("identity", { ...fault, text: `the processes at ${where} have the same identity (id ${id})` });
     } else if (id === service.id && !mayBeService(first, service)) {
       const text = `the service's identity (id ${id}) is in use at ${first.address}`;
-      // Behind a NAT or a proxy, the service has an address that does not look like its own.
+      // Only a warning: behind a NAT or a proxy, the service itself has an address that does not look local.
       findings.warning("identity", { ...fault, text, remedy: `unless that is the service itself, ${remedy}` });
     }
   }

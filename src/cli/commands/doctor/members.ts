@@ -10,12 +10,12 @@ import type { Fault, Findings } from "./findings.js";
 import { type Answer, isAbsent, reach } from "./reach.js";
 import type { Service } from "./service.js";
 
-/** A peer that has answered, and the living peers that it knows, itself among them. */
+/** A peer or seed that has answered, with the living peers in its directory. A peer lists itself too. */
 export interface View extends Answer {
   readonly living: readonly Member[];
 }
 
-/** A living peer in a directory. */
+/** A directory entry of a native peer that is alive or suspect. */
 export type Member = DirectoryEntry & { readonly id: PeerId };
 
 /** Maximum number of peers to dial. More would load the network without revealing other causes. */
@@ -23,18 +23,18 @@ const dialedMax = 32;
 /** Maximum number of peers whose directory is read. */
 const viewsMax = 8;
 
-/** Whether a seed has answered. */
+/** Whether the answer came from a seed, and not from a peer. */
 export function isSeed({ hello }: Answer): boolean {
   return (hello.capabilities & seedCapability) !== 0;
 }
 
-/** Whether an address is one of this machine. */
+/** Whether an address has a loopback IP, or the IP of one of this machine's interfaces. */
 export function isLocalAddress(address: Address): boolean {
   const { ip } = splitAddress(address);
   return isLoopback(ip) || isLocalIp(ip);
 }
 
-/** Reads the directory of a peer or seed. Undefined on a timeout. */
+/** Reads the directory of a peer or seed. Undefined if the query fails or times out. */
 export async function viewOf(answer: Answer, service: Service): Promise<View | undefined> {
   const { network, security, timeoutMs } = service;
   const directory = await queryDirectory({ address: answer.address, network, security, timeoutMs }).catch(() => {});
@@ -45,9 +45,10 @@ export async function viewOf(answer: Answer, service: Service): Promise<View | u
 }
 
 /**
- * Dials the peers that the contacts know. Returns the views of some peers.
+ * Dials the peers that the contacts know, and reports those that can't be reached, and a split network.
  *
- * @param ownIds - the running processes of the service, which have checks of their own
+ * @param ownIds - the running processes of the service, which are checked elsewhere
+ * @returns the directories of the contacts that are peers, and of up to {@link viewsMax} other peers
  */
 export async function checkMembers(
   contacts: readonly Answer[],
@@ -70,7 +71,7 @@ export async function checkMembers(
   unasked.sort((a, b) => Number(isLocalAddress(a.address)) - Number(isLocalAddress(b.address)));
   const views = [...asked, ...(await viewsOf(unasked.slice(0, viewsMax), service))];
   const others = membersOf([...given, ...views]).filter(isOther);
-  // Peers that can't be dialed are members too, but the service needs one that it can dial.
+  // A peer that can't be dialed is only a warning, as long as the service can join through another one.
   const hasEntry = views.length > 0;
   const faults = others.flatMap((member) => {
     const result = isUndialable(member) ? undialableFault(member) : dialed.get(member.id);
@@ -158,8 +159,8 @@ function checkForSplit(views: readonly View[], findings: Findings): void {
     };
     groups = [...groups.filter((group) => !met.includes(group)), joined];
   }
-  // With `directory: "neighbors"`, disjoint views don't prove a split. Only full directories give two peers equal
-  // views.
+  // With `directory: "neighbors"`, disjoint views don't prove a split. So one group must show that its directories are
+  // full, by having two peers that each know all of its members.
   const isWhole = ({ ids, views: own }: (typeof groups)[number]) =>
     own.filter(({ living }) => living.length === ids.size).length >= Math.min(2, ids.size);
   if (groups.length < 2 || !groups.some(isWhole)) return;

@@ -6,12 +6,12 @@ import { type Probed, probeAddress, resolveName } from "../../../net/diagnostics
 import type { Fault } from "./findings.js";
 import type { Service } from "./service.js";
 
-/** A peer or seed of the service's network has answered. */
+/** The handshake of a peer or seed that belongs to the service's network. */
 export interface Answer {
-  /** With an IP in place of a name. */
+  /** The address that was dialed, with an IP in place of a name. */
   readonly address: Address;
   readonly hello: Hello;
-  /** This machine's IP on the route to it. */
+  /** This machine's IP on the route to that address. */
   readonly localIp: string;
 }
 
@@ -24,7 +24,7 @@ export interface DialResults {
 /** Maximum number of IPs to dial for one name. A large service's name resolves to hundreds. */
 const ipsMax = 8;
 
-/** Resolves the name of an address, and says hello at its IPs. */
+/** Resolves the name in an address, and tries a handshake at each of its IPs. */
 export async function reach(address: Address, service: Service): Promise<DialResults> {
   const { ip: name, port } = splitAddress(address);
   const ips = await resolveName(name, service.timeoutMs);
@@ -33,7 +33,8 @@ export async function reach(address: Address, service: Service): Promise<DialRes
   const results = await Promise.all(
     targets.map(async (target) => ({ target, probed: await probeAddress(target, service) })),
   );
-  // Many names have an IPv6 address at which nothing listens. Peers try the other one too.
+  // Many names have an IPv6 address at which nothing listens. Peers try both families, so a family in which every dial
+  // fails is not reported if the other one connects.
   const isUsed = (family: boolean) =>
     results.some(({ target, probed }) => isV4(target) === family && probed.type !== "dial-failed");
   const answers: Answer[] = [];
@@ -51,7 +52,7 @@ export async function reach(address: Address, service: Service): Promise<DialRes
   return { answers, faults };
 }
 
-/** Whether nothing at all is at the address. */
+/** Whether the dial itself failed, as opposed to a handshake with the wrong program. */
 export function isAbsent({ cause }: Fault): boolean {
   return cause === "port-closed" || cause === "port-silent" || cause === "no-route";
 }
@@ -60,7 +61,7 @@ function isV4(address: Address): boolean {
   return isIPv4(splitAddress(address).ip);
 }
 
-/** Why a name has no IP. `code` is that of the resolver. */
+/** The fault for a name that does not resolve. `code` is the resolver's error code. */
 export function lookupFault(name: string, code: string): Fault {
   const isUnknown = code === "ENOTFOUND" || code === "ENODATA";
   return {

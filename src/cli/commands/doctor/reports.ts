@@ -9,20 +9,20 @@ import { type PeerReport, type ReportRequest, reportTopic } from "../../../obser
 import { version } from "../../../observe/version.js";
 import type { Findings } from "./findings.js";
 
-/** What one peer has answered. */
+/** The parts of one peer's report that are compared with this machine. */
 interface Sample {
   readonly address: string;
   readonly version: string;
   /** A lower bound for its clock skew, after subtracting the round trip. Negative if its clock is behind. */
   readonly aheadMs: number;
-  /** Where it has found another process with its id. */
+  /** Another process with this peer's id, if the peer has found one. */
   readonly duplicate: Contact | undefined;
 }
 
 const askedMax = 32;
-/** Clock skew from which it is reported. Machines with NTP differ by far less. */
+/** Clock skew above this is a warning. Machines with NTP differ by far less. */
 const noticedMs = 1_000;
-/** Clock skew from which users notice that an older write wins, or that a message expires early. */
+/** Clock skew above this is a problem: users notice that an older write wins, or that a message expires early. */
 const harmfulMs = 5_000;
 const namedMax = 3;
 
@@ -58,7 +58,7 @@ async function sampleOf(peer: Peer, { id, address }: PeerState, timeoutMs: numbe
     const duplicate = other && { id: id!, address: other };
     return { address, version: theirs, duplicate, aheadMs: at < askedAt ? at - askedAt : Math.max(0, at - Date.now()) };
   } catch {
-    // The peer has not answered, or has left meanwhile. The other checks say so.
+    // The peer did not answer, or has left meanwhile. Other checks report unreachable peers.
     return undefined;
   }
 }

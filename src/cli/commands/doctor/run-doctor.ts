@@ -1,8 +1,8 @@
 /**
- * `hearsay doctor`: says what keeps a service from its network, and what to do.
+ * `hearsay doctor`: says why a service can't join its network, and what to do.
  *
- * It disturbs nobody. Most checks only say hello. For the rest it joins as an observer, with an identity and a port of
- * its own. It joins through a single peer, because a peer with links into two networks would merge them.
+ * It must not disturb the network, so most checks only make a handshake. For the rest it joins as an observer, with its
+ * own identity and port. It joins through a single peer, because a peer with links into two networks would merge them.
  */
 
 import { HearsayError } from "../../../api/errors.js";
@@ -60,7 +60,7 @@ async function examine(flags: DoctorOptions, findings: Findings, holder: Observe
   await checkIdentities(sightings, service, findings);
 }
 
-/** @param sightings - gets each address at which an id is seen, the service's own ports first */
+/** @param sightings - collects each address at which an id is seen, beginning with the service's own ports */
 async function examineNetwork(
   service: Service,
   options: DoctorOptions,
@@ -92,7 +92,7 @@ async function examineNetwork(
   const traits = { observer: true, history: "none", joinTimeoutMs: timeoutMs } as const;
   const started = await startPeer({ peers: [entry.address], network, ...place, ...traits, ...secretOf(options) });
   holder.started = started;
-  // Two processes with one id replace each other in the directory, again and again.
+  // Two processes with one id keep replacing each other in the directory, so each `join` may show the other address.
   started.peer.on("join", ({ peer: { id, address } }) => id !== undefined && sightings.push({ id, address }));
   try {
     await started.join();
@@ -102,12 +102,13 @@ async function examineNetwork(
   }
   if (mayWork && far !== undefined) await checkInbound(running, far, started.peer.address, service, findings);
   sightings.push(...(await checkReports(started.peer, timeoutMs, findings)));
-  // Such a replacement fails the report request before its `join` event is delivered, so read the directory too.
+  // If one of those replaces the other, the report request fails before the `join` event arrives. So the directory is
+  // read too.
   for (const { id, address } of started.peer.peers()) if (id !== undefined) sightings.push({ id, address });
   await checkQueues(started.peer, timeoutMs, findings);
 }
 
-/** Says hello to all given seeds and peers. Returns the answers. */
+/** Tries a handshake with each configured seed and peer, and reports the results. Returns the successful ones. */
 async function checkContacts(service: Service, findings: Findings): Promise<Answer[]> {
   const addresses = [...new Set([...service.seeds, ...service.peers])];
   const results = await Promise.all(addresses.map((address) => reach(address, service)));
@@ -122,7 +123,7 @@ async function checkContacts(service: Service, findings: Findings): Promise<Answ
     for (const fault of faults) {
       if (fault.cause === "port-closed" && isOwn(address, service))
         findings.skipped("reach", `${address} is the service itself`);
-      // A name may still lead to processes that are starting or have ended.
+      // Only a warning if another IP of the name answers: DNS also lists processes that are starting or have ended.
       else if (first !== undefined && isAbsent(fault)) findings.warning("reach", fault);
       else findings.problem("reach", fault);
     }

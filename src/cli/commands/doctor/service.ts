@@ -46,10 +46,13 @@ export interface Service extends Settings {
   readonly timeoutMs: number;
 }
 
-/** The alert `HearsayCertificateExpiring` of deploy/ has the same limit. */
+/**
+ * A certificate that expires within this time gets a warning, as from the alert `HearsayCertificateExpiring` in
+ * deploy/.
+ */
 const expiringMs = 86_400_000;
 
-/** The service, or undefined if it can't start with its settings. */
+/** Checks the settings, credentials and identity file. Returns undefined if the service can't start with them. */
 export async function examineSettings(options: DoctorOptions, findings: Findings): Promise<Service | undefined> {
   const settings = await readSettings(options, findings);
   const secured = await checkSecurity(options, settings, findings);

@@ -1,4 +1,6 @@
-/** The variables of the service that `hearsay doctor` examines: its env file, and names that nothing reads. */
+/**
+ * Checks the service's environment variables for `hearsay doctor`: its env file, and names that Hearsay does not read.
+ */
 import { decodeText, readFileBytes } from "../../../net/platform/text-file.js";
 import { usageFailure } from "../../failure.js";
 import { type Assignment, parseEnvFile } from "./env-file.js";
@@ -54,7 +56,9 @@ export async function useEnvFile(path: string, findings: Findings): Promise<bool
   return !assignments.some(({ name, actual, mistake }) => names.includes(name) && mistake && actual?.includes("="));
 }
 
-/** Reports misspelt variables of this process. Other names pass: Kubernetes and other tools set some with our prefix. */
+/**
+ * Reports misspelled variables of this process. Other unknown names pass, because Kubernetes sets some with our prefix.
+ */
 export function checkVariables(findings: Findings): void {
   for (const [name, value] of Object.entries(process.env)) {
     const isOfKubernetes = /^(?:tcp|udp):\/\//.test(value!) || /_SERVICE_(?:HOST|PORT)|_PORT_\d+_/.test(name);

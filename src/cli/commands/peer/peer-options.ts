@@ -19,6 +19,6 @@ export interface PeerCommandOptions extends OutputOptions, ContactOptions, HttpO
   readonly logDir?: string;
   /** Classic only: time between two probes of a neighbor. */
   readonly liveness?: number;
-  /** Native only. */
+  /** Native only: the topics whose messages are printed. */
   readonly subscribe?: readonly string[];
 }

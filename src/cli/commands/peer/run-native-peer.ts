@@ -103,7 +103,10 @@ async function publishMessages(
   await Promise.all([demo(), ...(chat ? [chatting()] : [])]);
 }
 
-/** Publishes a message. A line of chat needs another peer. Test messages do not: later peers get them, too. */
+/**
+ * Publishes a message, or warns that it can't. Chat needs another peer now, but test messages are replayed to later
+ * ones.
+ */
 async function publishText(peer: Peer, topic: string, text: string, output: Output): Promise<void> {
   try {
     const { id, neighbors } = await peer.publish(topic, text, { allowAlone: topic === demoTopic });

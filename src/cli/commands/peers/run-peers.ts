@@ -106,7 +106,7 @@ async function watch(
   output: Output,
   signal: AbortSignal,
 ): Promise<void> {
-  // A terminal without a size has no room for a table.
+  // A terminal that reports no size can't show a live table, so it gets the changes.
   const screen =
     !output.json && process.stdout.isTTY && process.stdout.rows > 0 ? createLogUpdate(process.stdout) : undefined;
   const known = new Map<string, string>();
@@ -183,7 +183,7 @@ function entryFields(entry: DirectoryEntry, { asked }: DirectoryAnswer, at: numb
   };
 }
 
-/** Order of the table. */
+/** The order in which the table lists the statuses. */
 const order: readonly PeerStatus[] = ["alive", "suspect", "dead", "left"];
 /** Width of the longest status, "forgotten". */
 const changeColumns = 9;

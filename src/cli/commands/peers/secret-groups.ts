@@ -8,13 +8,13 @@ export interface SecretGroup {
   readonly secrets: readonly string[];
   /** Number of peers with these secrets. */
   readonly peers: number;
-  /** Number of all running native peers. */
+  /** Number of running native peers in all groups together. */
   readonly of: number;
-  /** The first of these peers. Empty for the largest group. */
+  /** The addresses of the first few peers in this group. Empty for the largest group. */
   readonly addresses: readonly Address[];
 }
 
-/** Most groups that are printed. A network that changes its secret has two or three. */
+/** Maximum number of groups to print. A network that is changing its secret has two or three. */
 const listsMax = 8;
 const addressesMax = 5;
 

@@ -6,7 +6,7 @@ import type { Output } from "../../terminal/output.js";
 import type { ShutdownSignal } from "../../terminal/shutdown-signal.js";
 import { StandardInput, tooLongText } from "../../terminal/standard-input.js";
 
-/** Lines published at the same time. Further lines wait in the pipe. */
+/** Maximum number of lines that wait for their acknowledgement. Further lines wait in the pipe. */
 const openMax = 256;
 
 /**
@@ -25,7 +25,7 @@ export async function publishLines(
   const failures: { readonly number: number; readonly failure: Failure }[] = [];
   const fail = (number: number, error: unknown): void => {
     failures.push({ number, failure: failureOf(error) });
-    // The input may stay open for ever, as that of `tail -f` does.
+    // Stops reading, because input such as that of `tail -f` never ends.
     input.close();
   };
   const open: Promise<void>[] = [];

@@ -20,7 +20,7 @@ export interface AddCommandOptions extends ObserverOptions {
   readonly attemptTimeout?: number;
 }
 
-/** Jobs that are changed at a time. */
+/** Maximum number of jobs whose changes are in flight together. */
 const batchSize = 1_000;
 
 const wordsOf = {
@@ -105,7 +105,7 @@ export async function runJobs(
   }
   return withObserverQueue(name, options, async (queue, output) => {
     const unique = new Set(given);
-    // Listed first: a retried job that fails again would otherwise come up again, without end.
+    // All ids are listed before the first change. Otherwise a retried job that fails again could be listed without end.
     if (allFailed) for await (const { id } of queue.failed({ waitMs })) unique.add(id);
     if (allDoubtful) for await (const { id } of queue.failed({ waitMs, doubtful: true })) unique.add(id);
     const ids = [...unique];

@@ -1,4 +1,7 @@
-/** The lines for a queue's entries in an export. A leader trusts its entries, so each kind is checked completely. */
+/**
+ * Writes and reads the lines of an export that are not jobs, such as settings and schedules. A leader uses these
+ * entries without checking them, so each kind is validated completely here.
+ */
 import { isDeepStrictEqual } from "node:util";
 import type { EntryKind } from "../../../queue/model/entries.js";
 import { splitName } from "../../../queue/model/export-items.js";
@@ -36,21 +39,21 @@ const checks: Readonly<Record<EntryKind, (name: string, value: unknown) => void>
   },
 };
 
-/** The line of one entry. */
+/** Writes an entry as one line, with its stored name split into a kind and a name. */
 export function entryLine(entry: EntryRecord): string {
   const [kind, name] = splitName(entry);
   const value = portable(kind, JSON.parse(entry.value));
   return lineOf({ entry: kind, name, expiresAt: entry.expiresAt || undefined, value });
 }
 
-/** Release 0.6 refuses to import a schedule's history. A schedule works without it. */
+/** Drops a schedule's history, which release 0.6 refuses to import. The schedule works without it. */
 function portable(kind: EntryKind, value: unknown): unknown {
   if (kind !== "schedule" || !isObject(value)) return value;
   const { history: _history, ...schedule } = value;
   return schedule;
 }
 
-/** Reads an entry. @param maxBytes - the limit for its size */
+/** Validates the line of an entry, and returns its record. @param maxBytes - the limit for the record's size */
 export function entryOf(fields: Fields, maxBytes: number): EntryRecord {
   const kind = choiceOf(fields, "entry", Object.keys(checks) as EntryKind[]);
   const expires = kind === "dedupe" || kind === "rate";
@@ -75,7 +78,7 @@ export function entryOf(fields: Fields, maxBytes: number): EntryRecord {
   return entry;
 }
 
-/** Unlike `configure`, BullMQ can set a limit of 0. */
+/** The two limits have their own checks, because BullMQ can set them to 0, which `configure` refuses. */
 function checkSetting(name: string, value: unknown): void {
   if (name === "concurrency") integerOf({ concurrency: value }, name);
   else if (name === "rateLimit") {

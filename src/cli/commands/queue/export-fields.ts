@@ -4,18 +4,18 @@ import { type JobKey, keyOf } from "../../../queue/model/records.js";
 /** A parsed line, or an object in it. */
 export type Fields = Readonly<Record<string, unknown>>;
 
-/** The year 2286. It is beyond the longest delay, and rejects times in microseconds. */
+/** The latest valid time, in the year 2286. It is beyond the longest delay, and rejects times given in microseconds. */
 export const timeMax = 9_999_999_999_999;
 /** Limit for the counters of a job. */
 export const countMax: number = 2 ** 31;
 
-/** Pure ASCII survives any shell or editor that changes the encoding, and cannot control a terminal. */
+/** Writes a line of JSON in pure ASCII, which survives a change of encoding, and cannot control a terminal. */
 export function lineOf(fields: object): string {
   const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
   return `${JSON.stringify(fields).replace(/[\x7f-\uffff]/g, escaped)}\n`;
 }
 
-/** Parses a line. */
+/** Parses a line, and throws unless it is a JSON object. */
 export function fieldsOf(line: string): Fields {
   const value = parsed(line);
   if (value === undefined)
@@ -33,12 +33,12 @@ export function parsed(text: string): unknown {
   }
 }
 
-/** Whether a value is a JSON object. */
+/** Whether a value is an object, and neither null nor an array. */
 export function isObject(value: unknown): value is Fields {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** An object that has no other fields than these. */
+/** Returns the value if it is an object with no fields but `names`. Otherwise throws an error that calls it `what`. */
 export function checkedObject(what: string, value: unknown, names: readonly string[]): Fields {
   if (!isObject(value)) throw new Error(`${what} must be an object`);
   const unknown = Object.keys(value).find((name) => !names.includes(name));
@@ -46,7 +46,7 @@ export function checkedObject(what: string, value: unknown, names: readonly stri
   return value;
 }
 
-/** Reads a string. */
+/** Returns a field, and throws unless it is a string of at most `maxBytes` bytes of UTF-8. */
 export function stringOf(fields: Fields, name: string, maxBytes?: number): string {
   const value = fields[name];
   if (typeof value !== "string") throw new Error(`${name} must be a string`);
@@ -55,21 +55,21 @@ export function stringOf(fields: Fields, name: string, maxBytes?: number): strin
   return value;
 }
 
-/** Reads an integer. */
+/** Returns a field, and throws unless it is an integer from `least` to `most`. */
 export function integerOf(fields: Fields, name: string, most: number = Number.MAX_SAFE_INTEGER, least = 0): number {
   const value = fields[name];
   if (typeof value === "number" && Number.isInteger(value) && value >= least && value <= most) return value;
   throw new Error(`${name} must be an integer from ${least} to ${most}`);
 }
 
-/** Reads one of a few values. */
+/** Returns a field, and throws unless it is one of `values`. */
 export function choiceOf<Value>(fields: Fields, name: string, values: readonly Value[]): Value {
   const value = values.find((one) => one === fields[name]);
   if (value === undefined) throw new Error(`${name} must be one of ${values.join(", ")}`);
   return value;
 }
 
-/** Reads the ID of a job. */
+/** Splits a job's ID into its producer and sequence number, and throws if the field is not such an ID. */
 export function jobKeyOf(fields: Fields, name: string): JobKey {
   const key = keyOf(stringOf(fields, name));
   if (key.seq === 0) throw new Error(`${name} must be the ID of a job`);
@@ -86,7 +86,7 @@ export function payloadOf(fields: Fields): Buffer {
   }
   const base64 = stringOf(fields, "base64");
   const bytes = Buffer.from(base64, "base64");
-  // The decoder skips what it does not understand.
+  // `Buffer.from` skips invalid characters, so only a round trip reveals them.
   if (bytes.toString("base64") !== base64) throw new Error("base64 is not valid Base64");
   return bytes;
 }

@@ -1,5 +1,5 @@
 /**
- * The lines of an export: a header, the entries and jobs, and a trailer with their numbers. This is a stored format,
+ * The lines of an export: a header, the entries and jobs, and a trailer that counts them. This is a stored format,
  * described in `docs/cli/queue.md`. Every later release must read the files `test/cli/queue-export-*.jsonl`.
  */
 import { type Item, isJob } from "../../../queue/model/export-items.js";
@@ -11,7 +11,7 @@ const format = "hearsay-queue";
 /** A new field needs a new version, because a reader must not drop what it does not know. */
 const version = 2;
 
-/** The first line. */
+/** What the first line says about the exported queue. */
 export interface Header {
   readonly queue: string;
   /** Milliseconds since 1970. */
@@ -26,12 +26,12 @@ export interface LineCounts {
   entries: number;
 }
 
-/** The first line of an export. */
+/** Writes the first line, which also names the format and its version. */
 export function headerLine(header: Header): string {
   return lineOf({ format, version, ...header });
 }
 
-/** The last line. Without it, an export is incomplete. */
+/** Writes the last line. A reader takes an export without it for incomplete. */
 export function trailerLine(counts: LineCounts): string {
   return lineOf({ end: true, ...counts });
 }
@@ -41,7 +41,7 @@ export function itemLines(item: Item): string {
   return isJob(item) ? jobLines(item) : entryLine(item);
 }
 
-/** Reads the first line. */
+/** Reads the first line. Throws if it is not a header, or is from a newer version of the format. */
 export function headerOf(fields: Fields): Header {
   if (fields.format !== format) throw new Error("it is not the header that hearsay queue export writes first");
   if (integerOf(fields, "version", countMax, 1) > version)
@@ -52,7 +52,7 @@ export function headerOf(fields: Fields): Header {
   return { queue: stringOf(fields, "queue"), exportedAt, isPaused: fields.isPaused === true };
 }
 
-/** The counts, if this is the last line. Version 1 has only jobs. */
+/** Reads the counts of a trailer. Undefined for any other line. Version 1 counts only jobs. */
 export function trailerOf(fields: Fields): LineCounts | undefined {
   if (fields.end !== true) return undefined;
   const count = (name: keyof LineCounts): number => integerOf({ attributes: 0, entries: 0, ...fields }, name);

@@ -54,7 +54,7 @@ const extensionFields: readonly (keyof StateExtension)[] = [
   "leaseMs",
   "isStalled",
 ];
-/** The settings that are not options of `add`. As a record, it fails to compile when a new one is missing. */
+/** The settings that are not options of `add`. They are listed as a record, so that a missing one fails to compile. */
 const extendedSettings = Object.keys({
   dedupe: true,
   isFirst: true,
@@ -77,7 +77,7 @@ const holdsJson: Readonly<Record<string, boolean>> = {
   [logFloor]: false,
 } satisfies Record<Exclude<AttributeName, "payload"> | typeof logFloor, boolean>;
 
-/** A message has this much space for these strings beside the largest job. */
+/** With these limits, the strings still fit into one message together with the largest job. */
 const errorMaxBytes = 4_096;
 const claimerMaxBytes = 3_072;
 const attributeNameMaxBytes = 128;
@@ -110,7 +110,7 @@ export function jobLines({ record, state, attributes = [] }: WholeJob): string {
   );
 }
 
-/** Reads a job, without its attributes. @param maxBytes - the limit for its size */
+/** Validates a job's line, and returns the job without its attributes. @param maxBytes - the limit for its size */
 export function wholeJobOf(fields: Fields, maxBytes: number): WholeJob {
   checkedObject("a job", fields, jobFields);
   const key = jobKeyOf(fields, "id");
@@ -143,7 +143,7 @@ export function contentOf(fields: Fields, maxBytes: number): JobRecord {
   return jobOf("", payloadOf(fields), { ...settings, key, priority, dedupeKey } as AddOptions, maxBytes, more);
 }
 
-/** BullMQ passes on whatever the application gave it, so only values that something computes with are checked. */
+/** BullMQ stores whatever the application gave it, so this checks only the values that the queue computes with. */
 function checkExtendedSettings(settings: Fields): void {
   const { schedule, createdAt, adapter = {}, dedupe = {} } = settings;
   if (schedule !== undefined && schedule !== null) stringOf(settings, "schedule");
@@ -171,7 +171,7 @@ function extensionOf(fields: Fields, priority: number): StateExtension {
   };
 }
 
-/** Reads an attribute. @param maxBytes - the limit for its size */
+/** Validates the line of an attribute, such as a job's progress or log. @param maxBytes - the limit for its size */
 export function attributeOf(fields: Fields, maxBytes: number): AttributeRecord {
   checkedObject("an attribute", fields, ["job", "attribute", "version", "value"]);
   const name = stringOf(fields, "attribute", attributeNameMaxBytes);

@@ -14,18 +14,18 @@ const escapedBytes = 6;
 const otherFieldsMaxBytes = 65_536;
 const nouns = { jobs: "job", attributes: "attribute", entries: "entry line" } as const;
 
-/** What an export is checked against. */
+/** The limits that an export must meet, and its name in errors. */
 export interface ReaderRules {
   /** Names the input in errors. */
   readonly source: string;
   readonly jobMaxBytes: number;
-  /** Whether the trailer may be missing, or count other jobs. */
+  /** Whether the trailer may be missing, or have counts that don't match the lines. */
   readonly allowIncomplete: boolean;
 }
 
-/** One pass over an export. */
+/** Validates an export line by line, and yields its jobs and entries. An instance can read only once. */
 export class ExportReader {
-  /** Known from the first job on. Read-only outside. */
+  /** Set before the first item is yielded. Read-only outside. */
   header: Header | undefined;
   /** The lines that were read so far. Read-only outside. */
   readonly counts: LineCounts = { jobs: 0, attributes: 0, entries: 0 };
@@ -108,7 +108,7 @@ export class ExportReader {
     const entry = entryOf(fields, this.#rules.jobMaxBytes);
     const producer = scheduleIn(entry)?.run.producer;
     if (producer !== undefined) {
-      // Their runs would get the same IDs.
+      // Two schedules with one producer would give their runs the same IDs.
       if (this.#scheduleProducers.has(producer)) throw new Error("another schedule has the same run.producer");
       this.#scheduleProducers.add(producer);
     }

@@ -14,13 +14,13 @@ export function previewOf(job: WithPayload): string {
   return text === undefined ? `(binary, ${counted(job.payload.length, "byte")})` : shortened(text, job.payload.length);
 }
 
-/** A time in milliseconds since 1970. */
+/** Formats milliseconds since 1970 as an ISO date. */
 export function timeText(at: number): string {
   // BullMQ lets a schedule name a time that no date can hold.
   return new Date(at).toJSON() ?? String(at);
 }
 
-/** A job for `--json`. */
+/** A job for `--json`, with its whole payload, result and stack. */
 export function jobFields(job: JobInfo): object {
   const { id, key, state, priority, attempts, addedAt, dueAt, finishedAt, error, progress, result, headers } = job;
   const { name, maxAttempts, startedAt, worker, stack } = job;

@@ -12,9 +12,11 @@ import { type ObserverOptions, withObserver } from "../../observer.js";
 import { type Output, withProgress } from "../../terminal/output.js";
 
 /**
- * Resolves with the exit code of the work. With `--json`, an error of the queue is also printed as a result.
+ * Joins, opens the queue, and resolves with the exit code of `work`. With `--json`, an error of the queue is also
+ * printed as a result.
  *
- * @param command - `add` and `import` create the queue in a data directory. The others print their own progress, as `import` does
+ * @param command - `add` and `import` create the queue in a data directory if it is missing. `export`, `import` and
+ * `purge` print their own progress
  */
 export function withObserverQueue(
   name: string,
@@ -54,7 +56,9 @@ export function missingFailure(output: Output, queue: string, kind: "job" | "sch
   return new Failure(message, exitFailed);
 }
 
-/** A backup is restored, or a first job is added, before the application has opened the queue. */
+/**
+ * Creates a queue that no replica stores yet, for a backup or a first job that comes before the application has run.
+ */
 async function createQueue(peer: Peer, name: string, waitMs: number, output: Output): Promise<void> {
   if ((await knownQueues(peer, waitMs)).some((known) => known.name === name && known.replicas > 0)) return;
   const queue = await openQueue(peer, name);

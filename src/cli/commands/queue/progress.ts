@@ -1,4 +1,4 @@
-/** Progress of a long transfer. */
+/** Reports the progress of a long export, import or purge. */
 import type { Output } from "../../terminal/output.js";
 
 const pauseMs = 1_000;

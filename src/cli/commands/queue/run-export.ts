@@ -1,4 +1,4 @@
-/** `hearsay queue export`. */
+/** `hearsay queue export`: writes a queue in the format of `export-format.ts`, one page at a time. */
 import { type FileHandle, open, rename, stat } from "node:fs/promises";
 import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/format.js";

@@ -1,4 +1,4 @@
-/** `hearsay queue import`. */
+/** `hearsay queue import`: adds the jobs and entries of an export. Repeating it adds only what is missing. */
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
@@ -17,7 +17,7 @@ import { ExportReader } from "./export-reader.js";
 import { withObserverQueue } from "./observer-queue.js";
 import { withProgressReports } from "./progress.js";
 
-/** The options of `hearsay queue import`. */
+/** The flags of `hearsay queue import`. `newIds` lets it restore jobs that the queue has already finished. */
 export interface ImportCommandOptions extends ObserverOptions {
   readonly newIds?: boolean;
   readonly allowIncomplete?: boolean;
@@ -79,7 +79,7 @@ function summarize(name: string, counts: ImportCounts, hasNewIds: boolean, outpu
   if (dropped > 0) output.warning(`skipped ${counted(dropped, "completed job")}, because the queue is full`);
 }
 
-/** Resolves with the number of jobs. */
+/** Validates a whole file without importing it. Resolves with its number of jobs. */
 async function check(reader: ExportReader, file: string, output: Output): Promise<number> {
   const readAll = async (): Promise<void> => {
     for await (const _ of reader.read(bytesOf(file)));
@@ -100,7 +100,10 @@ function unreadable(file: string, error: unknown): Failure {
   return usageFailure(`cannot read ${file}: ${(error as Error).message.split(",")[0]}`);
 }
 
-/** The ID depends only on the export, so that an import can still be repeated. It keeps the job's origin. */
+/**
+ * A job's producer for `--new-ids`. It depends only on the export, so that a repeated import still adds no job twice.
+ * Its first two parts stay, because they name the process that added the job.
+ */
 function newProducer(producer: string, { queue, exportedAt }: Header): string {
   const hash = createHash("sha256").update(`${exportedAt} ${producer} ${queue}`).digest("hex");
   return `${producer.split("-", 2).join("-").slice(0, 51)}-${hash.slice(0, 12)}`;

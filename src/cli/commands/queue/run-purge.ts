@@ -1,4 +1,4 @@
-/** `hearsay queue purge`. */
+/** `hearsay queue purge`: deletes jobs page by page, so that it can report how far it came before an error. */
 import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/format.js";
 import { purgeInPages } from "../../../observe/queue-pages.js";

@@ -18,7 +18,7 @@ import { printedLog } from "../../terminal/log-print.js";
 import { type OutputOptions, withProgress } from "../../terminal/output.js";
 import { takeTerminal } from "../../terminal/shutdown-signal.js";
 
-/** The options of `hearsay queue replica`. */
+/** The flags of `hearsay queue replica`. The limits apply to each of its queues. */
 export interface ReplicaCommandOptions extends OutputOptions, ContactOptions, HttpOptions, NativeOptions {
   readonly adoptFrom?: string;
   readonly copies?: number;
@@ -28,20 +28,23 @@ export interface ReplicaCommandOptions extends OutputOptions, ContactOptions, Ht
   readonly drainTimeout: number;
 }
 
-/** Resolves with the exit code. Rejects if the handover leaves jobs unsaved. */
+/**
+ * Runs the replica until it is stopped. Resolves with the exit code, and rejects if the handover leaves jobs unsaved.
+ */
 export async function runReplica(names: readonly string[], options: ReplicaCommandOptions): Promise<number> {
   const { adoptFrom, copies, maxJobs, maxBytes, advertise = environment.advertise } = options;
   for (const name of names) checkName(name);
   const { output, shutdown } = takeTerminal(options, "server");
   const place = await endpointSettings(options);
   const { dataDir, seeds, peers } = await readContacts(options);
-  // In release 0.6 the flag has named a directory for this replica alone, which brings no secret and no other defaults.
+  // In release 0.6, `--data-dir` named a plain folder for this replica's files, without a secret or other defaults. The
+  // flag keeps that meaning unless the folder already is a data directory.
   const isShared = dataDir !== undefined && (options.dataDir === undefined || isDataDirectory(dataDir));
   const ownDir = isShared ? undefined : dataDir;
   const contacts = { seeds, peers, ...(isShared && { dataDir }) };
   if (ownDir !== undefined) await createDirectory(ownDir);
   const listen = listenPlace(options);
-  // It runs no application code, so `peer.owner()` must never elect it.
+  // A replica runs no application code, so `peer.owner()` must never elect it.
   const traits = { observer: true, history: "none" } as const;
   const started = await startNative(contacts, { ...options, ...given({ ...listen, advertise }) }, traits);
   const { peer, watch } = started;

@@ -37,7 +37,7 @@ export async function runSeed(options: SeedCommandOptions): Promise<number> {
   const place = listenPlace(options);
   const port = place.port ?? (await askedPort(output, shutdown));
   if (port === undefined) return exitFine;
-  // Without a port, the seed starts like the original program: it asks for the port, and is open to everybody.
+  // Without a port or a secret, the seed starts like the original program: it asks for the port, and accepts anyone.
   const isOriginals = place.port === undefined && isConfined(secretOf(options));
   const log = printedLog(output, seedFields, "stdout");
   let forwardEvent: (event: SeedEvent) => void = () => {};

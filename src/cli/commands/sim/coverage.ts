@@ -1,10 +1,10 @@
 /** Summarizes how fast the messages of a run reached the peers. */
 import type { Coverage } from "../../../sim/scenario/run.js";
 
-/** The spread of all messages of a run. */
+/** How far and how fast the messages of a run spread. */
 export interface CoverageSummary {
   readonly messages: number;
-  /** Possible deliveries: for each message, the peers that were there. */
+  /** Number of possible deliveries: the sum, over all messages, of the peers that were running at the time. */
   readonly possible: number;
   readonly reached: number;
   /** Milliseconds until half, 99 % and all of the reached peers had a message. Medians over the messages. */

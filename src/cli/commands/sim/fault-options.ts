@@ -25,7 +25,7 @@ import {
 import { swarmNames } from "../../../sim/scenario/swarm.js";
 import { countValue, durationValue } from "../../options/values.js";
 
-/** The parts of a fault: its peers, its time, and its duration. */
+/** A parsed fault: which peers it hits, when it starts, and how long it lasts. */
 interface Timed {
   readonly who: Who;
   readonly atMs: number;

@@ -9,7 +9,7 @@ const peerBytes = 60_000;
 /** Memory of a directory entry, in bytes. Measured with 10,000 peers that have just joined. */
 const entryBytes = 100;
 
-/** Factor for the suggested memory limit: garbage collection needs room. */
+/** Factor for the suggested memory limit, because garbage collection needs free memory. */
 const reserve = 1.2;
 
 const gigabyte = 1e9;

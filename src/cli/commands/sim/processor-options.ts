@@ -1,4 +1,4 @@
-/** Parses the options of `hearsay sim` that make work take time. */
+/** Parses the options of `hearsay sim` that simulate CPU time. */
 import { InvalidArgumentError } from "commander";
 import { checkProcessors, coresMax, type ProcessorModel, type WorkCosts } from "../../../sim/processors/model.js";
 
@@ -10,7 +10,7 @@ export function coresValue(text: string): ProcessorModel["cores"] {
   throw new InvalidArgumentError(`Expected a whole number from 1 to ${coresMax}, or each.`);
 }
 
-/** Parses `--cost`: `handshakeMs=8.8`. Adds it to the costs before. */
+/** Parses one `--cost`, such as `handshakeMs=8.8`, and merges it with the earlier ones. */
 export function costValue(text: string, before: Partial<WorkCosts> = {}): Partial<WorkCosts> {
   const match = /^(\w+)=(\d+(?:\.\d+)?)$/.exec(text);
   if (match === null) throw new InvalidArgumentError("Expected a name and milliseconds, such as handshakeMs=8.8.");

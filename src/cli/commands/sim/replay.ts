@@ -24,7 +24,7 @@ export interface ReplayOptions extends OutputOptions {
 
 /** Lines between two checks for a request to stop. */
 const yieldEveryLines = 1_000;
-/** Rows of the terminal below the lines. */
+/** Rows that are reserved below the trace, for the position and the keys. */
 const footRows = 3;
 const timeValue = durationValue(0, 365 * 86_400_000);
 
@@ -58,7 +58,7 @@ class TraceViewer {
   readonly #screen = createLogUpdate(process.stdout);
   readonly #keyboard = new Keyboard((key) => this.#key(key));
   readonly #colors: ReturnType<typeof pc.createColors>;
-  /** The typed part of a time to go to. Undefined if the user is not asked for one. */
+  /** What the user has typed so far after `g`. Undefined while the viewer does not ask for a time. */
   #typed: string | undefined;
   #notice = "";
   #failure: unknown;
@@ -91,7 +91,7 @@ class TraceViewer {
     try {
       this.#do(key);
     } catch (error) {
-      // Thrown at an invalid line of the file.
+      // The stepper throws when it reaches an invalid line of the file.
       this.#failure = error;
       this.#shutdown.request();
     }

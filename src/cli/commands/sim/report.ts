@@ -30,7 +30,9 @@ export function reportFields(report: ScenarioReport): object {
   };
 }
 
-/** The JSON fields of a run of the API checker. Scripts read those of a scenario from every run, so it has them all. */
+/**
+ * The JSON fields of a run of the API checker. Scripts expect a scenario's fields in every run, so it has those too.
+ */
 export function checkerFields({ history, counts, ...report }: SimulatedReport): object {
   const { plan, calls, processes } = history;
   const published = [...calls.values()].filter((call) => isKind(call.plan, "publish", "enqueue"));

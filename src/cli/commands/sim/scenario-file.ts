@@ -99,7 +99,7 @@ const file = z.strictObject({
  * Reads the scenario of a file. Missing fields have defaults.
  *
  * @param randomSeed - replaces the number in the file
- * @throws {@link Failure} that names the place and the fault
+ * @throws {@link Failure} that says where the file is invalid, and why
  */
 export function readScenario(path: string, randomSeed?: number): Scenario {
   const text = orUsageFailure(`cannot read the scenario ${path}`, () => decodeText(readFileSync(path)));

@@ -1,8 +1,8 @@
 /**
  * A position in a trace that is read step by step.
  *
- * Reading forward notes some places of the file. Going back reads again from such a place, so a trace of any size needs
- * little memory.
+ * Reading forward records checkpoints in the file. Going back reads again from a checkpoint, so a trace of any size
+ * needs little memory.
  */
 
 import { isWanted, type TraceFilter, TraceNames } from "../../../sim/trace/trace-filter.js";

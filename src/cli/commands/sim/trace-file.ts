@@ -22,7 +22,7 @@ const chunkBytes = 65_536;
 /** A longer line means that the file is not a trace. */
 const lineMaxBytes = 1_048_576;
 const newlines = { "utf-8": Buffer.of(10), "utf-16le": Buffer.of(10, 0), "utf-16be": Buffer.of(0, 10) };
-/** The first line of a trace. */
+/** The position of a trace's first line. */
 export const traceStart: TracePosition = { number: 1, byte: 0 };
 
 /**
@@ -61,7 +61,7 @@ export function* readTrace(path: string, from: TracePosition = traceStart): Gene
       rest = bytes.subarray(start);
       if (rest.length > lineMaxBytes) throw broken(path, number, "it is too long");
       if (length > 0) continue;
-      // A killed run may leave an incomplete last line.
+      // The last line may lack its line end.
       const last = decodeText(rest);
       if (last.trim() !== "") yield { line: parsed(last, path, number, before), place: { number, byte } };
       return;
@@ -71,7 +71,7 @@ export function* readTrace(path: string, from: TracePosition = traceStart): Gene
   }
 }
 
-/** The place of the next line end, or -1. In UTF-16, its bytes may also be the halves of two other characters. */
+/** The offset of the next line end, or -1. In UTF-16, a match at an odd offset is only the halves of two characters. */
 function lineEnd(bytes: Buffer, newline: Buffer, from: number): number {
   let end = bytes.indexOf(newline, from);
   while (end >= 0 && end % newline.length !== 0) end = bytes.indexOf(newline, end + 1);

@@ -6,10 +6,10 @@ import { Failure } from "../../failure.js";
 
 /** Longest wait for an answer. */
 const answerMs = 5_000;
-/** Pause before the next connection for events. */
+/** Pause before the event stream is opened again. */
 const reconnectDelayMs = 1_000;
 
-/** Reads from one endpoint. */
+/** Fetches JSON and events from one admin endpoint, with its token if there is one. */
 export class Remote {
   /** Address of the endpoint, with a slash at the end. */
   readonly url: string;
@@ -47,7 +47,7 @@ export class Remote {
           emit(JSON.parse(data) as StreamEvent);
         }
       } catch {
-        // {@link get} reports such failures.
+        // The periodic `get` calls report an unreachable endpoint.
       }
       await new Promise((resolve) => setTimeout(resolve, signal.aborted ? 0 : reconnectDelayMs).unref());
     }

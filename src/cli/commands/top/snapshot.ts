@@ -21,10 +21,10 @@ export interface Snapshot {
   readonly network?: NetworkAnswer;
 }
 
-/** Counters with a rate. */
+/** The counters whose rates are computed. */
 const paced = ["delivered", "published", "duplicates", "gaps", "happened", "registrations", "removals"] as const;
 
-/** Reads the state. Throws like {@link Remote.get}. */
+/** Reads the endpoint's state, and computes the rates since `before`. Throws like {@link Remote.get}. */
 export async function takeSnapshot(remote: Remote, before: Snapshot | undefined): Promise<Snapshot> {
   const [self, counters] = await Promise.all([
     remote.get<SelfAnswer>("api/v1/self"),

@@ -15,14 +15,14 @@ import {
 } from "../../terminal/terminal.js";
 import type { Snapshot } from "./snapshot.js";
 
-/** The content of the view. */
+/** Everything that {@link renderTop} draws. */
 export interface TopState {
   readonly url: string;
-  /** Undefined before the first one. */
+  /** The latest snapshot. Undefined before the first has arrived. */
   readonly snapshot: Snapshot | undefined;
   /** Error of the last update. Undefined if it succeeded. */
   readonly failure: string | undefined;
-  /** Lines of text, oldest first. */
+  /** The latest events as lines of text, oldest first. */
   readonly events: readonly string[];
   readonly hasKeys: boolean;
 }
@@ -39,7 +39,7 @@ interface Table {
 
 const eventsMin = 4;
 
-/** The lines of the view. */
+/** Draws the heading, the tables and the latest events. The tables share the rows, and leave a few for events. */
 export function renderTop(state: TopState, size: Size, colors: Colors): string[] {
   const columns = Math.max(1, size.columns);
   const height = Math.max(1, size.rows - 1);

@@ -12,7 +12,7 @@ import type { ShutdownSignal } from "../../terminal/shutdown-signal.js";
 import type { Reporter } from "./reporter.js";
 import { renderView, type ViewEvent, type ViewState } from "./view.js";
 
-/** The options of the live view. */
+/** The flags of `hearsay up` that the live view needs. `randomSeed` decides which peer a key acts on. */
 export interface LiveReporterOptions extends OutputOptions {
   /** How long the network runs, in milliseconds. Default: until stopped. */
   readonly for?: number;

@@ -157,7 +157,9 @@ function waitFor(ms: number): Promise<void> {
   return sleep(ms, undefined, { ref: false });
 }
 
-/** Waits until all peers are linked. Returns false if the user ends it. Throws a {@link Failure} after five minutes. */
+/**
+ * Waits until all peers are linked. Returns false if the user stops first. Throws a {@link Failure} after five minutes.
+ */
 export async function allLinked(
   network: Pick<LocalNetwork, "connected" | "living" | "joined" | "reachable">,
   reporter: Pick<Reporter, "linking">,

@@ -18,7 +18,7 @@ import {
   type Size,
 } from "../../terminal/terminal.js";
 
-/** The content of the view. */
+/** Everything that {@link renderView} draws. */
 export interface ViewState {
   /** The current phase of the run, in a few words. */
   readonly phase: string;
@@ -47,9 +47,9 @@ export interface ViewEvent {
   readonly tone: "plain" | "good" | "bad";
 }
 
-/** Fewest columns that show addresses. */
+/** Addresses are shown only in a terminal with at least this many columns. */
 const addressesFrom = 64;
-/** Fewest rows that show empty lines. */
+/** Blank lines separate the sections only in a terminal with at least this many rows. */
 const spacedRowsMin = 18;
 const eventsMin = 3;
 
@@ -57,7 +57,7 @@ function hasEnded(status: PeerState["status"]): boolean {
   return status === "killed" || status === "left";
 }
 
-/** The lines of the view. */
+/** Draws the seeds, the table of peers, the latest events and the totals. Events get the rows that the table leaves. */
 export function renderView(state: ViewState, size: Size, colors: Colors): string[] {
   const columns = Math.max(1, size.columns);
   const height = Math.max(1, size.rows - 1);
