@@ -14,7 +14,7 @@ import type { Queues } from "./queues.js";
 import { reading } from "./reading.js";
 import { schedulers } from "./schedulers.js";
 import { settings } from "./settings.js";
-import { integerOf } from "./translate.js";
+import { clampedInteger } from "./translate.js";
 import { working } from "./working.js";
 
 type Options = Partial<WorkerOptions & QueueEventsOptions>;
@@ -122,7 +122,7 @@ class BackendBase extends EventEmitter {
   }
 
   async trimEvents(maxLength: number): Promise<number> {
-    return (await this.#connection.send("trimEvents", { keep: integerOf("maxLength", maxLength) })).value!;
+    return (await this.#connection.send("trimEvents", { keep: clampedInteger("maxLength", maxLength) })).value!;
   }
 
   /** On Redis, this method and the next delete leftover keys, and return their number. A queue has no leftovers. */

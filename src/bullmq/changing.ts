@@ -9,7 +9,7 @@ import { CallOrder } from "./call-order.js";
 import type { Connection } from "./connection.js";
 import { mustSucceed } from "./errors.js";
 import { emitEvent } from "./events.js";
-import { durationOf, integerOf, recordOf, selections } from "./translate.js";
+import { durationOf, clampedInteger, recordOf, selections } from "./translate.js";
 
 type Methods =
   | "addJob"
@@ -78,7 +78,7 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
     },
 
     async addLog(jobId, line, keepLogs) {
-      const keep = keepLogs ? integerOf("keepLogs", keepLogs) : undefined;
+      const keep = keepLogs ? clampedInteger("keepLogs", keepLogs) : undefined;
       const { value, refusal } = await sendNote(
         "log",
         { job: String(jobId), keep },
@@ -90,7 +90,7 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
     },
 
     async clearLogs(jobId, keepLogs) {
-      await sendNote("log", { job: String(jobId), keep: integerOf("keepLogs", keepLogs ?? 0) });
+      await sendNote("log", { job: String(jobId), keep: clampedInteger("keepLogs", keepLogs ?? 0) });
     },
 
     async changeDelay(jobId, delay) {
@@ -126,7 +126,7 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
       await sweepAll({
         selection: { state: choice("state", state, ["failed", "completed"]) },
         action: "rerun",
-        before: before && integerOf("timestamp", before),
+        before: before && clampedInteger("timestamp", before),
       });
       return 0;
     },
@@ -158,8 +158,8 @@ export function changing(connection: Connection, isWorker: boolean): Pick<IQueue
     async cleanJobsByState(state, timestamp, limit = 0) {
       const selection = selections.get(state);
       const bounds = {
-        before: integerOf("grace", timestamp, Number.MIN_SAFE_INTEGER),
-        limit: integerOf("limit", limit) || undefined,
+        before: clampedInteger("grace", timestamp, Number.MIN_SAFE_INTEGER),
+        limit: clampedInteger("limit", limit) || undefined,
       };
       const names = selection === undefined ? [] : await sweepAll({ selection, action: "removeIdle", ...bounds });
       await emitEvent(connection, { event: "cleaned", count: names.length });

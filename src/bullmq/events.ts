@@ -5,7 +5,7 @@ import { type EventHead, idsPerMs } from "../queue/model/event-log.js";
 import type { EventRecord } from "../queue/model/records.js";
 import type { Connection } from "./connection.js";
 import { connectionClosedError } from "./errors.js";
-import { integerOf, stateOf } from "./translate.js";
+import { clampedInteger, stateOf } from "./translate.js";
 
 type Fields = Record<string, string | number | undefined>;
 type Entry = [id: string, fields: string[]];
@@ -14,7 +14,7 @@ const streamIdOf = (id: number): string => `${Math.floor(id / idsPerMs)}-${id % 
 
 function eventIdOf(streamId: string): number {
   const [ms, count = 0] = streamId.split("-");
-  return integerOf("lastEventId", Number(ms) * idsPerMs + Number(count));
+  return clampedInteger("lastEventId", Number(ms) * idsPerMs + Number(count));
 }
 
 function fieldsOf({ head, data }: EventRecord): Fields[] {

@@ -5,7 +5,7 @@ import { checkedKey } from "../queue/options.js";
 import type { ClaimTerms } from "../queue/protocol/commands.js";
 import type { Claims, Grant } from "../queue/worker/claims.js";
 import type { Connection } from "./connection.js";
-import { durationOf, integerOf, jobJsonOf } from "./translate.js";
+import { durationOf, clampedInteger, jobJsonOf } from "./translate.js";
 
 /** What the adapter needs of a `Worker`. */
 export interface BullWorker {
@@ -138,11 +138,11 @@ export class Fetcher {
       at: this.#connection.clock.now(),
       rateLimit: limiter
         ? {
-            max: integerOf("limiter.max", limiter.max),
+            max: clampedInteger("limiter.max", limiter.max),
             perMs: durationOf("limiter.duration", Math.abs(limiter.duration), 1),
           }
         : undefined,
-      maxCrashes: integerOf("maxStalledCount", maxStalledCount),
+      maxCrashes: clampedInteger("maxStalledCount", maxStalledCount),
     };
   }
 }

@@ -4,7 +4,7 @@ import { countSchedules, readLog, readNames } from "../queue/client/paging.js";
 import { viewsOf } from "../queue/model/views.js";
 import type { Selection } from "../queue/protocol/commands.js";
 import type { Connection } from "./connection.js";
-import { integerOf, jobJsonOf, rangeOf, selections, sliced, stateOf } from "./translate.js";
+import { clampedInteger, jobJsonOf, rangeOf, selections, sliced, stateOf } from "./translate.js";
 
 type Methods =
   | "getJobData"
@@ -90,7 +90,7 @@ export function reading(connection: Connection): Pick<IQueueBackend, Methods> {
     getCountsPerPriority: async (priorities) =>
       count(
         priorities.map((given) => {
-          const priority = integerOf("priority", given, Number.MIN_SAFE_INTEGER);
+          const priority = clampedInteger("priority", given, Number.MIN_SAFE_INTEGER);
           return { state: "waiting", priorities: [priority, priority] };
         }),
       ),

@@ -13,7 +13,7 @@ import { checkedScheduleName } from "../queue/stored-options.js";
 import { CallOrder } from "./call-order.js";
 import type { Connection } from "./connection.js";
 import { codedError, flowError } from "./errors.js";
-import { durationOf, integerOf, rangeOf, recordOf } from "./translate.js";
+import { durationOf, clampedInteger, rangeOf, recordOf } from "./translate.js";
 
 type Methods =
   | "addJobScheduler"
@@ -207,7 +207,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
         const now = connection.clock.now();
         const dueAt = every
           ? intervalDueAt(repeat, old, now)
-          : patternDueAt(repeat, integerOf("the next time", byPattern), old, calledAt, now);
+          : patternDueAt(repeat, clampedInteger("the next time", byPattern), old, calledAt, now);
         // An earlier run may already have the job ID for this time. Redis would overwrite that job. Here the new run
         // moves instead, by one interval or, for a pattern, by one millisecond.
         const nextAt = dueAt + takenSlots * (every || 1);
@@ -229,7 +229,7 @@ export function schedulers(connection: Connection): Pick<IQueueBackend, Methods>
       // A retried or stalled run starts more than once, and must advance the scheduler only the first time.
       if (old === undefined || (old.runKey !== startedId && runKeyOf(name, old.nextAt) !== startedId)) return null;
       const { every, offset = 0, ic } = old.fields;
-      const nextAt = every ? afterRun(old.nextAt, every, offset, now) : integerOf("the next time", byPattern);
+      const nextAt = every ? afterRun(old.nextAt, every, offset, now) : clampedInteger("the next time", byPattern);
       const outcome = await plan(
         name,
         { fields: { ...old.fields, ic: ic + 1 }, data: old.data, nextAt, previousAt: old.nextAt },

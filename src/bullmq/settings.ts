@@ -2,7 +2,7 @@
 import type { IQueueBackend } from "bullmq";
 import { checkedKey } from "../queue/options.js";
 import type { Connection } from "./connection.js";
-import { durationOf, integerOf } from "./translate.js";
+import { durationOf, clampedInteger } from "./translate.js";
 
 type Methods =
   | "pause"
@@ -53,10 +53,10 @@ export function settings(connection: Connection): Pick<IQueueBackend, Methods> {
   }: Record<string, string | number | null>): Promise<number> {
     const limits: Record<string, unknown> = {};
     if (concurrency !== undefined)
-      limits.concurrency = concurrency === null ? null : integerOf("concurrency", concurrency);
+      limits.concurrency = concurrency === null ? null : clampedInteger("concurrency", concurrency);
     if (max !== undefined)
       limits.rateLimit =
-        max === null ? null : { max: integerOf("max", max), perMs: durationOf("duration", duration, 1) };
+        max === null ? null : { max: clampedInteger("max", max), perMs: durationOf("duration", duration, 1) };
     const labels = Object.fromEntries(
       Object.entries(others).map(([name, value]) => [
         checkedKey("the name of a field", name),

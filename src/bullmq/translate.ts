@@ -40,22 +40,22 @@ export function stateOf(state: JobListState, priority: number): JobState | "unkn
  *
  * @throws HearsayError `bad-option` if the value is not numeric
  */
-export function integerOf(name: string, value: unknown, least = 0, most: number = Number.MAX_SAFE_INTEGER): number {
+export function clampedInteger(name: string, value: unknown, least = 0, most: number = Number.MAX_SAFE_INTEGER): number {
   const number = Math.ceil(Number(value));
   if (Number.isNaN(number)) throw badOption(name, "a number", value);
   return Math.min(most, Math.max(least, number));
 }
 
-/** Like {@link integerOf}, for milliseconds up to the longest duration that the queue can store. */
+/** Like {@link clampedInteger}, for milliseconds up to the longest duration that the queue can store. */
 export function durationOf(name: string, value: unknown, least = 0): number {
-  return integerOf(name, value, least, durationMaxMs);
+  return clampedInteger(name, value, least, durationMaxMs);
 }
 
 /** A range of indexes as in Redis: `end` is included, and negative indexes count from the last item. */
 export function rangeOf(start: number, end: number, isReversed: boolean): Range {
   return {
-    start: integerOf("start", start, Number.MIN_SAFE_INTEGER),
-    end: integerOf("end", end, Number.MIN_SAFE_INTEGER),
+    start: clampedInteger("start", start, Number.MIN_SAFE_INTEGER),
+    end: clampedInteger("end", end, Number.MIN_SAFE_INTEGER),
     isReversed,
   };
 }
@@ -107,7 +107,7 @@ export function recordOf(
     createdAt: timestamp,
     dueAt:
       delayMs > 0 && opts.timestamp && !repeatJobKey
-        ? integerOf("timestamp", Number(timestamp) + Number(delay), 0, now + durationMaxMs)
+        ? clampedInteger("timestamp", Number(timestamp) + Number(delay), 0, now + durationMaxMs)
         : undefined,
     schedule: repeatJobKey,
     isFirst: (lifo && !priority) || undefined,

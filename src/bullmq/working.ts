@@ -10,7 +10,7 @@ import type { Destination } from "../queue/protocol/commands.js";
 import type { Connection } from "./connection.js";
 import { connectionClosedError, mustSucceed } from "./errors.js";
 import { anyToken, type BullWorker, Fetcher, type NextJob, nextJobOf } from "./fetcher.js";
-import { durationOf, integerOf } from "./translate.js";
+import { durationOf, clampedInteger } from "./translate.js";
 
 type Methods =
   | "moveToActive"
@@ -54,10 +54,10 @@ function keepOf(removal: Removal): Finished["keep"] {
   }: { count?: number; age?: number; limit?: number } = typeof removal === "number"
     ? { count: removal }
     : removal || {};
-  const kept = count === null || count < 0 ? {} : { count: integerOf("count", count) };
+  const kept = count === null || count < 0 ? {} : { count: clampedInteger("count", count) };
   return age === undefined || age === null
     ? kept
-    : { ...kept, ageMs: durationOf("age", age * 1_000), expiredMax: integerOf("limit", limit) };
+    : { ...kept, ageMs: durationOf("age", age * 1_000), expiredMax: clampedInteger("limit", limit) };
 }
 
 /** A failure must always be stored, so a huge message is cut, and the oldest stack traces are dropped. */
@@ -138,7 +138,7 @@ export function working(
       at: connection.clock.now(),
       keep: keepOf(removal),
       attempts,
-      historyMinutes: minutes ? integerOf("maxDataPoints", minutes) : undefined,
+      historyMinutes: minutes ? clampedInteger("maxDataPoints", minutes) : undefined,
     };
   }
 

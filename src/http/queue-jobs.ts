@@ -1,6 +1,7 @@
 /** Jobs as the admin endpoint shows them: without their headers, and with only the start of each large value. */
 import { isUtf8 } from "node:buffer";
 import type { Peer } from "../api/peer.js";
+import { jobSummaryOf } from "../observe/job-summary.js";
 import type { FailedJob, JobInfo } from "../queue/index.js";
 import { errorCharactersMax } from "../queue/model/records.js";
 import {
@@ -47,23 +48,17 @@ export function payloadAnswerOf({ payload }: JobInfo): JobPayloadAnswer {
 
 /** A job in any state, with null for missing values, and only the start of its payload, progress and result. */
 export function jobAnswerOf(job: JobInfo, peerRefOf: (id: string) => PeerRef): JobAnswer {
-  const { id, key = null, name = null, state, priority, attempts, maxAttempts, error, worker } = job;
-  const { addedAt, dueAt = null, startedAt = null, finishedAt = null } = job;
+  const { key = null, name = null, dueAt = null, startedAt = null, finishedAt = null, worker, error } = job;
   const json = (value: unknown): string | null => (value === undefined ? null : shortened(JSON.stringify(value)));
   return {
-    id,
+    ...jobSummaryOf(job),
     key,
     name,
-    state,
-    priority,
-    attempts,
-    maxAttempts,
-    addedAt,
     dueAt,
     startedAt,
     finishedAt,
     worker: worker === undefined ? null : peerRefOf(worker),
-    // BullMQ's workers store longer ones while a job is retried.
+    // BullMQ's workers store longer errors while a job is retried.
     error: error?.slice(0, errorCharactersMax) ?? null,
     progress: json(job.progress),
     result: json(job.result),

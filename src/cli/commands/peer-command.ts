@@ -7,6 +7,7 @@ import { usageFailure } from "../failure.js";
 import {
   contactOptions,
   everyOption,
+  flagOf,
   historyOption,
   httpOption,
   livenessOption,
@@ -107,8 +108,8 @@ function checkDialect(options: PeerCommandOptions): void {
   const [names, other] =
     options.dialect === "native" ? ([onlyClassic, "classic"] as const) : ([onlyNative, "native"] as const);
   const wrong = names.find((name) => options[name] !== undefined);
-  const flag = wrong?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-  if (flag !== undefined) throw usageFailure(`--${flag} works only with --dialect ${other}; see hearsay peer --help`);
+  if (wrong === undefined) return;
+  throw usageFailure(`${flagOf(wrong)} works only with --dialect ${other}; see hearsay peer --help`);
 }
 
 const peerExamples = `

@@ -18,6 +18,11 @@ export const day = 86_400_000;
 /** The upper limit of most count flags. */
 export const messagesMax = 1_000_000;
 
+/** The flag behind a key of commander's options, such as `--data-dir` for `dataDir`. */
+export function flagOf(key: string): string {
+  return `--${key.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+}
+
 /** Adds the flags for joining a network: contacts, credentials, and the command's own address. */
 export function contactOptions(command: Command, dataDirText?: string): Command {
   return secretOptions(command)

@@ -13,7 +13,10 @@ export function onOneLine(text: string): string {
 
 /** JSON with escapes for the control characters that `JSON.stringify` leaves as they are. The value is the same. */
 export function printableJson(value: object): string {
-  return JSON.stringify(value).replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, (character) =>
-    character.replace(/[\s\S]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`),
-  );
+  return JSON.stringify(value).replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, jsonEscapes);
+}
+
+/** Writes each UTF-16 code unit of a string as a JSON escape, such as `\u00e9`. */
+export function jsonEscapes(text: string): string {
+  return text.replace(/[\s\S]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }

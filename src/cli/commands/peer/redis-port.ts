@@ -4,6 +4,7 @@ import type { Peer } from "../../../api/peer.js";
 import { isEncrypted } from "../../../net/security/options.js";
 import type { RedisOptions, RedisServer } from "../../../redis/index.js";
 import { usageFailure } from "../../failure.js";
+import { flagOf } from "../../options/flags.js";
 import type { RedisFlags } from "../../options/redis-flags.js";
 import { type SecretOptions, secretOf } from "../../options/security.js";
 import type { Output } from "../../terminal/output.js";
@@ -18,8 +19,7 @@ const remedies =
 export async function prepareRedis(flags: RedisFlags & SecretOptions): Promise<OpenRedis | undefined> {
   if (flags.redis === undefined) {
     const idle = Object.keys(flags).find((name) => name.startsWith("redis"));
-    const flag = idle?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-    if (flag !== undefined) throw usageFailure(`--${flag} has no effect without --redis`);
+    if (idle !== undefined) throw usageFailure(`${flagOf(idle)} has no effect without --redis`);
     return undefined;
   }
   const options = optionsOf(flags);

@@ -59,7 +59,7 @@ export function entryOf(fields: Fields, maxBytes: number): EntryRecord {
   const expires = kind === "dedupe" || kind === "rate";
   checkedObject(`a ${kind} entry`, fields, ["entry", "name", "value", ...(expires ? ["expiresAt"] : [])]);
   const name = stringOf(fields, "name", nameMaxBytes);
-  const expiresAt = expires ? integerOf(fields, "expiresAt", timeMax, 1) : 0;
+  const expiresAt = expires ? integerOf(fields, "expiresAt", 1, timeMax) : 0;
   if (fields.value === undefined || fields.value === null) throw new Error("an entry must have a value");
   const value = portable(kind, fields.value);
   checks[kind](name, value);
@@ -84,7 +84,7 @@ function checkSetting(name: string, value: unknown): void {
   else if (name === "rateLimit") {
     const limit = checkedObject(name, value, ["max", "perMs"]);
     integerOf(limit, "max");
-    integerOf(limit, "perMs", durationMaxMs, 1);
+    integerOf(limit, "perMs", 1, durationMaxMs);
   } else
     checkedSettings({
       [choiceOf({ name }, "name", ["concurrency", "rateLimit", "keepCompleted", "keepFailed"])]: value,
@@ -94,7 +94,7 @@ function checkSetting(name: string, value: unknown): void {
 function checkSchedule(name: string, value: unknown): void {
   checkedScheduleName(name);
   const schedule = checkedObject("a schedule", value, ["timing", "template", "run", "nextAt", "adapter"]);
-  integerOf(schedule, "nextAt", schedule.timing === undefined ? Number.MAX_SAFE_INTEGER : 10 * timeMax);
+  integerOf(schedule, "nextAt", 0, schedule.timing === undefined ? Number.MAX_SAFE_INTEGER : 10 * timeMax);
   if (schedule.timing !== undefined) {
     const timing = checkedObject("timing", schedule.timing, ["everyMs", "cron", "timeZone"]);
     if ("cron" in timing) stringOf(timing, "timeZone");
@@ -105,10 +105,10 @@ function checkSchedule(name: string, value: unknown): void {
 
   const run = checkedObject("run", schedule.run, ["producer", "seq", "addedAt", "dueAt"]);
   jobKeyOf({ run: `${stringOf(run, "producer")}.${integerOf(run, "seq")}` }, "run");
-  for (const time of ["addedAt", "dueAt"]) integerOf(run, time, timeMax);
+  for (const time of ["addedAt", "dueAt"]) integerOf(run, time, 0, timeMax);
 
   const template = checkedObject("template", schedule.template, ["priority", "settings", "base64"]);
-  integerOf(template, "priority", 2 ** 31 - 1, -(2 ** 31));
+  integerOf(template, "priority", -(2 ** 31), 2 ** 31 - 1);
   const options = parsed(stringOf(template, "settings"));
   if (!isObject(options) || options.schedule !== name)
     throw new Error("settings must be JSON that names this schedule");

@@ -1,5 +1,6 @@
 /** Writes and checks the fields of an export's lines. An error says what is wrong, and quotes no payload. */
 import { type JobKey, keyOf } from "../../../queue/model/records.js";
+import { jsonEscapes } from "../../terminal/escapes.js";
 
 /** A parsed line, or an object in it. */
 export type Fields = Readonly<Record<string, unknown>>;
@@ -11,8 +12,7 @@ export const countMax: number = 2 ** 31;
 
 /** Writes a line of JSON in pure ASCII, which survives a change of encoding, and cannot control a terminal. */
 export function lineOf(fields: object): string {
-  const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`;
-  return `${JSON.stringify(fields).replace(/[\x7f-\uffff]/g, escaped)}\n`;
+  return `${JSON.stringify(fields).replace(/[\x7f-\uffff]/g, jsonEscapes)}\n`;
 }
 
 /** Parses a line, and throws unless it is a JSON object. */
@@ -56,7 +56,7 @@ export function stringOf(fields: Fields, name: string, maxBytes?: number): strin
 }
 
 /** Returns a field, and throws unless it is an integer from `least` to `most`. */
-export function integerOf(fields: Fields, name: string, most: number = Number.MAX_SAFE_INTEGER, least = 0): number {
+export function integerOf(fields: Fields, name: string, least = 0, most: number = Number.MAX_SAFE_INTEGER): number {
   const value = fields[name];
   if (typeof value === "number" && Number.isInteger(value) && value >= least && value <= most) return value;
   throw new Error(`${name} must be an integer from ${least} to ${most}`);

@@ -44,11 +44,11 @@ export function itemLines(item: Item): string {
 /** Reads the first line. Throws if it is not a header, or is from a newer version of the format. */
 export function headerOf(fields: Fields): Header {
   if (fields.format !== format) throw new Error("it is not the header that hearsay queue export writes first");
-  if (integerOf(fields, "version", countMax, 1) > version)
+  if (integerOf(fields, "version", 1, countMax) > version)
     throw new Error(
       `the export has version ${fields.version}, and this release reads only up to ${version}: upgrade Hearsay`,
     );
-  const exportedAt = integerOf(fields, "exportedAt", timeMax);
+  const exportedAt = integerOf(fields, "exportedAt", 0, timeMax);
   return { queue: stringOf(fields, "queue"), exportedAt, isPaused: fields.isPaused === true };
 }
 

@@ -115,10 +115,10 @@ export function wholeJobOf(fields: Fields, maxBytes: number): WholeJob {
   checkedObject("a job", fields, jobFields);
   const key = jobKeyOf(fields, "id");
   const phase = choiceOf(fields, "state", states);
-  const at = integerOf(fields, timeFields[phase], timeMax);
-  const addedAt = Math.min(at, integerOf(fields, "addedAt", timeMax));
-  const attempts = integerOf(fields, "attempts", countMax);
-  const crashes = integerOf(fields, "crashes", countMax);
+  const at = integerOf(fields, timeFields[phase], 0, timeMax);
+  const addedAt = Math.min(at, integerOf(fields, "addedAt", 0, timeMax));
+  const attempts = integerOf(fields, "attempts", 0, countMax);
+  const crashes = integerOf(fields, "crashes", 0, countMax);
   const error = fields.error === undefined ? "" : stringOf(fields, "error", errorMaxBytes);
   const detail = phase === "doubtful" ? "" : error;
   const record = { ...contentOf(fields, maxBytes), ...key, addedAt, dueAt: at };
@@ -148,10 +148,10 @@ function checkExtendedSettings(settings: Fields): void {
   const { schedule, createdAt, adapter = {}, dedupe = {} } = settings;
   if (schedule !== undefined && schedule !== null) stringOf(settings, "schedule");
   if (typeof createdAt === "object" && createdAt !== null) throw new Error("createdAt must be a number");
-  if (settings.dueAt !== undefined) integerOf(settings, "dueAt", timeMax);
+  if (settings.dueAt !== undefined) integerOf(settings, "dueAt", 0, timeMax);
   if (!isObject(adapter)) throw new Error("adapter must be an object");
   const mode = checkedObject("dedupe", dedupe, ["windowMs", "extends", "replaces", "reschedules", "follows"]);
-  if (mode.windowMs !== undefined) integerOf(mode, "windowMs", durationMaxMs);
+  if (mode.windowMs !== undefined) integerOf(mode, "windowMs", 0, durationMaxMs);
 }
 
 function extensionOf(fields: Fields, priority: number): StateExtension {
@@ -159,13 +159,13 @@ function extensionOf(fields: Fields, priority: number): StateExtension {
     priority,
     placement: choiceOf(fields, "placement", placements),
     dedupeRole: choiceOf(fields, "dedupeRole", dedupeRoles),
-    delayMs: integerOf(fields, "delayMs", timeMax),
-    claims: integerOf(fields, "claims", countMax),
-    claimedAt: integerOf(fields, "claimedAt", timeMax, -1),
-    finishedAt: integerOf(fields, "finishedAt", timeMax, -1),
+    delayMs: integerOf(fields, "delayMs", 0, timeMax),
+    claims: integerOf(fields, "claims", 0, countMax),
+    claimedAt: integerOf(fields, "claimedAt", -1, timeMax),
+    finishedAt: integerOf(fields, "finishedAt", -1, timeMax),
     token: "",
     claimer: stringOf(fields, "claimer", claimerMaxBytes),
-    leaseMs: integerOf(fields, "leaseMs", durationMaxMs),
+    leaseMs: integerOf(fields, "leaseMs", 0, durationMaxMs),
     endedVersion: 0,
     isStalled: choiceOf(fields, "isStalled", [true, false]),
   };
@@ -183,7 +183,7 @@ export function attributeOf(fields: Fields, maxBytes: number): AttributeRecord {
     type: "attribute",
     ...jobKeyOf(fields, "job"),
     name,
-    version: integerOf(fields, "version", timeMax, 1),
+    version: integerOf(fields, "version", 1, timeMax),
     value,
   };
 }

@@ -2,6 +2,7 @@
 import type { WithPayload } from "../../../api/messages/payload.js";
 import type { Peer } from "../../../api/peer.js";
 import { counted, printable, textOf } from "../../../observe/format.js";
+import { jobSummaryOf } from "../../../observe/job-summary.js";
 import type { JobInfo } from "../../../queue/index.js";
 import { payloadFields } from "../../terminal/message-print.js";
 
@@ -22,28 +23,8 @@ export function timeText(at: number): string {
 
 /** A job for `--json`, with its whole payload, result and stack. */
 export function jobFields(job: JobInfo): object {
-  const { id, key, state, priority, attempts, addedAt, dueAt, finishedAt, error, progress, result, headers } = job;
-  const { name, maxAttempts, startedAt, worker, stack } = job;
-  return {
-    id,
-    key,
-    name,
-    state,
-    priority,
-    attempts,
-    maxAttempts,
-    addedAt,
-    dueAt,
-    startedAt,
-    finishedAt,
-    worker,
-    error,
-    stack,
-    progress,
-    result,
-    headers,
-    ...payloadFields(job),
-  };
+  const { stack, progress, result, headers } = job;
+  return { ...jobSummaryOf(job), stack, progress, result, headers, ...payloadFields(job) };
 }
 
 /** A job for people: a heading, and a line for each value that it has. */

@@ -10,8 +10,9 @@ import type { NetworkEvent } from "../../../local-network/events.js";
 import { LocalNetwork, type NetworkDialect } from "../../../local-network/local-network.js";
 import { Publisher } from "../../../local-network/publisher.js";
 import { now } from "../../../net/platform/clock.js";
+import { counted } from "../../../observe/format.js";
 import { exitFailed, exitFine } from "../../exit-codes.js";
-import { Failure } from "../../failure.js";
+import { Failure, usageFailure } from "../../failure.js";
 import { type EndpointSettings, endpointSettings, type HttpOptions, openEndpoint } from "../../options/http-options.js";
 import type { Output, OutputOptions } from "../../terminal/output.js";
 import { type ShutdownSignal, takeTerminal } from "../../terminal/shutdown-signal.js";
@@ -56,13 +57,12 @@ export async function runUp(options: UpCommandOptions): Promise<number> {
   const { seeds, peers, basePort } = options;
   if (basePort !== undefined && basePort + seeds + peers - 1 > 65_535) {
     const last = basePort + seeds + peers - 1;
-    throw new Failure(
+    throw usageFailure(
       `--base-port ${basePort} with ${seeds + peers} seeds and peers needs ports up to ${last}, and 65535 is the last one`,
-      2,
     );
   }
   if (options.redis !== undefined && options.dialect === "classic") {
-    throw new Failure("--redis needs native peers; see hearsay up --help", 2);
+    throw usageFailure("--redis needs native peers; see hearsay up --help");
   }
   const place =
     options.http === false ? undefined : await endpointSettings({ ...options, http: options.http ?? { port: 0 } });
@@ -181,7 +181,7 @@ export async function allLinked(
         missing.length > 0
           ? `${living.length - missing.length} of ${living.length} peers have joined, not yet ${names.join(", ")}`
           : `all have joined, and ${network.reachable()} of ${living.length} peers are linked`;
-      if (at - startedAt >= linkingLimitMs) throw new Failure(`no network ${waited}: ${what}`, 1);
+      if (at - startedAt >= linkingLimitMs) throw new Failure(`no network ${waited}: ${what}`, exitFailed);
       output.warning(`still waiting ${waited}: ${what}`);
       warningAt = at + linkingWarningMs;
     }
@@ -214,8 +214,8 @@ function summaryLine(summary: Summary, network: { living(): readonly string[] })
   const { peers, messages, expected, delivered, missing, duplicates } = summary;
   const killed = peers - network.living().length;
   const parts = [
-    `${peers} ${peers === 1 ? "peer" : "peers"}${killed > 0 ? ` (${killed} killed)` : ""}`,
-    `${messages} ${messages === 1 ? "message" : "messages"}`,
+    `${counted(peers, "peer")}${killed > 0 ? ` (${killed} killed)` : ""}`,
+    counted(messages, "message"),
     `${delivered} of ${expected} deliveries`,
     `${missing} missing`,
   ];

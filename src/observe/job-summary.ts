@@ -1,0 +1,26 @@
+/** The fields of a job that both `hearsay queue --json` and the admin endpoint show, in the order in which they do. */
+import type { JobInfo } from "../queue/index.js";
+
+const names = [
+  "id",
+  "key",
+  "name",
+  "state",
+  "priority",
+  "attempts",
+  "maxAttempts",
+  "addedAt",
+  "dueAt",
+  "startedAt",
+  "finishedAt",
+  "worker",
+  "error",
+] as const;
+
+/** A job without its payload, headers, stack, progress and result, which each tool shortens or omits in its own way. */
+export type JobSummary = Pick<JobInfo, (typeof names)[number]>;
+
+/** Copies those fields into a plain object. A missing one is undefined, and keeps its place if a caller overrides it. */
+export function jobSummaryOf(job: JobInfo): JobSummary {
+  return Object.fromEntries(names.map((name) => [name, job[name]])) as JobSummary;
+}
