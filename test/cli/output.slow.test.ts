@@ -81,6 +81,16 @@ describe("publish --lines, with an input that stays open", () => {
   });
 });
 
+test("the first Ctrl-C ends publish while it waits for the end of standard input", async () => {
+  const peer = await startTestPeer({});
+  const publish = workshop.run(["publish", "news", "-", "--peer", peer.address]);
+  // This is more than a pipe holds, so the write ends only once the command is reading.
+  await new Promise((resolve) => publish.child.stdin.write("x".repeat(1_000_000), resolve));
+  publish.child.kill("SIGINT");
+  expect(await publish.exit()).toBe(130);
+  expect(publish.stderr()).toBe("error: stopped before another peer had the message\n");
+});
+
 test("the error for an empty key calls it a key, and not a topic", async () => {
   const set = workshop.run(["set", "config", "", "green"]);
   expect(await set.exit()).toBe(2);

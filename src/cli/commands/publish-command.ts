@@ -18,6 +18,8 @@ interface PublishCommandOptions extends ObserverOptions {
   readonly lines?: boolean;
 }
 
+const unfinished = "stopped before another peer had the message";
+
 /** Defines `hearsay publish`, which takes a message from its argument, from standard input, or from each line of it. */
 export function publishCommand(): Command {
   return contactOptions(
@@ -47,7 +49,10 @@ async function runPublish(topic: string, text: string | undefined, options: Publ
   const { publishLines } = await import("./publish/publish-lines.js");
   const { output, shutdown } = takeTerminal(options);
   const contacts = await readSomeContacts(options);
-  const payload = isLines || text === undefined ? undefined : text === "-" ? await wholeInput() : text;
+  // The signal handlers are installed by now, so only this race lets Ctrl-C end a wait for input.
+  const read = () => Promise.race([wholeInput(), shutdown.requested.then(() => undefined)]);
+  const payload = isLines ? undefined : text === "-" ? await read() : text;
+  if (shutdown.isRequested) throw new Failure(unfinished, exitInterrupted);
   const { timeout } = options;
   const observer = await Observer.start(contacts, options, { publish: { publishTimeoutMs: timeout } });
   const { peer } = observer;
@@ -68,7 +73,7 @@ async function runPublish(topic: string, text: string | undefined, options: Publ
   const stopped = shutdown.requested.then(() => readsLines && sleep(timeout, false));
   const isDone = await Promise.race([work(), stopped]).finally(() => peer.close());
   if (isDone) return exitFine;
-  throw new Failure("stopped before another peer had the message", exitInterrupted);
+  throw new Failure(unfinished, exitInterrupted);
 }
 
 const publishExamples = `
