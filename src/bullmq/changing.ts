@@ -9,7 +9,7 @@ import { CallOrder } from "./call-order.js";
 import type { Connection } from "./connection.js";
 import { mustSucceed } from "./errors.js";
 import { emitEvent } from "./events.js";
-import { durationOf, clampedInteger, recordOf, selections } from "./translate.js";
+import { clampedInteger, durationOf, recordOf, selections } from "./translate.js";
 
 type Methods =
   | "addJob"

@@ -5,7 +5,7 @@ import { checkedKey } from "../queue/options.js";
 import type { ClaimTerms } from "../queue/protocol/commands.js";
 import type { Claims, Grant } from "../queue/worker/claims.js";
 import type { Connection } from "./connection.js";
-import { durationOf, clampedInteger, jobJsonOf } from "./translate.js";
+import { clampedInteger, durationOf, jobJsonOf } from "./translate.js";
 
 /** What the adapter needs of a `Worker`. */
 export interface BullWorker {

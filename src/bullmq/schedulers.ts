@@ -13,7 +13,7 @@ import { checkedScheduleName } from "../queue/stored-options.js";
 import { CallOrder } from "./call-order.js";
 import type { Connection } from "./connection.js";
 import { codedError, flowError } from "./errors.js";
-import { durationOf, clampedInteger, rangeOf, recordOf } from "./translate.js";
+import { clampedInteger, durationOf, rangeOf, recordOf } from "./translate.js";
 
 type Methods =
   | "addJobScheduler"

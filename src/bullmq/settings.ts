@@ -2,7 +2,7 @@
 import type { IQueueBackend } from "bullmq";
 import { checkedKey } from "../queue/options.js";
 import type { Connection } from "./connection.js";
-import { durationOf, clampedInteger } from "./translate.js";
+import { clampedInteger, durationOf } from "./translate.js";
 
 type Methods =
   | "pause"

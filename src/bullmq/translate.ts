@@ -40,7 +40,12 @@ export function stateOf(state: JobListState, priority: number): JobState | "unkn
  *
  * @throws HearsayError `bad-option` if the value is not numeric
  */
-export function clampedInteger(name: string, value: unknown, least = 0, most: number = Number.MAX_SAFE_INTEGER): number {
+export function clampedInteger(
+  name: string,
+  value: unknown,
+  least = 0,
+  most: number = Number.MAX_SAFE_INTEGER,
+): number {
   const number = Math.ceil(Number(value));
   if (Number.isNaN(number)) throw badOption(name, "a number", value);
   return Math.min(most, Math.max(least, number));

@@ -10,7 +10,7 @@ import type { Destination } from "../queue/protocol/commands.js";
 import type { Connection } from "./connection.js";
 import { connectionClosedError, mustSucceed } from "./errors.js";
 import { anyToken, type BullWorker, Fetcher, type NextJob, nextJobOf } from "./fetcher.js";
-import { durationOf, clampedInteger } from "./translate.js";
+import { clampedInteger, durationOf } from "./translate.js";
 
 type Methods =
   | "moveToActive"

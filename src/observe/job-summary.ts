@@ -20,7 +20,7 @@ const names = [
 /** A job without its payload, headers, stack, progress and result, which each tool shortens or omits in its own way. */
 export type JobSummary = Pick<JobInfo, (typeof names)[number]>;
 
-/** Copies those fields into a plain object. A missing one is undefined, and keeps its place if a caller overrides it. */
+/** Copies a job's summary into a plain object. Missing fields are undefined, so overriding them keeps the order. */
 export function jobSummaryOf(job: JobInfo): JobSummary {
   return Object.fromEntries(names.map((name) => [name, job[name]])) as JobSummary;
 }

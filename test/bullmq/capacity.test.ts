@@ -59,30 +59,34 @@ test("the queues of a process share one capacity, and removing jobs from one fre
 test.each([
   ["the leader's", 0],
   ["a follower's", 1],
-])("the finished jobs of one queue are evicted for the new jobs of another, if %s heap is full", async (_whose, smallIndex) => {
-  const { network, until, start } = await virtualWorld();
-  const replicas = [];
-  for (const index of [0, 1]) replicas.push(await start({ store: true }, index === smallIndex ? smallHeap : undefined));
-  const [leader] = replicas;
-  const [old, busy, { run }] = [leader.queue("old"), leader.queue("busy"), leader.worker("old")];
-  await until(old.addBulk(jobsOf(30, mail)));
-  await run(15, "failed");
-  await run(15, "completed");
-  for (let count = 0; count < 15; count++) await until(busy.add("job", mail));
-  await network.advance(1_000);
-  const { completed, failed } = await until(old.getJobCounts("completed", "failed"));
-  expect([failed, completed! > 0 && completed! < 15]).toEqual([15, true]);
-  expect(15 + (await fill(until, busy))).toBe(37);
-  await network.advance(1_000);
-  expect(await until(old.getJobCountByTypes("completed", "failed"))).toBe(0);
-  const { heap } = replicas[smallIndex];
-  expect(heap.usedBytes).toBeLessThanOrEqual(heap.maxBytes);
-  // The leader of an idle queue must learn that a follower has space again.
-  await fill(until, old);
-  await until(busy.drain());
-  await network.advance(1_000);
-  expect(await fill(until, old)).toBeGreaterThan(30);
-});
+])(
+  "the finished jobs of one queue are evicted for the new jobs of another, if %s heap is full",
+  async (_whose, smallIndex) => {
+    const { network, until, start } = await virtualWorld();
+    const replicas = [];
+    for (const index of [0, 1])
+      replicas.push(await start({ store: true }, index === smallIndex ? smallHeap : undefined));
+    const [leader] = replicas;
+    const [old, busy, { run }] = [leader.queue("old"), leader.queue("busy"), leader.worker("old")];
+    await until(old.addBulk(jobsOf(30, mail)));
+    await run(15, "failed");
+    await run(15, "completed");
+    for (let count = 0; count < 15; count++) await until(busy.add("job", mail));
+    await network.advance(1_000);
+    const { completed, failed } = await until(old.getJobCounts("completed", "failed"));
+    expect([failed, completed! > 0 && completed! < 15]).toEqual([15, true]);
+    expect(15 + (await fill(until, busy))).toBe(37);
+    await network.advance(1_000);
+    expect(await until(old.getJobCountByTypes("completed", "failed"))).toBe(0);
+    const { heap } = replicas[smallIndex];
+    expect(heap.usedBytes).toBeLessThanOrEqual(heap.maxBytes);
+    // The leader of an idle queue must learn that a follower has space again.
+    await fill(until, old);
+    await until(busy.drain());
+    await network.advance(1_000);
+    expect(await fill(until, old)).toBeGreaterThan(30);
+  },
+);
 
 test.each([0, 1])(
   "staged bulks count toward the smallest heap (replica %i), whatever their queues",

@@ -23,25 +23,28 @@ test("a due job stays delayed until a worker asks for a job, and a failover keep
   await until(overdue.changeDelay(60_000));
 });
 
-test.each([false, true])("a listing of several pages misses and repeats no job while jobs move (failover: %s)", async (hasFailover) => {
-  const { network, until, cluster } = await virtualWorld();
-  const { replicas, client, queue } = await cluster();
-  const jobs = await until(queue.addBulk(jobsOf(7_000, 0, () => ({ delay: 3_600_000 }))));
-  const other = client.queue();
-  await until(other.waitUntilReady());
-  const listing = queue.getRanges(["delayed"], 0, -1, true);
-  await network.advance(5);
-  // One job moves from the last page to the first, and others leave the first.
-  const changes = Promise.all([
-    jobs.at(-1)!.changeDelay(60_000),
-    ...jobs.slice(0, 9).map(({ id }) => other.remove(id!)),
-  ]);
-  await network.advance(5);
-  if (hasFailover) network.crash(replicas[0].peer);
-  const [listed] = await until(Promise.all([listing, changes]));
-  const ids = new Set(listed);
-  expect([ids.size, jobs.slice(9).filter(({ id }) => !ids.has(id!))]).toEqual([listed.length, []]);
-});
+test.each([false, true])(
+  "a listing of several pages misses and repeats no job while jobs move (failover: %s)",
+  async (hasFailover) => {
+    const { network, until, cluster } = await virtualWorld();
+    const { replicas, client, queue } = await cluster();
+    const jobs = await until(queue.addBulk(jobsOf(7_000, 0, () => ({ delay: 3_600_000 }))));
+    const other = client.queue();
+    await until(other.waitUntilReady());
+    const listing = queue.getRanges(["delayed"], 0, -1, true);
+    await network.advance(5);
+    // One job moves from the last page to the first, and others leave the first.
+    const changes = Promise.all([
+      jobs.at(-1)!.changeDelay(60_000),
+      ...jobs.slice(0, 9).map(({ id }) => other.remove(id!)),
+    ]);
+    await network.advance(5);
+    if (hasFailover) network.crash(replicas[0].peer);
+    const [listed] = await until(Promise.all([listing, changes]));
+    const ids = new Set(listed);
+    expect([ids.size, jobs.slice(9).filter(({ id }) => !ids.has(id!))]).toEqual([listed.length, []]);
+  },
+);
 
 test("job schedulers are paged in the order of their next runs, also after changes", async () => {
   const { network, until, start } = await virtualWorld();

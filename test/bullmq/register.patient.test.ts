@@ -277,15 +277,17 @@ describe("the peer", () => {
   });
 });
 
-test.each([false, true])("a sandboxed processor inherits the backend and adds a job (threads: %s)", async (useWorkerThreads) => {
-  const app = application({
-    "processor.mjs": `${head}
+test.each([false, true])(
+  "a sandboxed processor inherits the backend and adds a job (threads: %s)",
+  async (useWorkerThreads) => {
+    const app = application({
+      "processor.mjs": `${head}
       export default async function () {
         const queue = new Queue("reports", { connection });
         await queue.add("report", "from the sandbox");
         await queue.close();
       }`,
-    "app.mjs": `${head}
+      "app.mjs": `${head}
       const options = { connection, useWorkerThreads: ${useWorkerThreads} };
       const sandboxed = new Worker("mail", new URL("processor.mjs", import.meta.url), options);
       const reports = new Worker("reports", async (job) => job.data, { connection });
@@ -295,9 +297,10 @@ test.each([false, true])("a sandboxed processor inherits the backend and adds a 
       await queue.add("welcome", {});
       console.log((await done)[0][1]);
       await Promise.all([queue, reports, sandboxed].map((one) => one.close()));`,
-  });
-  expect(await app.run("app.mjs")).toEqual(["from the sandbox"]);
-});
+    });
+    expect(await app.run("app.mjs")).toEqual(["from the sandbox"]);
+  },
+);
 
 test("the shutdown hooks of NestJS finish the running job and release the directory", async () => {
   const app = application({

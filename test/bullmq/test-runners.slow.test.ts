@@ -71,8 +71,10 @@ test.each(nodes)("the test backend follows the timers of node:test if Date is re
   expect(await run(code, node, "--test-reporter=tap")).toMatch(allPassed);
 });
 
-test.skipIf(hasNoOthers)("Jest's fake timers control the test backend, although they also replace nextTick and queueMicrotask", async () => {
-  const code = `
+test.skipIf(hasNoOthers)(
+  "Jest's fake timers control the test backend, although they also replace nextTick and queueMicrotask",
+  async () => {
+    const code = `
     defineCases(test, createTestBackendFactory, {
       install: (now) => jest.useFakeTimers({ now }),
       uninstall: () => jest.useRealTimers(),
@@ -80,10 +82,11 @@ test.skipIf(hasNoOthers)("Jest's fake timers control the test backend, although 
       skip: (ms) => jest.advanceTimersByTime(ms),
       advance: (ms) => jest.advanceTimersByTimeAsync(ms),
     });`;
-  const output = await run(code, within(".bin/jest"), `--testTimeout=${patienceMs}`);
-  expect(output).toMatch(/^Tests: +(\d+) passed, \1 total$/m);
-  expect(output).not.toContain("did not exit");
-});
+    const output = await run(code, within(".bin/jest"), `--testTimeout=${patienceMs}`);
+    expect(output).toMatch(/^Tests: +(\d+) passed, \1 total$/m);
+    expect(output).not.toContain("did not exit");
+  },
+);
 
 test.skipIf(hasNoOthers)("Sinon's fake timers control the test backend", async () => {
   const code = `

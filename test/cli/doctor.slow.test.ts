@@ -80,29 +80,32 @@ test("doctor names a line that Node.js misreads, and prints no secret that anoth
   expect(text).not.toContain(secret);
 });
 
-test.each(["a third peer", "one of them"])("through %s, doctor finds two processes with one identity", async (through) => {
-  const logger = { debug() {}, info() {}, warn() {}, error() {} };
-  const shared = { secret, logger, identity: join(workshop.folder, through) };
-  const third = through === "a third peer" ? [(await startPeer({ secret })).address] : [];
-  const original = await startPeer({ ...shared, peers: third });
-  const entry = third[0] ?? original.address;
-  const [, copy] = await Promise.all([original.once("duplicate-identity"), startPeer({ ...shared, peers: [entry] })]);
-  const found = await doctor(withSecret, "--peer", entry);
-  expect(found.causes).toContain("problem identity duplicate-identity");
-  expect(found.text).toContain(copy.address);
-  if (third.length > 0) return;
-  await copy.close();
-  const planned = await doctor(
-    withSecret,
-    "--peer",
-    entry,
-    "--identity",
-    shared.identity,
-    "--port",
-    `${await freePort()}`,
-  );
-  expect(planned.causes).toEqual(["warning identity duplicate-identity"]);
-});
+test.each(["a third peer", "one of them"])(
+  "through %s, doctor finds two processes with one identity",
+  async (through) => {
+    const logger = { debug() {}, info() {}, warn() {}, error() {} };
+    const shared = { secret, logger, identity: join(workshop.folder, through) };
+    const third = through === "a third peer" ? [(await startPeer({ secret })).address] : [];
+    const original = await startPeer({ ...shared, peers: third });
+    const entry = third[0] ?? original.address;
+    const [, copy] = await Promise.all([original.once("duplicate-identity"), startPeer({ ...shared, peers: [entry] })]);
+    const found = await doctor(withSecret, "--peer", entry);
+    expect(found.causes).toContain("problem identity duplicate-identity");
+    expect(found.text).toContain(copy.address);
+    if (third.length > 0) return;
+    await copy.close();
+    const planned = await doctor(
+      withSecret,
+      "--peer",
+      entry,
+      "--identity",
+      shared.identity,
+      "--port",
+      `${await freePort()}`,
+    );
+    expect(planned.causes).toEqual(["warning identity duplicate-identity"]);
+  },
+);
 
 test("a config.txt of the folder does not hide that the service has no seeds", async () => {
   const { address, network } = await startPeer({});

@@ -43,17 +43,20 @@ describe("seeds and classic peers as processes", () => {
     expect(() => workshop.read(`seedlog_${seed.port}.txt`)).toThrow("ENOENT");
   });
 
-  test.each(["seed", "peer"])("a %s with a secret prints the first digits of the secret's fingerprint", async (command) => {
-    const made = workshop.run(["secret"]);
-    expect(await made.exit()).toBe(0);
-    const [, mark] = /^Its fingerprint is ([0-9a-f]{8})/.exec(made.stderr())!;
-    const running = workshop.run([command, "--port", "0"], undefined, { HEARSAY_SECRET: made.stdout() });
-    await until(
-      () => running.stderr().includes(`Links are encrypted; fingerprints: ${mark}\n`),
-      "it is named",
-      running,
-    );
-  });
+  test.each(["seed", "peer"])(
+    "a %s with a secret prints the first digits of the secret's fingerprint",
+    async (command) => {
+      const made = workshop.run(["secret"]);
+      expect(await made.exit()).toBe(0);
+      const [, mark] = /^Its fingerprint is ([0-9a-f]{8})/.exec(made.stderr())!;
+      const running = workshop.run([command, "--port", "0"], undefined, { HEARSAY_SECRET: made.stdout() });
+      await until(
+        () => running.stderr().includes(`Links are encrypted; fingerprints: ${mark}\n`),
+        "it is named",
+        running,
+      );
+    },
+  );
 
   test("a seed and a peer warn of a secret's file that every user can read, and name the remedy", async () => {
     const file = join(workshop.folder, "secret.txt");

@@ -6,9 +6,12 @@ const limits = { node: 4e9, machine: 16e9 };
 const neighbors = { directory: { directory: "neighbors" } } as const;
 
 describe("the memory check of hearsay sim", () => {
-  test.each([[{ peers: 5_000 }], [{ peers: 60_000, config: neighbors }]])("accepts a scenario that fits: %j", (parts) => {
-    expect(() => checkMemory(scenario(parts), limits)).not.toThrow();
-  });
+  test.each([[{ peers: 5_000 }], [{ peers: 60_000, config: neighbors }]])(
+    "accepts a scenario that fits: %j",
+    (parts) => {
+      expect(() => checkMemory(scenario(parts), limits)).not.toThrow();
+    },
+  );
 
   test.each([
     [

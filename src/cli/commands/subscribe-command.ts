@@ -23,7 +23,7 @@ interface SubscribeCommandOptions extends OutputOptions, ContactOptions, NativeO
   readonly for?: number;
 }
 
-/** Defines `hearsay subscribe`. It joins as an observer, and replays retained messages unless `--history none` is given. */
+/** Defines `hearsay subscribe`, which joins as an observer, and by default replays the retained messages first. */
 export function subscribeCommand(): Command {
   return contactOptions(
     new Command("subscribe")
