@@ -1,19 +1,22 @@
-import { execFile } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, describe, expect, test } from "vitest";
-import { patienceMs } from "../support/patience.js";
+import { afterAll, describe, expect, onTestFinished, test } from "vitest";
+import { patienceMs, until } from "../support/patience.js";
 
 const run = promisify(execFile);
 
+/** A block of code, and optionally the one-line command that runs it and the output that it prints. */
+const programPattern =
+  /^```([jt]s)\n([\s\S]*?)^```$(?:(?:\n\n```sh\n((?:\w+=\S+ )*node .*)\n```)?\n\n(?:[^\n`]*:\n\n)?```text\n([\s\S]*?)^```$)?/gm;
+
 /** A page's programs, each with the output that the page shows right below it: "…" there stands for anything on its line. */
 function programsOf(page: string) {
-  const blocks = page.matchAll(/^```([jt]s)\n([\s\S]*?)^```$(?:\n\n(?:[^\n`]*:\n\n)?```text\n([\s\S]*?)^```$)?/gm);
   return (
-    [...blocks]
-      .map(([, language, code, output]) => ({ language: language!, code: code!, output }))
-
+    [...page.matchAll(programPattern)]
+      .map(([, language, code, command, output]) => ({ language: language!, code: code!, command, output }))
       .filter(({ code }) => /^import /m.test(code))
       // The adapters' pages show changes to the reader's program in TypeScript, with imports.
       .filter(({ language, output }) => language === "js" || output !== undefined)
@@ -24,15 +27,18 @@ function programsOf(page: string) {
 const folder = mkdtempSync("dist/pages-");
 afterAll(() => rmSync(folder, { recursive: true }));
 
-/** Runs a program as a reader would: JavaScript in plain Node.js, and TypeScript with tsx. */
-async function outputOf(code: string, language: string): Promise<string> {
+/** Runs a program as a reader would: with the page's command, or else JavaScript in plain Node.js, and TypeScript with tsx. */
+async function outputOf(code: string, language: string, command?: string): Promise<string> {
+  const words = (command ?? (language === "ts" ? "node --import tsx program.mts" : "node program.mjs")).split(" ");
+  const variables = Object.fromEntries(words.slice(0, words.indexOf("node")).map((word) => word.split("=")));
+  const args = words.slice(words.indexOf("node") + 1);
   // Programs may create a data directory.
   const cwd = mkdtempSync(resolve(folder, "program-"));
-  const path = join(cwd, `program.m${language}`);
-  writeFileSync(path, code);
-  const flags = language === "ts" ? ["--import", "tsx"] : [];
-  const { stdout } = await run(process.execPath, [...flags, path], { cwd, timeout: patienceMs });
-  return stdout;
+  writeFileSync(join(cwd, args.at(-1)!), code);
+  const env = { ...process.env, ...variables };
+  const { stdout } = await run(process.execPath, args, { cwd, env, timeout: patienceMs });
+  // Pages leave out the summary of `node:test`. A failed test still sets the exit code.
+  return stdout.replace(/^ℹ .*\n/gm, "");
 }
 
 describe("the programs on each page run, and print what the page says", () => {
@@ -59,11 +65,45 @@ describe("the programs on each page run, and print what the page says", () => {
   });
 
   test.each(pages)("$path", async ({ programs }) => {
-    for (const { language, code, output } of programs) {
-      const printed = await outputOf(code, language);
+    for (const { language, code, command, output } of programs) {
+      const printed = await outputOf(code, language, command);
       if (output === undefined) continue;
       const pattern = output.replace(/[.*+?^${}()|[\]\\]/g, "\\$&").replaceAll("…", ".*");
       expect(printed).toMatch(new RegExp(`^${pattern}$`));
     }
   });
+});
+
+test("the route of the Next.js recipe keeps its peer when it is loaded again, and the worker runs its jobs", async () => {
+  const recipe = readFileSync("docs/guides/recipes.md", "utf8").split("\n## Next.js\n")[1]!;
+  const [, route, worker] = [...recipe.matchAll(programPattern)].map(([, , code]) => code!);
+  const cwd = mkdtempSync(resolve(folder, "next-"));
+  writeFileSync(join(cwd, "route.mts"), route!);
+  writeFileSync(join(cwd, "edited-route.mts"), route!);
+  writeFileSync(join(cwd, "worker.mts"), worker!);
+  // Like `next dev`, this loads the route again after an edit, and exits without a drain.
+  writeFileSync(
+    join(cwd, "server.mts"),
+    `for (const [path, body] of [["./route.mts", "ann"], ["./edited-route.mts", "bob"]]) {
+      const { POST } = await import(path);
+      const response = await POST(new Request("http://127.0.0.1/signup", { method: "POST", body }));
+      console.log((await response.json()).id);
+    }
+    process.exit();`,
+  );
+  const { stdout } = await run(process.execPath, ["--import", "tsx", "server.mts"], { cwd, timeout: patienceMs });
+  // A job's ID begins with the ID of the peer that has added it.
+  const [first, second] = stdout.match(/^[0-9a-f]{32}/gm)!;
+  expect(second).toBe(first);
+
+  const child = spawn(process.execPath, ["--import", "tsx", "worker.mts"], { cwd });
+  onTestFinished(() => void child.kill("SIGKILL"));
+  let printed = "";
+  child.stdout.on("data", (piece) => {
+    printed += String(piece);
+  });
+  await until(() => printed.includes("bob\n"), "both jobs have run");
+  child.kill("SIGTERM");
+  expect(await once(child, "close")).toEqual([0, null]);
+  expect(printed).toBe("sending to ann\nsending to bob\n");
 });
