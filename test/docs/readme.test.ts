@@ -1,5 +1,5 @@
 /** Installs the package in a new project as the README says, and runs the introductory programs there. */
-import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
@@ -70,8 +70,9 @@ describe("in the project that the first lines make", () => {
     return port;
   }
 
-  function start(name: string, variables: NodeJS.ProcessEnv = {}): { child: ChildProcess; printed: () => string } {
-    const child = spawn(process.execPath, [name], { cwd, env: { ...process.env, ...variables } });
+  function start(name: string, variables: NodeJS.ProcessEnv = {}, workingDirectory = cwd) {
+    const env = { ...process.env, ...variables };
+    const child = spawn(process.execPath, [join(cwd, name)], { cwd: workingDirectory, env });
     onTestFinished(() => void child.kill("SIGKILL"));
     let printed = "";
     child.stdout.on("data", (piece) => {
@@ -90,10 +91,11 @@ describe("in the project that the first lines make", () => {
     expect(await outputOf("calls.mjs")).toBe("tea\ntea costs 3\nmail sent to ann\n");
   });
 
-  async function openShop(variables: NodeJS.ProcessEnv) {
-    const { child, printed } = start("shop.mjs", variables);
+  async function openShop(variables: NodeJS.ProcessEnv, workingDirectory = cwd) {
+    const { child, printed } = start("shop.mjs", variables, workingDirectory);
     await expect.poll(printed).toContain("open on port");
     return {
+      child,
       printed,
       async order(item: string): Promise<string> {
         return (await fetch(`http://127.0.0.1:${variables.PORT}/${item}`, { method: "POST" })).text();
@@ -134,6 +136,44 @@ describe("in the project that the first lines make", () => {
     }
     const receipts = () => shops.flatMap(({ printed }) => printed().match(/(?<=^receipt: )\w+/gm) ?? []).sort();
     await expect.poll(receipts).toEqual(["cake0", "cake1", "cake2", "tea"]);
+  });
+
+  test("the shop grows to three machines, which take orders after the first one is killed", async () => {
+    await savePrograms();
+    const [shopPorts, peerPorts] = [await freePorts(3), await freePorts(3)];
+    const machines = shopPorts.map(() => tempFolder());
+    const alone = await openShop({ PORT: String(shopPorts[0]) }, machines[0]);
+    await alone.order("tea");
+    await alone.stop();
+
+    const [generate, launch] = blocksOf(gettingStarted, "sh").slice(-2);
+    await run("sh", ["-ec", generate!], { cwd, timeout: patienceMs });
+    const shops = await Promise.all(
+      machines.map((machine, index) => {
+        cpSync(join(cwd, "secret.txt"), join(machine, "secret.txt"));
+        const lines = launch!
+          .replace(/10\.0\.0\.(\d):7946/g, (_, host) => `127.0.0.1:${peerPorts[host - 1]}`)
+          .replace("7946-7955", `127.0.0.1:${peerPorts[index]}`);
+        const exported = [...lines.matchAll(/^export (\w+)=(\S+)/gm)].map(([, name, value]) => [name, value]);
+        return openShop({ ...Object.fromEntries(exported), PORT: String(shopPorts[index]) }, machine);
+      }),
+    );
+    const receipts = () => [alone, ...shops].flatMap(({ printed }) => printed().match(/(?<=^receipt: )\w+/gm) ?? []);
+    await expect.poll(receipts).toContain("tea");
+    expect(await shops[0]!.order("cake")).toBe("cake for 5\n");
+    for (const { printed } of shops) await expect.poll(printed).toContain("ordered: cake for 5\n");
+
+    shops[0]!.child.kill("SIGKILL");
+    await once(shops[0]!.child, "close");
+    // A request fails if it is sent to the killed shop before the others have noticed.
+    await expect.poll(() => shops[1]!.order("pie")).toBe("pie for 5\n");
+    await expect.poll(receipts).toEqual(expect.arrayContaining(["cake", "pie"]));
+  });
+
+  test("the quick start's command for help prints the CLI's own, not that of npx", async () => {
+    const [, command] = /`(npx [^`]+)` lists the commands/.exec(gettingStarted)!;
+    const { stdout } = await run("sh", ["-ec", command!], { cwd, timeout: patienceMs });
+    expect(stdout).toContain("Usage: hearsay");
   });
 
   test("two programs hear each other", async () => {
