@@ -218,14 +218,17 @@ test("doctor reports a service that is alone, a taken port, and an address that 
   expect(copied.causes).toEqual(["problem way-back wrong-advertise"]);
 });
 
-test("doctor compares a peer's clock and version with its own", async () => {
+test.each([
+  ["0.99.0", "problem"],
+  ["0.4.0", "warning"],
+])("doctor compares a peer's clock with its own, and reports version %s as a %s", async (version, level) => {
   const peer = await startPeer({});
   const preload = join(workshop.folder, "elsewhere.mjs");
   writeFileSync(
     preload,
     `const [now, stringify] = [Date.now, JSON.stringify];
      Date.now = () => now() + 600_000;
-     JSON.stringify = (value, ...more) => stringify(value?.viewSum && value.version ? { ...value, version: "0.99.0" } : value, ...more);`,
+     JSON.stringify = (value, ...more) => stringify(value?.viewSum && value.version ? { ...value, version: "${version}" } : value, ...more);`,
   );
   const odd = workshop.run(["peer", "--peer", peer.address], "", {
     NODE_OPTIONS: `--import=${pathToFileURL(preload)}`,
@@ -233,7 +236,7 @@ test("doctor compares a peer's clock and version with its own", async () => {
   await until(() => odd.stderr().includes("Joined"), "it joins", odd);
   const found = await doctor({ HEARSAY_PEERS: peer.address });
   odd.child.kill();
-  expect(found.causes).toEqual(["problem version other-version", "problem clock clock-off"]);
+  expect(found.causes).toEqual([`${level} version other-version`, "problem clock clock-off"]);
   expect(found.text).toMatch(/the clock of \S+ is 10 minutes ahead of that of this machine/);
 });
 

@@ -63,12 +63,14 @@ async function sampleOf(peer: Peer, { id, address }: PeerState, timeoutMs: numbe
   }
 }
 
+const oldestCompatibleMinor = 4;
+
 function checkVersions(samples: readonly Sample[], findings: Findings): void {
   const others = new Set(samples.map((sample) => sample.version).filter((theirs) => theirs !== version));
   if (others.size === 0) findings.ok("version", `${version} here, and at ${counted(samples.length, "peer")}`);
   for (const theirs of others) {
     const text = `version ${theirs} runs at ${named(samples.filter((sample) => sample.version === theirs))}, and ${version} here`;
-    if (areCompatible(theirs, version)) {
+    if (isCompatible(theirs)) {
       findings.warning("version", {
         cause: "other-version",
         text,
@@ -78,19 +80,20 @@ function checkVersions(samples: readonly Sample[], findings: Findings): void {
       findings.problem("version", {
         cause: "other-version",
         text,
-        remedy: "upgrade step by step: each version works only with the next one",
+        remedy: "see docs/operate/upgrades.md of the newer version for the steps between them",
       });
     }
   }
 }
 
-/** Before 1.0, compatibility depends on the minor version. */
-function areCompatible(one: string, other: string): boolean {
-  const [[major, minor], [otherMajor, otherMinor]] = [one, other].map((text) => text.split(".").map(Number)) as [
+/** Whether a release is known to share a network with this one: every release since 0.4, up to the next one. */
+function isCompatible(theirs: string): boolean {
+  const [[major, minor], [ownMajor, ownMinor]] = [theirs, version].map((text) => text.split(".").map(Number)) as [
     number[],
     number[],
   ];
-  return Math.abs(major === 0 && otherMajor === 0 ? minor! - otherMinor! : major! - otherMajor!) <= 1;
+  if (major !== 0) return ownMajor !== 0 && major! <= ownMajor! + 1;
+  return minor! >= oldestCompatibleMinor && (ownMajor !== 0 || minor! <= ownMinor! + 1);
 }
 
 function checkClocks(samples: readonly Sample[], findings: Findings): void {
