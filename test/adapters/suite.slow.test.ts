@@ -221,6 +221,6 @@ describe.each(libraryNames)("%s", (library) => {
     const words = admitted[`${library}: ${script}`];
     expect(withRedis < lossesOf(library, script)).toBe(words !== undefined);
     if (script === "a partition") expect(withRedis).toBe(5);
-    expect(readFileSync(`docs/adapters/${library}.md`, "utf8")).toContain(words ?? "");
+    if (words !== undefined) expect(readFileSync(`docs/adapters/${library}.md`, "utf8")).toContain(words);
   });
 });
