@@ -40,7 +40,7 @@ const slow = [...patient, ...alone, ...withSuffix("slow")];
 const heavy = withSuffix("heavy");
 
 const main = all.filter((path) => !slow.includes(path));
-const fast = under("api/", "classic/", "compat/", "core/", "seed/", "sim/", "web/", "wire/").filter(
+const fast = under("api/", "classic/", "core/", "seed/", "sim/", "web/", "wire/").filter(
   (path) => main.includes(path) && !heavy.includes(path),
 );
 const gate = under(
@@ -48,6 +48,7 @@ const gate = under(
   "released/files",
   "types/types",
   "environments/upgrade",
+  "environments/retired-releases",
   "queue/older-replicas",
   "interop/",
   // Accepted jobs and messages, and running handlers.

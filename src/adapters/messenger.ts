@@ -1,17 +1,15 @@
-/** How adapters send and receive: messages of up to 64 MiB, in a form that the adapters of 0.2 read and write too. */
+/** How adapters send and receive: messages of up to 64 MiB. */
 
 import { redactPayload } from "../api/messages/redaction.js";
 import type { Delivery, EnqueueOptions, Listening, MessageListenOptions, Peer, ReceivedMessage } from "../index.js";
 
-/**
- * The adapters of 0.2 divide large messages themselves. A part has a byte of flags, its number, and up to 900,000
- * bytes. The peer's own parts look the same. A payload whose first byte is no set of these flags is undivided.
- */
+/** Larger messages are sent in parts. */
 const partBytesMax = 900_000;
-const isFirst = 1;
-const isLast = 2;
-/** Parts of the largest message. */
-const partsMax = 75;
+/**
+ * Precedes an undivided message whose first byte is at most 3, because adapters of 0.4 to 0.6 would read that byte as
+ * the flags of a part. To them, this head means "the first and last part, number 0".
+ */
+const escapeHead = Uint8Array.of(3, 0);
 /** Longest wait of `publish` for a confirmation. */
 const confirmMs = 100;
 /** Nobody publishes or answers on this topic. */
@@ -49,8 +47,8 @@ export class Messenger {
   async send(topic: string, content: string | Uint8Array, options?: EnqueueOptions): ReturnType<Peer["enqueue"]> {
     const inParts = Buffer.byteLength(content) > partBytesMax;
     const first = typeof content === "string" ? content.charCodeAt(0) : content[0]!;
-    const needsHead = !inParts && first <= isFirst + isLast;
-    const payload = needsHead ? Buffer.concat([Buffer.of(isFirst + isLast, 0), Buffer.from(content)]) : content;
+    const needsHead = !inParts && first <= escapeHead[0]!;
+    const payload = needsHead ? Buffer.concat([escapeHead, Buffer.from(content)]) : content;
     const queuing = this.#peer.enqueue(topic, payload, { inParts, ...options });
     const settle = () => {
       this.#unconfirmed.delete(settled);
@@ -94,11 +92,10 @@ export class Messenger {
     read: (content: Buffer, message: ReceivedMessage, delivery: Delivery) => (() => unknown) | undefined,
     options?: Omit<MessageListenOptions, "signal">,
   ): () => void {
-    const begun = new Map<string, Uint8Array[]>();
     const handle = (message: ReceivedMessage, delivery: Delivery) => {
       let call: (() => unknown) | undefined;
       try {
-        const content = contentOf(message, begun);
+        const content = contentOf(message);
         call = content && read(content, message, delivery);
       } catch (error) {
         const reason = redactPayload(String(error), message.payload);
@@ -153,19 +150,11 @@ async function drainListener(listener: Listening): Promise<void> {
   await (listener.drain ?? listener)();
 }
 
-/** Joins the parts of 0.2. Undefined before the last part, and if a part was lost. */
-function contentOf(message: ReceivedMessage, begun: Map<string, Uint8Array[]>): Buffer | undefined {
-  const { origin, isDirect, payload, partCount } = message;
-  const flags = payload[0];
-  if (partCount > 1 || flags === undefined || flags > isFirst + isLast) return payload as Buffer;
-  const way = `${origin} ${isDirect}`;
-  const parts = flags & isFirst ? [] : begun.get(way);
-  begun.delete(way);
-  if (parts === undefined || payload[1] !== parts.length) return undefined;
-  parts.push(payload.subarray(2));
-  if (flags & isLast) return Buffer.concat(parts);
-  if (parts.length < partsMax) begun.set(way, parts);
-  return undefined;
+/** The content without its {@link escapeHead}. Undefined for a message that no adapter has sent. */
+function contentOf({ payload, partCount }: ReceivedMessage): Buffer | undefined {
+  const first = payload[0];
+  if (partCount > 1 || first === undefined || first > escapeHead[0]!) return payload as Buffer;
+  return first === escapeHead[0] && payload[1] === escapeHead[1] ? (payload.subarray(2) as Buffer) : undefined;
 }
 
 /** Topics come from others: they must not control a terminal. */

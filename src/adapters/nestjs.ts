@@ -92,7 +92,7 @@ const cancelTopic = "nestjs/cancel/";
 /** Topic for all replies to a request, except the last. The last reply is the answer that `Peer.ask` returns. */
 const replyTopic = "nestjs/replies";
 const eventTopic = "nestjs/events";
-/** Version 0.2 reads events of up to this size, but only undivided ones. */
+/** Events of up to this size are sent undivided. */
 const undividedBytesMax = 1_048_576;
 /** Attempts to find a server, 10 ms apart. Other peers learn of a new server a moment after its start. */
 const looksMax = 100;

@@ -372,7 +372,7 @@ export class Peer<Topics = AnyTopics> implements AsyncDisposable {
 
   /**
    * The living peers that subscribe to a topic, answer it, or work on it, this one included. It waits for changes that
-   * are on their way, so the list is up to date. Peers of release 0.2 are left out.
+   * are on their way, so the list is up to date.
    *
    * ```ts
    * const readers = await peer.findPeers({ subscribes: "orders" });

@@ -9,6 +9,7 @@
  * - An overdue `wake` comes before any other input. Its delay tells the core how long the process was stopped.
  */
 
+import type { HelloSelf } from "./links/hello.js";
 import type { Address } from "./model/address.js";
 import type { AckTiming } from "./timing/ack-delay.js";
 
@@ -105,6 +106,8 @@ export interface MeetingEffects {
 
 /** The inputs of every core, in any dialect. */
 export interface Core<Message> {
+  /** The sender of this core's hellos, if it speaks the native protocol. */
+  readonly self?: HelloSelf;
   /**
    * A link is up: one that this core dialed, or (with an unknown id) an incoming one. The first bytes of an incoming
    * link have shown its dialect.

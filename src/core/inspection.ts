@@ -8,7 +8,6 @@ import type { PeerConfig } from "./config.js";
 import type { LinkId } from "./effects.js";
 import type { EpochView } from "./history/history.js";
 import type { MessageId } from "./model/batch.js";
-import { capabilitiesOf } from "./model/capabilities.js";
 import type { Contact, PeerId } from "./model/identity.js";
 import type { Entry } from "./model/message.js";
 import type { Accusation } from "./model/record.js";
@@ -80,9 +79,8 @@ export class Inspection {
    * very large batches and when its uplink is saturated.
    */
   get sendsStraight(): boolean {
-    const { fanout, overlay, isDirectoryKnown } = this.#components;
-    if (!fanout.routes.isSmall || !isDirectoryKnown || fanout.routes.needsTree) return false;
-    return overlay.neighbors.every((one) => capabilitiesOf(one).fanout);
+    const { fanout, isDirectoryKnown } = this.#components;
+    return fanout.routes.isSmall && isDirectoryKnown && !fanout.routes.needsTree;
   }
 
   trees(now: number): TreeState[] {

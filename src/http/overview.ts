@@ -93,7 +93,7 @@ export class Overview {
   async #ask({ who, directory }: PeerPages): Promise<OverviewAnswer> {
     const all = directory().filter(({ id }) => id !== null);
     const entries = all.filter(({ isObserver, isSelf }) => isSelf || !isObserver);
-    // Peers of release 0.2 report on observers as on any peer.
+    // Observers come and go all the time, so what peers think of them is not shown.
     const observerIds = new Set(all.filter(({ isObserver }) => isObserver).map(({ id }) => shortId(id as PeerId)));
     const isOfMember = ({ peer }: { readonly peer: string }) => !observerIds.has(peer);
     const view = await this.#answerOf(who.id as PeerId, { lastMs: 0, viewSum: "" });

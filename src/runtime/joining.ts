@@ -4,7 +4,7 @@ import { abortable } from "../api/scheduling/waiting.js";
 import { type Address, isLoopback, splitAddress } from "../core/model/address.js";
 import type { PeerEvent } from "../core/peer-events.js";
 import { isLocalIp } from "../net/addresses/socket-address.js";
-import type { Refusal } from "../net/connections/refusals.js";
+import { causeOf, type Refusal } from "../net/connections/refusals.js";
 import { distrustText } from "../net/security/security.js";
 
 /** Longest delay of a timer, some 24 days. Node.js fires a timer with a longer delay at once. */
@@ -45,7 +45,8 @@ export class Joining {
     const isDistrust = why !== undefined && distrusts.has(why);
     if (isDistrust || nativeRefusal?.reason === "untrusted") {
       this.#refused(remote, "wrong-secret", distrustText(this.#isEncrypted, refused));
-    }
+    } else if (why === "retired-release")
+      this.#refused(remote, "wrong-network", `is refused, because ${causeOf(refused)}`);
   }
 
   /** Excludes this peer's own address, which is often in the list because all processes share one configuration. */

@@ -67,7 +67,7 @@ let lastFrame: Uint8Array;
 export class FrameWriter {
   /** Number of bytes that {@link take} will return. Only this class changes it. */
   bytes = 0;
-  /** Whether the reader takes notes as fields. Releases up to 0.3 do not. */
+  /** Whether unsigned direct messages have their notes as fields, as on a connection. See `encodeBatch`. */
   hasNoteFields = false;
   readonly #to = new ByteWriter();
   /** A frame of another writer that is all that waits here. It is copied only if another one follows. */
@@ -95,8 +95,7 @@ export class FrameWriter {
     try {
       codec.write(to, message);
       if ("batch" in message) {
-        // Broadcasts and signed frames are forwarded unchanged, possibly to an older release, so they must use the old
-        // encoding.
+        // Broadcasts and signed frames are forwarded unchanged, so they use the one encoding that a signature covers.
         const isForReader = message.type === "direct" && message.proof === undefined;
         const bytes = encodeBatch(message.batch, isForReader && this.hasNoteFields);
         if (bytes.length >= referencedBytes) tail = bytes;

@@ -15,17 +15,6 @@ beforeEach(async () => {
   new Messenger(network.peers[1]!).listen("topic", (content) => () => heard.push(content));
 });
 
-test.each([
-  ["whole", [0, 1, 2], ["abc"]],
-  ["without its first part", [1, 2], []],
-  ["without its second part", [0, 2], []],
-])("a message in the parts of 0.2 comes %s", async (_how, numbers, wanted) => {
-  const parts = [Buffer.of(1, 0, 97), Buffer.of(0, 1, 98), Buffer.of(2, 2, 99)];
-  for (const number of numbers) void sender.publish("topic", parts[number]!);
-  await network.advance(1_000);
-  expect(heard.map(String)).toEqual(wanted);
-});
-
 test.each([0, 1, 899_999, 900_000, 900_001])("%i bytes that look like a part arrive unchanged", async (bytes) => {
   const contents = [Buffer.alloc(bytes, 0), Buffer.alloc(bytes, 3), "\x01".repeat(bytes)];
   for (const content of contents) void new Messenger(sender).send("topic", content);

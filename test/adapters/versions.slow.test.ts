@@ -6,7 +6,7 @@ import { join, resolve } from "node:path";
 import { build } from "rolldown";
 import { describe, expect, test } from "vitest";
 import { isPackage } from "../../tools/build/packages.js";
-import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
+import { buildRelease, compatibleReleases, hasRelease } from "../../tools/build/release.js";
 import { hasNoOthers, others } from "../environments/runtimes.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
@@ -107,7 +107,7 @@ describe("other versions of the libraries", () => {
   });
 });
 
-for (const release of Object.values(releases)) {
+for (const release of compatibleReleases) {
   const { version } = release;
   test.runIf(isCi || hasRelease(release))(`the adapters work with those of release ${version}, both ways`, async () => {
     const unpacked = tempFolder();

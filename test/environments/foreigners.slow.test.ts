@@ -8,7 +8,7 @@ import { connect, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { describe, expect, test } from "vitest";
 import { splitAddress } from "../../src/core/model/address.js";
-import type { Hello } from "../../src/core/model/message.js";
+import { type Hello, sessionCapability } from "../../src/core/model/message.js";
 import { createPeer } from "../../src/index.js";
 import { createIdentity } from "../../src/net/security/keys.js";
 import { securityOf } from "../../src/net/security/options.js";
@@ -68,7 +68,14 @@ async function answerTo(options: SecurityOptions, address: string): Promise<Buff
   const { ip, port } = splitAddress(address as never);
   const socket: Socket = security?.dial({ host: ip, port }) ?? connect({ host: ip, port });
   const self = { id: identity.id, address: "127.0.0.1:1" };
-  const hello = { type: "hello", version: 1, network: environment.network, capabilities: 0, self, epoch: 1 } as Hello;
+  const hello = {
+    type: "hello",
+    version: 1,
+    network: environment.network,
+    capabilities: sessionCapability,
+    self,
+    epoch: 1,
+  } as Hello;
   socket.once(security === undefined ? "connect" : "secureConnect", () => {
     const proof = security?.verify(socket as TLSSocket, false, security.fingerprints) as Proof | undefined;
     socket.write(Buffer.concat([nativePreamble(), encodeNative(proof?.sign(hello) ?? hello)]));

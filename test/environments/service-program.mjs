@@ -4,7 +4,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 const { createPeer } = await import(process.argv[2]);
 const peer = await createPeer({ listen: { host: "127.0.0.1" } });
-const heard = [];
 
 const orders = {
   address: () => peer.address,
@@ -26,21 +25,6 @@ const orders = {
     return errors;
   },
   drain: () => peer.drain(),
-  subscribe() {
-    void (async () => {
-      for await (const { topic, payload, headers } of peer.subscribe()) {
-        heard.push({ topic, bytes: payload.length, headers });
-      }
-    })();
-  },
-  heard: () => heard,
-  publish: (topic, bytes, options) => peer.publish(topic, new Uint8Array(bytes), options).then(() => null),
-  request: (options) =>
-    peer.request("t", "0", options).then(
-      ({ peer: { id } }) => id,
-      ({ code }) => code,
-    ),
-  ask: () => peer.ask("t", "0").then(({ answers }) => answers.map((answer) => answer.text())),
   /** The number of turns of the event loop while it works off jobs of its own. */
   async workAlone(count) {
     let turns = 0;

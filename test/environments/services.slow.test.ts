@@ -1,4 +1,4 @@
-/** Requests and jobs between processes with a secret, from the build in `lib/`, and beside the last release. */
+/** Requests and jobs between processes with a secret, from the build in `lib/`. */
 import { type ChildProcess, fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -6,8 +6,7 @@ import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
 import { expect, test } from "vitest";
-import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
-import { killedAtEnd, tempFolder } from "../support/cleanup.js";
+import { killedAtEnd } from "../support/cleanup.js";
 import { until } from "../support/patience.js";
 
 const count = process.env.HEARSAY_LONG === undefined ? 10_000 : 100_000;
@@ -20,17 +19,20 @@ class Service {
   readonly runs: number[] = [];
   address = "";
 
-  private constructor(library: string, peers: string) {
+  private constructor(peers: string) {
     const env = { ...process.env, HEARSAY_SECRET: secret, HEARSAY_PEERS: peers };
     const program = new URL("./service-program.mjs", import.meta.url);
     this.child = killedAtEnd(
-      fork(program, [pathToFileURL(library).href], { env, stdio: ["ignore", "pipe", "inherit", "ipc"] }),
+      fork(program, [pathToFileURL(resolve("lib/index.js")).href], {
+        env,
+        stdio: ["ignore", "pipe", "inherit", "ipc"],
+      }),
     );
     createInterface(this.child.stdout!).on("line", (line) => this.runs.push(Number(line)));
   }
 
-  static async start(contact?: Service, role?: string, library = resolve("lib/index.js")): Promise<Service> {
-    const service = new Service(library, contact?.address ?? "");
+  static async start(contact?: Service, role?: string): Promise<Service> {
+    const service = new Service(contact?.address ?? "");
     await once(service.child, "message");
     service.address = await service.order("address");
     if (role !== undefined) await service.order(role);
@@ -91,35 +93,3 @@ test("of four workers one is killed and one frozen: all jobs finish, and only th
 test("a peer that works off its own jobs lets its event loop turn between them", async () => {
   expect(await (await Service.start()).order<number>("workAlone", 100)).toBeGreaterThanOrEqual(99);
 });
-
-test.skipIf(!hasRelease(releases["0.2"]) && process.env.CI !== "true")(
-  "a peer of release 0.2 gets payloads unchanged, passes headers on, and answers requests",
-  async () => {
-    const publisher = await Service.start();
-    const old = await Service.start(publisher, "subscribe", await buildRelease(releases["0.2"], tempFolder()));
-    const oldId = await old.order("ready", 2);
-    const headers = { trace: "x".repeat(1_000) };
-    await publisher.order("publish", "plain", 5, { headers, expiresInMs: 600_000 });
-    await publisher.order("publish", "large", 1_000_000, { inParts: true });
-    await expect
-      .poll(() => old.order("heard"))
-      .toEqual([
-        { topic: "plain", bytes: 5 },
-        { topic: "large", bytes: 900_002 },
-        { topic: "large", bytes: 100_002 },
-      ]);
-    expect(await publisher.order("request", {})).toBe("no-responder");
-    await old.order("answer");
-    expect(await publisher.order("request", { headers })).toBe(oldId);
-    await publisher.order("answer");
-    expect(await old.order("ask")).toEqual(["0"]);
-    await publisher.end();
-    const late = await Service.start(old, "subscribe");
-    await expect
-      .poll(() => late.order("heard"))
-      .toEqual([
-        { topic: "plain", bytes: 5, headers },
-        { topic: "large", bytes: 1_000_000, headers: {} },
-      ]);
-  },
-);

@@ -1,4 +1,4 @@
-// The part of upgrade-program.mjs that needs release 0.3: requests, jobs, `retain: false`, `findPeers` and `drain`.
+// The part of upgrade-program.mjs for requests, jobs, `retain: false`, `findPeers` and `drain`.
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** Serves `shared` and the peer's name as topics, and calls `shared` until `stopCalls`. Returns further orders. */

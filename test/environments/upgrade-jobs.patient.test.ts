@@ -1,12 +1,12 @@
-/** Dispatchers and workers of earlier releases compete with today's for the same slots. Release 0.3 has no credits. */
+/** Dispatchers and workers of earlier releases compete with today's for the same slots. */
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";
 import * as today from "../../src/index.js";
-import { buildRelease, hasRelease, releases } from "../../tools/build/release.js";
+import { buildRelease, compatibleReleases, hasRelease } from "../../tools/build/release.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
 
-for (const release of Object.values(releases).filter(({ version }) => version !== "0.2")) {
+for (const release of compatibleReleases) {
   describe.runIf(process.env.CI || hasRelease(release))(`release ${release.version} and this version`, () => {
     let old: typeof today;
 

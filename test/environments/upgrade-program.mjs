@@ -1,4 +1,4 @@
-// A peer or seed for upgrade.patient.test.ts. It runs on the build that its first argument names, so it uses only what release 0.2 has.
+// A peer or seed for upgrade.patient.test.ts. It runs on the build that its first argument names, so it uses only what release 0.4 has.
 // Each line of its standard input is an order, as `["set", "key", "value"]`, and gets one line in return. It closes when the input ends.
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -26,14 +26,12 @@ async function peer({ name, file, hasCalls, ...options }) {
   peer.answer("echo", (question) => `${name}: ${question.text()}`);
   peer.setTags({ name });
 
-  /** Release 0.2 has none, but must deliver and pass on the messages that have some. */
-  const hasHeaders = "intercept" in peer;
   /** How many messages were heard of each name. */
   const heard = {};
   const listening = (async () => {
     for await (const message of peer.subscribe("load")) {
-      const [by, number, kind] = message.text().split(" ");
-      const lacksHeader = kind === "with-headers" && hasHeaders && message.headers.number !== number;
+      const [by, number] = message.text().split(" ");
+      const lacksHeader = message.headers.number !== number;
       if (lacksHeader) faults.push(`${number} of ${by} came without its header`);
       heard[by] = (heard[by] ?? 0) + 1;
       if (Number(number) !== heard[by]) faults.push(`${number} of ${by} came as number ${heard[by]}`);
@@ -44,8 +42,8 @@ async function peer({ name, file, hasCalls, ...options }) {
   const publishing = (async () => {
     let count = 0;
     while (isPublishing) {
-      const text = `${name} ${++count} ${hasHeaders ? "with-headers" : "plain"} ${"x".repeat(100)}`;
-      await peer.publish("load", text, { allowAlone: true, ...(hasHeaders && { headers: { number: `${count}` } }) });
+      const text = `${name} ${++count} ${"x".repeat(100)}`;
+      await peer.publish("load", text, { allowAlone: true, headers: { number: `${count}` } });
       await sleep(20);
     }
     return count;

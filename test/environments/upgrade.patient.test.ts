@@ -9,7 +9,7 @@ import { fileURLToPath } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { beforeAll, describe, expect, test } from "vitest";
 import { createSecret } from "../../src/net/security/secret.js";
-import { buildRelease, hasRelease, lastRelease, releases } from "../../tools/build/release.js";
+import { buildRelease, compatibleReleases, hasRelease, lastRelease } from "../../tools/build/release.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
 import { patienceMs } from "../support/patience.js";
 import { freePorts } from "../support/ports.js";
@@ -162,8 +162,6 @@ class Network {
     readonly peerPorts: readonly number[],
     readonly seedPorts: readonly number[],
     readonly secret: string | undefined,
-    /** Whether all versions have what `upgrade-calls.mjs` uses. */
-    readonly hasCalls: boolean,
   ) {}
 
   /** Starts the seed of a place, instead of the one that runs there. */
@@ -181,7 +179,7 @@ class Network {
       this.seedPorts.length > 0
         ? { seeds: this.seedPorts.map(addressOf) }
         : { peers: this.peerPorts.filter((_port, other) => other !== place && this.#peers[other]).map(addressOf) };
-    this.#peers[place] = await this.#open(place, version, { ...contacts, hasCalls: this.hasCalls });
+    this.#peers[place] = await this.#open(place, version, { ...contacts, hasCalls: true });
     const address = addressOf(this.peerPorts[place]!);
     for (const seed of this.#seeds) await seed.reaches(({ peers }) => peers.includes(address), true);
   }
@@ -213,7 +211,7 @@ class Network {
       delete this.#room[`${peer.name} visits ${round - 1}`];
     }
     await this.#mapsAgree();
-    if (this.hasCalls) await this.#call(round);
+    await this.#call(round);
   }
 
   /** Each peer calls each other one: on a topic that it has served from its start, and on a new one. */
@@ -228,7 +226,7 @@ class Network {
 
   /** Ends all programs, once each peer has all messages, also those from before its start. */
   async stop(): Promise<void> {
-    for (const peer of this.hasCalls ? this.#peers : []) {
+    for (const peer of this.#peers) {
       const lastTick = await peer.order("stopCalls");
       for (const other of this.#peers) await other.sees(({ ticks }) => ticks[peer.name], lastTick);
     }
@@ -266,11 +264,10 @@ class Network {
 
   async #stopPeer(peer: Program): Promise<void> {
     this.#published[peer.name] = await peer.order("stop");
-    if (this.hasCalls)
-      await drain(
-        peer,
-        this.#peers.filter((other) => other !== peer),
-      );
+    await drain(
+      peer,
+      this.#peers.filter((other) => other !== peer),
+    );
     await peer.leave();
     for (const key of Object.keys(this.#room)) if (key.startsWith(`${peer.name} `)) delete this.#room[key];
   }
@@ -282,9 +279,8 @@ class Network {
 }
 
 // Each release takes a minute, so the gate tries only the last one.
-for (const release of process.env.HEARSAY_GATE ? [lastRelease] : Object.values(releases)) {
+for (const release of process.env.HEARSAY_GATE ? [lastRelease] : compatibleReleases) {
   describe.runIf(process.env.CI || hasRelease(release))(`release ${release.version} and this version`, () => {
-    const hasCalls = release.version !== "0.2";
     const current: Version = { name: "new", library: resolve("lib/index.js") };
     let released: Version;
     let folder: string;
@@ -295,17 +291,11 @@ for (const release of process.env.HEARSAY_GATE ? [lastRelease] : Object.values(r
     });
 
     test.each([
-      ["with a secret and seeds", hasCalls ? createSecret() : "a secret of a person's own choice", [0, 1]],
+      ["with a secret and seeds", createSecret(), [0, 1]],
       ["without a secret or seeds", undefined, []],
     ])("share all that both know through an upgrade and back, %s", async (_how, secret, seeds) => {
       const ports = await freePorts(places.length + seeds.length);
-      const network = new Network(
-        mkdtempSync(join(folder, "files-")),
-        ports.splice(0, places.length),
-        ports,
-        secret,
-        hasCalls,
-      );
+      const network = new Network(mkdtempSync(join(folder, "files-")), ports.splice(0, places.length), ports, secret);
       for (const place of seeds) await network.startSeed(place, released);
       for (const place of places) await network.startPeer(place, released);
       await network.work();
@@ -320,7 +310,6 @@ for (const release of process.env.HEARSAY_GATE ? [lastRelease] : Object.values(r
       for (const version of [current, released]) await network.openAlone(0, version);
     });
 
-    // Release 0.2 answers with 4 MiB in two seconds.
     test.runIf(process.env.HEARSAY_LONG)("hand over a map that is larger than a link's queue, both ways", async () => {
       const ports = await freePorts(3);
       const secret = createSecret();

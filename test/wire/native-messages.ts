@@ -166,7 +166,7 @@ const topicPage = fc.record({
   ...head,
   isSnapshot: fc.boolean(),
   isLast: fc.boolean(),
-  hasLegacyNeighbor: fc.boolean(),
+  hasTablelessNeighbor: fc.boolean(),
   entries: fc.array(fc.record({ role: fc.constantFrom(...topicRoles), topic: text, value: number }), { maxLength: 8 }),
   proof,
 });

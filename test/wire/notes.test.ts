@@ -55,7 +55,7 @@ describe("notes as fields", () => {
     }
   });
 
-  test("what a relay could not write for an older release is refused", () => {
+  test("notes that a signed frame could not hold are refused", () => {
     const noted = (note) => direct([{ topic: "t", payload: Uint8Array.of(7), note }]);
     for (const note of ["a\nb", "ü"]) expect(read([withFields(noted(note))]).refusal?.reason).toBe("bad-text");
     const longest = withFields(noted("x".repeat(63 * 255)));

@@ -11,7 +11,7 @@ export interface Release {
   readonly commit: string;
 }
 
-/** The releases that this version must work with. The commit of 0.3 calls itself 0.2.0. */
+/** The releases whose programs and files this version must work with. The commit of 0.3 calls itself 0.2.0. */
 export const releases = {
   "0.2": { version: "0.2", commit: "3c00bd75a825ce371e2ecb4af17f4c558d3fcffb" },
   "0.3": { version: "0.3", commit: "d916d63848e3e8e527a187f93e099a5bf24404a5" },
@@ -19,6 +19,14 @@ export const releases = {
   "0.5": { version: "0.5", commit: "b828f28153a4de5632311b695d65cda1b09a421e" },
   "0.6": { version: "0.6", commit: "2ecdaf70f680fd29a35762b4da1c7034a1776543" },
 } as const satisfies Record<string, Release>;
+
+/** The releases whose peers are refused. */
+export const retiredReleases: readonly Release[] = [releases["0.2"], releases["0.3"]];
+
+/** The releases whose peers can share a network with today's. */
+export const compatibleReleases: readonly Release[] = Object.values(releases).filter(
+  (release) => !retiredReleases.includes(release),
+);
 
 /** The newest of the {@link releases}. */
 export const lastRelease: Release = releases["0.6"];

@@ -191,8 +191,8 @@ export const swarmBugs: readonly SwarmBug[] = [
   {
     name: "nobody is told of deleted keys",
     file: "src/core/maps/replication-stream.ts",
-    from: "if (entry === undefined || (!this.capabilities.rosters",
-    to: "if (entry?.value === undefined || (!this.capabilities.rosters",
+    from: "if (entry === undefined) {",
+    to: "if (entry?.value === undefined) {",
     violates: "latest is the same",
     foundBy: 649,
   },

@@ -2,7 +2,7 @@
  * `npm run fingerprint -- <commit>`: checks that a refactoring has not changed behavior.
  *
  * It compares every frame and application event of random scenarios, and the histories and input hashes of the
- * checker's plans. It does not cover `src/net`, the decoding of frames, or most code for older releases.
+ * checker's plans. It does not cover `src/net` or the decoding of frames.
  */
 import { homedir } from "node:os";
 import { join } from "node:path";

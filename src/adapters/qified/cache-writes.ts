@@ -24,7 +24,7 @@ export class CacheWrites {
   accept(topic: string, data: unknown, { headers, publishedAt, origin }: ReceivedMessage): boolean {
     const name = nameOf(topic, data);
     if (name === undefined) return true;
-    // Version 0.2 sends no header.
+    // A message that was published without the adapter has no header.
     const at = Number(headers["written-at"]) || publishedAt;
     const last = this.#last.get(name);
     if (last !== undefined && (at < last.at || (at === last.at && origin < last.by))) return origin === last.by;

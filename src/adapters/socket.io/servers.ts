@@ -106,11 +106,8 @@ export class Servers {
     if (this.recovery !== undefined) this.past = this.#remember(this.recovery).catch(this.#messenger.warn);
     this.#messenger.listen(this.#key, (json, _message, { publishedBy }) => {
       const delayMs = this.#peer.now() - publishedBy;
-      const messages = messagesIn(json);
-      return () => {
-        // An error in one is the application's, and must not end the others.
-        for (const message of messages) void (async () => this.#take(message, delayMs))();
-      };
+      const message = messageIn(json);
+      return () => void (async () => this.#take(message, delayMs))();
     });
     void this.#follow(this.#presence.changes());
     this.#presence.track(this.id);
@@ -144,16 +141,14 @@ export class Servers {
 
   /** Reads what the network remembers, for clients that went away before this server began. */
   async #remember(recovery: Recovery): Promise<void> {
-    const read = (json: Buffer, { publishedAt }: ReceivedMessage) =>
-      void recovery.take(messagesIn(json)[0]!, publishedAt);
+    const read = (json: Buffer, { publishedAt }: ReceivedMessage) => void recovery.take(messageIn(json), publishedAt);
     const end = this.#messenger.listen(this.#key, read, { history: "retained" });
     await this.#peer.caughtUp().finally(end);
   }
 }
 
-/** Version 0.2 sends responses in lists. */
-function messagesIn(json: Buffer): ServerMessage[] {
-  return [readJson(json.toString())].flat().map(checkedMessage);
+function messageIn(json: Buffer): ServerMessage {
+  return checkedMessage(readJson(json.toString()));
 }
 
 function peerOf(server: ServerId): PeerId {

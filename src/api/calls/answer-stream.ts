@@ -2,7 +2,6 @@
  * Reads a streamed reply. For flow control, the responder sends chunks only as far as this reader has granted credit.
  */
 
-import { pullsAheadOf } from "../../compat/api/pulled-pieces.js";
 import { Queue } from "../../core/collections/queue.js";
 import type { PeerId } from "../../core/model/identity.js";
 import { abortError, HearsayError, withCurrentStack } from "../errors.js";
@@ -40,8 +39,6 @@ export class AnswerStream {
   readonly #peer: NativePeerState;
   readonly #chunks = new Queue<{ readonly answer: Answer; readonly position: number }>();
   readonly #credits = new Queue<Credit>();
-  /** Release 0.3 sends one chunk per request, so this many are requested ahead. 0 for later releases. */
-  readonly #pullsAhead: number;
   #windowBytes: number;
   /** Byte offsets in the stream: read by the application, received, and granted to the responder as credit. */
   #readUpTo = 0;
@@ -56,7 +53,6 @@ export class AnswerStream {
     this.#request = request;
     this.#sources = sources;
     this.#peer = peer;
-    this.#pullsAhead = note.position === undefined ? pullsAheadOf(payload.length) : 0;
     this.#windowBytes = Math.min(windowMaxBytes, initialWindowChunks * (note.position ?? 0));
     this.#take(payload, note);
   }
@@ -126,7 +122,6 @@ export class AnswerStream {
   #needsCredit(): boolean {
     const credits = this.#credits;
     while (credits.first?.isUsed) this.#sources.unicast.forget(credits.shift()!.token);
-    if (this.#pullsAhead > 0) return this.#chunks.size + credits.size < this.#pullsAhead;
     const aheadBytes = Math.max(this.#grantedUpTo, this.#receivedUpTo) - this.#readUpTo;
     // A credit costs as much as a small chunk, so grant one only after a quarter of the window has been read.
     return credits.size < creditsMax && aheadBytes <= 0.75 * this.#windowBytes;
@@ -139,7 +134,7 @@ export class AnswerStream {
     const content = { ...contentOf({ type: "next", call, upTo }), note: writeNote({ call }) };
     const token = this.#sources.unicast.question(this.#peer.id, "none", content, Number.POSITIVE_INFINITY, {
       isForApplication: true,
-      staysOpen: this.#pullsAhead === 0,
+      staysOpen: true,
       answered: (payload, itsNote) => {
         credit.isUsed ||= (itsNote?.position ?? upTo) >= upTo;
         this.#take(payload, itsNote);

@@ -126,8 +126,7 @@ export abstract class Call<Result> implements ReplyHandler {
   protected cancelAt(provider: Provider): void {
     if (this.sources.schedule.isEnded) return;
     this.sources.unicast.forget(this.token);
-    if (provider.capabilities.cancellation)
-      this.sources.providers.cancel(provider.peer, { call: this.request.note.call });
+    this.sources.providers.cancel(provider.peer, { call: this.request.note.call });
   }
 
   /** Registers the call, and starts its timeout. The signal must not have fired yet. */

@@ -2,7 +2,7 @@
 import type { Content } from "../../core/model/batch.js";
 import { json } from "../messages/payload.js";
 
-/** Never routed to the application's responders. A peer on release 0.2 replies with `no-handler`. */
+/** Never routed to the application's responders. */
 export const controlTopic = "hearsay/calls";
 
 /** The failure that answers a credit for a stream that the responder no longer has. All releases send this text. */
@@ -11,18 +11,16 @@ export const streamEnded = "its stream has ended";
 /** The payload of a request on {@link controlTopic}. */
 export type Control =
   /**
-   * A long poll, used only with older peers. Answered with an {@link OfferList} once the list's version is not
-   * `version`. With `isFirst`, which release 0.3 sends, it also cancels all of the sender's earlier calls.
+   * A long poll, used only in a mixed network. Answered with an {@link OfferList} once the list's version is not
+   * `version`. `isFirst` is reserved.
    */
-  | { readonly type: "offers"; readonly version: number; readonly isFirst: boolean }
+  | { readonly type: "offers"; readonly version: number; readonly isFirst: false }
   /** A dispatcher reports how many jobs are waiting. Answered only if the worker drops that demand. */
   | { readonly type: "demand"; readonly topic: string; readonly jobs: number; readonly isIsolated: boolean }
   /** A worker grants slots. The dispatcher sends the jobs, and then answers with the number still waiting. */
   | ({ readonly type: "credit" } & Credit)
   /** Asks for the result of an earlier attempt. Answered as the job itself would be. */
   | { readonly type: "result"; readonly call: number }
-  /** Sent only by release 0.3. Answered with a number of slots as soon as the worker has any for this dispatcher. */
-  | { readonly type: "room"; readonly topic: string }
   /** Credit for a stream. Answered with at least one chunk, and with more until one reaches the offset `upTo`. */
   | { readonly type: "next"; readonly call: number; readonly upTo?: number }
   /** Cancels one request or job of the sender. Without `call`, cancels all but those in `except`. */
@@ -72,9 +70,7 @@ export function readControl(payload: Uint8Array): unknown {
   }
 }
 
-/**
- * Validates an offer list. On release 0.2, an application's responder for `*` gets the request and may return anything.
- */
+/** Validates another peer's offer list. */
 export function isOfferList(value: unknown): value is OfferList {
   const { version, answers, works } = Object(value) as Record<keyof OfferList, unknown>;
   return (

@@ -103,7 +103,7 @@ export class InboundCall extends ReceivedMessage implements Job {
     return this.#note?.timeoutMs;
   }
 
-  /** `credited` or `isolated` for a job. Undefined if its dispatcher runs release 0.3, which has no credits. */
+  /** `credited` or `isolated` for a job. Undefined for a request. */
   get credit(): string | undefined {
     return this.#note?.state;
   }

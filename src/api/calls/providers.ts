@@ -1,7 +1,5 @@
 /** A *provider* is a peer that may take requests or jobs. It advertises its handlers in the topic table. */
 
-import { type CallCapabilities, currentCallCapabilities } from "../../compat/api/call-capabilities.js";
-import { OfferWatch } from "../../compat/api/offer-watch.js";
 import { lruSet } from "../../core/collections/lru.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { Random } from "../../core/random.js";
@@ -11,6 +9,7 @@ import type { NoReplyReason } from "../outbound/unicast.js";
 import type { CallContext } from "./context.js";
 import { type Control, contentOf } from "./control.js";
 import { FailureAccrual } from "./failure-accrual.js";
+import { OfferWatch } from "./offer-watch.js";
 import { ResponderLoad } from "./responder-load.js";
 
 /** How long the first calls wait at most to learn of other peers' responders and workers. */
@@ -30,30 +29,17 @@ export class Provider {
   readonly failures = new FailureAccrual();
   /** The process's advertised responders and workers. Undefined until this peer has learned them. */
   handlers: AdvertisedHandlers | undefined;
-  /** Polls for its responders and workers while the network has older peers, which don't replicate the topic table. */
+  /** Polls for its responders and workers while the network has peers that don't replicate the topic table. */
   watch: OfferWatch | undefined;
-  /** Topics that it has refused, if it does not advertise its responders. */
-  readonly refused = new Set<string>();
   #turn = 0;
-  #hasNoCredits = false;
 
   constructor(peer: NativePeerState) {
     this.peer = peer;
   }
 
-  /** What the process supports, as far as its replies have shown. */
-  get capabilities(): CallCapabilities {
-    return this.watch?.capabilities ?? currentCallCapabilities;
-  }
-
   /** Its position in the round robin among equally loaded workers. The lowest is next. */
   get turn(): number {
     return this.#turn;
-  }
-
-  /** Whether it runs release 0.3, which has no job credits, so that jobs must be pushed to it. */
-  get hasNoCredits(): boolean {
-    return this.#hasNoCredits;
   }
 
   /** Gives a new worker a random position at the front. Otherwise all dispatchers would begin with the same worker. */
@@ -66,13 +52,8 @@ export class Provider {
     this.#turn = turn;
   }
 
-  /** Records that the worker has rejected a `demand` request as unknown, and so does not support credits. */
-  onCreditsUnsupported(): void {
-    this.#hasNoCredits = true;
-  }
-
   answers(topic: string): boolean {
-    return !this.capabilities.advertising || (this.handlers?.match("answers", topic) ?? 0) > 0;
+    return (this.handlers?.match("answers", topic) ?? 0) > 0;
   }
 
   /** How many jobs of a topic it does at a time; 0 if it has no worker. */
@@ -203,12 +184,6 @@ export class Providers {
     return this.#byTopic.works.get(topic) ?? this.#find("works", topic, (one) => one.concurrency(topic) > 0);
   }
 
-  /** Records a `no-handler` reply. A legacy peer does not advertise its topics, so only its refusals reveal them. */
-  refused({ capabilities, refused }: Provider, topic: string): void {
-    if (refused.size >= topicsMax) refused.clear();
-    if (!capabilities.advertising) refused.add(topic);
-  }
-
   /**
    * Polls the network for new responders and workers, and then calls `end`. If some have yet to be received by then,
    * {@link isAwaiting} stays true until they arrive.
@@ -216,7 +191,7 @@ export class Providers {
   check(end: () => void): void {
     const { schedule } = this.#sources;
     const ended = (): void => {
-      // Poll older peers only if no poll is pending. With overlapping polls, `isAwaiting` might never become false.
+      // Ask peers directly only if no poll is pending. With overlapping polls, `isAwaiting` might never become false.
       if (this.prepare() && !this.isAwaiting) for (const { watch } of this.#byId.values()) watch?.check();
       end();
     };
@@ -275,9 +250,7 @@ export class Providers {
     });
   }
 
-  /**
-   * Cancels stale calls at a process that has returned. This must precede new calls, as release 0.3 ignores `except`.
-   */
+  /** Cancels stale calls at a process that has returned. This must precede new calls, which `except` would lack. */
   #cancelAbandoned(provider: Provider): void {
     const { id, epoch } = provider.peer;
     const isBack = this.#abandoned.get(id) === epoch;

@@ -17,8 +17,8 @@ import { HandlerCost, RunQueue } from "./run-queue.js";
 
 /** The transitions of a run that sending its replies can cause. */
 export interface RunLifecycle {
-  /** Frees a run's slot and closes its stream, unless it has ended already. @returns the `state` for its reply */
-  end(run: Run, hasFailed: boolean): "full" | undefined;
+  /** Frees a run's slot and closes its stream, unless it has ended already. */
+  end(run: Run, hasFailed: boolean): void;
   abort(run: Run, reason: HearsayError): void;
 }
 
@@ -36,7 +36,7 @@ const noBytes = new Uint8Array(0);
 /**
  * Validates and sends the results, stream chunks and failures of runs, and caches the results of jobs.
  *
- * A run is ended before its last reply is sent, because that reply reports whether the worker is still full.
+ * A run is ended before its last reply is sent, so that the credit for its slot travels ahead of the result.
  *
  * Specification: docs/internals/protocol/calls.md, "Requests and jobs" and "Streaming replies".
  */
@@ -116,8 +116,8 @@ export class ReplySender {
       return;
     }
     const { payload, note } = reply;
-    const state = this.#runs.end(run, false);
-    this.#finish(run, { kind: "answer", payload, note: writeNote(state ? { ...note, state } : note) });
+    this.#runs.end(run, false);
+    this.#finish(run, { kind: "answer", payload, note: writeNote(note) });
   }
 
   /** Sends a final reply. A job's reply is also cached, in case the dispatcher misses it and asks again. */
@@ -214,8 +214,8 @@ export class ReplySender {
     const { handler, isOver } = run;
     const detail = detailOf(error);
     if (!isOver) this.#report(run, error);
-    const state = this.#runs.end(run, true);
-    if (detail === undefined) this.#reply(to, this.#failure(textOf(error), { state, handler: handler.topic }), run);
+    this.#runs.end(run, true);
+    if (detail === undefined) this.#reply(to, this.#failure(textOf(error), { handler: handler.topic }), run);
     else if (handler.kind === "work") this.#finish(run, this.#failure(textOf(error), { state: "done", detail }));
     else this.#reply(to, this.#failure(textOf(error), { detail }));
   }

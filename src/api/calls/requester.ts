@@ -124,9 +124,8 @@ export class Request extends Call<Answer | AnswerStream> {
     const { topic, retry } = this.request;
     provider.load.onEnded();
     this.provider = undefined;
-    if (provider.capabilities.cancellation) this.sources.providers.unanswered(provider.peer, reason);
-    if (reason === "no-handler") this.sources.providers.refused(provider, topic);
-    else this.#error = errorOf(reason, message, topic, provider.peer, note);
+    this.sources.providers.unanswered(provider.peer, reason);
+    if (reason !== "no-handler") this.#error = errorOf(reason, message, topic, provider.peer, note);
     if (reason === "busy") {
       provider.load.onBusy();
       this.#refusals++;
@@ -135,7 +134,7 @@ export class Request extends Call<Answer | AnswerStream> {
     if (note?.detail !== undefined) provider.failures.succeeded(topic);
     else if (reason === "failed") schedule.soon(() => provider.failures.failed(note?.handler ?? topic, schedule.now));
     // An expired or undeliverable reply may have begun a stream. Cancel it, or it would wait for credit forever.
-    if (note?.state === "piece" || (reason === "failed" && note === undefined && provider.capabilities.cancellation)) {
+    if (note?.state === "piece" || (reason === "failed" && note === undefined)) {
       schedule.soon(() => this.sources.providers.cancel(provider.peer, { call: this.request.note.call }));
     }
     const hasNotBegun = reason === "no-handler" || reason === "busy";
@@ -154,12 +153,7 @@ export class Request extends Call<Answer | AnswerStream> {
   /** Reroutes a request that is stuck behind a handshake to a connected responder, like gRPC's transparent retry. */
   #watchHandshake(provider: Provider, waits = 1): void {
     const { schedule, providers } = this.sources;
-    if (
-      providers.responders(this.request.topic).length < 2 ||
-      !provider.capabilities.pooling ||
-      this.#isLinked(provider)
-    )
-      return;
+    if (providers.responders(this.request.topic).length < 2 || this.#isLinked(provider)) return;
     schedule.after(handshakeMaxMs, () => {
       if (this.provider !== provider) return;
       try {
@@ -207,7 +201,6 @@ export class Request extends Call<Answer | AnswerStream> {
     const { random } = this.sources;
     let choices = this.#candidates();
     if (choices.length < 2) return choices[0];
-    choices = preferred(choices, ({ refused }) => refused.size === 0 || !refused.has(topic));
     if (key !== undefined) {
       // Suspected peers are not filtered out here, so that a brief stall does not move keys. `Peer.owner` does the
       // same.

@@ -15,8 +15,8 @@ export interface Handler {
   readonly awaitOnDrain?: boolean;
   /** Calls `start` when there is a slot for the job, or `refuse` if it should look for another worker. */
   admit?(job: InboundCall, start: () => void, refuse: () => void): void;
-  /** Called when a run has ended, begun or not. @returns the `state` for its reply */
-  ended?(job: InboundCall): "full" | undefined;
+  /** Called when a run has ended, begun or not. */
+  ended?(job: InboundCall): void;
   /** Called after `ended` for an isolated job, when a crash can no longer destroy its reply. */
   settled?(job: InboundCall): void;
 }

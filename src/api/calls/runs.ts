@@ -72,7 +72,7 @@ export class Runs implements RunLifecycle {
   }
 
   /** Replies that a request was not started, so that its caller may reroute it. */
-  refuse(request: InboundCall, state?: "full" | "busy"): void {
+  refuse(request: InboundCall, state?: "busy"): void {
     this.#sources.unicast.reply(request, "no-handler", noBytes, state && writeNote({ state }));
   }
 
@@ -204,8 +204,8 @@ export class Runs implements RunLifecycle {
   }
 
   /** See {@link RunLifecycle.end}. */
-  end(run: Run, hasFailed: boolean): "full" | undefined {
-    if (run.isOver) return undefined;
+  end(run: Run, hasFailed: boolean): void {
+    if (run.isOver) return;
     run.isOver = true;
     const { key, handler, request, queued } = run;
     this.#runs.delete(run);
@@ -218,8 +218,7 @@ export class Runs implements RunLifecycle {
       counts.handled++;
       if (hasFailed) counts.failed++;
     }
-    const state = handler.ended?.(request);
+    handler.ended?.(request);
     if (!run.hasBegun && request.credit === "isolated") handler.settled?.(request);
-    return state;
   }
 }

@@ -1,7 +1,5 @@
 /** The serving side of a peer: registers responders and workers, and routes inbound requests to them. */
 
-import { OwnOffers } from "../../compat/api/own-offers.js";
-import { RoomTickets } from "../../compat/api/room-tickets.js";
 import { saysGone } from "../../core/failure/suspicion.js";
 import type { Batch } from "../../core/model/batch.js";
 import type { PeerId } from "../../core/model/identity.js";
@@ -26,6 +24,7 @@ import {
   readControl,
 } from "./control.js";
 import { InboundCall, type QuestionHandler, type Worker } from "./inbound-call.js";
+import { OwnOffers } from "./own-offers.js";
 import type { Handler } from "./run.js";
 import { HandlerCost } from "./run-queue.js";
 import { Runs } from "./runs.js";
@@ -57,7 +56,6 @@ const noBytes = new Uint8Array(0);
 export class Server {
   readonly runs: Runs;
   readonly #offers: OwnOffers;
-  readonly #tickets: RoomTickets;
   readonly #isolation: Isolation;
   readonly #sources: ServerSources;
   readonly #responders = new Map<string, Handler>();
@@ -86,7 +84,6 @@ export class Server {
       route: (request) => this.#route(request),
     });
     this.#isolation = new Isolation(sources.schedule);
-    this.#tickets = new RoomTickets(sources.schedule, (ticket, slots) => this.#answer(ticket, slots));
     this.#offers = new OwnOffers(
       () => ({
         answers: sources.table.own.entries(["answers"]).map(({ topic }) => topic),
@@ -276,11 +273,8 @@ export class Server {
     else if (!isAdmitted && this.#phase === "closing") return;
     else {
       const handler = attempt > 0 ? this.#workers.get(topic) : this.#responderOf(topic);
-      const isJob = handler instanceof WorkerSlots;
-      const isPushed = isJob && request.credit === undefined;
       if (handler === undefined) this.runs.refuse(request);
-      else if (isPushed && !this.#tickets.hasCapacity(request, handler)) this.runs.refuse(request, "full");
-      else if (isJob && !isPushed && !this.#isolation.admits(request)) this.runs.refuse(request, "busy");
+      else if (handler instanceof WorkerSlots && !this.#isolation.admits(request)) this.runs.refuse(request, "busy");
       else this.runs.accept(request, handler);
     }
   }
@@ -289,7 +283,7 @@ export class Server {
     const { unicast } = this.#sources;
     const { origin, process } = request;
     const worker = this.#workers.get(topic);
-    // End a demand with an empty answer. After a refusal, the dispatcher would assume that this peer runs release 0.3.
+    // End a demand with an empty answer. After a refusal, a dispatcher of 0.4 to 0.6 would send jobs without credits.
     const end = (): void => unicast.reply(request, "answer", noBytes, undefined, { wait: false });
     if (worker === undefined || !this.#isAdmitted(request)) {
       end();
@@ -317,7 +311,6 @@ export class Server {
     const control = Object(readControl(request.payload)) as Control;
     switch (control.type) {
       case "offers":
-        if (control.isFirst) this.runs.cancel(request);
         this.#offers.asked(request, control.version);
         break;
       case "demand":
@@ -328,10 +321,6 @@ export class Server {
         break;
       case "result":
         this.runs.result(request, control.call);
-        break;
-      case "room":
-        if (this.#workers.has(control.topic)) this.#tickets.wait(request, this.#workers.get(control.topic)!);
-        else this.#answer(request, 0);
         break;
       case "next":
         this.runs.replies.onCredit(request, control.call, countOf(control.upTo));

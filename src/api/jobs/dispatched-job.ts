@@ -101,19 +101,19 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
   }
 
   answered(payload: Bytes, note: Note | undefined): void {
-    const worker = this.#release(note?.state === "full" ? "lost" : "kept");
+    const worker = this.#release();
     this.#queue.handled(worker, "succeeded");
     this.succeed(new Answer(worker.peer, payload, note));
   }
 
   missing(reason: NoReplyReason, message: string, note: Note | undefined): void {
     if (reason === "no-handler" || reason === "busy") {
-      this.#release("refused");
+      this.#release();
       this.#advance();
       return;
     }
     const isDone = note?.state === "done";
-    const worker = this.#release(isDone || note?.state === "full" ? "lost" : "kept");
+    const worker = this.#release();
     const { topic, attempts } = this.request;
     const { schedule } = this.sources;
     const error = errorOf(reason, message, topic, worker.peer, note);
@@ -134,7 +134,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
       if (this.isSettled) return;
       // A failure without a note comes from the worker's core, and not from the handler: the job ran, but its result
       // could not be delivered, for example because this process was paused. Fetch it instead of running the job again.
-      if (note === undefined && !worker.hasNoCredits) this.#recoverResult(worker);
+      if (note === undefined) this.#recoverResult(worker);
       else if (this.#lastError !== undefined) this.#advance();
       else this.#backOff();
     });
@@ -160,8 +160,7 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
 
   protected ended(worker: Provider | undefined): void {
     const { schedule, unicast, providers } = this.sources;
-    // The worker may still be running the job, so its slot must not be reused yet.
-    if (worker !== undefined) this.#queue.released(worker, "lost");
+    if (worker !== undefined) this.#queue.released(worker);
     this.#leaveQueue();
     this.#stopExpiry?.();
     this.#queues.count(-1, this.request.bytes);
@@ -223,10 +222,10 @@ export class DispatchedJob extends Call<Answer> implements WaitingJob {
     resultRequests.set(worker, token);
   }
 
-  #release(slot: Parameters<JobQueue["released"]>[1]): Provider {
+  #release(): Provider {
     const worker = this.provider!;
     this.provider = undefined;
-    this.#queue.released(worker, slot);
+    this.#queue.released(worker);
     return worker;
   }
 

@@ -3,7 +3,6 @@
  * `worker-slots.ts`. The queue announces its *demand*, the number of waiting jobs, to as few workers as could cover it,
  * and to more if those turn out to be full.
  */
-import { PushedJobs } from "../../compat/api/pushed-jobs.js";
 import type { CallSources } from "../calls/call.js";
 import { contentOf } from "../calls/control.js";
 import type { Provider } from "../calls/providers.js";
@@ -28,8 +27,6 @@ interface WorkerState {
   isFull: boolean;
   isPaused: boolean;
   stopTimer: (() => void) | undefined;
-  /** Only for a worker of release 0.3. */
-  pushed: PushedJobs | undefined;
 }
 
 /**
@@ -119,11 +116,9 @@ export class JobQueue {
     return state.demand;
   }
 
-  /** A job is no longer at a worker. `slot` matters to a worker without credits: see {@link PushedJobs.released}. */
-  released(worker: Provider, slot: "kept" | "lost" | "refused"): void {
-    const state = this.#stateOf(worker);
-    state.open--;
-    state.pushed?.released(slot);
+  /** A job is no longer at a worker. */
+  released(worker: Provider): void {
+    this.#stateOf(worker).open--;
     this.#advanceSoon();
   }
 
@@ -189,20 +184,15 @@ export class JobQueue {
       });
     }
     Object.assign(state, { demand: jobs, isFull });
-    if (worker.hasNoCredits) {
-      this.#pushedTo(worker, state).advanceSoon();
-      return;
-    }
-    const ended = (reason?: string): void =>
+    const ended = (): void =>
       schedule.soon(() => {
         if (state.token !== token) return;
         this.#endDemand(state);
-        if (reason === "no-handler") worker.onCreditsUnsupported();
-        else this.#pause(state);
+        this.#pause(state);
         this.advance();
       });
     const content = contentOf({ type: "demand", topic: this.#topic, jobs, isIsolated: this.isIsolated });
-    const handler = { answered: () => ended(), missing: ended };
+    const handler = { answered: ended, missing: ended };
     // Our reply to a credit also carries a demand, and is queued behind the jobs. Use the same ordering key, or that
     // stale demand could overwrite this one.
     const token = unicast.question(worker.peer.id, "job", content, Number.POSITIVE_INFINITY, handler);
@@ -224,18 +214,10 @@ export class JobQueue {
     });
   }
 
-  #pushedTo(worker: Provider, state: WorkerState): PushedJobs {
-    const credit = (count: number): void =>
-      void this.credit({ origin: worker.peer.id, epoch: worker.peer.epoch }, count);
-    state.pushed ??= new PushedJobs({ topic: this.#topic, worker, state, credit }, this.#sources);
-    return state.pushed;
-  }
-
   #stateOf(worker: Provider): WorkerState {
     let state = this.#states.get(worker);
     if (state === undefined) {
-      const unset = { token: undefined, stopTimer: undefined, pushed: undefined };
-      state = { open: 0, demand: 0, isFull: false, isPaused: false, ...unset };
+      state = { open: 0, demand: 0, isFull: false, isPaused: false, token: undefined, stopTimer: undefined };
       this.#states.set(worker, state);
     }
     return state;

@@ -118,11 +118,8 @@ export class WorkerSlots implements Handler {
     if (this.#waiting.has(job)) this.#returnLater(job, refuse);
   }
 
-  /**
-   * Frees a job's slot. A dispatcher on release 0.3 would reuse the slot without a credit and starve the others, so it
-   * is told `full` if any demand is waiting.
-   */
-  ended(job: InboundCall): "full" | undefined {
+  /** Frees a job's slot. */
+  ended(job: InboundCall): void {
     if (!this.#waiting.delete(job)) this.#countRunning(-1);
     this.#isolation.occupy(-1);
     this.#startWaiting();
@@ -131,13 +128,12 @@ export class WorkerSlots implements Handler {
       successor.#startWaiting();
       successor.#grantSoon();
     }
-    if (this.#demands.size === 0) return undefined;
+    if (this.#demands.size === 0) return;
     if (this.#running > 0) this.#grantAfterTurn();
     // Defer the grant after an isolated job, so that the workers of other topics, which it has blocked, go first.
     else if (job.credit !== "credited" || this.#schedule.isEnded) this.#grantSoon();
     // The worker is idle until the next job arrives, so send the credit ahead of the result.
     else this.#grantSlots();
-    return job.credit === undefined ? "full" : undefined;
   }
 
   /** Ends an isolation once the job's reply is settled. Any earlier, the next job could crash and lose that reply. */

@@ -32,12 +32,11 @@ export interface Note {
    * In a job, the kind of credit that it uses: `credited` or `isolated`. In a reply:
    *
    * - `piece`: a chunk of a stream. `end`: the end of the stream.
-   * - `full`: the worker has no capacity for another job.
    * - `expired`, `busy`: the request was not started, because it had expired or would have waited too long.
    * - `done`: the job has finished without a result, and must not be retried.
    */
   readonly state?: string | undefined;
-  /** In a chunk: the stream offset of its end, in the bytes that credits count. Release 0.3 omits it. */
+  /** In a chunk: the stream offset of its end, in the bytes that credits count. */
   readonly position?: number | undefined;
   /** In a request: the caller's remaining timeout. */
   readonly timeoutMs?: number | undefined;

@@ -13,8 +13,8 @@ import type { BackoffOptions } from "./retry-backoff.js";
 /** Options of `Peer.send`. */
 export interface SendOptions extends NoteOptions {
   /**
-   * Allows a payload of up to 64 MiB. Above 900,000 bytes it is split into parts, which the receiver reassembles. A
-   * receiver on release 0.2 sees the individual parts. Default: false.
+   * Allows a payload of up to 64 MiB. Above 900,000 bytes it is split into parts, which the receiver reassembles.
+   * Default: false.
    */
   readonly inParts?: boolean | undefined;
   /** Ends the wait with `aborted`. The message may still arrive, unless the signal had fired before the call. */

@@ -1,8 +1,8 @@
 /**
  * Large messages are split into parts, each in a batch of its own. A part's index is in its metadata (`Note`).
  *
- * Adapters on release 0.2 can't read that metadata. So that they can still reassemble the message, each payload also
- * begins with two bytes: flags for the first and last part, and the index.
+ * Each payload also begins with two bytes, which receivers of every release strip: flags for the first and last part,
+ * and the index.
  */
 
 import { lruSet } from "../../core/collections/lru.js";

@@ -11,10 +11,10 @@ import { onOneLine } from "../terminal/escapes.js";
 import { payloadFields, textOrBase64 } from "../terminal/message-print.js";
 import { withProgress } from "../terminal/output.js";
 
-/** Time for all peers to learn of this one. A peer on release 0.2 does not answer unknown peers. */
+/** Time for the directory to spread, so that this peer knows whom to ask, and is known to them. */
 const settleMs = 500;
 
-/** `hearsay ask`. */
+/** `hearsay ask` joins as an observer, sends one request to every peer, and prints the answers. */
 export function askCommand(): Command {
   return contactOptions(
     new Command("ask")

@@ -29,8 +29,8 @@ import type { Digest, DigestSource } from "./digest-index.js";
 export interface ReplicatedSet {
   /** The digests to compare with this neighbor. Undefined to skip the set, for example during its initial sync. */
   digestsFor(neighbor: Neighbor): DigestSource | undefined;
-  /** Asks a neighbor for everything that it has. @returns false if that neighbor can't be asked */
-  askForAll?(neighbor: Neighbor): boolean;
+  /** Asks a neighbor for everything that it has. */
+  askForAll?(neighbor: Neighbor): void;
   /** Whether an id is missing from the local digest only because it has expired here, and so need not be fetched. */
   isOver?(id: PeerId): boolean;
   /**
@@ -227,7 +227,8 @@ export class AntiEntropy {
     const differing = parts.flatMap(({ prefix, sums }, part) =>
       sums.flatMap((sum, digit) => (sum === own[part]!.sums[digit] ? [] : [prefix + digit.toString(16)])),
     );
-    if (differing.length > manyPrefixes && !wasSentAll(now, state, set) && this.#sets[set].askForAll?.(neighbor)) {
+    if (differing.length > manyPrefixes && !wasSentAll(now, state, set) && this.#sets[set].askForAll !== undefined) {
+      this.#sets[set].askForAll(neighbor);
       state.sentAllAt.set(set, now);
       this.#sendItems(now, neighbor, state, set, digests.ids(), true);
       return true;

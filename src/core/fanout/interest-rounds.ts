@@ -118,7 +118,7 @@ export class InterestRounds {
    */
   #begin(now: number, sessions: readonly Session[], deadline: number, end: Round["end"]): void {
     const { ownInterest, checkBy } = this.#sessions.context;
-    if (sessions.every(({ reach }) => reach === "legacy")) end(now);
+    if (sessions.length === 0) end(now);
     else {
       this.#open.push({ version: ownInterest.version + 1, sessions, deadline, end });
       this.#timer.setBy(now);
@@ -143,7 +143,7 @@ export class InterestRounds {
 /**
  * Whether a process will send everything in this version of our interest. One that never connected sends all topics.
  */
-function knowsVersion({ reach, supportsFanout, interest }: Session, version: number): boolean {
-  if (reach === "legacy" || (reach === "unreachable" && !supportsFanout)) return true;
+function knowsVersion({ reach, wasReached, interest }: Session, version: number): boolean {
+  if (reach === "unreachable" && !wasReached) return true;
   return Math.max(interest.ackedVersion, interest.warnedVersion) >= version;
 }

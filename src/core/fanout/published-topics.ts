@@ -79,8 +79,7 @@ export class PublishedTopics {
     }
     for (const topic of pending.keys()) if (topic !== undefined && !reads(session, topic)) losses.cancel(topic);
     if (pending.size === 0) return;
-    const mustAsk =
-      interest.theirs === undefined && session.reach !== "legacy" && context.topics.needsDirectQuery(process.id);
+    const mustAsk = interest.theirs === undefined && context.topics.needsDirectQuery(process.id);
     if (mustAsk) interest.request(now);
     context.checkBy(now);
   }

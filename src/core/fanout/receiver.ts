@@ -129,7 +129,7 @@ export class FanoutReceiver {
   receiveRelayed(now: number, subject: FanoutSubject, frame: Direct): void {
     const { origin: id, epoch, address } = frame.batch;
     const session = this.#table.open({ id, epoch, address });
-    session.confirmFanoutSupport();
+    session.markReached();
     switch (subject.type) {
       case "loss-report":
         this.#receiveLosses(now, session, frame);

@@ -83,7 +83,7 @@ export class RouteSelector {
     if (this.#bandwidth.isOverdrawn(now) && this.#prefersTree(batch, all)) return false;
     if (!this.#bandwidth.admits(now, payloadBytes, all.length)) return false;
     if (payloadBytes * all.length > copiesMaxBytes && this.#prefersTree(batch, all)) return false;
-    for (const session of all) if (session.reach !== "healthy" && this.#needsTree(session)) return false;
+    for (const session of all) if (this.#needsTree(session)) return false;
     return true;
   }
 
@@ -100,8 +100,8 @@ export class RouteSelector {
 
   /** Whether only a tree can reach this process. Suspects don't count: a frozen one would delay its whole subtree. */
   #needsTree(session: Session): boolean {
-    if (session.reach !== "unreachable") return session.reach === "legacy";
-    return (session.supportsFanout || session.dials > firstDialsMax) && !session.isSuspect;
+    if (session.reach !== "unreachable") return false;
+    return (session.wasReached || session.dials > firstDialsMax) && !session.isSuspect;
   }
 
   /** Uses the working connections, and a tree for the remaining peers. @returns undefined if too few are working */
@@ -115,7 +115,7 @@ export class RouteSelector {
     // Peers that get the batch from the tree forward it, mostly to peers that already have it. If they are the
     // majority, using only the tree is cheaper.
     if (2 * receivers.length < all.length || all.length - receivers.length > listMax) return undefined;
-    // Release 0.3 does not support `forward`.
+    // Peers without the topic table do not support `forward`.
     if (topics.isMixed) return undefined;
     const rest = all.filter((one) => !isServed(one));
     const tree = this.#sources.chooseTree(now);

@@ -147,7 +147,7 @@ export class FanoutSender {
   #enqueue(now: number, lane: BroadcastSender, outbound: OutboundBatch): void {
     const { isRetained } = outbound.frame;
     const reader = lane.remote;
-    if (reader.reach === "legacy" || reader.reach === "unreachable") {
+    if (reader.reach === "unreachable") {
       if (!isRetained) lane.relay(now, outbound);
       return;
     }

@@ -5,7 +5,6 @@
 
 import type { LinkConfig } from "../config.js";
 import type { EpochId } from "../model/batch.js";
-import { capabilitiesOf } from "../model/capabilities.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import type { WatermarkList } from "../model/message.js";
 
@@ -30,7 +29,7 @@ interface Watched {
   knowledge: Knowledge | undefined;
 }
 
-/** Assumed for a neighbor whose watermarks reach as far back as ours, and for release 0.2, which has none. */
+/** Assumed for a neighbor whose watermarks reach as far back as ours. */
 const wholePast: Knowledge = { since: Number.NEGATIVE_INFINITY, isCaughtUp: true };
 
 /**
@@ -55,10 +54,8 @@ export class Absence {
 
   neighborUp(neighbor: Neighbor): void {
     const { since, rttMs } = neighbor;
-    const knowledge = capabilitiesOf(neighbor).watermarks ? undefined : wholePast;
-    this.#watched.set(neighbor, { greetedAt: since - rttMs, confirmedAt: since, knowledge });
+    this.#watched.set(neighbor, { greetedAt: since - rttMs, confirmedAt: since, knowledge: undefined });
     this.heardOf(neighbor.contact.id, neighbor.epoch);
-    if (knowledge !== undefined) this.#isCutOff = false;
   }
 
   /** `isSilent`: the link had stopped working before it ended. */

@@ -10,7 +10,6 @@ import { lastOf, subtract } from "../collections/ranges.js";
 import type { ComponentContext } from "../component.js";
 import type { ReconcileConfig } from "../config.js";
 import type { EpochId, MessageId } from "../model/batch.js";
-import { capabilitiesOf } from "../model/capabilities.js";
 import type { Neighbor } from "../model/identity.js";
 import { type CatchingUp, type EpochInventory, epochKey, type InventoryList, type Ranges } from "../model/message.js";
 import type { PeerEventOf } from "../peer-events.js";
@@ -115,17 +114,13 @@ export class CatchUp extends InitialSync {
         gaps.expected(one).length > 0 && gaps.isProgressing(now, one, this.#stalledMs);
       if (this.#stalledMs >= this.#config.holeAfterMs && !targets.some(mayCome)) this.#reportMissing(now);
       else gaps.askAbout(targets);
-      for (const neighbor of this.sources.keys()) if (!capabilitiesOf(neighbor).watermarks) this.sendStatus(neighbor);
     }
     super.check(now);
   }
 
-  /** Requests a neighbor's inventory. Release 0.2 lacks `catching-up`, but sends it in reply to an empty digest. */
-  protected sendStatus(neighbor: Neighbor): void {
-    const { link } = neighbor;
-    if (capabilitiesOf(neighbor).watermarks) this.#io.send(link, { type: "catching-up", distance: this.distance });
-    else if (!this.isVouchedFor)
-      this.#io.send(link, { type: "summary", set: "messages", lower: 0, upper: 0, count: 0 });
+  /** Requests a neighbor's inventory. */
+  protected sendStatus({ link }: Neighbor): void {
+    this.#io.send(link, { type: "catching-up", distance: this.distance });
   }
 
   protected advance(next: number): Progress {

@@ -7,7 +7,6 @@ import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
 import { type DigestIndex, noDigests } from "../anti-entropy/digest-index.js";
 import { isRanges, lastOf, noRanges, subtract } from "../collections/ranges.js";
 import type { ComponentContext } from "../component.js";
-import { capabilitiesOf } from "../model/capabilities.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import { type EpochInventory, type InventoryList, listMax } from "../model/message.js";
 import type { GapsEvent, HistorySources } from "./gaps.js";
@@ -45,13 +44,7 @@ export class Inventory implements ReplicatedSet {
   /**
    * Sends the inventory of these origins. With `mayEnd`, a complete one also fixes a joining peer's catch-up targets.
    */
-  sendItems(
-    _now: number,
-    neighbor: Neighbor,
-    ids: Iterable<PeerId>,
-    isAll: boolean,
-    mayEnd = !capabilitiesOf(neighbor).watermarks,
-  ): number {
+  sendItems(_now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean, mayEnd = false): number {
     const { history, gaps, isCaughtUp } = this.#sources;
     const { link } = neighbor;
     let epochs: EpochInventory[] = [];

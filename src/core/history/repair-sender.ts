@@ -1,8 +1,7 @@
 /**
  * Sends neighbors the batches that they ask for, a little at a time and in turns.
  *
- * The uplink window paces them. A second window for each neighbor limits the signatures that it must verify at once,
- * and the bytes for releases up to 0.3, which acknowledge no fragments.
+ * The uplink window paces them. A second window for each neighbor limits the signatures that it must verify at once.
  */
 
 import { intersect, noRanges, subtract, union } from "../collections/ranges.js";

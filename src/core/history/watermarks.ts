@@ -12,7 +12,6 @@ import { lastOf } from "../collections/ranges.js";
 import type { ComponentContext } from "../component.js";
 import type { PeerConfig } from "../config.js";
 import { lastOfBatch } from "../model/batch.js";
-import { capabilitiesOf } from "../model/capabilities.js";
 import type { Neighbor } from "../model/identity.js";
 import { epochKey, listMax, type Watermark, type WatermarkList } from "../model/message.js";
 import type { PeerSelf } from "../peer-events.js";
@@ -80,7 +79,6 @@ export class Watermarks {
 
   neighborUp(now: number, neighbor: Neighbor): void {
     this.absence.neighborUp(neighbor);
-    if (!capabilitiesOf(neighbor).watermarks) return;
     this.#unsent.set(neighbor, new Set());
     this.#send(now, neighbor, [...this.#marks.keys()].slice(-listMax));
   }

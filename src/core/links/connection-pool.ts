@@ -7,7 +7,6 @@
 import type { DownReason, LinkId } from "../effects.js";
 import type { Address } from "../model/address.js";
 import type { Batch } from "../model/batch.js";
-import { capabilitiesOf } from "../model/capabilities.js";
 import type { PeerId } from "../model/identity.js";
 import {
   type Channel,
@@ -473,7 +472,7 @@ export class ConnectionPool {
 
   #onHello(now: number, connection: Connection, hello: Hello): void {
     connection.onHelloReceived(hello);
-    if (capabilitiesOf(hello).sessions && !this.#hasLeft) connection.queue.pace(this.#timing.admission.uplink);
+    if (connection.capabilities.isPeer && !this.#hasLeft) connection.queue.pace(this.#timing.admission.uplink);
     // Pooling needs both hellos. The dialing side has already sent its own, while the accepting side sends it during
     // `receive`, so check both before and after.
     this.#poolIfReady(connection, hello);
@@ -487,7 +486,7 @@ export class ConnectionPool {
 
   #poolIfReady(connection: Connection, { network, self: { id } }: Hello): void {
     if (id === this.#self.contact.id) return;
-    const isAble = connection.capabilities.fanout && network === this.#self.network;
+    const isAble = connection.capabilities.pooling && network === this.#self.network;
     if (!isAble || connection.isPooled || !connection.hasGreeted || !this.isOpen(connection)) return;
     connection.markPooled();
     this.#byPeer.set(id, [...(this.#byPeer.get(id) ?? []), connection]);

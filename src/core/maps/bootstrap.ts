@@ -8,7 +8,6 @@
 
 import { InitialSync, type Progress, type SyncRules, searchMaxMs } from "../anti-entropy/initial-sync.js";
 import type { ComponentContext } from "../component.js";
-import { capabilitiesOf } from "../model/capabilities.js";
 import type { Neighbor } from "../model/identity.js";
 import type { CopyOffer } from "../model/message.js";
 
@@ -66,8 +65,6 @@ export class MapBootstrap extends InitialSync<Source> {
   override neighborUp(now: number, neighbor: Neighbor): void {
     super.neighborUp(now, neighbor);
     if (this.isDone) this.sendStatus(neighbor);
-    // Release 0.2 sends no offers, so assume that it has all entries.
-    else if (!capabilitiesOf(neighbor).mapCopies) this.heard(now, neighbor, 0);
   }
 
   /** A neighbor is gone. If it was sending a copy, another one is asked at once. */
@@ -82,13 +79,13 @@ export class MapBootstrap extends InitialSync<Source> {
     this.heard(now, neighbor, distance);
   }
 
-  /** The last page of a copy has come. Release 0.2 makes no offers, and ends a copy only if it has all entries. */
+  /** The last page of a copy has come. */
   onCopyComplete(now: number, neighbor: Neighbor): void {
     const source = this.sources.get(neighbor);
     if (source === undefined) return;
     source.isCopying = false;
     if (neighbor === this.#ahead) this.#ahead = undefined;
-    if (source.isWhole || !capabilitiesOf(neighbor).mapCopies) {
+    if (source.isWhole) {
       this.isVouchedFor = true;
       this.#copiedCount = Math.max(this.#copiedCount, source.count ?? this.#maps.count());
     }
@@ -96,7 +93,6 @@ export class MapBootstrap extends InitialSync<Source> {
   }
 
   protected sendStatus(neighbor: Neighbor): void {
-    if (!capabilitiesOf(neighbor).mapCopies) return;
     const distance = this.isDone ? 0 : this.distance;
     this.#send(neighbor.link, { type: "copy-offer", distance, count: this.#maps.count() });
   }

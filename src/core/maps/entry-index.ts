@@ -7,26 +7,23 @@ import { type Digest, type DigestSource, hashOf, idOfText, saltedDigest } from "
 import type { PeerId } from "../model/identity.js";
 import type { PrefixSums } from "../model/message.js";
 import type { Writable } from "../writable.js";
-import { nameOf, rosterMap, type StoredEntry } from "./entry.js";
+import { nameOf, type StoredEntry } from "./entry.js";
 
 const bucketDigits = 3;
 const bucketShift = 32 - 4 * bucketDigits;
 
-type Buckets = Map<number, StoredEntry[]>;
-
 /**
- * All entries by id, with one set of digests for current peers and one for release 0.2.
+ * All entries by id, with their digests.
  *
  * Specification: docs/internals/protocol/maps.md, "Reconciliation".
  */
-export class EntryIndex {
-  readonly #buckets: Buckets = new Map();
-  /** Digests salted with the key. Otherwise two keys with the same writer and time would have the same one. */
-  readonly digests = new EntryDigests(this.#buckets, ({ word }, hash) => saltedDigest(hash, word));
-  /** The digests as release 0.2 computes them, without the lists of live keys (`roster.ts`). */
-  readonly unsalted = new EntryDigests(this.#buckets, ({ entry }, hash) =>
-    entry.map === rosterMap ? undefined : hash,
-  );
+export class EntryIndex implements DigestSource {
+  readonly count: number = 0;
+  readonly lower: number = 0;
+  readonly upper: number = 0;
+  readonly #writable: Writable<EntryIndex> = this;
+  readonly #buckets = new Map<number, StoredEntry[]>();
+  readonly #bucketSums = new Map<number, number>();
 
   add(stored: StoredEntry): void {
     const bucket = this.#buckets.get(stored.word >>> bucketShift);
@@ -43,34 +40,7 @@ export class EntryIndex {
 
   /** Adds the current entry to the digests, or subtracts it. */
   tally(stored: StoredEntry, sign: 1 | -1): void {
-    const hash = hashOfEntry(stored);
-    this.digests.tally(stored, hash, sign);
-    this.unsalted.tally(stored, hash, sign);
-  }
-
-  get(id: PeerId): StoredEntry | undefined {
-    return find(this.#buckets, id);
-  }
-}
-
-/** The digests of all entries under one hash function. */
-export class EntryDigests implements DigestSource {
-  readonly #writable: Writable<EntryDigests> = this;
-  readonly count: number = 0;
-  readonly lower: number = 0;
-  readonly upper: number = 0;
-  readonly #buckets: Buckets;
-  readonly #digestOf: (stored: StoredEntry, hash: Digest) => Digest | undefined;
-  readonly #bucketSums = new Map<number, number>();
-
-  constructor(buckets: Buckets, digestOf: (stored: StoredEntry, hash: Digest) => Digest | undefined) {
-    this.#buckets = buckets;
-    this.#digestOf = digestOf;
-  }
-
-  tally(stored: StoredEntry, hash: Digest, sign: 1 | -1): void {
-    const digest = this.#digestOf(stored, hash);
-    if (digest === undefined) return;
+    const digest = digestOf(stored);
     const bucket = stored.word >>> bucketShift;
     this.#writable.count += sign;
     this.#writable.lower = (this.lower + sign * digest.lower) >>> 0;
@@ -78,9 +48,14 @@ export class EntryDigests implements DigestSource {
     this.#bucketSums.set(bucket, ((this.#bucketSums.get(bucket) ?? 0) + sign * digest.lower) | 0);
   }
 
+  get(id: PeerId): StoredEntry | undefined {
+    const word = Number.parseInt(id.slice(0, 8), 16) | 0;
+    return this.#buckets.get(word >>> bucketShift)?.find((stored) => stored.word === word && idOf(stored) === id);
+  }
+
   of(id: PeerId): number | undefined {
-    const stored = find(this.#buckets, id);
-    return stored === undefined ? undefined : this.#lowerOf(stored);
+    const stored = this.get(id);
+    return stored === undefined ? undefined : digestOf(stored).lower;
   }
 
   *ids(): Iterable<PeerId> {
@@ -92,7 +67,7 @@ export class EntryDigests implements DigestSource {
     for (const prefix of prefixes) {
       const entries = this.#under(prefix, most);
       if (entries.length > most) continue;
-      found.set(prefix, entries.filter((stored) => this.#lowerOf(stored) !== undefined).map(idOf));
+      found.set(prefix, entries.map(idOf));
     }
     return found;
   }
@@ -105,7 +80,7 @@ export class EntryDigests implements DigestSource {
         sums[digit] = (sums[digit]! + lower) >>> 0;
       };
       if (prefix.length >= bucketDigits)
-        for (const stored of this.#under(prefix)) add(stored.word, this.#lowerOf(stored));
+        for (const stored of this.#under(prefix)) add(stored.word, digestOf(stored).lower);
       else {
         const [first, last] = wordsUnder(prefix);
         for (let bucket = first >>> bucketShift; bucket <= last >>> bucketShift; bucket++) {
@@ -114,10 +89,6 @@ export class EntryDigests implements DigestSource {
       }
       return { prefix, sums };
     });
-  }
-
-  #lowerOf(stored: StoredEntry): number | undefined {
-    return this.#digestOf(stored, hashOfEntry(stored))?.lower;
   }
 
   /** Stops looking when it has found more than `most`. */
@@ -138,15 +109,11 @@ function wordsUnder(prefix: string): [first: number, last: number] {
   return [Number.parseInt(prefix.padEnd(8, "0"), 16), Number.parseInt(prefix.padEnd(8, "f"), 16)];
 }
 
-function find(buckets: Buckets, id: PeerId): StoredEntry | undefined {
-  const word = Number.parseInt(id.slice(0, 8), 16) | 0;
-  return buckets.get(word >>> bucketShift)?.find((stored) => stored.word === word && idOf(stored) === id);
-}
-
 function idOf({ entry }: StoredEntry): PeerId {
   return idOfText(nameOf(entry));
 }
 
-function hashOfEntry({ entry }: StoredEntry): Digest {
-  return hashOf(entry.origin, entry.epoch, [entry.time]);
+/** Salted with the key. Otherwise two keys with the same writer and time would have the same digest. */
+function digestOf({ entry, word }: StoredEntry): Digest {
+  return saltedDigest(hashOf(entry.origin, entry.epoch, [entry.time]), word);
 }

@@ -2,8 +2,8 @@
 import type { Entry } from "../model/message.js";
 import type { PeerState } from "../model/record.js";
 
-/** `unsigned`: this peer has written the entry, and must still sign it. `unchecked`: the signature was not verified. */
-export type ProofState = "unsigned" | "unchecked" | "valid";
+/** `unsigned`: this peer has written the entry, and must still sign it. `signed`: it needs no signing. */
+export type ProofState = "unsigned" | "signed";
 
 /**
  * The slot of one key. It stays the same object while its entry changes.
@@ -13,7 +13,7 @@ export type ProofState = "unsigned" | "unchecked" | "valid";
  */
 export class StoredEntry {
   readonly entry: Entry;
-  readonly proof: ProofState = "valid";
+  readonly proof: ProofState = "signed";
   /** Whether this peer's file had the current entry. */
   readonly isRestored: boolean = false;
   readonly isRemoved: boolean = false;

@@ -100,7 +100,7 @@ export class Replica {
     const needsProof = this.#sources.signatures.isSigning === true && saved.proof === undefined;
     const restored = needsProof
       ? this.#writeOwn(now, saved, saved.time, stored, "kept")
-      : this.#put(now, saved, stored, "unchecked", "kept");
+      : this.#put(now, saved, stored, "signed", "kept");
     this.store.markRestored(restored);
   }
 
@@ -126,7 +126,7 @@ export class Replica {
   }
 
   /** Stores an authentic entry that {@link matters}, or overrides it with a write of this peer. */
-  take(now: number, arrival: Arrival, stored: StoredEntry | undefined, proof: ProofState): void {
+  take(now: number, arrival: Arrival, stored: StoredEntry | undefined): void {
     const { entry } = arrival;
     const { origin, signatures } = this.#sources;
     if (entry.kind === "presence" && entry.origin === origin) {
@@ -136,22 +136,15 @@ export class Replica {
     } else if (arrival.isEarly && entry.kind === "latest" && entry.proof === undefined && signatures.isSigning) {
       // The network is adopting a secret, and will soon reject unsigned values. So reissue this one with a signature.
       this.#writeOwn(now, entry, entry.time, stored, "kept");
-    } else this.#put(now, entry, stored, proof, arrival);
+    } else this.#put(now, entry, stored, "signed", arrival);
   }
 
-  /**
-   * Signs an entry if it is unsigned. With `mustBeValid`, also verifies an unchecked entry, and removes it if that
-   * fails. Returns the CPU cost, for the scheduler.
-   */
-  prove(stored: StoredEntry, mustBeValid: boolean): number {
+  /** Signs an entry if it is unsigned. @returns the CPU cost, for the scheduler */
+  sign(stored: StoredEntry): number {
     const { signatures } = this.#sources;
     const { entry, proof } = stored;
-    if (proof === "valid" || (proof === "unchecked" && !mustBeValid)) return 0;
+    if (proof !== "unsigned") return 0;
     this.store.markProven(stored);
-    if (proof === "unchecked") {
-      if (signatures.verify(entry) !== "believed") this.#remove(stored);
-      return costs.verify;
-    }
     this.store.replaceWithSigned(stored, signatures.sign(entry));
     if (stored.shown === entry) stored.shown = stored.entry;
     return costs.sign;
@@ -223,7 +216,7 @@ export class Replica {
   #put(now: number, entry: Entry, known: StoredEntry | undefined, proof: ProofState, cause: Cause): StoredEntry {
     const { signatures, scheduler } = this.#sources;
     if (known !== undefined) this.#release(known, entry);
-    const previous = known?.proof ?? "valid";
+    const previous = known?.proof ?? "signed";
     const stored = this.store.put(entry, known, signatures.isSigning ? proof : previous);
     const isDue = stored.proof === "unsigned" && previous !== "unsigned";
     if (isDue && this.#unsigned.push(stored) === 1) scheduler.start(now, signatures, () => this.#signAll());
@@ -239,7 +232,7 @@ export class Replica {
     while (this.#unsigned.length > 0 && !this.#defersSigning) {
       const entries = this.#unsigned;
       this.#unsigned = [];
-      for (const stored of entries) yield costs.look + (stored.isRemoved ? 0 : this.prove(stored, false));
+      for (const stored of entries) yield costs.look + (stored.isRemoved ? 0 : this.sign(stored));
     }
   }
 
@@ -273,7 +266,7 @@ export class Replica {
   }
 
   /**
-   * Whether a 0.2 peer would keep showing this obsolete presence entry of ours, because it only compares timestamps.
+   * Whether an obsolete presence entry of ours is still circulating, with a timestamp that nothing here exceeds.
    * Either the key was deleted, or an earlier process wrote it with a clock that was ahead.
    */
   #isGhost(entry: Entry, stored: StoredEntry | undefined): boolean {

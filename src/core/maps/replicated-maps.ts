@@ -5,7 +5,6 @@
  * Anti-entropy repairs what is lost. `replica.ts` decides which entry wins.
  */
 
-import { LegacyCopy } from "../../compat/core/maps/legacy-copy.js";
 import type { ReplicatedSet } from "../anti-entropy/anti-entropy.js";
 import type { DigestSource } from "../anti-entropy/digest-index.js";
 import type { ComponentContext } from "../component.js";
@@ -26,10 +25,7 @@ import type { StoreLimit } from "./store.js";
 import { type Arrival, VerificationQueue } from "./verification-queue.js";
 
 /** Events of the shared maps. */
-export type MapsEvent =
-  | PeerEventOf<"entry" | "state-known">
-  /** A neighbor that should have checked an entry has passed on a forged one. */
-  | { readonly type: "misbehaved"; readonly neighbor: Neighbor };
+export type MapsEvent = PeerEventOf<"entry" | "state-known">;
 
 /** What the shared maps read from other components. */
 export interface MapsSources extends Pick<ReplicaSources, "members" | "peer" | "signatures" | "clockMs"> {
@@ -53,9 +49,6 @@ const holdMs = 20;
 const tidyMs = 60_000;
 /** This many presence tombstones trigger compaction (`roster.ts`) at once, without waiting for `tidy`. */
 const manyTombstones = 10_000;
-/** Release 0.2 needs tombstones. For this long after a link to such a peer, far more of them are kept. */
-const legacyMemoryMs = 3_600_000;
-const legacyTombstonesMax = 100_000;
 /** Anti-entropy pauses above this many unverified entries, because it would mostly fetch those again. */
 const arrivalsBusyMin = 256;
 /** CPU limit per neighbor, in the scheduler's cost units, for sending queued changes at shutdown. */
@@ -85,12 +78,10 @@ export class ReplicatedMaps implements ReplicatedSet {
   readonly #streams = new Map<Neighbor, ReplicationStream>();
   readonly #unverified = new VerificationQueue();
   readonly #bootstrap: MapBootstrap;
-  readonly #legacyCopies = new Map<Neighbor, LegacyCopy>();
   /** Neighbors' requests for a copy, postponed until the persisted maps have been read from disk. */
   readonly #postponed = new Map<ReplicationStream, CopyRequest["scope"]>();
   #filesUnread = 0;
   #sentAt = longAgo;
-  #legacyAt = longAgo;
 
   constructor({ contact, epoch }: PeerSelf, sources: MapsSources, io: ComponentContext<MapsEvent>) {
     this.#id = contact.id;
@@ -152,7 +143,7 @@ export class ReplicatedMaps implements ReplicatedSet {
   /** Sets a value for all peers. @returns the limit that refuses it, if one does */
   set(now: number, request: EntryRequest): StoreLimit | undefined {
     const limit = this.replica.set(now, request);
-    if (request.kind === "presence" && request.value === undefined) this.#compact(now, manyTombstones);
+    if (request.kind === "presence" && request.value === undefined) this.replica.compact(now, manyTombstones);
     return limit;
   }
 
@@ -199,7 +190,7 @@ export class ReplicatedMaps implements ReplicatedSet {
     const stream = new ReplicationStream(neighbor, {
       scheduler: this.#scheduler,
       send: this.#io.send,
-      prove: (stored, mustBeValid) => this.replica.prove(stored, mustBeValid),
+      sign: (stored) => this.replica.sign(stored),
       unconfirmed: this.flushes.unconfirmed,
     });
     this.#streams.set(neighbor, stream);
@@ -207,19 +198,14 @@ export class ReplicatedMaps implements ReplicatedSet {
     this.flushes.extend(stream);
     stream.send(now);
     this.#bootstrap.neighborUp(now, neighbor);
-    if (stream.capabilities.mapCopies || this.#bootstrap.isDone) return;
-    this.#legacyCopies.set(neighbor, new LegacyCopy((message) => this.#io.send(neighbor.link, message)));
-    this.#requestLegacyCopies(now);
   }
 
   neighborDown(now: number, neighbor: Neighbor): void {
     const stream = this.#streams.get(neighbor);
     if (stream === undefined) return;
-    if (!stream.capabilities.rosters) this.#legacyAt = now;
     stream.end();
     this.#streams.delete(neighbor);
     this.#postponed.delete(stream);
-    this.#legacyCopies.delete(neighbor);
     this.#bootstrap.onNeighborLost(now, neighbor);
   }
 
@@ -242,8 +228,7 @@ export class ReplicatedMaps implements ReplicatedSet {
       const isEarly = !this.#bootstrap.isDone;
       const isNews = !isEarly || message.type === "entries";
       for (const entry of message.entries) this.#onEntry(now, stream, { entry, from: neighbor, isNews, isEarly });
-      this.#legacyCopies.get(neighbor)?.received(message.entries);
-      if (message.type === "copy" || !stream.capabilities.mapCopies) stream.onCopyPage(message.entries.length);
+      if (message.type === "copy") stream.onCopyPage(message.entries.length);
       if (message.isAll) this.#onCopyComplete(now, stream);
     }
     this.#checkSynced(now);
@@ -260,19 +245,18 @@ export class ReplicatedMaps implements ReplicatedSet {
   /** See {@link ReplicatedSet}. */
   digestsFor(neighbor: Neighbor): DigestSource | undefined {
     const stream = this.#streams.get(neighbor)!;
-    if (!this.#bootstrap.isDone) return this.#legacyCopies.get(neighbor)?.versions;
+    if (!this.#bootstrap.isDone) return undefined;
     if (stream.isBusy || this.#unverified.early > 0 || this.#unverified.size > arrivalsBusyMin) return undefined;
-    return this.replica.store.index[stream.capabilities.saltedDigests ? "digests" : "unsalted"];
+    return this.replica.store.index;
   }
 
   /** See {@link ReplicatedSet}. Returns 0 bytes, because the stream has its own flow control. */
   sendItems(now: number, neighbor: Neighbor, ids: Iterable<PeerId>, isAll: boolean): number {
     const stream = this.#streams.get(neighbor)!;
     if (isAll) {
-      if (this.#bootstrap.isDone && (!stream.capabilities.mapCopies || this.size > 0)) this.#copy(now, stream, "known");
+      if (this.#bootstrap.isDone && this.size > 0) this.#copy(now, stream, "known");
       return 0;
     }
-    if (this.#legacyCopies.get(neighbor)?.asked(now, ids)) this.#bootstrap.onCopyComplete(now, neighbor);
     for (const id of ids) {
       const stored = this.replica.store.index.get(id);
       if (stored !== undefined && this.#isWithin("known", stored.entry)) stream.add(stored);
@@ -282,10 +266,8 @@ export class ReplicatedMaps implements ReplicatedSet {
   }
 
   /** See {@link ReplicatedSet}. */
-  askForAll(neighbor: Neighbor): boolean {
-    const { mapCopies } = this.#streams.get(neighbor)!.capabilities;
-    if (mapCopies) this.#io.send(neighbor.link, { type: "copy-request", scope: "known" });
-    return mapCopies;
+  askForAll(neighbor: Neighbor): void {
+    this.#io.send(neighbor.link, { type: "copy-request", scope: "known" });
   }
 
   #copy(now: number, stream: ReplicationStream, scope: CopyRequest["scope"]): void {
@@ -320,16 +302,16 @@ export class ReplicatedMaps implements ReplicatedSet {
 
   #onEntry(now: number, stream: ReplicationStream, arrival: Arrival): void {
     const { entry } = arrival;
-    // A neighbor that reads our lists of live keys infers deletions from them, so it needs no new tombstone.
+    // A neighbor infers deletions from our lists of live keys, so it needs no new tombstone.
     const isOwn = entry.kind === "presence" && entry.origin === this.#id && this.replica.owners.isKnown(entry);
-    if (isOwn && stream.capabilities.rosters && this.replica.owners.isOver(entry)) return;
+    if (isOwn && this.replica.owners.isOver(entry)) return;
     const stored = this.replica.store.get(entry);
     if (!this.replica.matters(now, entry, stored)) {
       const hasIt = stored?.entry.time === entry.time && stored.entry.origin === entry.origin;
       if (hasIt && !this.flushes.unconfirmed.has(stored)) stream.skip(stored);
     } else if (!this.#sources.signatures.isSigning || entry.proof === undefined) this.#verify(now, arrival, stored);
     // The neighbor wrote this entry, and the connection has authenticated it. So the signature needs no check.
-    else if (entry.origin === stream.neighbor.contact.id) this.replica.take(now, arrival, stored, "unchecked");
+    else if (entry.origin === stream.neighbor.contact.id) this.replica.take(now, arrival, stored);
     else {
       this.#unverified.add(arrival);
       this.#scheduler.start(now, this.#unverified, () => this.#checkArrivals());
@@ -347,12 +329,9 @@ export class ReplicatedMaps implements ReplicatedSet {
     }
   }
 
+  /** A forged entry is dropped without blaming the neighbor, which may forward entries before it verifies them. */
   #verify(now: number, arrival: Arrival, stored: StoredEntry | undefined): void {
-    const verdict = this.#sources.signatures.verify(arrival.entry);
-    if (verdict === "believed") this.replica.take(now, arrival, stored, "valid");
-    else if (verdict === "forged" && this.#streams.get(arrival.from)?.capabilities.unverifiedEntries === false) {
-      this.#io.emit(now, { type: "misbehaved", neighbor: arrival.from });
-    }
+    if (this.#sources.signatures.verify(arrival.entry) === "believed") this.replica.take(now, arrival, stored);
   }
 
   #onStored(now: number, stored: StoredEntry, cause: Cause): void {
@@ -376,20 +355,12 @@ export class ReplicatedMaps implements ReplicatedSet {
   #sendChanges(now: number): void {
     this.#sentAt = now;
     for (const stream of this.#streams.values()) stream.send(now);
-    this.#requestLegacyCopies(now);
-  }
-
-  #requestLegacyCopies(now: number): void {
-    for (const copy of this.#legacyCopies.values()) {
-      if (copy.dueAt <= now) copy.request(now);
-      this.#sendTimer.setBy(copy.dueAt);
-    }
   }
 
   #tidy(now: number): void {
     if (this.size > 0) this.#tidyLater(now);
     this.replica.tidy(now);
-    this.#compact(now, 1);
+    this.replica.compact(now, 1);
   }
 
   /** Runs sooner during the initial sync, which may be waiting for the record of an owner that all have forgotten. */
@@ -397,14 +368,8 @@ export class ReplicatedMaps implements ReplicatedSet {
     this.#tidyTimer.setBy(now + (this.isKnown ? tidyMs : unknownMaxMs));
   }
 
-  #compact(now: number, tombstonesMin: number): void {
-    for (const { capabilities } of this.#streams.values()) if (!capabilities.rosters) this.#legacyAt = now;
-    this.replica.compact(now, now - this.#legacyAt < legacyMemoryMs ? legacyTombstonesMax : tombstonesMin);
-  }
-
   #checkSynced(now: number): void {
     if (this.isKnown || !this.#bootstrap.isDone) return;
-    this.#legacyCopies.clear();
     this.#writable.isKnown = this.#unverified.early === 0 && this.replica.owners.isSettled;
     this.#watcher?.progressed();
     if (this.isKnown) this.#io.emit(now, { type: "state-known" });

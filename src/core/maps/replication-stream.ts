@@ -1,19 +1,17 @@
 /**
  * Sends entries to one neighbor, in pages, as fast as the neighbor reads them.
  *
- * A probe follows the pages. Links keep their order, so its ack confirms them, and opens the window for more. Peers of
- * release 0.2 answer probes too.
+ * A probe follows the pages. Links keep their order, so its ack confirms them, and opens the window for more.
  */
 
 import { Queue } from "../collections/queue.js";
 import { streamNonceMin } from "../links/probe-nonces.js";
-import { type Capabilities, capabilitiesOf } from "../model/capabilities.js";
 import type { Neighbor } from "../model/identity.js";
 import type { Entry, Message } from "../model/message.js";
 import { longAgo } from "../timing/timers.js";
 import { costs, type Job, type WorkScheduler } from "../timing/work-scheduler.js";
 import type { Writable } from "../writable.js";
-import { bytesOf, pageMaxBytes, rosterMap, StoredEntry } from "./entry.js";
+import { bytesOf, pageMaxBytes, StoredEntry } from "./entry.js";
 
 /** Limit for unconfirmed bytes. It is far below the size at which a link counts as congested. */
 const windowMaxBytes = 262_144;
@@ -33,11 +31,8 @@ export type CopySource = Iterator<StoredEntry | Entry | undefined, void, void>;
 export interface StreamSources {
   readonly scheduler: WorkScheduler;
   send(link: Neighbor["link"], message: Message): void;
-  /**
-   * Signs an entry if it is unsigned. With `mustBeValid`, also verifies an unchecked entry, and removes it if that
-   * fails. Returns the CPU cost, for the scheduler.
-   */
-  prove(stored: StoredEntry, mustBeValid: boolean): number;
+  /** Signs an entry if it is unsigned. @returns the CPU cost, for the scheduler */
+  sign(stored: StoredEntry): number;
   /** This peer's writes that no other peer has confirmed. */
   readonly unconfirmed: ReadonlySet<StoredEntry>;
 }
@@ -61,7 +56,6 @@ interface Mark {
 export class ReplicationStream {
   readonly #writable: Writable<ReplicationStream> = this;
   readonly neighbor: Neighbor;
-  readonly capabilities: Capabilities;
   /** The position after this peer's last write. */
   readonly writtenPosition: number = 0;
   readonly confirmedPosition: number = 0;
@@ -88,7 +82,6 @@ export class ReplicationStream {
 
   constructor(neighbor: Neighbor, sources: StreamSources) {
     this.neighbor = neighbor;
-    this.capabilities = capabilitiesOf(neighbor);
     this.#sources = sources;
     this.#slotBit = 1 << neighbor.slot;
     for (const stored of sources.unconfirmed) this.add(stored, true);
@@ -196,7 +189,7 @@ export class ReplicationStream {
         const page = yield* this.#page(copy);
         const isAll = page.isLast && copy === this.#copy;
         if (isAll) this.#copy = undefined;
-        this.#sendFrame({ type: this.capabilities.mapCopies ? "copy" : "entries", isAll, entries: page.entries });
+        this.#sendFrame({ type: "copy", isAll, entries: page.entries });
       }
       this.#probeIfDue();
     }
@@ -219,11 +212,11 @@ export class ReplicationStream {
       const { done, value } = source.next();
       if (done) return { entries, isLast: true };
       const stored = value instanceof StoredEntry && !value.isRemoved ? value : undefined;
-      const cost = stored === undefined ? 0 : this.#sources.prove(stored, !this.capabilities.unverifiedEntries);
+      const cost = stored === undefined ? 0 : this.#sources.sign(stored);
       const entry = value instanceof StoredEntry ? (value.isRemoved ? undefined : value.entry) : value;
       if (stored !== undefined && this.#sources.unconfirmed.has(stored)) this.#writes.push([stored, stored.entry]);
       if (stored !== undefined && this.#copyTakesBacklog) this.skip(stored);
-      if (entry === undefined || (!this.capabilities.rosters && entry.map === rosterMap)) {
+      if (entry === undefined) {
         yield cost + costs.look;
         continue;
       }

@@ -26,7 +26,7 @@ export class EntryStore {
 
   /** Number of entries, deleted keys included. */
   get size(): number {
-    return this.index.digests.count;
+    return this.index.count;
   }
 
   get(name: EntryName): StoredEntry | undefined {
@@ -80,7 +80,7 @@ export class EntryStore {
 
   /** Records that an entry needs no more signing or verification. The caller removes it if it is forged. */
   markProven(stored: Writable<StoredEntry>): void {
-    stored.proof = "valid";
+    stored.proof = "signed";
   }
 
   /** Replaces an entry with its signed copy, which has the same digest and value. */

@@ -1,6 +1,6 @@
 /**
- * Tombstones that no list of live keys (`roster.ts`) replaces: those of `latest` maps, and presence keys that peers of
- * release 0.2 have deleted.
+ * Tombstones that no list of live keys (`roster.ts`) replaces: those of `latest` maps, and presence keys that their
+ * owner has not compacted yet.
  *
  * The invariant: the newest 10,000 tombstones stay, whatever any clock says. Further ones stay for a week, up to a
  * million. Peers with the same tombstones drop the same ones, and do not take them again.

@@ -18,7 +18,7 @@ export interface NeighborNegotiation {
 /**
  * Handles frames from peers that are not neighbors. The state of the link's handshake decides what is valid:
  * - `greeting`: only a hello.
- * - `greeted`: a request, such as a neighbor request, a shuffle, a directory query or a direct message.
+ * - `greeted`: a request, such as a neighbor request, a shuffle or a directory query.
  * - `asked`: the reply to this peer's request.
  * - `parting`: anything, which is ignored until the link closes.
  *
@@ -116,15 +116,11 @@ export class InboundDispatcher {
 
   /** A request of a peer that has said hello, but is not a neighbor. @returns false if the message is unexpected */
   #onRequest(now: number, handshake: Handshake, message: Message): boolean {
-    const { handshakes, views, io, sources } = this.#context;
+    const { handshakes, views, sources } = this.#context;
     if (message.type === "neighbor-request") this.#negotiation.onRequest(now, handshake, message.priority);
     else if (message.type === "shuffle") {
       handshakes.say(now, handshake, "parting", { type: "shuffle-reply", contacts: views.pickForShuffle() });
       this.#search.meet(now, [...message.contacts, handshake.contact!]);
-    } else if (message.type === "direct" || message.type === "receipt") {
-      handshakes.remove(handshake);
-      const contact = { ...handshake.contact!, epoch: handshake.epoch };
-      io.emit(now, { type: "direct-link-opened", link: handshake.link, contact, message });
     } else {
       const answer = sources.answerTo(now, message);
       if (answer === undefined) return false;

@@ -1,11 +1,11 @@
 /** The events, dependencies and helpers that the classes of the overlay share. */
 
 import type { ComponentContext } from "../component.js";
-import type { DownReason, LinkId } from "../effects.js";
+import type { DownReason } from "../effects.js";
 import type { Handshake, Handshakes } from "../links/handshake.js";
 import { type Address, splitAddress } from "../model/address.js";
 import type { Contact, Neighbor, PeerId } from "../model/identity.js";
-import type { Direct, Message, Receipt } from "../model/message.js";
+import type { Message } from "../model/message.js";
 import type { PeerEventOf } from "../peer-events.js";
 import type { Reconnect, ReconnectSources } from "./reconnect.js";
 import type { Views } from "./views.js";
@@ -44,13 +44,6 @@ export type OverlayEvent =
   | { readonly type: "seed-found"; readonly address: Address }
   /** The peer at this address belongs to another network. */
   | { readonly type: "mismatched"; readonly address: Address; readonly theirs: string }
-  /** A peer that is not a neighbor sent a direct message. The session layer takes over its link. */
-  | {
-      readonly type: "direct-link-opened";
-      readonly link: LinkId;
-      readonly contact: Contact & { readonly epoch: number };
-      readonly message: Direct | Receipt;
-    }
   /** A peer that is not a neighbor sent an unexpected message. Its link is closed. */
   | PeerEventOf<"turned-away">;
 

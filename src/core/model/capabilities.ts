@@ -1,44 +1,25 @@
 import {
   ackDelayCapability,
-  copiesCapability,
-  historyCapability,
   peerCapabilities,
-  relayCapability,
   sessionCapability,
   straightCapability,
   topicsCapability,
 } from "./message.js";
 
 /**
- * What another process supports, decoded from the capability bits of its hello.
- *
- * Consecutive releases must interoperate, so each use of a newer frame checks one of these fields first. The larger
- * fallbacks for older releases are in `src/compat/`.
+ * What another process supports, decoded from the capability bits of its hello. The bits that every peer since release
+ * 0.4 sets have no field, because the driver refuses older peers.
  *
  * Specification: docs/internals/protocol/connections.md#1-hello
  */
 export interface Capabilities {
-  /**
-   * Pooled connections, channels and direct fan-out. Without them, each link is a connection, and batches use trees.
-   */
-  readonly fanout: boolean;
-  /** Watermarks and `catching-up`. Without them, a joining peer gets the inventory by sending an empty digest. */
-  readonly watermarks: boolean;
-  /** The frames that request and carry a full copy of the shared maps. Without them, a copy is sent as `entries`. */
-  readonly mapCopies: boolean;
-  /** Lists of live presence keys (`maps/roster.ts`). Without them, each deleted key needs a tombstone. */
-  readonly rosters: boolean;
-  /** Map digests that depend on an entry's key. */
-  readonly saltedDigests: boolean;
-  /** Map entries may be forwarded unverified. Without this, an invalid signature is the sender's fault. */
-  readonly unverifiedEntries: boolean;
-  /** Reachability tests, reverse dials and relayed connections. */
-  readonly natTraversal: boolean;
-  /** The topic table, and the forwarding of direct batches. A peer whose directory has only neighbors lacks it too. */
+  /** It is a peer. Seeds and diagnostic tools also say hello, but receive no bulk data. */
+  readonly isPeer: boolean;
+  /** It keeps the connection open, and accepts channels on it. */
+  readonly pooling: boolean;
+  /** The topic table, and the forwarding of direct batches. A peer whose directory has only neighbors lacks both. */
   readonly topicTable: boolean;
-  /** Direct messages without opening a channel, payload slicing, fragment acks, and message metadata as a field. */
-  readonly sessions: boolean;
-  /** Acks that state how long the receiver has delayed them. */
+  /** Acks that state how long the receiver has delayed them. Releases 0.4 and 0.5 lack them. */
   readonly timedAcks: boolean;
 }
 
@@ -51,15 +32,9 @@ export function capabilitiesOf({ capabilities = 0 }: { readonly capabilities?: n
   let result = decoded.get(bits);
   if (result === undefined) {
     result = {
-      fanout: (bits & straightCapability) !== 0,
-      watermarks: (bits & historyCapability) !== 0,
-      mapCopies: (bits & copiesCapability) !== 0,
-      rosters: (bits & copiesCapability) !== 0,
-      saltedDigests: (bits & copiesCapability) !== 0,
-      unverifiedEntries: (bits & copiesCapability) !== 0,
-      natTraversal: (bits & relayCapability) !== 0,
+      isPeer: (bits & sessionCapability) !== 0,
+      pooling: (bits & straightCapability) !== 0,
       topicTable: (bits & topicsCapability) !== 0,
-      sessions: (bits & sessionCapability) !== 0,
       timedAcks: (bits & ackDelayCapability) !== 0,
     };
     decoded.set(bits, result);

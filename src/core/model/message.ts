@@ -485,7 +485,7 @@ export interface TopicPage extends TopicHead {
   /** Whether it completes a change. A large one has several pages, and counts only as a whole. */
   readonly isLast: boolean;
   /** Whether a neighbor of this process lacks {@link topicsCapability}. */
-  readonly hasLegacyNeighbor: boolean;
+  readonly hasTablelessNeighbor: boolean;
   readonly entries: readonly TopicEntry[];
   /** The signature of the process, if the network has a secret. */
   readonly proof?: Uint8Array | undefined;
@@ -693,7 +693,7 @@ export const topicsCapability = 256;
 export const sessionCapability = 512;
 /** The capability bit of a peer that understands {@link TimedReceipt}. */
 export const ackDelayCapability = 1_024;
-/** The capability bits that a peer names to its neighbors. */
+/** The capability bits in a peer's hello. Releases 0.4 to 0.6 check each of them before they use its frames. */
 export const peerCapabilities =
   copiesCapability |
   historyCapability |

@@ -13,7 +13,6 @@ import type { PooledConnection } from "../links/connection.js";
 import type { HelloSelf } from "../links/hello.js";
 import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
 import { type Address, isLoopback, splitAddress } from "../model/address.js";
-import { capabilitiesOf } from "../model/capabilities.js";
 import type { Contact, Neighbor } from "../model/identity.js";
 import type { Members } from "../model/members.js";
 import type { DialOutcome, DialReport, Message } from "../model/message.js";
@@ -84,7 +83,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
 
   neighborUp(now: number, neighbor: Neighbor): void {
     const { contact, link } = neighbor;
-    if (!this.#needsTest(contact) || !capabilitiesOf(neighbor).natTraversal) return;
+    if (!this.#needsTest(contact)) return;
     const site = siteOf(contact.address);
     if (this.#sites.has(site) || this.#sites.size >= sitesMax) return;
     this.#sites.add(site);
@@ -97,7 +96,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
   onAccused(now: number, accuser: Contact): void {
     const isExplained = this.#wasDialed && !this.io.admission.permits("optional");
     // An accuser behind NAT cannot test. If no test has passed yet, fall back on the neighbors.
-    const others = this.#wasDialed ? [] : this.#capableNeighbors();
+    const others = this.#wasDialed ? [] : this.#neighborContacts();
     const tester = [accuser, ...others].find((one) => this.#needsTest(one));
     if (tester === undefined || isExplained || !this.#extraTests.take(now, 1)) return;
     this.#ask(now, { id: tester.id, address: tester.address });
@@ -116,7 +115,7 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
   receive(now: number, link: LinkId, message: Message): void {
     const test = this.on(link)!;
     const standing = this.#sources.links.pooledConnectionOf(link);
-    if (message.type !== "hello" || standing === undefined || !capabilitiesOf(message).natTraversal) {
+    if (message.type !== "hello" || standing === undefined) {
       this.close(test);
       return;
     }
@@ -170,13 +169,15 @@ export class Dialability extends PendingExchanges<Test, DialabilityEvent> {
     const record = members.isPresent(witness.id) ? members.get(witness.id) : undefined;
     const present = record === undefined ? undefined : { id: record.id, address: record.address };
     if (present !== undefined && !isUndialable(record)) return present;
-    const capable = this.#capableNeighbors();
+    const neighbors = this.#neighborContacts();
     const ownSite = siteOf(this.self.contact.address);
-    return anyRelay() ?? present ?? capable.find(({ address }) => siteOf(address) !== ownSite) ?? capable[0] ?? witness;
+    return (
+      anyRelay() ?? present ?? neighbors.find(({ address }) => siteOf(address) !== ownSite) ?? neighbors[0] ?? witness
+    );
   }
 
-  #capableNeighbors(): Contact[] {
-    return this.io.neighbors.flatMap((one) => (capabilitiesOf(one).natTraversal ? [one.contact] : []));
+  #neighborContacts(): Contact[] {
+    return this.io.neighbors.map(({ contact }) => contact);
   }
 
   /** Whether a test by the given peer would be useful. A peer on the same machine always gets through. */

@@ -12,7 +12,6 @@ import type { DownReason, LinkId } from "../effects.js";
 import type { HelloSelf } from "../links/hello.js";
 import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
 import type { Address } from "../model/address.js";
-import { capabilitiesOf } from "../model/capabilities.js";
 import type { Contact, Neighbor, PeerId } from "../model/identity.js";
 import type { Members } from "../model/members.js";
 import type { Message } from "../model/message.js";
@@ -75,7 +74,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
    * can be announced at once.
    */
   start(now: number, witness: Contact): void {
-    for (const contact of [witness, ...this.#capableNeighbors()]) {
+    for (const contact of [witness, ...this.#neighborContacts()]) {
       if (this.#relays.size < relaysMax && this.#isEligible(contact)) this.#relays.set(contact.id, contact);
     }
     this.#announce(now);
@@ -102,11 +101,11 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     this.setDue(now);
   }
 
-  /** Handles the handshake reply of a relay or candidate. It must be the expected peer, and support NAT traversal. */
+  /** Handles the handshake reply of a relay or candidate. It must be the expected peer. */
   receive(now: number, link: LinkId, message: Message): void {
     const greeting = this.on(link)!;
     const { id } = greeting.relay;
-    const isRelay = message.type === "hello" && message.self.id === id && capabilitiesOf(message).natTraversal;
+    const isRelay = message.type === "hello" && message.self.id === id;
     // Add the relay before closing the link. Otherwise the pool would close the connection as unwanted.
     if (isRelay && (this.#relays.has(id) || this.#relays.size < relaysMax)) this.#relays.set(id, greeting.relay);
     this.close(greeting);
@@ -145,9 +144,8 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
     return record.address === address && !record.hasLeft && !isUndialable(record) && !this.#sources.isObserver(record);
   }
 
-  #capableNeighbors(): Contact[] {
-    const capable = this.io.neighbors.filter((one) => capabilitiesOf(one).natTraversal);
-    return this.#othersFirst(capable.map(({ contact: { id, address } }) => ({ id, address })));
+  #neighborContacts(): Contact[] {
+    return this.#othersFirst(this.io.neighbors.map(({ contact: { id, address } }) => ({ id, address })));
   }
 
   /** Neighbors, and then other living peers. */
@@ -159,7 +157,7 @@ export class Relays extends PendingExchanges<Greeting, RelaysEvent> {
       if (record === undefined || record.id === this.self.contact.id) continue;
       if (members.statusOf(record.id) === "alive") others.push({ id: record.id, address: record.address });
     }
-    const all = [...this.#capableNeighbors(), ...this.#othersFirst(sample(this.io.random, others, others.length))];
+    const all = [...this.#neighborContacts(), ...this.#othersFirst(sample(this.io.random, others, others.length))];
     const isNew = (one: Contact) => !this.#relays.has(one.id) && (this.#shunnedUntil.get(one.id) ?? 0) <= now;
     return [...new Map(all.filter((one) => isNew(one) && this.#isEligible(one)).map((one) => [one.id, one])).values()];
   }

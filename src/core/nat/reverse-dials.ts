@@ -18,7 +18,6 @@ import type { PooledConnection } from "../links/connection.js";
 import type { HelloSelf } from "../links/hello.js";
 import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
 import type { Address } from "../model/address.js";
-import { capabilitiesOf } from "../model/capabilities.js";
 import type { PeerId } from "../model/identity.js";
 import type { Call, CallFailed, Message } from "../model/message.js";
 import { relaysMax, relaysOf, siteOf } from "../model/reserved-tags.js";
@@ -114,8 +113,7 @@ export class ReverseDials extends PendingExchanges<Ask> {
     const standing = links.pooledConnectionOf(link);
     // The target itself has answered. The pool moves the waiting links to this connection, which ends the search.
     if (standing?.hello.self.id === ask.search.id) return;
-    const isAble = ask.isRelay && message.type === "hello" && capabilitiesOf(message).natTraversal;
-    if (standing === undefined || !isAble) {
+    if (standing === undefined || !ask.isRelay || message.type !== "hello") {
       this.fail(now, ask, "garbage");
       return;
     }

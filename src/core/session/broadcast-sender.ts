@@ -141,7 +141,6 @@ export class BroadcastSender {
 
   /** Whether anything waits for an ack. */
   get isAwaited(): boolean {
-    if (this.remote.reach === "legacy") return false;
     const isDue = (this.queue.first?.frame.number ?? never) <= this.#dueUpTo;
     return (
       isDue ||
@@ -356,22 +355,22 @@ export class BroadcastSender {
   }
 
   /**
-   * Moves an unretained batch to the reliable lane, which a neighbor can relay and release 0.2 understands. The frame
-   * carries the original sequence number, so a batch that arrives by both routes is delivered once.
+   * Moves an unretained batch to the reliable lane, which a neighbor can relay. If the process may also get the batch
+   * directly, the frame carries the original sequence number, so that the batch is delivered once.
    */
   relay(now: number, outbound: OutboundBatch): void {
-    const { supportsFanout, isListed, isPresent } = this.remote;
+    const { wasReached, isListed, isPresent } = this.remote;
     const { seq, messages: contents, publishedAt } = outbound.frame.batch;
     const ended = (then: number, isAcked: boolean): void => {
       this.#writable.relayed--;
       // The receiver detects loss by comparing counts. It counts only relayed batches with a sequence number, so we do too.
-      if (supportsFanout || !isAcked) this.lose(outbound, isAcked);
+      if (wasReached || !isAcked) this.lose(outbound, isAcked);
       if (isAcked) this.#context.observer.acked(then, outbound, undefined);
       else this.#context.observer.unwanted(then, outbound);
       this.write(then);
       this.#context.checkBy(then);
     };
-    const about = encodeSubject(supportsFanout ? { type: "relayed-batch", seq } : { type: "application" });
+    const about = encodeSubject(wasReached ? { type: "relayed-batch", seq } : { type: "application" });
     this.#writable.relayed++;
     if (!isListed || !isPresent) ended(now, false);
     else this.#reliable.send(now, { kind: "message", orderingKey: "message", about, contents, publishedAt }, ended);

@@ -1,7 +1,6 @@
 import type { ComponentContext } from "../component.js";
 import type { DownReason, LinkId } from "../effects.js";
 import { type Exchange, PendingExchanges } from "../links/pending-exchanges.js";
-import { capabilitiesOf } from "../model/capabilities.js";
 import type { Contact } from "../model/identity.js";
 import type { Hello, Message } from "../model/message.js";
 import { backoffMs } from "../timing/backoff.js";
@@ -110,7 +109,7 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
   /** The priority of a session's dial, or undefined if it needs none. */
   #priorityOf(now: number, session: Session): Priority | undefined {
     if (this.#hasLeft) return undefined;
-    const isServed = session.reach === "legacy" || this.isLinked(now, session);
+    const isServed = this.isLinked(now, session);
     if (session.isDialing) return undefined;
     if (session.hasReliableWork && session.ownRoute === undefined) return "call";
     if (isServed) return undefined;
@@ -124,34 +123,23 @@ export class Dialer extends PendingExchanges<Dial, DialerEvent> {
     if (dial !== undefined) this.close(dial);
   }
 
-  /** Handles the hello on a dialed link. The connection stays in the pool if the other side supports that. */
+  /** Handles the hello on a dialed link. The connection stays in the pool. */
   receive(now: number, link: LinkId, message: Message): void {
     const dial = this.on(link)!;
     const { session } = dial;
-    const { links, directLinks, observer } = this.#context;
     if (message.type !== "hello" || !this.#isFrom(session, message)) {
       this.fail(now, dial, "closed");
       return;
     }
-    const connection = links.pooledConnectionOf(link);
-    // Recent use counts too: a relayed frame that was too large to queue will be retransmitted.
-    const isUsed = session.hasReliableWork || session.reliableUsedAt >= session.dialedAt;
-    const keepsLink = isUsed && (!connection || !capabilitiesOf(message).sessions);
     const isIdle = !session.hasReliableWork && !session.broadcastOut.isAwaited;
-    if (keepsLink) directLinks.adopt(now, link, session.process);
-    session.dialSucceeded(now, connection);
+    session.dialSucceeded(now, this.#context.links.pooledConnectionOf(link));
     // An unused connection would close with its channel, so send an empty ack to mark it as used on both sides.
     if (this.isLinked(now, session) && isIdle) {
       session.broadcastIn.sendAck("nothing");
       session.markBroadcastUse(now);
     }
     session.routeChanged(now);
-    if (keepsLink) this.remove(dial);
-    else this.close(dial);
-    if (!capabilitiesOf(message).fanout && session.reach !== "legacy") {
-      session.markLegacy();
-      observer.lost(now, session);
-    }
+    this.close(dial);
     this.connect(now, session);
   }
 

@@ -1,8 +1,8 @@
 /**
- * Release 0.3 has no topic table. Instead, a publisher requests each peer's *interest*, its set of subscriptions, and
- * is then sent every change.
+ * A network with `directory: "neighbors"` has no topic table. Instead, a publisher requests each peer's *interest*, its
+ * set of subscriptions, and is then sent every change.
  *
- * Current peers also use the exchange as a round trip: the reply shows that a connection works again, and arrives after
+ * All peers also use the exchange as a round trip: the reply shows that a connection works again, and arrives after
  * any buffered batches.
  */
 import type { InterestPage, StraightMessage, StraightReceipt } from "../model/message.js";

@@ -1,4 +1,4 @@
-/** Converts between subscriptions and the `interest` frames that are used while release 0.3 is in the network. */
+/** Converts between subscriptions and the `interest` frames that replace the topic table in a mixed network. */
 
 import { type InterestPage, interestPageMax, type TopicEntry } from "../model/message.js";
 import { advertisedMax, type OwnTopics } from "../topics/own-topics.js";

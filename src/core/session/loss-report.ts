@@ -2,7 +2,7 @@
  * Loss reports tell a subscriber about unretained messages that it has missed.
  *
  * They use the reliable lane, so a neighbor can relay them. They are encoded as failure replies to a request that does
- * not exist, because the lane keeps failures for an absent receiver, and older releases acknowledge and ignore them.
+ * not exist, because the lane keeps failures for an absent receiver.
  */
 
 import type { Content } from "../model/batch.js";

@@ -1,4 +1,3 @@
-import { questionFloorOf } from "../../compat/core/session/direct-links.js";
 import { Queue } from "../collections/queue.js";
 import { broken } from "../invariant.js";
 import type { PooledConnection } from "../links/connection.js";
@@ -74,7 +73,7 @@ const retryMaxMs = 8_000;
 const stuckRetries = 2;
 /** Under overload, nothing is retransmitted until the receiver has been silent for this long. */
 const silenceMaxMs = 12_000;
-/** Older releases report no progress, so the timeout of a large frame includes its transfer time at this speed. */
+/** A relay reports no progress, so the timeout of a large frame includes its transfer time at this speed. */
 const slowBytesPerMs = 250;
 /** A payload up to one TLS record is not sliced, and overtakes larger ones that have another ordering key. */
 export const smallMaxBytes = 16_384;
@@ -83,6 +82,14 @@ export const smallMaxBytes = 16_384;
  * The period over which acknowledged bytes size the window. It exceeds a satellite round trip, so the window can grow.
  */
 const rateMs = 1_000;
+
+/**
+ * The requests of a process have sequence numbers above this one, so that a reply to an earlier process of the same
+ * peer cannot match one of them. That leaves 1,024 numbers for each millisecond between the two starts.
+ */
+function questionFloorOf(epoch: number): number {
+  return (Math.floor(epoch) % 2 ** 38) * 1_024;
+}
 
 /** The ordering key of the later frames that must not overtake these messages. */
 function blockedKeyOf({ kind, orderingKey }: ReliableMessages): OrderingKey {
@@ -344,16 +351,12 @@ export class ReliableSender {
     return this.#count(entry, -1);
   }
 
-  /**
-   * Older releases cannot reassemble slices. Without a connection, we recognize them by their absence from the topic
-   * table.
-   */
+  /** A process that is neither connected nor in the topic table may be gone, so it takes no share of the window. */
   #isSliced({ offset, bytes, messages }: Entry): boolean {
     if (offset > 0) return true;
     if ((bytes <= smallMaxBytes && !messages.isBulk) || messages.contents.length > 1) return false;
     const { link, process } = this.#remote;
-    if (link === undefined) return this.#context.topics.of(process.id, process.epoch) !== undefined;
-    return link.capabilities.sessions;
+    return link !== undefined || this.#context.topics.of(process.id, process.epoch) !== undefined;
   }
 
   /** Whether this is an unsent request whose caller has given up. Sending it would only delay the frames behind it. */

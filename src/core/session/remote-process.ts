@@ -1,4 +1,3 @@
-import type { DirectLinks } from "../../compat/core/session/direct-links.js";
 import { hashOf } from "../anti-entropy/digest-index.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
 import type { Directory } from "../directory/directory.js";
@@ -21,7 +20,7 @@ export interface PeerProcess extends Contact {
   readonly epoch: number;
 }
 
-/** Where reliable frames are sent: on a pooled connection, or on a component's link, such as a neighbor's. */
+/** Where reliable frames are sent: on a pooled connection, or on the link of a neighbor that relays them. */
 export type Route = PooledConnection | LinkId;
 
 /**
@@ -29,11 +28,10 @@ export type Route = PooledConnection | LinkId;
  * - `healthy`: it acknowledges broadcasts in time.
  * - `stalled`: an ack is overdue, so its neighbors announce new batches to it.
  * - `unreachable`: a second timeout has passed, although it is not suspect. Trees and relays carry its batches.
- * - `legacy`: it runs release 0.2, which has no direct fan-out.
  *
  * Timeouts lead from `healthy` through `stalled` to `unreachable`, and an ack leads back to `healthy`.
  */
-export type Reach = "healthy" | "stalled" | "unreachable" | "legacy";
+export type Reach = "healthy" | "stalled" | "unreachable";
 
 /** What sessions need from the other components. */
 export interface SessionSources {
@@ -49,7 +47,6 @@ export interface LaneContext extends SessionSources {
   readonly io: Omit<ComponentContext<never>, "dial" | "send" | "close" | "emit">;
   readonly questions: PendingRequests;
   readonly ownInterest: OwnInterest;
-  readonly directLinks: DirectLinks;
   send(route: Route, frame: Direct | Receipt): void;
   /** Schedules a check of the drop-oldest lanes for about this time. */
   checkBy(at: number): void;
@@ -92,8 +89,8 @@ export abstract class RemoteProcess {
   readonly fingerprint: number;
   readonly link: PooledConnection | undefined = undefined;
   readonly reach: Reach = "healthy";
-  /** Whether the process is known to support direct fan-out. */
-  readonly supportsFanout: boolean = false;
+  /** Whether the process has ever been connected to this one, or has sent it a broadcast. */
+  readonly wasReached: boolean = false;
   /** Whether it gets broadcasts: it is alive or suspect, or a neighbor. */
   readonly isPresent: boolean;
   /** The number of dials since the last ack, and whether one is in progress. */
@@ -143,10 +140,9 @@ export abstract class RemoteProcess {
   }
 
   /** The reliable lane's route without a relay, if there is one. */
-  get ownRoute(): Route | undefined {
+  get ownRoute(): PooledConnection | undefined {
     const { link } = this;
-    if (link === undefined || !link.capabilities.sessions) return this.#context.directLinks.to(this.process);
-    return link.link > this.stuckUpTo ? link : undefined;
+    return link !== undefined && link.link > this.stuckUpTo ? link : undefined;
   }
 
   get isConnected(): boolean {
@@ -156,8 +152,7 @@ export abstract class RemoteProcess {
   /** When bulk data last moved on the direct route. Retransmitting meanwhile would only queue behind that data. */
   get progressAt(): number {
     const route = this.ownRoute;
-    if (route === undefined) return longAgo;
-    return typeof route === "number" ? this.#context.links.lastProgressOn(route) : lastProgressAt(route);
+    return route === undefined ? longAgo : lastProgressAt(route);
   }
 
   /** The route for the next reliable frames: direct, or else the current relay. Starts a dial if one is needed. */
@@ -194,19 +189,9 @@ export abstract class RemoteProcess {
     this.#writable.reach = "unreachable";
   }
 
-  /** The process's hello lacks support for direct fan-out. */
-  markLegacy(): void {
-    this.#writable.reach = "legacy";
-  }
-
-  /** Reverts {@link markLegacy}, because the process has turned out to support direct fan-out. */
-  clearLegacy(): void {
-    if (this.reach === "legacy") this.#writable.reach = "healthy";
-  }
-
-  /** The process has advertised or used direct fan-out. */
-  confirmFanoutSupport(): void {
-    this.#writable.supportsFanout = true;
+  /** See {@link wasReached}. */
+  markReached(): void {
+    this.#writable.wasReached = true;
   }
 
   /** A dial has begun. */
@@ -243,12 +228,11 @@ export abstract class RemoteProcess {
    * @returns whether the frames must be retransmitted
    */
   reroute(now: number, isRepeated: boolean): boolean {
-    const { io, links, directLinks } = this.#context;
+    const { io, links } = this.#context;
     const route = this.ownRoute;
     const seemsAlive = now - this.provenAt < reliableIdleMs || links.wasHeardSince(this.process.id, now - silenceMs);
-    if (route !== undefined && !isRepeated && (seemsAlive || typeof route === "number")) return false;
-    if (typeof route === "object") this.stuckUpTo = route.link;
-    directLinks.closeTo(this.process);
+    if (route !== undefined && !isRepeated && seemsAlive) return false;
+    if (route !== undefined) this.stuckUpTo = route.link;
     const others = io.neighbors.filter(({ contact }) => contact.id !== this.process.id);
     this.#relay = this.isListed ? sample(io.random, others, 1)[0] : undefined;
     return true;

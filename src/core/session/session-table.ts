@@ -1,5 +1,4 @@
 import { lastProgressAt, type PooledConnection, transferPauseMs } from "../links/connection.js";
-import { capabilitiesOf } from "../model/capabilities.js";
 import type { PeerId } from "../model/identity.js";
 import { epochKey } from "../model/message.js";
 import { longAgo, never } from "../timing/timers.js";
@@ -87,7 +86,6 @@ export class SessionTable {
       session = this.open({ ...connection.hello.self, epoch: connection.hello.epoch });
       this.#byLink.set(connection, session);
     }
-    if (session.reach === "legacy") session.clearLegacy();
     const { link } = session;
     if (link === undefined || (link.link < connection.link && now >= lastProgressAt(link) + transferPauseMs))
       session.attach(now, connection);
@@ -122,8 +120,7 @@ export class SessionTable {
       const isInGrace = !isKnown && link !== undefined && now < broadcastUsedAt + unlistedGraceMs;
       if (isInGrace) this.#validUntil = Math.min(this.#validUntil, broadcastUsedAt + unlistedGraceMs);
       const isPresent = isInGrace || neighbors.has(session) || session.isListed;
-      if (session.isPresent !== isPresent || (session.reach === "legacy" && session.broadcastOut.queue.size > 0))
-        changed.push(session);
+      if (session.isPresent !== isPresent) changed.push(session);
       session.updatePresence(now, isPresent);
       if (isPresent && this.#hasAll) session.trackLosses();
       const isIdle = session.reliableDueAt === never && !reliableOut.isParked && !session.isDialing;
@@ -143,7 +140,7 @@ export class SessionTable {
     this.#present = present.sort((a, b) => distanceOf(a) - distanceOf(b));
     this.#writable.audience = present.reduce((sum, { fingerprint }) => (sum + fingerprint) | 0, this.ownFingerprint);
     for (const session of changed) {
-      if (!session.isPresent || session.reach === "legacy") observer.lost(now, session);
+      if (!session.isPresent) observer.lost(now, session);
       else this.#returned(now, session);
     }
   }
@@ -160,9 +157,7 @@ export class SessionTable {
     for (const neighbor of this.#context.io.neighbors) {
       const session = this.open({ ...neighbor.contact, epoch: neighbor.epoch });
       neighbors.add(session);
-      if (capabilitiesOf(neighbor).fanout) session.confirmFanoutSupport();
-      if (session.supportsFanout) session.clearLegacy();
-      else session.markLegacy();
+      session.markReached();
     }
     return neighbors;
   }

@@ -26,7 +26,7 @@ import { SubscriptionFilter } from "./subscription-filter.js";
 export interface BroadcastObserver extends BatchObserver {
   /** The session's link has ended, and is about to be detached. */
   linkLost(now: number, session: Session): void;
-  /** The process has ended, or runs release 0.2. */
+  /** The process has ended. */
   lost(now: number, session: Session): void;
 }
 
@@ -124,7 +124,7 @@ export class Session extends RemoteProcess {
     if (self.id !== this.process.id || epoch !== this.process.epoch) broken("a link leads to its session's process");
     this.setLink(link);
     this.#writable.linkedAt = Math.min(this.linkedAt, now);
-    this.confirmFanoutSupport();
+    this.markReached();
     this.broadcastOut.linkChanged(now);
     this.routeChanged(now);
   }
@@ -159,7 +159,7 @@ export class Session extends RemoteProcess {
     this.routeChanged(now);
   }
 
-  /** A dial has succeeded. `link` is its connection, if that is pooled. */
+  /** A dial has succeeded. `link` is its connection, unless the pool has not kept that. */
   dialSucceeded(now: number, link: PooledConnection | undefined): void {
     const isStuck = this.link !== undefined && this.link.link <= this.stuckUpTo;
     this.stuckUpTo = longAgo;

@@ -1,6 +1,4 @@
-import { DirectLinks } from "../../compat/core/session/direct-links.js";
 import type { ComponentContext, ComponentSelf } from "../component.js";
-import type { LinkId } from "../effects.js";
 import { broken } from "../invariant.js";
 import type { PooledConnection } from "../links/connection.js";
 import { NewBatch } from "../model/batch.js";
@@ -90,10 +88,6 @@ export class Sessions {
       io,
       questions: this.#requests,
       ownInterest: new OwnInterest(sources.topics.own),
-      directLinks: new DirectLinks(self, sources.links, io, {
-        receive: (now, link, from, frame) => this.receive(now, link, from, frame),
-        closed: (now, { id, epoch }) => this.table.find(id, epoch)?.routeChanged(now),
-      }),
       observer: {
         acked: unobserved,
         unwanted: unobserved,
@@ -182,7 +176,6 @@ export class Sessions {
   onPeerEnded(now: number, process: PeerProcess, reason: "dead" | "left"): void {
     if (reason === "left") this.#recall(now, process.id);
     for (const { token, to } of this.#requests.all()) if (to === process.id) this.#unanswered(now, token, reason);
-    this.context.directLinks.closeTo(process);
     for (const session of this.table.ofPeer(process.id)) {
       if (session.process.epoch === process.epoch) {
         this.dialer.cancel(session);
@@ -208,7 +201,6 @@ export class Sessions {
       reliableIn.sendAckBy(Number.MAX_VALUE);
       reliableOut.giveUp(now, "left");
     }
-    this.context.directLinks.closeTo();
   }
 
   /** A frame of a reliable lane, from the peer on this route or relayed by it. */
@@ -237,13 +229,6 @@ export class Sessions {
     session.heardOn(now, link);
     session.acked(now, link, receipt.seq, receipt);
     this.#setTimer();
-  }
-
-  /** A peer of an older release has opened a link for its reliable lane. */
-  accept(now: number, link: LinkId, process: PeerProcess, frame: Direct | Receipt): void {
-    this.context.directLinks.adopt(now, link, process);
-    this.receive(now, link, process.id, frame);
-    this.table.find(process.id, process.epoch)?.routeChanged(now);
   }
 
   /** Relays a frame to a peer that its sender can't reach, over one hop only. The sender retransmits what is lost. */

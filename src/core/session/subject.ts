@@ -1,7 +1,7 @@
 /**
  * The meaning of a `direct` frame's `about` field.
  *
- * Older releases must be able to parse and relay these frames, so each new use was given a range of the existing field.
+ * Each use has a range of that one field, so that a relay can pass the frame on without knowing it.
  * Only this file knows the ranges.
  *
  * Specification: docs/internals/protocol/sessions.md#34-direct

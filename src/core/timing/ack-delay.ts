@@ -9,7 +9,7 @@
  * other direction, or unread at the sender. Its timestamp shows that wait, without synchronized clocks.
  */
 
-import { AckSpacing } from "../../compat/core/timing/ack-spacing.js";
+import { AckSpacing } from "./ack-spacing.js";
 
 /** The timing that a receiver reports with an ack. */
 export interface AckTiming {

@@ -49,8 +49,7 @@ const timerNames = [
   "fetch-topics",
   "send-topics",
 
-  // session/, compat/
-  "close-direct-links",
+  // session/
   "retransmit",
 
   // maps/

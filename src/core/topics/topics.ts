@@ -47,8 +47,8 @@ const pausePerPeerMs = 4;
 const firstPageMs = 20;
 /** The minimum time allowed for gossip to reach all peers. It covers batching delays and garbage collection pauses. */
 const spreadMinMs = 250;
-/** How long `hasLegacyNeighbor` stays set after that neighbor has gone, because it may just be switching neighbors. */
-const legacyLingerMs = 10_000;
+/** How long `hasTablelessNeighbor` stays set after that neighbor has gone, because it may just be switching neighbors. */
+const mixedLingerMs = 10_000;
 
 /**
  * The entry point of the topic table: writes this process's log, verifies incoming pages, and answers lookups.
@@ -83,7 +83,7 @@ export class Topics implements ReplicatedSet {
   readonly #writeTimer: Timer;
   /** Polls that wait for the directory. */
   readonly #early: [PollKind, (now: number) => void][] = [];
-  #legacyUntil = longAgo;
+  #mixedUntil = longAgo;
   /** The size at which this process's log is compacted into a new snapshot. */
   #ownMaxBytes = 0;
   #snapshotSize = 0;
@@ -153,8 +153,8 @@ export class Topics implements ReplicatedSet {
   }
 
   /**
-   * Whether a peer without the table is in the network: one of an older release, or one that knows only its neighbors.
-   * Peers then ask each other directly, as release 0.3 does.
+   * Whether a peer without the table is in the network, which is one that knows only its neighbors. Peers then ask each
+   * other directly.
    */
   get isMixed(): boolean {
     return this.#table.isMixed || this.#config.directory !== "full";
@@ -162,7 +162,7 @@ export class Topics implements ReplicatedSet {
 
   /**
    * Whether a peer must be asked directly for its topics. This applies to all peers while {@link isMixed}, and
-   * otherwise to observers without a log, such as the CLI of an older release.
+   * otherwise to observers without a log.
    */
   needsDirectQuery(id: PeerId): boolean {
     if (this.isMixed) return true;
@@ -250,16 +250,16 @@ export class Topics implements ReplicatedSet {
 
   /** The neighbors have changed, or one of their records has. */
   checkNeighbors(now: number): void {
-    const isLegacy = (neighbor: Neighbor): boolean => {
+    const isTableless = (neighbor: Neighbor): boolean => {
       const record = capabilitiesOf(neighbor).topicTable ? undefined : this.#members.get(neighbor.contact.id);
       return record !== undefined && !isObserver(record);
     };
-    if (this.#io.neighbors.some(isLegacy)) {
-      this.#legacyUntil = never;
-      if (this.#ownLast?.hasLegacyNeighbor !== true) this.#write(now);
-    } else if (this.#legacyUntil === never) {
-      this.#legacyUntil = now + legacyLingerMs;
-      this.#writeTimer.setBy(this.#legacyUntil);
+    if (this.#io.neighbors.some(isTableless)) {
+      this.#mixedUntil = never;
+      if (this.#ownLast?.hasTablelessNeighbor !== true) this.#write(now);
+    } else if (this.#mixedUntil === never) {
+      this.#mixedUntil = now + mixedLingerMs;
+      this.#writeTimer.setBy(this.#mixedUntil);
     }
   }
 
@@ -342,10 +342,10 @@ export class Topics implements ReplicatedSet {
   /** Turns the changes of this process into pages. */
   #write(now: number): void {
     const { contact, epoch } = this.#self;
-    const hasLegacyNeighbor = now < this.#legacyUntil;
-    this.#writeTimer.set(hasLegacyNeighbor ? this.#legacyUntil : never);
+    const hasTablelessNeighbor = now < this.#mixedUntil;
+    this.#writeTimer.set(hasTablelessNeighbor ? this.#mixedUntil : never);
     if (this.#config.directory !== "full") return;
-    if (!this.own.hasChanged && hasLegacyNeighbor === this.#ownLast?.hasLegacyNeighbor) return;
+    if (!this.own.hasChanged && hasTablelessNeighbor === this.#ownLast?.hasTablelessNeighbor) return;
     this.#throttle.passed(now, this.#pauseMs);
     const changes = this.own.takeChanges();
     const { size } = this.own;
@@ -359,7 +359,14 @@ export class Topics implements ReplicatedSet {
     const before = this.#ownLast?.version ?? 0;
     for (const [index, entries] of chunks.entries()) {
       const place = { version: before + index + 1, isSnapshot: isSnapshot && index === 0 };
-      const page = { id: contact.id, epoch, ...place, isLast: index === chunks.length - 1, hasLegacyNeighbor, entries };
+      const page = {
+        id: contact.id,
+        epoch,
+        ...place,
+        isLast: index === chunks.length - 1,
+        hasTablelessNeighbor,
+        entries,
+      };
       this.#append(now, this.#self.signatures.sign<TopicPage>(page));
     }
   }

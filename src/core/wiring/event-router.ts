@@ -161,7 +161,6 @@ export class EventRouter {
         break;
       case "silent":
       case "slow":
-      case "misbehaved":
       case "unresponsive":
         this.#neighbors.drop(now, event.neighbor, event.type);
         break;
@@ -302,9 +301,6 @@ export class EventRouter {
         break;
       case "fanout-relayed":
         components.fanout.receiver.receiveRelayed(now, event.subject, event.message);
-        break;
-      case "direct-link-opened":
-        components.sessions.accept(now, event.link, event.contact, event.message);
         break;
       default:
         event satisfies never;

@@ -30,16 +30,7 @@ export class FrameDispatcher {
     this.#router = router;
     this.#verifier = new BatchVerifier(components, router);
     const { healthChecker, registration, sessions, reverseDials, requestedDials, relays, dialability } = components;
-    this.#users = [
-      healthChecker,
-      registration,
-      sessions.dialer,
-      sessions.context.directLinks,
-      reverseDials,
-      requestedDials,
-      relays,
-      dialability,
-    ];
+    this.#users = [healthChecker, registration, sessions.dialer, reverseDials, requestedDials, relays, dialability];
   }
 
   /** The callbacks through which the connection pool reports frames and link events. */
@@ -154,11 +145,8 @@ export class FrameDispatcher {
   #fromConnection(now: number, connection: PooledConnection, message: Message): boolean {
     const { fanout, sessions, requestedDials, dialability, reverseDials } = this.#components;
     const { type } = message;
-    if (type === "direct" || type === "receipt") {
-      // Older releases send these on a channel.
-      if (!connection.capabilities.sessions) return false;
-      sessions.receive(now, connection, connection.hello.self.id, message);
-    } else if (type === "straight" || type === "straight-receipt") fanout.receiver.receive(now, connection, message);
+    if (type === "direct" || type === "receipt") sessions.receive(now, connection, connection.hello.self.id, message);
+    else if (type === "straight" || type === "straight-receipt") fanout.receiver.receive(now, connection, message);
     else if (type === "timed-receipt") sessions.receiveTimed(now, connection, message);
     else if (type === "interest" || type === "dropped" || type === "spread")
       fanout.receiver.receive(now, connection, message);

@@ -51,7 +51,7 @@ export const topicsSchema = z
     at: time,
     observer: peerRefSchema.describe("the peer that asked the others"),
     asked: count.describe("number of peers that were asked"),
-    answering: count.describe("number of peers that answered in this round; peers of release 0.2 never do"),
+    answering: count.describe("number of peers that answered in this round"),
     isCut: z.boolean().describe("true: topics may be missing, since a peer reports 100 at most, and this list has 500"),
     topics: z.array(topicSchema).describe("sorted by name"),
   })

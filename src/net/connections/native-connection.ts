@@ -7,9 +7,9 @@
 
 import type { Socket } from "node:net";
 import { type LinkId, progressBytes } from "../../core/effects.js";
+import type { HelloSelf } from "../../core/links/hello.js";
 import type { Address } from "../../core/model/address.js";
 import type { Batch } from "../../core/model/batch.js";
-import { capabilitiesOf } from "../../core/model/capabilities.js";
 import type { Message } from "../../core/model/message.js";
 import type { AckTiming } from "../../core/timing/ack-delay.js";
 import { distrustNotice, FrameWriter, NativeReader, nativePreamble, referencedBytes } from "../../wire/native.js";
@@ -19,6 +19,7 @@ import type { StallWatch } from "../pacing/stall-watch.js";
 import { now } from "../platform/clock.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
 import { Fragmenter } from "./fragmenter.js";
+import { isRetiredPeer, retirementNotice } from "./retired-releases.js";
 
 /** With this many bytes, messages are written at once, so that the kernel can begin to send. */
 const flushAtBytes = 131_072;
@@ -54,6 +55,8 @@ export interface NativeLimits {
 
 /** Receives the events of a native connection. */
 export interface NativeOwner extends ConnectionOwner {
+  /** Who this side is. Undefined for a core that never says hello. */
+  readonly self: HelloSelf | undefined;
   /** The time of the latest input to the core. */
   readonly inputAt: number;
   readonly reads: ReadSlices;
@@ -134,6 +137,7 @@ export class NativeConnection extends Connection {
     super(owner, socket, link, remote, isInbound);
     this.#owner = owner;
     this.#limits = limits;
+    this.#writer.hasNoteFields = true;
     const fragments = {
       received: () => {
         owner.stalls.watch();
@@ -185,7 +189,7 @@ export class NativeConnection extends Connection {
     const { messages } = reading;
     if (this.#owesAck) this.#write();
     if (messages.length > 0) {
-      if (!this.#hasFirstMessage && !this.#verifyHello(messages)) return;
+      if (!this.#hasFirstMessage && !(this.#verifyHello(messages) && this.#checkRelease(messages[0]!))) return;
       if (messages[0]!.type === "straight") this.#streamWrites = 0;
       this.#isReadingBulk = isBulk;
       this.#owner.onMessages(this, messages);
@@ -229,7 +233,6 @@ export class NativeConnection extends Connection {
     const { proof } = this;
     const first = messages[0]!;
     this.#hasFirstMessage = true;
-    this.#writer.hasNoteFields = first.type === "hello" && capabilitiesOf(first).sessions;
     if (proof === undefined) return true;
     if (first.type === "hello" && proof.confirms(first)) {
       if (proof.names.length > 0) messages[0] = { ...first, self: { ...first.self, names: proof.names } };
@@ -239,6 +242,19 @@ export class NativeConnection extends Connection {
     this.#owner.onDown(this, "untrusted");
     this.#write();
     this.socket.write(distrustNotice());
+    this.#endSoon();
+    return false;
+  }
+
+  /** @returns false if the first message is the hello of a retired release. The link has then ended */
+  #checkRelease(first: Message): boolean {
+    if (first.type !== "hello" || !isRetiredPeer(first)) return true;
+    const { self } = this.#owner;
+    // The side that dials has sent its hello already.
+    if (this.isInbound && self !== undefined) this.send(retirementNotice(self));
+    // The port of an incoming connection would not tell an operator which process to upgrade.
+    this.#owner.onRefusal({ remote: this.isInbound ? first.self.address : this.remote, why: "retired-release" });
+    this.#owner.onDown(this, "garbage");
     this.#endSoon();
     return false;
   }

@@ -5,8 +5,10 @@
  * other side has sent a message that it must not send on this link. A peer also closes a link without a report: if it has
  * dialed itself or a seed by mistake, or if too many handshakes are open.
  */
+
 import type { SeedEvent } from "../../seed/seed-core.js";
 import type { ClassicRefusal, NativeRefusal } from "../../wire/refusals.js";
+import { upgradePath } from "./retired-releases.js";
 
 /** Reasons that have nothing to do with trust. */
 export const nuisances = {
@@ -35,6 +37,7 @@ const causes = {
   /** It was not dialed: a program without a secret stays on its own machine. */
   "other-machine": "it may be another machine, and this program has no secret",
   impostor: "it does not prove that it is the peer that it claims to be",
+  "retired-release": `it runs Hearsay 0.2 or 0.3, whose protocol this release no longer speaks: ${upgradePath}`,
 };
 
 /** Why a seed refuses a valid request. */

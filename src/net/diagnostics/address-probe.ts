@@ -6,17 +6,11 @@
 import { connect, isIP, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { type Address, canonicalIp, splitAddress } from "../../core/model/address.js";
-import { capabilitiesOf } from "../../core/model/capabilities.js";
-import {
-  type DialOutcome,
-  type Hello,
-  type Message,
-  relayCapability,
-  straightCapability,
-} from "../../core/model/message.js";
+import { type DialOutcome, type Hello, type Message, seedCapability } from "../../core/model/message.js";
 import { distrustNotice, encodeNative, NativeReader, nativePreamble } from "../../wire/native.js";
 import { lookupAll, sharedLookup } from "../addresses/shared-lookup.js";
 import { endWith } from "../connections/end-with.js";
+import { dialTestCapabilities, isRetiredPeer } from "../connections/retired-releases.js";
 import { authorityName } from "../security/secret.js";
 import type { Proof, Security } from "../security/security.js";
 import { clientHello } from "./directory-query.js";
@@ -41,6 +35,8 @@ export type Probed =
   /** Another protocol. `sample`: its first bytes, or the error of TLS. */
   | { readonly type: "foreign"; readonly sample: string }
   | { readonly type: "other-version"; readonly message: string }
+  /** A peer of release 0.2 or 0.3. */
+  | { readonly type: "retired-release" }
   /** A peer or seed without encryption, while this side has a secret or certificate. */
   | { readonly type: "plain" }
   /** It does not accept this side's secret or certificate, or the lack of one. */
@@ -88,7 +84,7 @@ export async function probeAddress(address: Address, options: ProbeOptions): Pro
     // Retry in plaintext, but with a dummy network name, because the real one is only for those who have the secret.
     const plain = { ...options, network: "?", security: undefined };
     const second = await attempt(address, options.timeoutMs, (socket, end) => greet(socket, plain, end));
-    if (second.type === "hello") return { type: "plain" };
+    if (second.type === "hello" || second.type === "retired-release") return { type: "plain" };
     if (second.type === "refuses-us" || second.type === "other-version" || second.type === "foreign") return second;
     return { type: "foreign", sample: first.reason };
   }
@@ -102,7 +98,7 @@ export async function probeAddress(address: Address, options: ProbeOptions): Pro
 
 /**
  * Asks a peer to dial an address. A successful dial is reported as `replaced`, because the process there has another id
- * than this probe. Undefined if the peer sends no report, as on release 0.2.
+ * than this probe. Undefined if the peer sends no report.
  */
 export async function askToDial(
   tester: Address,
@@ -162,7 +158,7 @@ function greet(
   const reader = new NativeReader();
   let proof: Proof | undefined;
   const sayHello = (): void => {
-    const capabilities = toDial === undefined ? 0 : straightCapability | relayCapability;
+    const capabilities = toDial === undefined ? 0 : dialTestCapabilities;
     const client = clientHello(network, security?.id);
     // A peer dials only the address that the hello names.
     const own = { ...client, capabilities, self: { ...client.self, address: toDial ?? client.self.address } };
@@ -185,7 +181,8 @@ function greet(
     else if (isGreeted) return;
     else if (message.type !== "hello" || proof?.confirms(message) === false)
       end({ type: "foreign", sample: "no valid hello" });
-    else if (toDial === undefined || !capabilitiesOf(message).natTraversal)
+    else if (isRetiredPeer(message)) end({ type: "retired-release" });
+    else if (toDial === undefined || (message.capabilities & seedCapability) !== 0)
       end({ type: "hello", hello: message, localIp });
     else socket.write(encodeNative({ type: "dial-request", address: toDial }));
     isGreeted = true;

@@ -7,7 +7,7 @@ import type { TLSSocket } from "node:tls";
 import { HearsayError } from "../../api/errors.js";
 import { abortable } from "../../api/scheduling/waiting.js";
 import { helloOf } from "../../core/links/hello.js";
-import { type Address, joinAddress, splitAddress } from "../../core/model/address.js";
+import { type Address, splitAddress } from "../../core/model/address.js";
 import { type PeerId, parsePeerId } from "../../core/model/identity.js";
 import {
   type DirectoryEntry,
@@ -21,6 +21,7 @@ import { distrustNotice, encodeNative, NativeReader, nativePreamble } from "../.
 import { sharedLookup } from "../addresses/shared-lookup.js";
 import { downReasonOf } from "../addresses/socket-address.js";
 import { endWith } from "../connections/end-with.js";
+import { toolAddress } from "../connections/retired-releases.js";
 import { now } from "../platform/clock.js";
 import { distrustText, type Proof, type Security } from "../security/security.js";
 
@@ -188,7 +189,7 @@ function wrongNetwork(address: Address, theirs: string, ours: string): HearsayEr
   return new HearsayError("wrong-network", `${address} belongs to the network "${theirs}", and not to "${ours}"`);
 }
 
-/** The hello of this program. Its address is not real, because nobody dials a program that only asks. */
+/** The hello of a diagnostic tool. */
 export function clientHello(network: string, id = parsePeerId(randomBytes(16).toString("hex"))!): Hello {
-  return helloOf({ contact: { id, address: joinAddress("0.0.0.0", 1)! }, epoch: now(), network });
+  return helloOf({ contact: { id, address: toolAddress }, epoch: now(), network });
 }

@@ -2,6 +2,7 @@
 
 import type { Socket } from "node:net";
 import type { Dialect, DownReason, LinkId } from "../../core/effects.js";
+import type { HelloSelf } from "../../core/links/hello.js";
 import type { Address } from "../../core/model/address.js";
 import type { AckTiming } from "../../core/timing/ack-delay.js";
 import { defaultMaxPayloadBytes } from "../../wire/native.js";
@@ -54,6 +55,10 @@ export class LinkEvents implements ClassicOwner, NativeOwner {
     this.#sources = sources;
     this.#loop = sources.loop;
     this.writes = sources.loop.writes;
+  }
+
+  get self(): HelloSelf | undefined {
+    return this.#loop.core.self;
   }
 
   get inputAt(): number {

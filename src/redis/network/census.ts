@@ -16,7 +16,7 @@ const pageMaxBytes = 131_072;
 /** Other peers can't be asked about longer names and patterns. */
 const nameMaxBytes = 65_536;
 
-/** The answer to `names` is their counts; release 0.3 ignores `withPatterns`. The answer to the other is a {@link Page}. */
+/** The answer to `names` is their counts. The answer to the other is a {@link Page}. */
 type Question =
   | { readonly kind: Kind; readonly names: readonly Binary[]; readonly withPatterns?: boolean }
   | { readonly kind: Kind; readonly pattern: Binary | undefined; readonly after: Binary | undefined };

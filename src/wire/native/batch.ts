@@ -2,10 +2,9 @@
  * A batch as bytes. Its publisher encodes it once, and all others keep these bytes and pass them on. The messages are
  * checked when the batch arrives, and read only when they are needed.
  *
- * A note is a field of its message. For older releases there is a second form: see `compat/wire/notes-in-topics.ts`.
+ * A note is a field of its message. Broadcasts and signed frames use a second form: see `notes-in-topics.ts`.
  */
 
-import { lengthWithNotes, notesIn, withNotes } from "../../compat/wire/notes-in-topics.js";
 import type { Address } from "../../core/model/address.js";
 import {
   type Batch,
@@ -24,6 +23,7 @@ import type { ByteReader } from "./byte-reader.js";
 import { ByteWriter, putVarint } from "./byte-writer.js";
 import { seq as seqField } from "./fields.js";
 import { keptMemory, recycle, sharedMaxBytes } from "./memory.js";
+import { lengthWithNotes, notesIn, withNotes } from "./notes-in-topics.js";
 
 /** Maximum overhead of a batch: a header, up to 64 topics, an index and a length for each message, a signature. */
 const batchRoomBytes = 40_960;
@@ -48,7 +48,7 @@ export function batchFrameMaxBytes(maxPayloadBytes: number): number {
 /**
  * The bytes of a batch. Neither they nor the batch may change afterwards.
  *
- * @param mayHaveNoteFields - whether only peers that know this form will read them. If not, they are the same at each call
+ * @param mayHaveNoteFields - true for an unsigned direct message. Other batches get the same bytes at each call
  * @throws RangeError for a batch that every reader would refuse
  */
 export function encodeBatch(batch: Batch, mayHaveNoteFields = false): Uint8Array {
@@ -188,7 +188,7 @@ export function readBatch(from: ByteReader): ReceivedBatch {
   if (from.at - start > payloadsMaxBytes + batchRoomBytes) from.fail("too-long", `a batch of ${from.at - start} bytes`);
   const topics = lastTopic + 1 === list.length ? list : list.slice(0, lastTopic + 1);
   if (notes !== undefined) {
-    // A relay may have to write the batch for an older release.
+    // A batch must have both forms, because a retransmission through a relay is signed.
     if (lengthWithNotes(list, notes) > batchTopicsMax) from.fail("too-long", "notes that do not fit into a batch");
     if (payloadBytes > payloadsMaxBytes) from.fail("too-long", `payloads of ${payloadBytes} bytes`);
   } else if (topics !== list) notes = notesIn(list, topics.length, count);

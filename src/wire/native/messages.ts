@@ -164,7 +164,7 @@ export const codecs: { readonly [Type in Message["type"]]: Codec<MessageOf<Type>
 
 /**
  * The most frequent frame, so its fields are spelled out. The byte of `wantsReceipt` also says whether a `forward`
- * follows, so that the frame of release 0.3 stays valid.
+ * follows.
  */
 function straightCodec(): Codec<Straight> {
   const forward = record<Forward>({ tree: peerId, to: list(u32, listMax) });

@@ -19,7 +19,7 @@ const pageFields = {
   ...headFields,
   isSnapshot: choice(false, true),
   isLast: choice(false, true),
-  hasLegacyNeighbor: choice(false, true),
+  hasTablelessNeighbor: choice(false, true),
   entries: list(record<TopicEntry>({ role: choice(...topicRoles), topic: text, value: varint }), entriesMax),
 };
 

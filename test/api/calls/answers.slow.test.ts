@@ -30,7 +30,7 @@ function outcomeOf({ answers, missing }: Answers): string {
 const keys = Array.from({ length: 60 }, (_, index) => `job-${index}`);
 
 describe("an answer", () => {
-  test("does not reach the asker's next process, even if it is addressed as in release 0.2", async () => {
+  test("does not reach the asker's next process, even if it is addressed only by the peer's ID", async () => {
     const world = new ApiWorld({ isSigning: false });
     const [bank, asker] = [world.start(0), world.start(1)];
     const numbers: number[] = [];

@@ -213,7 +213,7 @@ seededRuns("calls and subscriptions work before, beside and after a peer without
   };
   const mixed = () => peers.map((peer) => world.of(peer).process.core.topics.isMixed);
   await check(caller, server);
-  // Like a peer of an older release, it passes no pages on.
+  // It passes no pages on.
   tuning.directory = { directory: "neighbors" };
   const old = world.add();
   await world.run(1_000);

@@ -1,10 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { straightCapability } from "../../../src/core/model/message.js";
 import { applyPage, OwnInterest } from "../../../src/core/session/interest.js";
 import { OwnTopics } from "../../../src/core/topics/own-topics.js";
 import { TopicSet } from "../../../src/core/topics/topic-set.js";
 import { stateOf } from "../../support/api/api-world.js";
-import { StraightWorld, settled, trees, upTo } from "./streams.js";
+import { settled, trees, upTo } from "./streams.js";
 
 const retain = false;
 
@@ -40,17 +39,6 @@ describe("a message with retain: false", () => {
     world.network.resetLinks(reader.address);
     await world.run(2_000);
     expect(got).toEqual(upTo(33));
-  });
-
-  test("an unretained message reaches a peer that lacks direct fan-out", async () => {
-    const world = new StraightWorld({});
-    world.alter = (one) =>
-      one.type === "hello" ? { ...one, capabilities: one.capabilities & ~straightCapability } : one;
-    const publisher = world.add();
-    const { got } = world.read(world.add());
-    await world.run(1_000);
-    for (const i of upTo(4)) await world.stream(publisher, 1, 100, { retain: i % 2 === 0 });
-    expect([got, world.count(["straight", "channel", "interest"])]).toEqual([upTo(4), 0]);
   });
 
   test("an unretained publish succeeds although its only subscriber dies", async () => {

@@ -5,33 +5,22 @@ import {
   entryOf,
   goodProof,
   idOf,
-  legacy,
   markedSignatures,
+  other,
   stateScene,
 } from "./played-neighbors.js";
 
 const signed = { signatures: markedSignatures };
 
 describe("a forged entry", () => {
-  test.each([
-    ["this release, which may not have checked it, stays", current, []],
-    ["0.2, which checks all, is blamed", legacy, [{ type: "misbehaved", neighbor: legacy }]],
-  ])("a forged entry is neither stored nor forwarded; a neighbor of %s", (_what, from, blamed) => {
-    const { hear, pass, keys, events, sentTo } = stateScene([current, legacy], signed);
-    hear(from, [entryOf("forged", { proof: badProof }), entryOf("true", { proof: goodProof })]);
+  test("a forged entry is neither stored nor forwarded, and the neighbor that passed it on is not blamed", () => {
+    const { hear, pass, keys, events, sentTo } = stateScene([current, other], signed);
+    hear(current, [entryOf("forged", { proof: badProof }), entryOf("true", { proof: goodProof })]);
     expect(keys()).toEqual([]);
     pass(100);
     expect(keys()).toEqual(["true"]);
-    expect([...sentTo(current), ...sentTo(legacy)]).toMatchObject([{ key: "true" }]);
-    expect(events.filter(({ type }) => type === "misbehaved")).toEqual(blamed);
-  });
-
-  test("a forged entry in its sender's own name does not reach 0.2, which would hang up", () => {
-    const { hear, pass, sentTo } = stateScene([current, legacy], signed);
-    const origin = current.contact.id;
-    hear(current, [entryOf("forged", { origin, proof: badProof }), entryOf("true", { origin, proof: goodProof })]);
-    pass(100);
-    expect(sentTo(legacy)).toMatchObject([{ key: "true" }]);
+    expect(sentTo(other)).toMatchObject([{ key: "true" }]);
+    expect(events.filter(({ type }) => type !== "state-known")).toMatchObject([{ entry: { key: "true" } }]);
   });
 
   test("a forged entry that poses as a roster removes nobody", () => {
@@ -74,42 +63,22 @@ test("signing and copies wait until a file is read", () => {
   expect(copies()).toMatchObject([{ isAll: true, entries: [{ key: "saved", proof: goodProof }] }]);
 });
 
-test("maps that differ only in a key have different digests, except towards 0.2", () => {
-  const sums = (key: string) => {
-    const { state, hear } = stateScene([current, legacy]);
+test("maps that differ only in a key have different digests", () => {
+  const digestOf = (key: string) => {
+    const { state, hear } = stateScene([current]);
     hear(current, [entryOf(key)]);
-    return [current, legacy].map((neighbor) => state.digestsFor(neighbor)!.lower);
+    return state.digestsFor(current)!.lower;
   };
-  expect(sums("one")[0]).not.toBe(sums("other")[0]);
-  expect(sums("one")[1]).toBe(sums("other")[1]);
+  expect(digestOf("one")).not.toBe(digestOf("other"));
 });
 
-describe("an untracked key", () => {
+test("a compacted key that a neighbor sends again gets no new tombstone", () => {
   const ann = entryOf("ann", { kind: "presence", origin: idOf(1) });
-  function untracked(...neighbors: (typeof current)[]) {
-    const scene = stateScene(neighbors);
-    scene.state.set(scene.now, ann);
-    scene.state.set(scene.now, { ...ann, value: undefined });
-    scene.pass(61_000);
-    return scene;
-  }
-
-  test("an untracked key keeps its tombstone until an hour after the last neighbor of 0.2", () => {
-    const { state, now, pass, keys } = untracked(legacy);
-    state.neighborDown(now, legacy);
-    pass(3_500_000);
-    expect(keys()).toEqual(["ann"]);
-    pass(200_000);
-    expect(keys()).toEqual([]);
-  });
-
-  test("an untracked key gets a new tombstone only if 0.2 still has it, which gets no roster", () => {
-    const { state, now, hear, pass, keys, sentTo } = untracked(current);
-    hear(current, [ann]);
-    expect(keys()).toEqual([]);
-    state.neighborUp(now, legacy);
-    hear(legacy, [ann]);
-    pass(100);
-    expect(sentTo(legacy)).toMatchObject([{ key: "ann", value: undefined }]);
-  });
+  const { state, now, hear, pass, keys } = stateScene([current]);
+  state.set(now, ann);
+  state.set(now, { ...ann, value: undefined });
+  expect(keys()).toEqual(["ann"]);
+  pass(61_000);
+  hear(current, [ann]);
+  expect(keys()).toEqual([]);
 });

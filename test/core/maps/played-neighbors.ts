@@ -1,4 +1,4 @@
-/** The shared state of one peer, with a neighbor of this release and one of 0.2 that the test plays. */
+/** The shared state of one peer, with two neighbors that the test plays. */
 
 import { type MapsEvent, ReplicatedMaps } from "../../../src/core/maps/replicated-maps.js";
 import type { Neighbor, PeerId } from "../../../src/core/model/identity.js";
@@ -15,7 +15,7 @@ export const current = {
   contact: { id: idOf(2) },
   capabilities: copiesCapability,
 } as Neighbor;
-export const legacy = { link: 3, slot: 1, epoch, contact: { id: idOf(3) }, capabilities: 0 } as Neighbor;
+export const other = { link: 3, slot: 1, epoch, contact: { id: idOf(3) }, capabilities: copiesCapability } as Neighbor;
 
 export const goodProof = Uint8Array.of(1);
 export const badProof = Uint8Array.of(0);

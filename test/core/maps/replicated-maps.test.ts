@@ -17,7 +17,7 @@ const said: Entry = {
   value: new Uint8Array(1),
 };
 
-/** The state of a peer that has one neighbor of release 0.2, and knows these epochs. */
+/** The state of a peer that has one neighbor, and knows these epochs. */
 function stateOf(epochs: Readonly<Record<PeerId, number>> = {}) {
   const { io, sent, run } = partIo();
   const get = (id: PeerId) =>
@@ -31,7 +31,7 @@ function stateOf(epochs: Readonly<Record<PeerId, number>> = {}) {
 }
 
 function entriesOf(sent: readonly (readonly [number, Message])[]): Entry[] {
-  return sent.flatMap(([, message]) => (message.type === "entries" ? message.entries : []));
+  return sent.flatMap(([, message]) => (message.type === "entries" || message.type === "copy" ? message.entries : []));
 }
 
 describe("presence", () => {
@@ -39,7 +39,7 @@ describe("presence", () => {
     const { state, sent, pass } = stateOf();
     state.receive(2_000, neighbor, { type: "entries", isAll: false, entries: [said] });
     expect([...state.all()]).toEqual([said]);
-    state.sendItems(2_000, neighbor, state.replica.store.index.digests.ids(), false);
+    state.sendItems(2_000, neighbor, state.replica.store.index.ids(), false);
     state.sendItems(2_000, neighbor, [], true);
     pass(2_000, 62_000);
     expect([entriesOf(sent), [...state.all()]]).toEqual([[], []]);

@@ -9,15 +9,6 @@ const contents = [{ topic: "t", payload: new Uint8Array(1) }];
 const message = { to: other.id, kind: "message", orderingKey: "message", about: 0, contents, publishedAt: 0 };
 const toSelf = { to: processOf(1).id, toEpoch: 1 };
 
-test("a stuck link to an older release is replaced by a new one, not by another that may share its connection", () => {
-  const { sessions, run, closed, dialed } = sessionsWith([2]);
-  for (const link of [-1, -2])
-    sessions.accept(0, link, other, { type: "receipt", ...toSelf, by: other.id, byEpoch: 1, seq: 0 });
-  sessions.send(0, { ...message, token: 1 });
-  run(3_000);
-  expect([closed, dialed]).toEqual([[-1, -2], [other.address]]);
-});
-
 test("a lane stops at a broken invariant, and names it", () => {
   expect(() => new Lane().advance()).toThrow("broken invariant: only a queued item is written");
   expect(() => new Lane().shift()).toThrow("broken invariant: only a queued item is removed");

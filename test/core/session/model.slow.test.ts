@@ -1,6 +1,5 @@
 /** Sessions on random histories, against a model of two lists that knows nothing of links, numbers or routes. */
 import { afterEach, expect, test, vi } from "vitest";
-import { sessionCapability } from "../../../src/core/model/message.js";
 import { seededRandom } from "../../../src/core/random.js";
 import { BroadcastSender } from "../../../src/core/session/broadcast-sender.js";
 import { Lane } from "../../../src/core/session/lane.js";
@@ -39,10 +38,6 @@ async function play(randomSeed: number): Promise<string[]> {
   const random = seededRandom(randomSeed);
   const world = new ApiWorld({ randomSeed, latencyMs: [1, 40] });
   const { network, members } = world;
-  // In every third history the reliable lane needs a channel, as with release 0.3.
-  if (randomSeed % 3 === 0)
-    world.alter = (one) =>
-      one.type === "hello" ? { ...one, capabilities: one.capabilities & ~sessionCapability } : one;
   const pipes = new Map();
   const nameOf = ({ process }) => `${process.core.self.contact.id}/${process.core.self.epoch}`;
   const pipe = (from: string, to: string): Pipe =>

@@ -11,7 +11,7 @@ import { seededRuns } from "../../support/seeded.js";
 const members = { get: () => ({ epoch: 1, hasLeft: false }), isPresent: () => true } as unknown as Members;
 
 function pageOf(peer: number, version: number, entries: readonly TopicEntry[]): TopicPage {
-  const flags = { isSnapshot: version === 1, isLast: true, hasLegacyNeighbor: false };
+  const flags = { isSnapshot: version === 1, isLast: true, hasTablelessNeighbor: false };
   return { id: idOf(peer), epoch: 1, version, ...flags, entries };
 }
 

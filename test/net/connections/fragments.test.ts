@@ -58,7 +58,8 @@ function side() {
   return { owner, timings, connection, queue, written, got, events, bulk, send };
 }
 
-function linked(capabilities = sessionCapability) {
+function linked() {
+  const capabilities = sessionCapability;
   const [sender, reader] = [side(), side()];
   const carry = (from, to, stepBytes = 70_000) => {
     const bytes = Buffer.concat(from.written.splice(0));
@@ -72,7 +73,7 @@ function linked(capabilities = sessionCapability) {
   };
   for (const one of [sender, reader]) one.send(helloOf({ contact, epoch: 1, network: "test", capabilities }));
   carryAll();
-  if (capabilities !== 0) sender.queue.pace(new UplinkWindow({ lagMs: 0 }));
+  sender.queue.pace(new UplinkWindow({ lagMs: 0 }));
   const types = () => reader.got.slice(1).map(({ type }) => type);
   return { sender, reader, carry, carryAll, types };
 }
@@ -137,13 +138,6 @@ test("a single byte of an incomplete frame counts as progress", () => {
   expect(reader.bulk.reports).toBe(0);
   reader.connection.take(Uint8Array.of(0));
   expect(reader.bulk.reports).toBe(1);
-});
-
-test("an older release gets whole frames", () => {
-  const { sender, reader, carry, types } = linked(0);
-  sender.send(large, receipt);
-  carry(sender, reader);
-  expect([types(), reader.written]).toEqual([["repair", "receipt"], []]);
 });
 
 test("a peer that leaves sends the waiting fragments without their acks", () => {

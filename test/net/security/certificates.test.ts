@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { connect } from "node:tls";
 import { expect, test } from "vitest";
 import type { Address } from "../../../src/core/model/address.js";
-import type { Hello, Message } from "../../../src/core/model/message.js";
+import { type Hello, type Message, sessionCapability } from "../../../src/core/model/message.js";
 import { readCertificates } from "../../../src/net/security/certificate-files.js";
 import { helloProof, isHelloProven, trustCertificates } from "../../../src/net/security/certificate-trust.js";
 import { createIdentity, ed25519KeyOf, type Identity, identityOf } from "../../../src/net/security/keys.js";
@@ -37,7 +37,15 @@ async function certified(tls: TlsOptions): Promise<Certified> {
 
 function hello({ id }: { readonly id: string }, more: object = {}): Message {
   const self = { id, address: "127.0.0.1:1" };
-  return { type: "hello", version: 1, network: "n", capabilities: 0, self, epoch: 1, ...more } as Message;
+  return {
+    type: "hello",
+    version: 1,
+    network: "n",
+    capabilities: sessionCapability,
+    self,
+    epoch: 1,
+    ...more,
+  } as Message;
 }
 
 test("two peers of one authority connect, one of them through an intermediate", async () => {

@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { beforeEach, expect, test } from "vitest";
 import { type Batch, type BatchHead, NewBatch } from "../../../src/core/model/batch.js";
 import type { PeerId } from "../../../src/core/model/identity.js";
-import type { Message, News } from "../../../src/core/model/message.js";
+import { type Message, type News, sessionCapability } from "../../../src/core/model/message.js";
 import type { PeerRecord } from "../../../src/core/model/record.js";
 import type { Statement } from "../../../src/core/model/signatures.js";
 import type { Peer } from "../../../src/index.js";
@@ -42,7 +42,14 @@ async function isCutFor(message: Message): Promise<boolean> {
   const link = driver.call(({ effects }) => effects.dial(peers[0].address as never));
   await until(() => core.told.includes(`up ${link} native`), "the link is up");
   const self = { id: identity.id, address: mallory.address };
-  const hello = { type: "hello", version: 1, network: environment.network, capabilities: 0, self, epoch: 1 } as const;
+  const hello = {
+    type: "hello",
+    version: 1,
+    network: environment.network,
+    capabilities: sessionCapability,
+    self,
+    epoch: 1,
+  } as const;
   mallory.send(link, hello as Message, { type: "neighbor-request", priority: "high" });
   await until(() => core.messages.some(({ type }) => type === "neighbor-reply"), "it is a neighbor");
   mallory.send(link, message, { type: "probe", nonce: 77 });

@@ -1,9 +1,11 @@
 /** Links between programs that have a secret, another one, or none, on real sockets. */
+
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 import { expect, test, vi } from "vitest";
 import type { Address } from "../../../src/core/model/address.js";
+import { sessionCapability } from "../../../src/core/model/message.js";
 import { NativeConnection } from "../../../src/net/connections/native-connection.js";
 import type { DialectOptions } from "../../../src/net/driver/dialect-options.js";
 import { HandshakeDeadlines } from "../../../src/net/handshakes/handshake-deadlines.js";
@@ -28,7 +30,7 @@ async function trusted(
 
 function hello(id: string) {
   const self = { id, address: "127.0.0.1:1" };
-  return { type: "hello", version: 1, network: "n", capabilities: 0, self, epoch: 1 } as never;
+  return { type: "hello", version: 1, network: "n", capabilities: sessionCapability, self, epoch: 1 } as never;
 }
 
 /** Dials, and gives what both sides were told in the end. */

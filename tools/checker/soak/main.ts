@@ -8,7 +8,7 @@ import { Command, Option } from "commander";
 import { countValue, durationValue } from "../../../src/cli/options/values.js";
 import type { Plan } from "../../../src/sim/checker/plan.js";
 import { pack } from "../../../test/support/pack.js";
-import { buildRelease, releases } from "../../build/release.js";
+import { buildRelease, compatibleReleases, releases } from "../../build/release.js";
 import { bundle } from "../bundle.js";
 import { drawBasicQueuePlan } from "../queues/draw-plan.js";
 import {
@@ -37,8 +37,7 @@ interface Options {
 
 /** Larger crash loops would overload a small machine. `npm run bench -- fleet` covers overload. */
 const slotsMax = 7;
-/** Release 0.2 has no requests, jobs or listeners, which the workload needs. */
-const versions = Object.keys(releases).filter((version) => version !== "0.2");
+const versions = compatibleReleases.map(({ version }) => version);
 
 const options = new Command("npm run soak --")
   .description("Runs random workloads and faults in real processes, and checks each history against the guarantees.")

@@ -100,7 +100,7 @@ export async function checkInbound(
     address,
     outcome: await askToDial(far.address, address, service),
   });
-  const unknown = `${far.address} does not dial on request: that needs version 0.3`;
+  const unknown = `${far.address} did not report on the requested dial`;
   for (const answer of running) {
     const { id, address } = answer.hello.self;
     const tried = await dial(address);

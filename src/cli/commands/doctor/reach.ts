@@ -1,7 +1,9 @@
 /** Dials an address for `hearsay doctor`, and explains why no peer or seed of the service's network answers there. */
+
 import { type Address, isIPv4, joinAddress, splitAddress } from "../../../core/model/address.js";
 import type { Hello } from "../../../core/model/message.js";
 import { secretDigits } from "../../../core/model/record.js";
+import { upgradePath } from "../../../net/connections/retired-releases.js";
 import { type Probed, probeAddress, resolveName } from "../../../net/diagnostics/address-probe.js";
 import type { Fault } from "./findings.js";
 import type { Service } from "./service.js";
@@ -115,7 +117,13 @@ function faultOf(where: string, probed: Probed, service: Service): Fault {
       return {
         cause: "other-version",
         text: `${where} runs another version of Hearsay, which sends ${probed.message}`,
-        remedy: "run the same version on both sides, or consecutive versions",
+        remedy: "run the same version on both sides, or see docs/operate/upgrades.md",
+      };
+    case "retired-release":
+      return {
+        cause: "other-version",
+        text: `${where} runs Hearsay 0.2 or 0.3, whose protocol this release no longer speaks`,
+        remedy: upgradePath,
       };
     default:
       return trustFault(where, probed, service);

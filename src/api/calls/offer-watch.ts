@@ -1,15 +1,14 @@
 /**
- * Asks a peer what it offers, in a network with peers of release 0.2 or 0.3. These pass no table of topics on, so a
- * caller keeps one question open at every peer. `own-offers.ts` answers it at the next change.
+ * Asks a peer what it offers, in a network without a complete topic table: see `Topics.isMixed`. A caller keeps one
+ * request open at every peer. `own-offers.ts` answers it at the next change.
  */
 
-import type { CallContext } from "../../api/calls/context.js";
-import { contentOf, isOfferList, type OfferList, readControl } from "../../api/calls/control.js";
-import type { ReplyHandler } from "../../api/outbound/unicast.js";
 import type { PeerId } from "../../core/model/identity.js";
 import type { TopicEntry } from "../../core/model/message.js";
 import { exact, TopicSet } from "../../core/topics/topic-set.js";
-import { type CallCapabilities, currentCallCapabilities, legacyCallCapabilities } from "./call-capabilities.js";
+import type { ReplyHandler } from "../outbound/unicast.js";
+import type { CallContext } from "./context.js";
+import { contentOf, isOfferList, type OfferList, readControl } from "./control.js";
 
 /** The pause before a question that has failed is asked again. */
 const againMs = 1_000;
@@ -26,8 +25,6 @@ interface WatchSources extends Pick<CallContext, "schedule" | "unicast"> {
 export class OfferWatch {
   /** Undefined until it has told them. */
   offers: TopicSet | undefined;
-  /** Downgraded once a reply shows that the process runs release 0.2. */
-  capabilities: CallCapabilities = currentCallCapabilities;
   /** Whether callers without a responder should wait for its offers. */
   isAwaited = true;
   readonly #id: PeerId;
@@ -43,12 +40,12 @@ export class OfferWatch {
 
   /** Opens the next question, unless one is open. */
   renew(): void {
-    if (this.#asking === undefined && this.capabilities.advertising) this.#ask(this.#version);
+    if (this.#asking === undefined) this.#ask(this.#version);
   }
 
   /** Asks for the offers again, because a change may be on its way. */
   check(): void {
-    if (this.isAwaited || !this.capabilities.advertising) return;
+    if (this.isAwaited) return;
     this.isAwaited = true;
     const token = this.#ask(0);
     this.#sources.schedule.after(checkMaxMs, () => {
@@ -69,22 +66,21 @@ export class OfferWatch {
       this.#asking = undefined;
       invalidate();
     };
+    const endAfter = (delayMs: number): void => schedule.soon(() => schedule.after(delayMs, ended));
     const content = contentOf({ type: "offers", version, isFirst: false });
     const asked: ReplyHandler = {
       answered: (payload) => {
         const list = readControl(payload);
-        if (isOfferList(list)) this.#told(list);
-        else this.capabilities = legacyCallCapabilities;
         this.isAwaited = false;
-        ended();
+        if (isOfferList(list)) {
+          this.#told(list);
+          ended();
+        } else endAfter(againMs);
       },
       missing: (reason) => {
-        // A responder for `*` of release 0.2 may throw. Later failures mean that the answer was not delivered.
-        if (reason === "no-handler" || (reason === "failed" && this.#version === 0))
-          this.capabilities = legacyCallCapabilities;
         this.isAwaited = false;
-        schedule.soon(() => schedule.after(reason === "failed" ? 0 : againMs, ended));
-        if (!this.capabilities.advertising) ended();
+        // The answer could not be delivered, so it is ready for the next request.
+        endAfter(reason === "failed" ? 0 : againMs);
       },
     };
     // It tells a peer that drains that the earlier requests have come.

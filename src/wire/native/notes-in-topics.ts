@@ -1,8 +1,8 @@
 /**
- * Notes as further entries of a batch's list of topics, which no message names. Release 0.3 reads only this form, and
- * it is the only one that release 0.2 verifies and passes on. So every batch that may reach such a peer as it is has it.
+ * Notes as further entries of a batch's list of topics, which no message names. Broadcasts and signed frames use this
+ * form, because it is the only one in which peers of 0.4 to 0.6 read and verify a signature.
  */
-import { maxTextBytes } from "../../wire/native/byte-writer.js";
+import { maxTextBytes } from "./byte-writer.js";
 
 /** The topics, then the notes as lines of one text, cut into pieces that fit the list. */
 export function withNotes(topics: readonly string[], notes: readonly string[]): string[] {

@@ -1,11 +1,11 @@
 /**
- * Tells callers which requests and jobs this peer takes, in a network with peers of release 0.3. Each caller keeps one
- * question open, which is answered at the next change: see `offer-watch.ts`.
+ * Tells callers which requests and jobs this peer takes, in a network without a complete topic table. Each caller
+ * keeps one request open, which is answered at the next change: see `offer-watch.ts`.
  */
 
-import type { OfferList } from "../../api/calls/control.js";
-import type { InboundCall } from "../../api/calls/inbound-call.js";
 import type { PeerId } from "../../core/model/identity.js";
+import type { OfferList } from "./control.js";
+import type { InboundCall } from "./inbound-call.js";
 
 /** The offers of one peer, and the peers that watch them. */
 export class OwnOffers {

@@ -1,0 +1,38 @@
+/**
+ * Recognizes peers of releases 0.2 and 0.3, whose wire protocol is no longer spoken. Their hellos name the same protocol
+ * version as today's, so only the capability bits tell them apart.
+ *
+ * Specification: docs/internals/protocol/connections.md#retired-releases
+ */
+import { type HelloSelf, helloOf } from "../../core/links/hello.js";
+import { type Address, joinAddress } from "../../core/model/address.js";
+import {
+  type Hello,
+  relayCapability,
+  seedCapability,
+  sessionCapability,
+  straightCapability,
+} from "../../core/model/message.js";
+
+/** The address in the hello of a diagnostic tool. It is not real, because nobody dials a program that only asks. */
+export const toolAddress: Address = joinAddress("0.0.0.0", 1)!;
+
+/** The capability bits of a diagnostic tool that asks a peer to dial an address, which its hello must then name. */
+export const dialTestCapabilities: number = straightCapability | relayCapability;
+
+/** What to do about a peer of a retired release. */
+export const upgradePath = "upgrade through 0.6 (see docs/operate/upgrades.md#from-03-and-earlier)";
+
+/** Whether a hello is that of a retired peer. Seeds and diagnostic tools of those releases still work. */
+export function isRetiredPeer({ capabilities, self }: Hello): boolean {
+  if ((capabilities & (sessionCapability | seedCapability)) !== 0) return false;
+  return self.address !== toolAddress && capabilities !== dialTestCapabilities;
+}
+
+/**
+ * The answer to a retired peer. If its connection were only closed, it would redial forever without saying why. Those
+ * releases have no frame for a reason, but they give up on a hello of another network, and report that network's name.
+ */
+export function retirementNotice(self: HelloSelf): Hello {
+  return helloOf({ ...self, network: `Hearsay 0.7 or later, which refuses releases 0.2 and 0.3: ${upgradePath}` });
+}
