@@ -188,7 +188,7 @@ export type QueueSettingsChanges = { readonly [Name in keyof QueueSettings]?: Qu
 export interface ScheduleOptions extends QueueCallOptions, Omit<JobDefaults, "delayMs"> {
   /** The interval. The first run is due after one. */
   readonly everyMs?: number | undefined;
-  /** A cron expression with five fields, or six if it begins with the seconds. */
+  /** Five cron fields, optionally with the seconds before them and then the year after them, or a name such as `@daily`. */
   readonly cron?: string | undefined;
   /** An IANA name such as `Europe/Berlin`, for `cron`. Default: `UTC`. */
   readonly timeZone?: string | undefined;

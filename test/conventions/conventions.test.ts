@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 
-const sources = ["src", "web", "tools/lab"]
+const sources = ["src", "web", "tools/lab", "tools/checker/queues", "tools/checker/directories"]
   .flatMap((folder) => readdirSync(folder, { recursive: true, encoding: "utf8" }).map((name) => join(folder, name)))
   .filter((path) => /(?<!\.d|\.config)\.tsx?$/.test(path));
 
@@ -17,7 +17,7 @@ function undocumentedExports(code: string): string[] {
     .map(({ name }) => name);
 }
 
-test("every export of src/, web/ and tools/lab/ has a doc comment", () => {
+test("every export of src/, web/, the lab and the queue checkers has a doc comment", () => {
   expect(undocumentedExports("/** Yes. */\nexport const a = 1;\n// No.\nexport class B {}")).toEqual(["B"]);
   const missing = sources.flatMap((path) =>
     undocumentedExports(readFileSync(path, "utf8")).map((name) => `${path}: ${name}`),

@@ -84,9 +84,7 @@ describe.skipIf(!node)("under Wine", () => {
 
   test("the README's example runs, and so do requests and jobs", async () => {
     expect(await outputOf(programOf("README.md", "new order:"))).toBe("new order: tea\nreceipt: tea costs 3\n");
-    expect(await outputOf(programOf("docs/guides/choosing.md", '"price"'))).toBe(
-      "tea\ntea costs 3\nmail sent to ann\n",
-    );
+    expect(await outputOf(programOf("docs/guarantees.md", '"price"'))).toBe("tea\ntea costs 3\nmail sent to ann\n");
   });
 
   test("the two processes of the page on service discovery reach each other", async () => {
