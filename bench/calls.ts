@@ -2,13 +2,14 @@
  * Counts the work for one message and for one request: JavaScript calls (those inside Node.js too), distinct functions,
  * writes and wake-ups. Unlike times, these counts hardly depend on what else the machine does.
  */
+
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
 import { columns } from "./figures.js";
 import { Group } from "./harness/group.js";
 import { loopback } from "./harness/network.js";
-import { sum } from "./harness/rounds.js";
 import { inWorkspace } from "./harness/workspace.js";
+import { sum } from "./statistics.js";
 import type { Topology } from "./systems/adapter.js";
 import { catalog, hasRequests, isOwn, select } from "./systems/catalog.js";
 import { availableOf } from "./systems/install.js";

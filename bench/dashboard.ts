@@ -2,12 +2,14 @@
  * Measures the frame rate of the dashboard in a real browser. The endpoint is real, and the network behind it is
  * generated. The browser draws with the processor, so machines with a graphics card are faster.
  */
+
 import { fileURLToPath } from "node:url";
 import type { Page } from "playwright-core";
 import { startEndpoint } from "../src/http/server.js";
 import { launchBrowser } from "../test/web/browser.js";
 import { madeNetwork } from "./dashboard/made-network.js";
 import { columns } from "./figures.js";
+import { median } from "./statistics.js";
 
 /** Options of the benchmark. */
 export interface DashboardPlan {
@@ -127,7 +129,7 @@ async function searchMs(page: Page): Promise<number> {
     }
     return times;
   })()`);
-  return times.sort((a, b) => a - b)[Math.floor(times.length / 2)]!;
+  return median(times);
 }
 
 async function framesWhileMoving(page: Page, seconds: number): Promise<number> {

@@ -1,16 +1,17 @@
 /** Measures what sharing a data directory costs: the takeover after a kill, and the run of a short script. */
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { quantile } from "../tools/lab/experiments/rows.js";
-import { ended } from "./ending.js";
-import { freePorts } from "./harness/ports.js";
+import { ended, nextMessage, order } from "./children.js";
 import { killWithParent } from "./harness/watchdog.js";
 import { BenchError, inWorkspace, workerEnvironment } from "./harness/workspace.js";
 import { type QueueRow, row } from "./queue/rows.js";
+import { median } from "./statistics.js";
 import { missingProgram } from "./systems/install.js";
+import { startRedis } from "./systems/servers.js";
 
 /** Options of the benchmark. */
 export interface DirectoryBenchOptions {
@@ -46,25 +47,10 @@ function run(program: "application" | "script", backend: Backend): ChildProcess 
   return child;
 }
 
-function answerOf(child: ChildProcess): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const fail = (): void => reject(new BenchError("a process of the application has ended"));
-    child.once("exit", fail).once("message", () => {
-      child.off("exit", fail);
-      resolve();
-    });
-  });
-}
-
 async function start(backend: Backend): Promise<ChildProcess> {
   const child = run("application", backend);
-  await answerOf(child);
+  await nextMessage(child);
   return child;
-}
-
-function add(child: ChildProcess, jobs: number): Promise<void> {
-  child.send({ jobs });
-  return answerOf(child);
 }
 
 /** The first process holds the file. In each round it is killed, and the other one adds a job. */
@@ -73,45 +59,40 @@ async function takeover(folder: string, { rounds, jobs, progress }: DirectoryBen
   const backend = { dataDir: join(folder, "takeover") };
   const pauses: number[] = [];
   let holder = await start(backend);
-  await add(holder, jobs);
+  await order(holder, { jobs });
   while (pauses.length < rounds) {
     const next = await start(backend);
     await sleep(settleMs);
     const killedAt = performance.now();
     holder.kill("SIGKILL");
     await once(holder, "exit");
-    await add(next, 1);
+    await order(next, { jobs: 1 });
     pauses.push((performance.now() - killedAt) / 1_000);
     holder = next;
   }
   await ended(holder);
   const figure = `add resumes after the holder of ${jobs.toLocaleString("en")} jobs is killed, s`;
-  return row(figure, { hearsay: quantile(pauses, 0.5) }, ["hearsay", "≤", 1]);
+  return row(figure, { hearsay: median(pauses) }, ["hearsay", "≤", 1]);
 }
 
 async function scripts(folder: string, { rounds, progress }: DirectoryBenchOptions): Promise<QueueRow[]> {
   progress("scripts");
-  const [redisPort] = (await freePorts(1)) as [number];
-  const flags = ["--bind", "127.0.0.1", "--port", `${redisPort}`, "--save", "", "--dir", folder];
-  const redis = spawn("redis-server", flags, { stdio: ["ignore", "pipe", "inherit"] });
-  killWithParent(redis);
-  await new Promise<void>((resolve) => redis.stdout.on("data", (text) => /Ready to accept/.test(text) && resolve()));
+  const redis = await startRedis(folder);
   const shared = { dataDir: join(folder, "shared") };
   const application = await start(shared);
   try {
-    const backends = [{ redisPort }, { dataDir: join(folder, "unused") }, shared];
+    const backends = [{ redisPort: redis.port }, { dataDir: join(folder, "unused") }, shared];
     const times = backends.map((): number[] => []);
     for (let round = 0; round < rounds; round++)
       for (const [index, backend] of backends.entries()) times[index]!.push(await secondsOfScript(backend));
-    const [bullmq, alone, joined] = times.map((seconds) => quantile(seconds, 0.5)) as [number, number, number];
+    const [bullmq, alone, joined] = times.map(median) as [number, number, number];
     const goal = ["hearsay", "≤", Number((bullmq + 0.5).toFixed(2))] as const;
     return [
       row("a script adds one job while the application is stopped, s", { hearsay: alone, bullmq }, goal),
       row("a script adds one job while the application runs, s", { hearsay: joined, bullmq }, goal),
     ];
   } finally {
-    redis.kill();
-    await Promise.all([ended(application), once(redis, "exit")]);
+    await Promise.all([ended(application), redis.stop()]);
   }
 }
 

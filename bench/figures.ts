@@ -1,4 +1,5 @@
 /** Tables of measured figures and their goals. */
+import { threeDigits } from "./statistics.js";
 
 /** A figure of Hearsay, beside that of another program. */
 export interface Figure {
@@ -17,8 +18,8 @@ export function figure(name: string, peers: number, ours: number, naive: number 
   return {
     figure: name,
     peers,
-    ours: rounded(ours),
-    naive: naive === null ? null : rounded(naive),
+    ours: threeDigits(ours),
+    naive: naive === null ? null : threeDigits(naive),
     goal: goal ?? null,
     met: goal === undefined ? null : ours <= goal,
   };
@@ -47,8 +48,4 @@ export function columns(head: readonly string[], rows: readonly (readonly string
       .join("  ")
       .trimEnd();
   return [head, widths.map((width) => "─".repeat(width)), ...rows].map(line).join("\n");
-}
-
-function rounded(value: number): number {
-  return Number(value.toPrecision(3));
 }

@@ -2,16 +2,17 @@
  * Measures `dispatch` and `work` among processes with a secret, beside BullMQ on Redis with TLS. Each dispatcher and
  * each worker is a process. BullMQ stores its jobs in Redis, and Hearsay keeps them in their dispatcher's memory.
  */
-import { type ChildProcess, fork, spawn } from "node:child_process";
+
+import { type ChildProcess, fork } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { quantile } from "../tools/lab/experiments/rows.js";
-import { ended } from "./ending.js";
+import { allEnded, allKilled, order, startBroker } from "./children.js";
+import { machineMs } from "./clock.js";
 import { type Figure, figure } from "./figures.js";
 import { freePorts } from "./harness/ports.js";
-import { order } from "./order.js";
+import { median, sum, threeDigits } from "./statistics.js";
 import { missingProgram } from "./systems/install.js";
 import { prepare } from "./systems/setup.js";
 
@@ -71,7 +72,7 @@ export async function benchJobs(options: JobsBenchOptions): Promise<Figure[]> {
       const ratio = theirs.emptyPerSecond / ours.emptyPerSecond;
       figures.push(figure("the rate of bullmq, as a multiple of ours", workers + dispatchers, ratio, null, 0.5));
     }
-    figures.push(row("median wait at 80 % load, ms", "waitP50Ms", theirs && Number(theirs.waitP50Ms.toPrecision(3))));
+    figures.push(row("median wait at 80 % load, ms", "waitP50Ms", theirs && threeDigits(theirs.waitP50Ms)));
     figures.push(row("idle time of workers while jobs wait, %", "idlePercent", 5));
   }
   return figures;
@@ -79,47 +80,42 @@ export async function benchJobs(options: JobsBenchOptions): Promise<Figure[]> {
 
 async function measure(name: "hearsay" | "bullmq", dispatchers: number, bench: JobsBenchOptions): Promise<Result> {
   const folder = mkdtempSync(join(tmpdir(), "hearsay-bench-"));
-  const children: ChildProcess[] = [];
+  const brokers: ChildProcess[] = [];
   const members: ChildProcess[] = [];
   try {
     const { options, server } = await prepare({ adapter: name === "bullmq" ? "redis" : name }, folder, bench.progress);
     bench.progress(`${name}, ${dispatchers} dispatching`);
     const [port] = await freePorts(1);
-    const [command, ...args] = server?.(port!) ?? [];
-    if (command !== undefined) children.push(spawn(command, args, { stdio: "ignore" }));
+    if (server !== undefined) brokers.push(startBroker(server(port!)));
     for (let place = 0; place < workers + dispatchers; place++) {
       members.push(fork(program, { execArgv: [] }));
       await order(members.at(-1)!, { name, options, port, place, isWorker: place < workers, concurrency, slowMs });
     }
     const turn = async (load: Load, seconds: number) => {
-      const startAt = Number(process.hrtime.bigint()) / 1e6 + leadMs;
+      const startAt = machineMs() + leadMs;
       const endAt = startAt + 1_000 * seconds;
       const plan = { ...load, dispatchers, startAt, endAt };
       const counts = await Promise.all(members.slice(workers).map((member) => order<number>(member, plan)));
       const runs = await Promise.all(members.slice(0, workers).map((member) => order<Run[]>(member, {})));
-      return { endAt, finished: counts.reduce((sum, count) => sum + count), runs: runs.flat() };
+      return { endAt, finished: sum(counts), runs: runs.flat() };
     };
     const { seconds, warmUpSeconds } = bench;
     await turn({ topic: "empty", underWay: 320 }, warmUpSeconds);
     const empty = await turn({ topic: "empty", underWay: 320 }, seconds);
     const backlog = await turn({ topic: "slow", underWay: 40 }, seconds);
     const steady = await turn({ topic: "slow", perSecond: (0.8 * workers * 1_000) / slowMs }, seconds);
-    const busyMs = backlog.runs.reduce(
-      (sum, { begunAt, endedAt }) => sum + Math.max(0, Math.min(endedAt, backlog.endAt) - begunAt),
-      0,
+    const busyMs = sum(
+      backlog.runs.map(({ begunAt, endedAt }) => Math.max(0, Math.min(endedAt, backlog.endAt) - begunAt)),
     );
     return {
       emptyPerSecond: empty.finished / seconds,
-      waitP50Ms: quantile(
-        steady.runs.map(({ sentAt, begunAt }) => begunAt - sentAt),
-        0.5,
-      ),
+      waitP50Ms: median(steady.runs.map(({ sentAt, begunAt }) => begunAt - sentAt)),
       idlePercent: 100 * (1 - busyMs / (workers * 1_000 * seconds)),
     };
   } finally {
     // The clients first: they would complain of a lost server.
-    await Promise.all(members.map(ended));
-    await Promise.all(children.map(ended));
+    await allEnded(members);
+    await allKilled(brokers);
     rmSync(folder, { recursive: true });
   }
 }

@@ -1,11 +1,13 @@
 /** Measures shared maps at two sizes, with a secret and a process for each peer. */
+
 import { type ChildProcess, fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ended } from "./ending.js";
+import { allEnded, ended, order, profileFlags } from "./children.js";
 import { columns } from "./figures.js";
+import { threeDigits } from "./statistics.js";
 
 /** Options of the benchmark. */
 export interface MapsBenchOptions {
@@ -52,23 +54,14 @@ class Run {
   /** Starts a peer, and waits for its settings. The result is its address. */
   start(name: string, options: object = {}): Promise<Reply<string>> {
     const { profile, entries } = this.#options;
-    const profiling = ["--cpu-prof", `--cpu-prof-dir=${profile}`, `--cpu-prof-name=${name}-${entries}.cpuprofile`];
-    const execArgv = ["--expose-gc", ...(profile === undefined ? [] : profiling)];
+    const execArgv = ["--expose-gc", ...profileFlags(profile, `${name}-${entries}`)];
     const program = new URL("./maps/peer.mjs", import.meta.url);
     this.#children.set(name, fork(program, { execArgv, timeout: limitMs, killSignal: "SIGKILL" }));
     return this.order(name, "start", { ...options, secret: this.#secret });
   }
 
-  order<Result = number>(name: string, order: string, argument?: unknown): Promise<Reply<Result>> {
-    const child = this.#children.get(name)!;
-    return new Promise((resolve, reject) => {
-      const fail = () => reject(new Error(`the ${name} has ended during "${order}"`));
-      child.once("exit", fail).once("message", (reply) => {
-        child.off("exit", fail);
-        resolve(reply as Reply<Result>);
-      });
-      child.send([order, argument]);
-    });
+  order<Result = number>(name: string, command: string, argument?: unknown): Promise<Reply<Result>> {
+    return order(this.#children.get(name)!, [command, argument], `during "${command}", the ${name}`);
   }
 
   signal(name: string, signal: NodeJS.Signals): void {
@@ -101,7 +94,7 @@ class Run {
   }
 
   async end(): Promise<void> {
-    await Promise.all(Array.from(this.#children.values(), ended));
+    await allEnded(this.#children.values());
   }
 }
 
@@ -178,7 +171,7 @@ export async function benchMaps(options: MapsBenchOptions): Promise<MapsFigure[]
   const smaller = await measure({ ...options, entries: entries[0] });
   return Array.from(await measure(options), ([figure, { value, goal }]) => {
     const small = smaller.get(figure)!.value;
-    const row = { figure, entries, values: [small, value].map((one) => Number(one.toPrecision(3))) };
+    const row = { figure, entries, values: [small, value].map(threeDigits) };
     if (goal === "growth") return { ...row, goal: `≤ ${growthGoal} times`, met: value <= growthGoal * small };
     if (goal === "block") return { ...row, goal: `≤ ${blockGoalMs}`, met: Math.max(small, value) <= blockGoalMs };
     return { ...row, goal: "", met: null };

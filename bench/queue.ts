@@ -3,8 +3,8 @@
  * job and makes a third. Redis keeps one, so it has no failover or handover to compare. The parts in `queue/defaults/`
  * run an unchanged BullMQ application instead.
  */
+
 import { join } from "node:path";
-import { quantile } from "../tools/lab/experiments/rows.js";
 import { Cluster, type ClusterOptions } from "./queue/cluster.js";
 import { measureRestart, measureScale } from "./queue/defaults/large-queue.js";
 import { apiAndWorker, measureLayout, oneProcess } from "./queue/defaults/layouts.js";
@@ -20,6 +20,7 @@ import {
   throughput,
 } from "./queue/measurements.js";
 import { type QueueRow, row, type Values } from "./queue/rows.js";
+import { median } from "./statistics.js";
 import { missingProgram } from "./systems/install.js";
 
 /** What can be measured separately. */
@@ -202,8 +203,4 @@ async function medianPause(plan: Plan, signal: "SIGKILL" | "SIGSTOP"): Promise<n
 function withCluster(options: ClusterOptions, measure: (cluster: Cluster) => Promise<number>): Promise<number> {
   const cluster = new Cluster(options);
   return measure(cluster).finally(() => cluster.end());
-}
-
-function median(values: number[]): number {
-  return quantile(values, 0.5);
 }

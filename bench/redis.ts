@@ -2,16 +2,18 @@
  * Measures `hearsay peer --redis` beside `redis-server`, with the same clients. Every peer, server and side has a process
  * of its own. The publisher and the subscribers are at different peers, which have a secret. The systems take turns.
  */
+
 import { type ChildProcess, fork, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
-import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { quantile } from "../tools/lab/experiments/rows.js";
+import { allKilled, order, profileFlags } from "./children.js";
 import { columns } from "./figures.js";
+import { median, threeDigits } from "./statistics.js";
+import { startRedis } from "./systems/servers.js";
 
 /** Options of the benchmark. */
 export interface RedisBenchOptions {
@@ -41,22 +43,24 @@ const fileOf = (path: string) => fileURLToPath(new URL(path, import.meta.url));
 /** Returns the figures, with their goals. */
 export async function benchRedis({ rounds, profileDir, progress }: RedisBenchOptions): Promise<RedisFigure[]> {
   const children: ChildProcess[] = [];
+  const redis = await startRedis(tmpdir());
   try {
-    const systems = { hearsay: await startPeers(children, profileDir), redis: await startRedis(children) };
+    const systems = { hearsay: await startPeers(children, profileDir), redis: [redis.port, redis.port] as const };
     const [publisher, subscribers] = [startClients(children), startClients(children)];
     const turns = { hearsay: [] as Turn[], redis: [] as Turn[] };
     for (let round = 0; round <= rounds; round++) {
       for (const name of round % 2 === 0 ? (["hearsay", "redis"] as const) : (["redis", "hearsay"] as const)) {
         const turn = await measure(systems[name], publisher, subscribers);
         progress(
-          `${name}, ${round === 0 ? "warm-up" : `round ${round}`}: ${JSON.stringify(turn, (_key, value) => (typeof value === "number" ? rounded(value) : value))}`,
+          `${name}, ${round === 0 ? "warm-up" : `round ${round}`}: ${JSON.stringify(turn, (_key, value) => (typeof value === "number" ? threeDigits(value) : value))}`,
         );
         if (round > 0) turns[name].push(turn);
       }
     }
     return figuresOf(turns);
   } finally {
-    await Promise.all(children.map((child) => child.kill() && once(child, "exit")));
+    await allKilled(children);
+    await redis.stop();
   }
 }
 
@@ -64,7 +68,7 @@ export async function benchRedis({ rounds, profileDir, progress }: RedisBenchOpt
 export function redisTable(figures: readonly RedisFigure[]): string {
   const rows = figures.map(({ figure, hearsay, redis, goal, met }) => [
     figure,
-    ...[hearsay, redis, rounded(hearsay / redis)].map((value) => value.toLocaleString("en")),
+    ...[hearsay, redis, threeDigits(hearsay / redis)].map((value) => value.toLocaleString("en")),
     goal,
     met === null ? "" : met ? "met" : "MISSED",
   ]);
@@ -104,8 +108,14 @@ function figuresOf(turns: Record<"hearsay" | "redis", Turn[]>): RedisFigure[] {
     goal = "",
     isMet?: (ours: number, theirs: number) => boolean,
   ) => {
-    const [hearsay, redis] = [quantile(turns.hearsay.map(of), 0.5), quantile(turns.redis.map(of), 0.5)];
-    return { figure, hearsay: rounded(hearsay), redis: rounded(redis), goal, met: isMet?.(hearsay, redis) ?? null };
+    const [hearsay, redis] = [median(turns.hearsay.map(of)), median(turns.redis.map(of))];
+    return {
+      figure,
+      hearsay: threeDigits(hearsay),
+      redis: threeDigits(redis),
+      goal,
+      met: isMet?.(hearsay, redis) ?? null,
+    };
   };
   return [
     row(
@@ -132,10 +142,6 @@ function figuresOf(turns: Record<"hearsay" | "redis", Turn[]>): RedisFigure[] {
   ];
 }
 
-function rounded(value: number): number {
-  return Number(value.toPrecision(3));
-}
-
 /** Starts a program. @returns a function that waits for the next line of its output that matches */
 function start(children: ChildProcess[], program: string, words: string[], env = process.env) {
   const child = spawn(program, words, { env, cwd: tmpdir(), stdio: ["ignore", "pipe", "inherit"] });
@@ -154,8 +160,14 @@ function start(children: ChildProcess[], program: string, words: string[], env =
 
 async function startPeers(children: ChildProcess[], profileDir: string | undefined): Promise<Ports> {
   const env = { ...process.env, HEARSAY_SECRET: randomBytes(24).toString("hex") };
-  const profiling = profileDir === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${resolve(profileDir)}`];
-  const words = [...profiling, fileOf("../lib/cli/main.js"), "peer", "--json", "--host=127.0.0.1", "--redis=0"];
+  const words = [
+    ...profileFlags(profileDir),
+    fileOf("../lib/cli/main.js"),
+    "peer",
+    "--json",
+    "--host=127.0.0.1",
+    "--redis=0",
+  ];
   const first = start(children, process.execPath, words, env);
   const address = await first(/"event":"listening".*"address":"(.*?)"/);
   const second = start(children, process.execPath, [...words, `--peer=${address}`], env);
@@ -164,22 +176,9 @@ async function startPeers(children: ChildProcess[], profileDir: string | undefin
   return [await portOf(first), await portOf(second)];
 }
 
-async function startRedis(children: ChildProcess[]): Promise<Ports> {
-  const probe = createServer().listen(0, "127.0.0.1");
-  await once(probe, "listening");
-  const { port } = probe.address() as AddressInfo;
-  await once(probe.close(), "close");
-  await start(children, "redis-server", ["--port", `${port}`, "--bind", "127.0.0.1", "--save", ""])(/Ready to accept/);
-  return [port, port];
-}
-
 function startClients(children: ChildProcess[]): Call {
   const child = fork(fileOf("./redis/clients.mjs"), { execArgv: [] });
   children.push(child);
-  const exited = new AbortController();
-  child.once("exit", () => exited.abort(new Error("a process of clients has ended")));
-  return async (...message) => {
-    child.send(message);
-    return (await once(child, "message", { signal: exited.signal }))[0].result;
-  };
+  return async <Result>(...message: unknown[]) =>
+    (await order<{ result: Result }>(child, message, "a process of clients")).result;
 }

@@ -2,8 +2,10 @@
  * Measures processor time, memory and traffic of a peer, at rest and with ten messages a second. Each peer is a process
  * of its own, with all defaults. The figures are for docs/performance.md.
  */
+
 import { setTimeout as pause } from "node:timers/promises";
 import { Crowd } from "./liveness/crowd.js";
+import { median } from "./statistics.js";
 
 /** Options of the benchmark. */
 export interface SizingBenchOptions {
@@ -64,10 +66,6 @@ async function measured(crowd: Crowd, rate: number, measureMs: number) {
     memoryBytes: median(after.map((usage) => usage.memoryBytes)),
     bytesPerS: perS(({ inBytes, outBytes }) => inBytes + outBytes),
   };
-}
-
-function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)]!;
 }
 
 /** Formats the figures as a Markdown table for docs/performance.md. */

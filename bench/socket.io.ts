@@ -2,18 +2,22 @@
  * Measures a broadcast among three Socket.IO servers, each in a process of its own: Hearsay with a secret, beside the
  * Redis adapter with TLS. The time runs from `io.emit` until the client of each server has the event.
  */
-import { type ChildProcess, execFileSync, fork, spawn } from "node:child_process";
+
+import { type ChildProcess, fork } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { io as connect, type Socket } from "socket.io-client";
 import { quantile } from "../tools/lab/experiments/rows.js";
+import { allKilled, startBroker } from "./children.js";
+import { machineMs } from "./clock.js";
 import { type Figure, figure } from "./figures.js";
+import { freePorts } from "./harness/ports.js";
 import { missingProgram } from "./systems/install.js";
+import { createCertificate, redisCommand } from "./systems/setup.js";
 
 /** Options of the benchmark. */
 export interface SocketIoBenchOptions {
@@ -37,8 +41,10 @@ export async function benchSocketIo({ rounds }: SocketIoBenchOptions): Promise<F
   const children: ChildProcess[] = [];
   const clients: Socket[] = [];
   try {
-    const redis = { port: await freePort(), cert: join(folder, "cert.pem") };
-    children.push(startRedis(redis.port, redis.cert, folder));
+    const [port] = (await freePorts(1)) as [number];
+    const tls = createCertificate(folder, "127.0.0.1");
+    children.push(startBroker([...redisCommand("127.0.0.1", port, tls), "--dir", folder]));
+    const redis = { port, cert: tls.cert };
     const secret = randomBytes(32).toString("base64url");
     const systems = [];
     for (const options of [{ secret }, { secret, retain: false }, { redis }]) {
@@ -66,7 +72,7 @@ export async function benchSocketIo({ rounds }: SocketIoBenchOptions): Promise<F
     });
   } finally {
     for (const client of clients) client.close();
-    await Promise.all(children.map((child) => child.kill("SIGKILL") && once(child, "exit")));
+    await allKilled(children, "SIGKILL");
     rmSync(folder, { recursive: true, force: true });
   }
 }
@@ -93,28 +99,9 @@ async function start(options: object, children: ChildProcess[], clients: Socket[
       let missing = servers.length;
       heard = (sentNs) => {
         if (--missing > 0) return;
-        // All processes of a machine share this clock.
-        resolve((Number(process.hrtime.bigint()) - sentNs) / 1e6);
+        resolve(machineMs() - sentNs / 1e6);
         clearTimeout(timer);
       };
       servers[from]!.send("broadcast");
     });
-}
-
-/** Makes a certificate, and starts a server that speaks only TLS. */
-function startRedis(port: number, cert: string, folder: string): ChildProcess {
-  const key = join(folder, "key.pem");
-  const request = "req -x509 -newkey ed25519 -nodes -subj /CN=bench -addext subjectAltName=IP:127.0.0.1";
-  execFileSync("openssl", [...request.split(" "), "-out", cert, "-keyout", key], { stdio: "pipe" });
-  const place = ["--bind", "127.0.0.1", "--port", "0", "--tls-port", `${port}`, "--dir", folder, "--save", ""];
-  const tls = ["--tls-cert-file", cert, "--tls-key-file", key, "--tls-auth-clients", "no"];
-  return spawn("redis-server", [...place, ...tls], { stdio: "ignore" });
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), "close");
-  return port;
 }

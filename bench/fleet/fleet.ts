@@ -1,12 +1,13 @@
 /** The processes of one system: starts, restarts and ends them, and notes what they use. */
-import { type ChildProcess, spawn } from "node:child_process";
+
+import type { ChildProcess } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
-import { ended } from "../ending.js";
+import { ended, profileFlags, startBroker } from "../children.js";
+import { machineMs } from "../clock.js";
 import { usageOf } from "../harness/usage.js";
-import { killWithParent } from "../harness/watchdog.js";
 import type { Address, Deployment } from "../systems/adapter.js";
 import type { Setup } from "../systems/setup.js";
-import { type History, now } from "./history.js";
+import { type History } from "./history.js";
 import { indexesOf, payloadBytes, type Rates, requestTimeoutMs, respondersOf, topicsOf } from "./load.js";
 import { Member, readingMarginMs } from "./member.js";
 import { connectionsOf, unlessGone } from "./proc.js";
@@ -74,11 +75,10 @@ export class Fleet {
       requestTimeoutMs,
     };
     this.#job = { ...deployment, adapter: setup.adapter, topics, rates, handlerMs, randomSeed };
-    const [program, ...words] = setup.server?.(serverPort!) ?? [];
-    this.#server = program === undefined ? undefined : spawn(program, words, { stdio: "ignore" });
+    const command = setup.server?.(serverPort!);
+    this.#server = command && startBroker(command);
     this.#server?.on("error", ({ message }) => this.#fail(message));
-    this.#server?.once("exit", (code, cause) => this.#fail(`${program} has ended with ${code ?? cause}`));
-    if (this.#server !== undefined) killWithParent(this.#server);
+    this.#server?.once("exit", (code, cause) => this.#fail(`${command?.[0]} has ended with ${code ?? cause}`));
   }
 
   get running(): Member[] {
@@ -107,7 +107,7 @@ export class Fleet {
 
   /** Begins the load at all processes. */
   load(): void {
-    const at = now();
+    const at = machineMs();
     for (const member of this.running) member.load(at);
   }
 
@@ -122,15 +122,15 @@ export class Fleet {
     this.#readCpu(old.child);
     await old.end(this.plan.profileDir !== undefined);
     const member = await this.wait(`the start of process ${index}`, this.#start(index));
-    const begunAt = now();
+    const begunAt = machineMs();
     await this.wait(`the join of the restarted process ${index}`, member.join(atLeast));
-    if (options.isLoaded) member.load(now() + readingMarginMs);
-    return now() - begunAt;
+    if (options.isLoaded) member.load(machineMs() + readingMarginMs);
+    return machineMs() - begunAt;
   }
 
   /** Reads the processor time, and asks for reports. It does not wait for them: a late one must not delay the plan. */
   sample(): Sample {
-    const at = now();
+    const at = machineMs();
     for (const { child } of this.running) this.#readCpu(child);
     if (this.#server !== undefined) this.#readCpu(this.#server);
     void this.collect(at);
@@ -138,7 +138,7 @@ export class Fleet {
   }
 
   /** Brings the histories up to date. */
-  async collect(at = now()): Promise<void> {
+  async collect(at = machineMs()): Promise<void> {
     const asked = this.running.filter(({ history }) => history.ending === undefined);
     await Promise.all(asked.map((member) => member.collect(at)));
   }
@@ -177,8 +177,7 @@ export class Fleet {
     this.#signal.throwIfAborted();
     const { profileDir, node = process.execPath } = this.plan;
     const serial = this.members.length;
-    const profile = ["--cpu-prof", `--cpu-prof-dir=${profileDir}`, `--cpu-prof-name=${serial}.cpuprofile`];
-    const member = new Member(index, node, profileDir === undefined ? [] : profile, (why) => this.#fail(why));
+    const member = new Member(index, node, profileFlags(profileDir, `${serial}`), (why) => this.#fail(why));
     this.members.push(member);
     await member.order("prepare", { ...this.#job, index, serial });
     return member;

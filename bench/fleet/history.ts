@@ -1,10 +1,5 @@
-/** What a process of a fleet has done and seen. All times are those of {@link now}. */
+/** What a process of a fleet has done and seen. All times are those of `machineMs`. */
 import type { Kind } from "./load.js";
-
-/** Milliseconds on a clock that all processes of a machine share. */
-export function now(): number {
-  return Number(process.hrtime.bigint()) / 1e6;
-}
 
 /** A time from `from` until before `to`. */
 export interface Span {

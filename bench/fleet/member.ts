@@ -1,10 +1,11 @@
 /** One process of a fleet, as the benchmark sees it: gives orders to `worker.mjs`, and keeps its history. */
+
 import { type ChildProcess, fork } from "node:child_process";
-import { once } from "node:events";
-import { ended } from "../ending.js";
+import { allKilled, ended } from "../children.js";
+import { machineMs } from "../clock.js";
 import { killWithParent } from "../harness/watchdog.js";
 import { workerEnvironment } from "../harness/workspace.js";
-import { type Call, type Counts, emptyHistory, type History, now } from "./history.js";
+import { type Call, type Counts, emptyHistory, type History } from "./history.js";
 
 interface Report {
   readonly counts: Counts;
@@ -67,7 +68,7 @@ export class Member {
   /** Begins its share of the load. */
   load(readingFrom: number): void {
     this.history.reading = { from: readingFrom, to: Infinity };
-    void this.order("load", now());
+    void this.order("load", machineMs());
   }
 
   /** Brings the history up to date. */
@@ -96,12 +97,11 @@ export class Member {
   async end(gently: boolean): Promise<void> {
     const { child } = this;
     this.isRunning = false;
-    if (gently) return ended(child);
-    if (child.kill("SIGKILL")) await once(child, "exit");
+    await (gently ? ended(child) : allKilled([child], "SIGKILL"));
   }
 
   #noteEnd(ending: "drain" | "signal"): number {
-    const endedAt = now();
+    const endedAt = machineMs();
     const reading = { ...this.history.reading, to: endedAt - readingMarginMs };
     Object.assign(this.history, { reading, endedAt, ending });
     return endedAt;

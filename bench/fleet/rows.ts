@@ -1,6 +1,8 @@
 /** The figures of all rounds as medians and ratios, and their table. */
+
 import { columns } from "../figures.js";
-import { quantileOfRounds, ratioOf } from "../harness/rounds.js";
+import { medianOfRounds, ratioOf } from "../harness/rounds.js";
+import { sum, threeDigits } from "../statistics.js";
 import { type Goal, goalOf, type Setting } from "./goals.js";
 import { type FigureName, type Figures, titles } from "./measured.js";
 import type { ScenarioName } from "./scenarios.js";
@@ -39,10 +41,10 @@ export function rowsOf(setting: Setting, turns: ReadonlyMap<FleetSystem, readonl
     const isLoss = losses.includes(figure);
     const rows = [...turns.keys()].map((system): FleetRow => {
       const values = valuesOf(system);
-      const value = isLoss ? values.reduce((sum, one) => sum + one, 0) : quantileOfRounds(values, 0.5);
+      const value = isLoss ? sum(values) : medianOfRounds(values);
       const ratiosTo = (other: FleetSystem): number[] =>
         valuesOf(other).map((theirs, round) => values[round]! / theirs);
-      const times = (other: FleetSystem): number => (isLoss ? Number.NaN : quantileOfRounds(ratiosTo(other), 0.5));
+      const times = (other: FleetSystem): number => (isLoss ? Number.NaN : medianOfRounds(ratiosTo(other)));
       const quartiles = [...turns.keys()].flatMap((other) => {
         const ratio = isLoss || other === system ? null : ratioOf(values, valuesOf(other));
         return ratio === null ? [] : [[other, [ratio.q1, ratio.q3]] as const];
@@ -102,5 +104,5 @@ function toValue(value: number): Value {
 /** Counts stay exact. */
 function rounded(value: number): number | null {
   if (!Number.isFinite(value)) return null;
-  return Number.isInteger(value) ? value : Number(value.toPrecision(3));
+  return Number.isInteger(value) ? value : threeDigits(value);
 }

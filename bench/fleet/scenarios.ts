@@ -1,6 +1,6 @@
 /** What happens to a fleet while it carries its load. */
+import { machineMs } from "../clock.js";
 import type { Fleet, Sample } from "./fleet.js";
-import { now } from "./history.js";
 import { indexesOf } from "./load.js";
 import { knownDeadAfterMs } from "./outcomes.js";
 import type { FleetSystem } from "./systems.js";
@@ -69,12 +69,12 @@ export function canPlay(system: FleetSystem, scenario: ScenarioName): boolean {
 
 /** Lets the load run undisturbed to its end. */
 async function runOut(fleet: Fleet, forMs: number, notes: Notes): Promise<void> {
-  notes.quietFrom = now();
+  notes.quietFrom = machineMs();
   const endAt = notes.quietFrom + forMs;
   await fleet.pause(forMs - edgeMs);
   notes.lateFrom = fleet.sample();
   // A timer may fire a millisecond early, and the last second must be whole.
-  while (now() < endAt) await fleet.pause(endAt - now());
+  while (machineMs() < endAt) await fleet.pause(endAt - machineMs());
 }
 
 function rollout(order: "contacts-first" | "contacts-last"): Scenario {
@@ -82,9 +82,9 @@ function rollout(order: "contacts-first" | "contacts-last"): Scenario {
     const { peers } = fleet.plan;
     const indexes = order === "contacts-first" ? indexesOf(peers) : indexesOf(peers).reverse();
     await fleet.pause(script.warmUpMs);
-    const begunAt = now();
+    const begunAt = machineMs();
     while (indexes.length > 0) await restartBatch(fleet, indexes.splice(0, script.batch), peers, notes);
-    notes.restartMs = now() - begunAt;
+    notes.restartMs = machineMs() - begunAt;
     await runOut(fleet, script.warmUpMs, notes);
   };
 }
@@ -98,9 +98,9 @@ async function restartBatch(fleet: Fleet, indexes: readonly number[], atLeast: n
 async function restartAll(fleet: Fleet, script: Script, notes: Notes): Promise<void> {
   const { peers } = fleet.plan;
   await fleet.pause(script.warmUpMs);
-  const begunAt = now();
+  const begunAt = machineMs();
   const joinsMs = await Promise.all(indexesOf(peers).map((index) => fleet.restart(index, peers, { isLoaded: false })));
-  notes.restartMs = now() - begunAt;
+  notes.restartMs = machineMs() - begunAt;
   notes.slowestRejoinMs = Math.max(...joinsMs);
   notes.loadFrom = fleet.sample();
   fleet.load();
@@ -110,9 +110,9 @@ async function restartAll(fleet: Fleet, script: Script, notes: Notes): Promise<v
 async function burst(fleet: Fleet, script: Script, notes: Notes): Promise<void> {
   await fleet.pause(script.warmUpMs);
   const from = fleet.sample();
-  const until = now() + script.burstMs;
+  const until = machineMs() + script.burstMs;
   for (const member of fleet.running) void member.order("burst", { until, window: script.burstWindow });
-  await fleet.pause(until - now());
+  await fleet.pause(until - machineMs());
   notes.burst = [from, fleet.sample()];
   await runOut(fleet, script.measureMs, notes);
 }
@@ -132,10 +132,10 @@ function death(signal: "SIGKILL" | "SIGSTOP", setting: "calm" | "rollout"): Scen
     await fleet.pause(script.warmUpMs);
     // So that the fleet has seen departures and joins already.
     if (setting === "rollout") for (let batch = 0; batch < 3; batch++) await restartNext();
-    await fleet.wait("the victim's report", victim.collect(now()));
+    await fleet.wait("the victim's report", victim.collect(machineMs()));
     victim.signal(signal);
-    const limitAt = now() + deathMaxMs;
-    while (knownAfterMs() === Infinity && now() < limitAt) {
+    const limitAt = machineMs() + deathMaxMs;
+    while (knownAfterMs() === Infinity && machineMs() < limitAt) {
       await (setting === "rollout" ? restartNext() : fleet.pause(100));
     }
     notes.knownDeadMs = knownAfterMs();

@@ -1,8 +1,9 @@
 /** One turn: starts the fleet of a system, plays one scenario, and ends the fleet. */
+
 import { setTimeout as pause } from "node:timers/promises";
+import { machineMs } from "../clock.js";
 import { freePorts } from "../harness/ports.js";
 import { Fleet, FleetFailure, type FleetPlan } from "./fleet.js";
-import { now } from "./history.js";
 import { type Measured, measuredOf, type TurnNotes } from "./measured.js";
 import { outcomesOf } from "./outcomes.js";
 import { type ScenarioName, type Script, scenarios } from "./scenarios.js";
@@ -62,14 +63,14 @@ export async function runTurn(turn: Turn): Promise<Measured> {
 
 /** Waits for the open calls. */
 async function endLoad(fleet: Fleet): Promise<void> {
-  const until = now();
+  const until = machineMs();
   await fleet.wait("the end of the load", Promise.all(fleet.running.map((member) => member.order("endLoad", until))));
 }
 
 /** Waits for the messages on their way. */
 async function awaitArrivals(fleet: Fleet): Promise<void> {
-  for (const limitAt = now() + arrivalMaxMs; ; await fleet.pause(500)) {
+  for (const limitAt = machineMs() + arrivalMaxMs; ; await fleet.pause(500)) {
     await fleet.wait("the last report", fleet.collect());
-    if (now() >= limitAt || outcomesOf(fleet.histories).every(({ missing }) => missing === 0)) return;
+    if (machineMs() >= limitAt || outcomesOf(fleet.histories).every(({ missing }) => missing === 0)) return;
   }
 }

@@ -1,8 +1,9 @@
 /** The running processes of one system: its workers, and its broker if it has one. */
+
 import { type ChildProcess, type StdioOptions, spawn } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { ended } from "../ending.js";
+import { allEnded, allKilled, profileFlags } from "../children.js";
 import type { Deployment, Topology } from "../systems/adapter.js";
 import type { Setup } from "../systems/setup.js";
 import type { Host, Network } from "./network.js";
@@ -116,14 +117,13 @@ export class Group {
 
   /** Ends all processes. */
   async end(): Promise<void> {
-    await Promise.all(this.#workers.map(ended));
-    await Promise.all(this.#brokers.filter((broker) => broker.kill()).map(ended));
+    await allEnded(this.#workers);
+    await allKilled(this.#brokers);
   }
 
   #startWorker(index: number): void {
     const { node, profileDir, network, worker } = this.plan;
-    const profile = ["--cpu-prof", `--cpu-prof-dir=${profileDir}`, `--cpu-prof-name=${index}.cpuprofile`];
-    const command = [node, "--expose-gc", ...(profileDir === undefined ? [] : profile), fileURLToPath(worker)];
+    const command = [node, "--expose-gc", ...profileFlags(profileDir, `${index}`), fileURLToPath(worker)];
     const child = this.#spawn(network.hostOf(index), command, ["ignore", "ignore", "inherit", "ipc"]);
     child.on("message", (message: { result: never } | Progress) => {
       if ("publisher" in message) this.#onProgress(message);

@@ -1,5 +1,7 @@
 /** Compares systems on a machine whose speed varies: all stay running, and take short turns under the same load. */
+
 import { join } from "node:path";
+import { sum } from "../statistics.js";
 import { hasRequests, type Systems, select, withBaseline, withoutStackTraces } from "../systems/catalog.js";
 import { availableOf } from "../systems/install.js";
 import { prepare } from "../systems/setup.js";
@@ -9,7 +11,7 @@ import { type AssignedRole, atRate, topologyOf, withDeliveriesMax } from "./load
 import type { Measured } from "./measured.js";
 import { loopback, type Network } from "./network.js";
 import { Player } from "./player.js";
-import { orderOf, rounded, sum } from "./rounds.js";
+import { orderOf, rounded } from "./rounds.js";
 import { type Played, type Row, rowsOf } from "./rows.js";
 import { BenchError, inWorkspace } from "./workspace.js";
 

@@ -1,7 +1,8 @@
 /** Computes the figures of one turn from what its members report. */
+
 import { quantile } from "../../tools/lab/experiments/rows.js";
+import { sum } from "../statistics.js";
 import type { AssignedRole } from "./loads.js";
-import { sum } from "./rounds.js";
 import type { Usage } from "./usage.js";
 
 type Times = readonly (readonly [id: number, atMs: number])[];

@@ -1,14 +1,12 @@
 /** Lets a running system take turns under a load. */
+import { machineMs } from "../clock.js";
+import { sum } from "../statistics.js";
 import type { Group } from "./group.js";
 import type { AssignedRole } from "./loads.js";
 import { expectedDeliveries, lastDeliveryAt, type Measured, measuredOf, type Report } from "./measured.js";
-import { sum } from "./rounds.js";
 
 /** CPU is counted this long after the last call, to include deliveries and acknowledgements. */
 const tailMs = 50;
-
-/** The clock of the workers. */
-const now = (): number => Number(process.hrtime.bigint()) / 1e6;
 
 /** A system that stays connected between its turns. */
 export class Player {
@@ -39,7 +37,7 @@ export class Player {
       randomSeed,
     });
     const before = group.usage();
-    const from = now();
+    const from = machineMs();
     if (!isIdle) group.run(from + turnMs);
     await group.pause(isIdle ? turnMs : turnMs + tailMs);
     const afterTail = group.usage();

@@ -1,4 +1,5 @@
 /** The order of turns, and statistics over rounds. Both cancel the drift of a machine's speed. */
+import { threeDigits } from "../statistics.js";
 
 /** The median and the quartiles of the per-round ratios. */
 export interface Ratio {
@@ -29,6 +30,11 @@ export function quantileOfRounds(values: readonly number[], share: number): numb
   return lower === upper ? lower : lower + (upper - lower) * (rank % 1);
 }
 
+/** The interpolated median; see {@link quantileOfRounds}. */
+export function medianOfRounds(values: readonly number[]): number {
+  return quantileOfRounds(values, 0.5);
+}
+
 /** Divides values of the same round. Skips rounds without a finite ratio, and returns null if none is left. */
 export function ratioOf(ours: readonly number[], theirs: readonly number[]): Ratio | null {
   const ratios = ours.map((value, round) => value / (theirs[round] ?? Number.NaN)).filter(Number.isFinite);
@@ -38,15 +44,10 @@ export function ratioOf(ours: readonly number[], theirs: readonly number[]): Rat
 
 /** The rounded median of the finite values, or null if there are none. */
 export function medianOf(values: readonly number[]): number | null {
-  return rounded(quantileOfRounds(values.filter(Number.isFinite), 0.5));
+  return rounded(medianOfRounds(values.filter(Number.isFinite)));
 }
 
 /** Three significant digits, or null if the value is not finite. */
 export function rounded(value: number): number | null {
-  return Number.isFinite(value) ? Number(value.toPrecision(3)) : null;
-}
-
-/** The sum, which is 0 without values. */
-export function sum(values: readonly number[]): number {
-  return values.reduce((all, value) => all + value, 0);
+  return Number.isFinite(value) ? threeDigits(value) : null;
 }

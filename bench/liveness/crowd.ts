@@ -1,8 +1,10 @@
 /**
  * A network of real peers, in separate processes or together in one. Records what each peer reports about the others.
  */
+
 import { setTimeout as pause } from "node:timers/promises";
-import { Place, steadyNow, type Told } from "./place.js";
+import { machineMs } from "../clock.js";
+import { Place, type Told } from "./place.js";
 
 /** Whether each peer has its own process, or all share one. */
 export type Layout = "separate" | "together";
@@ -160,9 +162,9 @@ export class Crowd {
 
 /** Waits until the condition is true. Resolves with false after the limit. */
 export async function until(condition: () => boolean, limitMs: number): Promise<boolean> {
-  const limit = steadyNow() + limitMs;
+  const limit = machineMs() + limitMs;
   while (!condition()) {
-    if (steadyNow() > limit) return false;
+    if (machineMs() > limit) return false;
     await pause(20);
   }
   return true;

@@ -1,10 +1,12 @@
 /** Controls a process with peers. */
+
 import { type ChildProcess, fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { machineMs } from "../clock.js";
 
 /** An event that a peer has sent to its application. */
 export interface Told {
-  /** Time of {@link steadyNow}. */
+  /** Time of {@link machineMs}. */
   readonly at: number;
   /** Id of the peer that reports the event. */
   readonly observer: string;
@@ -35,11 +37,6 @@ interface Answer {
 
 const answerLimitMs = 60_000;
 const program = fileURLToPath(new URL("./peers.mjs", import.meta.url));
-
-/** A clock that all processes of the machine share, in milliseconds. */
-export function steadyNow(): number {
-  return Number(process.hrtime.bigint()) / 1e6;
-}
 
 /** A process with peers. It ends with this process, because its channel closes. A stopped process is killed. */
 export class Place {
@@ -94,7 +91,7 @@ export class Place {
 
   /** Sends a signal to the process. Returns the time. */
   signal(signal: "SIGKILL" | "SIGSTOP" | "SIGCONT"): number {
-    const at = steadyNow();
+    const at = machineMs();
     this.#child.kill(signal);
     return at;
   }

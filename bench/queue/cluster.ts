@@ -1,12 +1,13 @@
 /** The processes of one system in the queue benchmark. */
-import { type ChildProcess, fork, spawn } from "node:child_process";
+
+import { type ChildProcess, fork } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { ended } from "../ending.js";
+import { allEnded, allKilled, order, profileFlags, startBroker } from "../children.js";
 import { freePorts } from "../harness/ports.js";
 import { usageOf } from "../harness/usage.js";
-import { order } from "../order.js";
+import { sum } from "../statistics.js";
 import { buildSetup, prepare } from "../systems/setup.js";
 
 /** The size of each job's JSON. */
@@ -34,7 +35,7 @@ export class Cluster {
   readonly members: ChildProcess[] = [];
   readonly #options: ClusterOptions;
   readonly #folder: string;
-  #server: ChildProcess | undefined;
+  readonly #brokers: ChildProcess[] = [];
 
   constructor(options: ClusterOptions) {
     this.#options = options;
@@ -49,13 +50,9 @@ export class Cluster {
         ? buildSetup(baseline!)
         : await prepare({ adapter: system === "bullmq" ? "redis" : "hearsay" }, this.#folder, progress);
     const ports = await freePorts(size);
-    const [command, ...args] = server?.(ports[0]!) ?? [];
     const persistence = hasFiles ? ["--appendonly", "yes", "--appendfsync", "always"] : [];
-    if (command !== undefined) this.#server = spawn(command, [...args, ...persistence], { stdio: "ignore" });
-    const execArgv = [
-      "--expose-gc",
-      ...(profile === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${join(profile, system)}`]),
-    ];
+    if (server !== undefined) this.#brokers.push(startBroker([...server(ports[0]!), ...persistence]));
+    const execArgv = ["--expose-gc", ...profileFlags(profile && join(profile, system))];
     for (let place = 0; place < size; place++) {
       this.members.push(fork(program, { execArgv }));
       await order(this.members[place]!, { system, options, ports, place, payloadBytes, retainedJobs });
@@ -79,13 +76,13 @@ export class Cluster {
 
   /** The CPU time of all processes so far, including Redis. */
   cpuMs(): number {
-    return this.members.concat(this.#server ?? []).reduce((sum, { pid }) => sum + usageOf(pid!).cpuMs, 0);
+    return sum([...this.members, ...this.#brokers].map(({ pid }) => usageOf(pid!).cpuMs));
   }
 
   async end(): Promise<void> {
     // The clients first: they would complain of a lost server.
-    await Promise.all(this.members.map(ended));
-    if (this.#server?.kill()) await ended(this.#server);
+    await allEnded(this.members);
+    await allKilled(this.#brokers);
     rmSync(this.#folder, { recursive: true });
   }
 }

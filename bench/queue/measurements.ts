@@ -1,16 +1,15 @@
 /** The measurements of the queue benchmark. */
+
 import type { ChildProcess } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { quantile } from "../../tools/lab/experiments/rows.js";
-import { order } from "../order.js";
+import { order } from "../children.js";
+import { machineMs } from "../clock.js";
+import { median, sum } from "../statistics.js";
 import { type Cluster, orderAll, payloadBytes } from "./cluster.js";
 
 /** Jobs per second under light load, from all processes together. */
 export const steadyRate = 90;
 const backlogTimeoutMs = 120_000;
-
-const machineMs = (): number => Number(process.hrtime.bigint()) / 1e6;
-const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
 
 /** Starts three processes that each add, run and (with Hearsay) store jobs. */
 export async function startService(cluster: Cluster): Promise<void> {
@@ -33,7 +32,7 @@ export async function lightLoad(cluster: Cluster, seconds: number): Promise<[p50
   const addsMs = await addSteadily(cluster.members, seconds);
   const cpuPercent = (100 * (cluster.cpuMs() - cpuBeforeMs)) / (machineMs() - startAt);
   checkCount("ran", (await finishBacklog(cluster.members)).length, addsMs.length);
-  return [quantile(addsMs, 0.5), cpuPercent];
+  return [median(addsMs), cpuPercent];
 }
 
 /** The longest time, in seconds, that an `add` took or that no job started, after the leader got this signal. */

@@ -2,7 +2,9 @@
 
 import { type ChildProcess, spawn } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { ended } from "../ending.js";
+import { ended, nextMessage, profileFlags } from "../children.js";
+
+const answerTimeoutMs = 20_000;
 
 /** Resources that a seed process uses. */
 export interface Usage {
@@ -41,9 +43,8 @@ export class SeedProcess {
   /** Starts a seed on a free port of 127.0.0.1. */
   static async start(maker: Maker, options: SeedProcessOptions = {}): Promise<SeedProcess> {
     const program = fileURLToPath(new URL(`./${maker}.mjs`, import.meta.url));
-    const profile = options.profileDir === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${options.profileDir}`];
     const seed = JSON.stringify({ port: 0, host: "127.0.0.1", ...options.seed });
-    const child = spawn(process.execPath, ["--expose-gc", ...profile, program, seed], {
+    const child = spawn(process.execPath, ["--expose-gc", ...profileFlags(options.profileDir), program, seed], {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
     });
     const { port } = await answer<{ port: number }>(child, maker);
@@ -79,20 +80,10 @@ export class SeedProcess {
   }
 }
 
-/** The next message of the child process. Rejects if it exits, or is silent for 20 s. */
+/** The next message of the child process. One that stays silent is killed, which rejects. */
 function answer<T>(child: ChildProcess, name: string): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const settle = (then: () => void) => {
-      clearTimeout(limit);
-      child.off("message", came).off("exit", exited);
-      then();
-    };
-    const came = (message: unknown) => settle(() => resolve(message as T));
-    const exited = (code: number | null) => settle(() => reject(new Error(`${name} exited with code ${code}`)));
-    const limit = setTimeout(() => {
-      child.kill("SIGKILL");
-      settle(() => reject(new Error(`${name} does not answer`)));
-    }, 20_000);
-    child.on("message", came).on("exit", exited);
-  });
+  const timeout = setTimeout(() => child.kill("SIGKILL"), answerTimeoutMs);
+  return nextMessage<T>(child, `${name}, which has ${answerTimeoutMs} ms to answer,`).finally(() =>
+    clearTimeout(timeout),
+  );
 }

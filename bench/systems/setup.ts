@@ -20,7 +20,8 @@ export interface Setup {
   readonly node?: string;
 }
 
-interface Certificate {
+/** The files of a server's TLS identity. */
+export interface Certificate {
   readonly cert: string;
   readonly key: string;
 }
@@ -66,7 +67,8 @@ export function buildSetup(build: string, { isPlain, peer, publish }: Partial<Sy
   return { adapter: new URL("./hearsay.mjs", import.meta.url).href, options };
 }
 
-function createCertificate(dir: string, host: string): Certificate {
+/** Writes a self-signed certificate for the host, and its key, into the folder. */
+export function createCertificate(dir: string, host: string): Certificate {
   const [cert, key] = [join(dir, "cert.pem"), join(dir, "key.pem")];
   const request = `req -x509 -newkey ed25519 -nodes -subj /CN=bench -addext subjectAltName=DNS:localhost,IP:${host}`;
   execFileSync("openssl", [...request.split(" "), "-out", cert, "-keyout", key], { stdio: "pipe" });
@@ -78,8 +80,8 @@ function natsCommand(host: string, port: number, tls: Certificate | undefined): 
   return ["nats-server", "--addr", host, "--port", `${port}`, ...security];
 }
 
-/** Redis writes no snapshots, and keeps slow subscribers. */
-function redisCommand(host: string, port: number, tls: Certificate | undefined): string[] {
+/** The command of a Redis server that writes no snapshots, and keeps slow subscribers. */
+export function redisCommand(host: string, port: number, tls: Certificate | undefined): string[] {
   return [
     ...["redis-server", "--bind", host, "--save", "", "--client-output-buffer-limit", "pubsub 0 0 0"],
     ...(tls ? ["--port", "0", "--tls-port", `${port}`] : ["--port", `${port}`]),

@@ -1,9 +1,10 @@
 /** A process of the application, as the benchmark sees it. */
+
 import type { ChildProcess } from "node:child_process";
 import { readdirSync, readlinkSync } from "node:fs";
+import { ended, nextMessage } from "../../children.js";
 import { unlessGone } from "../../fleet/proc.js";
 import { killWithParent } from "../../harness/watchdog.js";
-import { BenchError } from "../../harness/workspace.js";
 import type { Commands } from "./program/application.js";
 
 /** Enough to close a large queue and to write a large profile. */
@@ -14,12 +15,9 @@ export class ApplicationProcess {
   /** Resolves when its BullMQ objects are ready. */
   readonly ready: Promise<unknown>;
   readonly #child: ChildProcess;
-  /** Resolves with its exit code or signal. */
-  readonly #exit: Promise<number | string>;
 
   constructor(child: ChildProcess) {
     this.#child = child;
-    this.#exit = new Promise((resolve) => child.once("exit", (code, signal) => resolve(code ?? signal!)));
     // A failed send or an abort ends in an exit, which is reported.
     child.on("error", () => {});
     killWithParent(child);
@@ -44,15 +42,11 @@ export class ApplicationProcess {
 
   /** Lets it close its objects and exit, and kills it if it hangs. @returns its exit code or signal */
   async stop(): Promise<number | string> {
-    if (this.#child.connected) this.#child.disconnect();
-    const timeout = setTimeout(() => this.#child.kill("SIGKILL"), exitTimeoutMs);
-    return this.#exit.finally(() => clearTimeout(timeout));
+    await ended(this.#child, exitTimeoutMs);
+    return this.#child.exitCode ?? this.#child.signalCode!;
   }
 
-  #reply(): Promise<unknown> {
-    return new Promise((resolve, reject) => {
-      this.#child.once("message", ({ result }: { result?: unknown }) => resolve(result));
-      void this.#exit.then((end) => reject(new BenchError(`a process of the application has ended with ${end}`)));
-    });
+  async #reply(): Promise<unknown> {
+    return (await nextMessage<{ result?: unknown }>(this.#child, "a process of the application")).result;
   }
 }

@@ -1,17 +1,19 @@
 /** The application on one backend: its installation, its server or data directory, and its processes. */
+
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, symlinkSync } from "node:fs";
 import { createRequire } from "node:module";
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildSync } from "esbuild";
-import { sum } from "../../harness/rounds.js";
+import { profileFlags } from "../../children.js";
 import { usageOf } from "../../harness/usage.js";
 import { inWorkspace, workerEnvironment } from "../../harness/workspace.js";
+import { sum } from "../../statistics.js";
+import { type Server, startPostgres, startRedis } from "../../systems/servers.js";
 import { ownBuild } from "../../systems/setup.js";
 import { ApplicationProcess } from "./application-process.js";
 import type { Role } from "./program/application.js";
-import { type Server, startPostgres, startRedis } from "./servers.js";
 
 /** Where the application keeps its jobs. `baseline` is another build of Hearsay. */
 export type Backend = "hearsay" | "baseline" | "redis-everysec" | "redis-always" | "postgres";
@@ -88,11 +90,9 @@ export class Deployment {
   async start(role: Role): Promise<ApplicationProcess> {
     const { backend, folder, server, profile, signal } = this.#setup;
     const { preload, variables } = this.#backendSelection();
-    const flags = [
-      ...(preload === undefined ? [] : ["--import", preload]),
-      ...(profile === undefined ? [] : ["--cpu-prof", `--cpu-prof-dir=${resolve(profile, backend, role.name)}`]),
-    ];
-    if (profile !== undefined) mkdirSync(resolve(profile, backend, role.name), { recursive: true });
+    const profileDir = profile && resolve(profile, backend, role.name);
+    if (profileDir !== undefined) mkdirSync(profileDir, { recursive: true });
+    const flags = [...(preload === undefined ? [] : ["--import", preload]), ...profileFlags(profileDir)];
     const child = spawn(process.execPath, [...flags, "application.mjs", JSON.stringify(role)], {
       cwd: folder,
       env: { ...workerEnvironment(), ...variables, BENCH_CONNECTION: JSON.stringify(server?.connection ?? {}) },

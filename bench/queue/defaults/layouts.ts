@@ -1,11 +1,13 @@
 /** Latency and throughput of a small application, whose worker runs one job at a time. */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { medianOfRounds } from "../../harness/rounds.js";
+import { findPostgres } from "../../systems/servers.js";
 import { type Goal, type QueueRow, row } from "../rows.js";
 import type { ApplicationProcess } from "./application-process.js";
 import { withDeployments } from "./deployment.js";
-import { availableRivals, buildsOf, type DefaultsPlan, inTurns, median, type Rival, valuesOf } from "./plan.js";
+import { availableRivals, buildsOf, type DefaultsPlan, inTurns, type Rival, valuesOf } from "./plan.js";
 import type { Role } from "./program/application.js";
-import { findPostgres } from "./servers.js";
 
 const figureNames = { addMs: "add p50, ms", resultMs: "add to result p50, ms", rate: "jobs per second" } as const;
 type Figure = keyof typeof figureNames;
@@ -52,8 +54,8 @@ export async function measureLayout(plan: DefaultsPlan, { name, roles, goals }: 
   const rivals = availableRivals(plan, ["redis-everysec", "redis-always", "postgres"]);
   const backends = [...builds, ...rivals];
   const turn = async (api: ApplicationProcess): Promise<Record<Figure, number>> => ({
-    addMs: median(await api.call("addsMs", plan.calls)),
-    resultMs: median(await api.call("resultsMs", plan.calls)),
+    addMs: medianOfRounds(await api.call("addsMs", plan.calls)),
+    resultMs: medianOfRounds(await api.call("resultsMs", plan.calls)),
     rate: await api.call("jobsPerSecond", plan.turnJobs),
   });
   const medians = await withDeployments({ ...plan, postgres: findPostgres(plan.postgres) }, async (deploy, signal) => {

@@ -1,8 +1,10 @@
 /** The cost of many queues, each with a `Queue`, a `Worker` and `QueueEvents` in every process. */
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { medianOfRounds } from "../../harness/rounds.js";
 import { type QueueRow, row } from "../rows.js";
 import { type Backend, type Deployment, withDeployments } from "./deployment.js";
-import { availableRivals, buildsOf, type DefaultsPlan, inTurns, median, valuesOf } from "./plan.js";
+import { availableRivals, buildsOf, type DefaultsPlan, inTurns, valuesOf } from "./plan.js";
 import type { Role } from "./program/application.js";
 
 const processes = 3;
@@ -45,7 +47,7 @@ export async function measureIdle(plan: DefaultsPlan): Promise<QueueRow[]> {
       for (const [index, { deployment, rounds }] of runs.entries())
         rounds.push((100 * (deployment.cpuMs() - beforeMs[index]!)) / (performance.now() - startAt));
     }
-    return runs.map(({ rounds }) => median(rounds));
+    return runs.map(({ rounds }) => medianOfRounds(rounds));
   });
   return [
     row(`${plan.queues} idle queues: CPU, % of a core`, valuesOf(backends, percents, rival), ["ratio", "≤", 1.2]),

@@ -1,9 +1,9 @@
 /** The options of the measurements with BullMQ's defaults, the choice of backends, and their turns. */
-import { orderOf, quantileOfRounds } from "../../harness/rounds.js";
+import { medianOfRounds, orderOf } from "../../harness/rounds.js";
 import { missingProgram } from "../../systems/install.js";
+import { findPostgres } from "../../systems/servers.js";
 import type { Values } from "../rows.js";
 import { type Backend, type DeploymentOptions, hasRegister } from "./deployment.js";
-import { findPostgres } from "./servers.js";
 
 /** Options of the measurements. */
 export interface DefaultsPlan extends DeploymentOptions {
@@ -62,7 +62,7 @@ export async function inTurns<System, Figure extends string>(
   }
   return runs.map(({ turns }) => {
     const figures = Object.keys(turns[0]!) as Figure[];
-    const medians = figures.map((figure) => [figure, median(turns.map((turn) => turn[figure]))]);
+    const medians = figures.map((figure) => [figure, medianOfRounds(turns.map((turn) => turn[figure]))]);
     return Object.fromEntries(medians);
   });
 }
@@ -76,9 +76,4 @@ export function valuesOf(backends: readonly Backend[], measured: readonly number
       return index < 0 ? [] : [[column, measured[index]]];
     }),
   );
-}
-
-/** The interpolated median. */
-export function median(values: readonly number[]): number {
-  return quantileOfRounds(values, 0.5);
 }

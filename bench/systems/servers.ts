@@ -4,13 +4,14 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { chownSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { delimiter, join, resolve } from "node:path";
-import { freePorts } from "../../harness/ports.js";
-import { killWithParent } from "../../harness/watchdog.js";
-import { BenchError } from "../../harness/workspace.js";
+import { freePorts } from "../harness/ports.js";
+import { killWithParent } from "../harness/watchdog.js";
+import { BenchError } from "../harness/workspace.js";
 
 /** A server that accepts connections. */
 export interface Server {
   readonly pid: number;
+  readonly port: number;
   /** BullMQ's option of that name. */
   readonly connection: object;
   /** Stops it, and deletes its files. */
@@ -19,10 +20,15 @@ export interface Server {
 
 const host = "127.0.0.1";
 
-/** Starts Redis with an append-only file, in a new folder under `parent`. @throws BenchError if it exits */
-export function startRedis(parent: string, appendfsync: "everysec" | "always"): Promise<Server> {
+/**
+ * Starts Redis in a new folder under `parent`. Without `appendfsync`, it writes no file.
+ *
+ * @throws BenchError if it exits
+ */
+export function startRedis(parent: string, appendfsync?: "everysec" | "always"): Promise<Server> {
   return startServer("redis-server", parent, (folder, port) => {
-    const persistence = ["--dir", folder, "--save", "", "--appendonly", "yes", "--appendfsync", appendfsync];
+    const appending = appendfsync === undefined ? [] : ["--appendonly", "yes", "--appendfsync", appendfsync];
+    const persistence = ["--dir", folder, "--save", "", ...appending];
     const child = spawn("redis-server", ["--bind", host, "--port", `${port}`, ...persistence]);
     return { child, connection: { host, port } };
   });
@@ -66,7 +72,7 @@ async function startServer(
       if (child.kill("SIGINT")) await once(child, "exit");
       rmSync(folder, { recursive: true });
     };
-    return { pid: child.pid!, connection, stop };
+    return { pid: child.pid!, port, connection, stop };
   } catch (error) {
     rmSync(folder, { recursive: true });
     throw error;
