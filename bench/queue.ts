@@ -3,11 +3,11 @@
  * job and makes a third. Redis keeps one, so it has no failover or handover to compare. The parts in `queue/defaults/`
  * run an unchanged BullMQ application instead.
  */
-
+import { median } from "./statistics.js";
 import { join } from "node:path";
 import { Cluster, type ClusterOptions } from "./queue/cluster.js";
 import { measureRestart, measureScale } from "./queue/defaults/large-queue.js";
-import { apiAndWorker, measureLayout, oneProcess } from "./queue/defaults/layouts.js";
+import { apiAndWorker, measureLayout, oneProcess, threeReplicas } from "./queue/defaults/layouts.js";
 import { measureColdStart, measureIdle } from "./queue/defaults/many-queues.js";
 import type { DefaultsPlan } from "./queue/defaults/plan.js";
 import {
@@ -20,7 +20,6 @@ import {
   throughput,
 } from "./queue/measurements.js";
 import { type QueueRow, row, type Values } from "./queue/rows.js";
-import { median } from "./statistics.js";
 import { missingProgram } from "./systems/install.js";
 
 /** What can be measured separately. */
@@ -36,6 +35,7 @@ export const queueParts = [
   "bullmq",
   "one-process",
   "api-worker",
+  "three-replicas",
   "cold-start",
   "idle",
   "restart",
@@ -149,6 +149,7 @@ const parts: Readonly<Record<Part, (plan: Plan) => Promise<QueueRow[]>>> = {
   },
   "one-process": (plan) => measureLayout(withProfileFolder(plan, "one-process"), oneProcess),
   "api-worker": (plan) => measureLayout(withProfileFolder(plan, "api-worker"), apiAndWorker),
+  "three-replicas": (plan) => measureLayout(withProfileFolder(plan, "three-replicas"), threeReplicas),
   "cold-start": (plan) => measureColdStart(withProfileFolder(plan, "cold-start")),
   idle: (plan) => measureIdle(withProfileFolder(plan, "idle")),
   restart: (plan) => measureRestart(withProfileFolder(plan, "restart")),

@@ -7,7 +7,7 @@ import { machineMs } from "../clock.js";
 import { usageOf } from "../harness/usage.js";
 import type { Address, Deployment } from "../systems/adapter.js";
 import type { Setup } from "../systems/setup.js";
-import { type History } from "./history.js";
+import type { History } from "./history.js";
 import { indexesOf, payloadBytes, type Rates, requestTimeoutMs, respondersOf, topicsOf } from "./load.js";
 import { Member, readingMarginMs } from "./member.js";
 import { connectionsOf, unlessGone } from "./proc.js";

@@ -1,19 +1,20 @@
 /** The application on one backend: its installation, its server or data directory, and its processes. */
-
+import { createSecret } from "../../../src/net/security/secret.js";
+import { freePorts } from "../../harness/ports.js";
+import { profileFlags } from "../../children.js";
+import { sum } from "../../statistics.js";
 import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, symlinkSync } from "node:fs";
 import { createRequire } from "node:module";
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildSync } from "esbuild";
-import { profileFlags } from "../../children.js";
 import { usageOf } from "../../harness/usage.js";
 import { inWorkspace, workerEnvironment } from "../../harness/workspace.js";
-import { sum } from "../../statistics.js";
-import { type Server, startPostgres, startRedis } from "../../systems/servers.js";
 import { ownBuild } from "../../systems/setup.js";
 import { ApplicationProcess } from "./application-process.js";
 import type { Role } from "./program/application.js";
+import { type Server, startPostgres, startRedis } from "../../systems/servers.js";
 
 /** Where the application keeps its jobs. `baseline` is another build of Hearsay. */
 export type Backend = "hearsay" | "baseline" | "redis-everysec" | "redis-always" | "postgres";
@@ -87,23 +88,19 @@ export class Deployment {
   }
 
   /** Spawns a process, and resolves when its BullMQ objects are ready. */
-  async start(role: Role): Promise<ApplicationProcess> {
-    const { backend, folder, server, profile, signal } = this.#setup;
-    const { preload, variables } = this.#backendSelection();
-    const profileDir = profile && resolve(profile, backend, role.name);
-    if (profileDir !== undefined) mkdirSync(profileDir, { recursive: true });
-    const flags = [...(preload === undefined ? [] : ["--import", preload]), ...profileFlags(profileDir)];
-    const child = spawn(process.execPath, [...flags, "application.mjs", JSON.stringify(role)], {
-      cwd: folder,
-      env: { ...workerEnvironment(), ...variables, BENCH_CONNECTION: JSON.stringify(server?.connection ?? {}) },
-      // Stdout is reserved for the results.
-      stdio: ["ignore", process.stderr, "inherit", "ipc"],
-      signal,
+  start(role: Role): Promise<ApplicationProcess> {
+    return this.#spawn(role, {});
+  }
+
+  /** Starts each role as if on its own machine: on Hearsay, it is a replica with its own directory. */
+  async startApart(roles: readonly Role[]): Promise<ApplicationProcess[]> {
+    const addresses = (await freePorts(roles.length)).map((port) => `127.0.0.1:${port}`);
+    const network = { HEARSAY_SECRET: createSecret(), HEARSAY_PEERS: addresses.join(",") };
+    const starts = roles.map((role, index) => {
+      const dataDir = join(this.#setup.folder, `data-${index}`);
+      return this.#spawn(role, { ...network, HEARSAY_LISTEN: addresses[index], HEARSAY_DATA_DIR: dataDir });
     });
-    const application = new ApplicationProcess(child);
-    this.#processes.push(application);
-    await application.ready;
-    return application;
+    return Promise.all(starts);
   }
 
   /** The CPU time of its running processes so far, including Redis. It misses PostgreSQL's child processes. */
@@ -122,6 +119,25 @@ export class Deployment {
   end(): Promise<void> {
     this.#ending ??= this.stop().then(() => this.#setup.server?.stop());
     return this.#ending;
+  }
+
+  async #spawn(role: Role, overrides: NodeJS.ProcessEnv): Promise<ApplicationProcess> {
+    const { backend, folder, server, profile, signal } = this.#setup;
+    const { preload, variables } = this.#backendSelection();
+    const profileDir = profile && resolve(profile, backend, role.name);
+    if (profileDir !== undefined) mkdirSync(profileDir, { recursive: true });
+    const flags = [...(preload === undefined ? [] : ["--import", preload]), ...profileFlags(profileDir)];
+    const child = spawn(process.execPath, [...flags, "application.mjs", JSON.stringify(role)], {
+      cwd: folder,
+      env: { ...workerEnvironment(), ...variables, ...overrides, BENCH_CONNECTION: JSON.stringify(server?.connection ?? {}) },
+      // Stdout is reserved for the results.
+      stdio: ["ignore", process.stderr, "inherit", "ipc"],
+      signal,
+    });
+    const application = new ApplicationProcess(child);
+    this.#processes.push(application);
+    await application.ready;
+    return application;
   }
 
   #backendSelection(): { preload?: string; variables?: NodeJS.ProcessEnv } {

@@ -1,13 +1,12 @@
 /** Latency and throughput of a small application, whose worker runs one job at a time. */
-
-import { setTimeout as sleep } from "node:timers/promises";
 import { medianOfRounds } from "../../harness/rounds.js";
-import { findPostgres } from "../../systems/servers.js";
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Goal, type QueueRow, row } from "../rows.js";
 import type { ApplicationProcess } from "./application-process.js";
 import { withDeployments } from "./deployment.js";
 import { availableRivals, buildsOf, type DefaultsPlan, inTurns, type Rival, valuesOf } from "./plan.js";
 import type { Role } from "./program/application.js";
+import { findPostgres } from "../../systems/servers.js";
 
 const figureNames = { addMs: "add p50, ms", resultMs: "add to result p50, ms", rate: "jobs per second" } as const;
 type Figure = keyof typeof figureNames;
@@ -23,6 +22,8 @@ export interface Layout {
   readonly name: string;
   /** The first process adds the jobs. */
   readonly roles: readonly Role[];
+  /** Whether each process has its own data directory, instead of sharing one. */
+  readonly isReplicated?: boolean;
   readonly goals: Partial<Record<Rival, Partial<Record<Figure, Goal>>>>;
 }
 
@@ -48,8 +49,17 @@ export const apiAndWorker: Layout = {
   goals: { "redis-always": { rate: ["ratio", "≥", 1.2], resultMs: ["ratio", "≤", 0.9] } },
 };
 
+/** The API and the worker each hold a replica, and an idle API holds the third. */
+export const threeReplicas: Layout = {
+  name: "three replicas",
+  roles: [...apiAndWorker.roles, { name: "idle-api", queues: 1, opens: ["Queue"] }],
+  isReplicated: true,
+  goals: {},
+};
+
 /** Measures a layout. @returns a row for each figure and rival */
-export async function measureLayout(plan: DefaultsPlan, { name, roles, goals }: Layout): Promise<QueueRow[]> {
+export async function measureLayout(plan: DefaultsPlan, layout: Layout): Promise<QueueRow[]> {
+  const { name, roles, isReplicated, goals } = layout;
   const builds = buildsOf(plan, roles.length);
   const rivals = availableRivals(plan, ["redis-everysec", "redis-always", "postgres"]);
   const backends = [...builds, ...rivals];
@@ -62,7 +72,7 @@ export async function measureLayout(plan: DefaultsPlan, { name, roles, goals }: 
     const apis: ApplicationProcess[] = [];
     for (const backend of backends) {
       const deployment = await deploy(backend);
-      const [api] = await Promise.all(roles.map((role) => deployment.start(role)));
+      const [api] = await (isReplicated ? deployment.startApart(roles) : Promise.all(roles.map((role) => deployment.start(role))));
       apis.push(api!);
     }
     await inTurns(apis, 1, turn);
