@@ -232,8 +232,18 @@ program
   .option("--seconds <n>", "seconds of adding jobs in each round", integer(1, 60), 2)
   .option("--warm-up-seconds <n>", "seconds at full speed before the first round", integer(1, 60), 3)
   .option("--jobs <n>", "jobs for handover, memory and restart", integer(1_000, 1_000_000), 100_000)
-  .option("--calls <n>", "one-process, api-worker, three-replicas: timed calls in a turn, for each latency", integer(1, 10_000), 60)
-  .option("--turn-jobs <n>", "one-process, api-worker, three-replicas: jobs in a turn, for the rate", integer(1, 100_000), 800)
+  .option(
+    "--calls <n>",
+    "one-process, api-worker, three-replicas: timed calls in a turn, for each latency",
+    integer(1, 10_000),
+    60,
+  )
+  .option(
+    "--turn-jobs <n>",
+    "one-process, api-worker, three-replicas: jobs in a turn, for the rate",
+    integer(1, 100_000),
+    800,
+  )
   .option("--queues <n>", "cold-start, idle: the number of queues", integer(1, 1_000), 40)
   .option("--idle-seconds <n>", "idle: seconds of each round; BullMQ checks for stalls every 30", integer(1, 3_600), 30)
   .option("--sizes <list>", "scale: numbers of jobs", integers(1, 5_000_000), [100_000, 1_000_000])

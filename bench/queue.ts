@@ -3,7 +3,7 @@
  * job and makes a third. Redis keeps one, so it has no failover or handover to compare. The parts in `queue/defaults/`
  * run an unchanged BullMQ application instead.
  */
-import { median } from "./statistics.js";
+
 import { join } from "node:path";
 import { Cluster, type ClusterOptions } from "./queue/cluster.js";
 import { measureRestart, measureScale } from "./queue/defaults/large-queue.js";
@@ -20,6 +20,7 @@ import {
   throughput,
 } from "./queue/measurements.js";
 import { type QueueRow, row, type Values } from "./queue/rows.js";
+import { median } from "./statistics.js";
 import { missingProgram } from "./systems/install.js";
 
 /** What can be measured separately. */

@@ -1,20 +1,22 @@
 /** The application on one backend: its installation, its server or data directory, and its processes. */
-import { createSecret } from "../../../src/net/security/secret.js";
-import { freePorts } from "../../harness/ports.js";
-import { profileFlags } from "../../children.js";
-import { sum } from "../../statistics.js";
+
 import { spawn } from "node:child_process";
+import { setMaxListeners } from "node:events";
 import { existsSync, mkdirSync, mkdtempSync, symlinkSync } from "node:fs";
 import { createRequire } from "node:module";
 import { basename, dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { buildSync } from "esbuild";
+import { createSecret } from "../../../src/net/security/secret.js";
+import { profileFlags } from "../../children.js";
+import { freePorts } from "../../harness/ports.js";
 import { usageOf } from "../../harness/usage.js";
 import { inWorkspace, workerEnvironment } from "../../harness/workspace.js";
+import { sum } from "../../statistics.js";
+import { type Server, startPostgres, startRedis } from "../../systems/servers.js";
 import { ownBuild } from "../../systems/setup.js";
 import { ApplicationProcess } from "./application-process.js";
 import type { Role } from "./program/application.js";
-import { type Server, startPostgres, startRedis } from "../../systems/servers.js";
 
 /** Where the application keeps its jobs. `baseline` is another build of Hearsay. */
 export type Backend = "hearsay" | "baseline" | "redis-everysec" | "redis-always" | "postgres";
@@ -46,6 +48,8 @@ export function withDeployments<Result>(
   measure: (deploy: Deploy, signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
   return inWorkspace(async (workspace, signal) => {
+    // Each process of each deployment listens to the signal.
+    setMaxListeners(0, signal);
     const deployments: Deployment[] = [];
     const deploy: Deploy = async (backend) => {
       signal.throwIfAborted();
@@ -129,7 +133,12 @@ export class Deployment {
     const flags = [...(preload === undefined ? [] : ["--import", preload]), ...profileFlags(profileDir)];
     const child = spawn(process.execPath, [...flags, "application.mjs", JSON.stringify(role)], {
       cwd: folder,
-      env: { ...workerEnvironment(), ...variables, ...overrides, BENCH_CONNECTION: JSON.stringify(server?.connection ?? {}) },
+      env: {
+        ...workerEnvironment(),
+        ...variables,
+        ...overrides,
+        BENCH_CONNECTION: JSON.stringify(server?.connection ?? {}),
+      },
       // Stdout is reserved for the results.
       stdio: ["ignore", process.stderr, "inherit", "ipc"],
       signal,

@@ -1,12 +1,13 @@
 /** Latency and throughput of a small application, whose worker runs one job at a time. */
-import { medianOfRounds } from "../../harness/rounds.js";
+
 import { setTimeout as sleep } from "node:timers/promises";
+import { medianOfRounds } from "../../harness/rounds.js";
+import { findPostgres } from "../../systems/servers.js";
 import { type Goal, type QueueRow, row } from "../rows.js";
 import type { ApplicationProcess } from "./application-process.js";
 import { withDeployments } from "./deployment.js";
 import { availableRivals, buildsOf, type DefaultsPlan, inTurns, type Rival, valuesOf } from "./plan.js";
 import type { Role } from "./program/application.js";
-import { findPostgres } from "../../systems/servers.js";
 
 const figureNames = { addMs: "add p50, ms", resultMs: "add to result p50, ms", rate: "jobs per second" } as const;
 type Figure = keyof typeof figureNames;
@@ -72,7 +73,9 @@ export async function measureLayout(plan: DefaultsPlan, layout: Layout): Promise
     const apis: ApplicationProcess[] = [];
     for (const backend of backends) {
       const deployment = await deploy(backend);
-      const [api] = await (isReplicated ? deployment.startApart(roles) : Promise.all(roles.map((role) => deployment.start(role))));
+      const [api] = await (isReplicated
+        ? deployment.startApart(roles)
+        : Promise.all(roles.map((role) => deployment.start(role))));
       apis.push(api!);
     }
     await inTurns(apis, 1, turn);
