@@ -44,7 +44,9 @@ export function madeNetwork({ peers, links, messageEveryMs }: MadeNetworkOptions
     edges.push({ a, b, isEager });
   };
   for (let at = 1; at < peers; at++) link(at, parent[at]!, true);
-  while (edges.length < links) link(draw(peers), draw(peers), false);
+  // A small network has fewer pairs than the links that were asked for.
+  const linkCount = Math.min(links, (peers * (peers - 1)) / 2);
+  while (edges.length < linkCount) link(draw(peers), draw(peers), false);
   const messages: MessagePath[] = [];
   const security = { isExposed: false, certificateExpiresAt: null };
   const identity = { network: "made", dialect: "native" as const, startedAt, ...security };
