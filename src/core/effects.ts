@@ -11,6 +11,7 @@
 
 import type { HelloSelf } from "./links/hello.js";
 import type { Address } from "./model/address.js";
+import type { PeerId } from "./model/identity.js";
 import type { AckTiming } from "./timing/ack-delay.js";
 
 /** Identifies one connection. The driver chooses it, and never uses it twice. */
@@ -108,6 +109,8 @@ export interface MeetingEffects {
 export interface Core<Message> {
   /** The sender of this core's hellos, if it speaks the native protocol. */
   readonly self?: HelloSelf;
+  /** Whether the directory lists this peer as alive or suspect. */
+  isMember?(id: PeerId): boolean;
   /**
    * A link is up: one that this core dialed, or (with an unknown id) an incoming one. The first bytes of an incoming
    * link have shown its dialect.

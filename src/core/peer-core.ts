@@ -58,6 +58,10 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#components.self;
   }
 
+  isMember(id: PeerId): boolean {
+    return this.#components.directory.table.isPresent(id);
+  }
+
   /** A snapshot of the counters since this peer started. */
   get counters(): Required<PeerCounters> {
     const { counters, links, healthChecker } = this.#components;

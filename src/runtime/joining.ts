@@ -23,6 +23,8 @@ export class Joining {
   readonly #isEncrypted: boolean;
   /** Dialed addresses that refuse this peer. */
   readonly #refusing = new Set<string>();
+  /** Whether a given address, or a seed's contact, runs a retired release. Starting alone would split that network. */
+  #hasMetRetired = false;
   #trouble: HearsayError | undefined;
   #settle: ((error?: HearsayError) => void) | undefined;
 
@@ -40,13 +42,16 @@ export class Joining {
 
   onRefusal(refused: Refusal): void {
     const { remote, why, nativeRefusal } = refused;
+    if (why === "retired-release" && refused.isDialed) {
+      this.#hasMetRetired = true;
+      this.#refused(remote, "wrong-network", `is refused, because ${causeOf(refused)}`);
+    }
     // Other connections don't count: anybody may try a wrong secret here.
     if (!this.#dialed.has(remote)) return;
     const isDistrust = why !== undefined && distrusts.has(why);
     if (isDistrust || nativeRefusal?.reason === "untrusted") {
       this.#refused(remote, "wrong-secret", distrustText(this.#isEncrypted, refused));
-    } else if (why === "retired-release")
-      this.#refused(remote, "wrong-network", `is refused, because ${causeOf(refused)}`);
+    }
   }
 
   /** Excludes this peer's own address, which is often in the list because all processes share one configuration. */
@@ -59,7 +64,7 @@ export class Joining {
 
   /** Whether all given addresses refuse this peer. An address that does not answer yet may still accept it. */
   get #isHopeless(): boolean {
-    return this.#dialed.size > 0 && this.#refusing.size >= this.#dialed.size;
+    return this.#hasMetRetired || (this.#dialed.size > 0 && this.#refusing.size >= this.#dialed.size);
   }
 
   #refused(address: string, code: HearsayErrorCode, why: string): void {

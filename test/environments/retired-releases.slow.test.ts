@@ -4,8 +4,9 @@ import { pathToFileURL } from "node:url";
 import { beforeAll, describe, expect, test } from "vitest";
 import * as today from "../../src/index.js";
 import { createSecret } from "../../src/net/security/secret.js";
-import { buildRelease, hasRelease, retiredReleases } from "../../tools/build/release.js";
+import { buildRelease, hasRelease, lastRelease, retiredReleases } from "../../tools/build/release.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { until } from "../support/patience.js";
 
 const listen = { host: "127.0.0.1" };
 const upgradePath = expect.stringContaining("upgrade through 0.6");
@@ -62,6 +63,30 @@ for (const release of retiredReleases) {
         await second.ready({ atLeast: 2 });
         expect((await second.request("echo", "hello")).text()).toBe("hello");
       });
+    });
+
+    test("a current peer fails to start if its seed knows only old peers", async () => {
+      const seeds = [closedAtEnd(await old.createSeed({ listen })).address];
+      closedAtEnd(await old.createPeer({ listen, seeds }));
+      const joining = today.createPeer({ listen, seeds }).then(closedAtEnd);
+      await expect(joining).rejects.toMatchObject({ code: "wrong-network", message: upgradePath });
+    });
+
+    test("a forgotten old peer accuses no current one, and is declared dead once no peer of 0.6 links it", async () => {
+      const previous: typeof today = await import(pathToFileURL(await buildRelease(lastRelease, tempFolder())).href);
+      const bridge = closedAtEnd(await previous.createPeer({ listen }));
+      const joining = { listen, peers: [bridge.address] };
+      const forgotten = closedAtEnd(await old.createPeer(joining));
+      const current = [closedAtEnd(await today.createPeer(joining)), closedAtEnd(await today.createPeer(joining))];
+      const [accused, refusals]: [string[], string[]] = [[], []];
+      bridge.on("suspect", ({ peer }) => accused.push(peer.address));
+      current[0]!.on("turned-away", ({ message }) => refusals.push(message));
+      await until(() => refusals.length >= 10, "the old peer is refused repeatedly");
+      expect(accused.filter((address) => address !== forgotten.address)).toEqual([]);
+
+      await bridge.close();
+      const statusAt = (peer: today.Peer) => peer.peers().find(({ id }) => id === forgotten.id)?.status ?? "dead";
+      await until(() => current.every((peer) => statusAt(peer) === "dead"), "the old peer is declared dead");
     });
 
     test("hearsay doctor names an old peer and the upgrade path", async () => {

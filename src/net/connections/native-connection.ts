@@ -10,6 +10,7 @@ import { type LinkId, progressBytes } from "../../core/effects.js";
 import type { HelloSelf } from "../../core/links/hello.js";
 import type { Address } from "../../core/model/address.js";
 import type { Batch } from "../../core/model/batch.js";
+import type { PeerId } from "../../core/model/identity.js";
 import type { Message } from "../../core/model/message.js";
 import type { AckTiming } from "../../core/timing/ack-delay.js";
 import { distrustNotice, FrameWriter, NativeReader, nativePreamble, referencedBytes } from "../../wire/native.js";
@@ -19,7 +20,7 @@ import type { StallWatch } from "../pacing/stall-watch.js";
 import { now } from "../platform/clock.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
 import { Fragmenter } from "./fragmenter.js";
-import { isRetiredPeer, retirementNotice } from "./retired-releases.js";
+import { answerToRetired, isRetiredPeer } from "./retired-releases.js";
 
 /** With this many bytes, messages are written at once, so that the kernel can begin to send. */
 const flushAtBytes = 131_072;
@@ -57,6 +58,8 @@ export interface NativeLimits {
 export interface NativeOwner extends ConnectionOwner {
   /** Who this side is. Undefined for a core that never says hello. */
   readonly self: HelloSelf | undefined;
+  /** See `Core.isMember`. */
+  isMember(id: PeerId): boolean;
   /** The time of the latest input to the core. */
   readonly inputAt: number;
   readonly reads: ReadSlices;
@@ -251,10 +254,12 @@ export class NativeConnection extends Connection {
     if (first.type !== "hello" || !isRetiredPeer(first)) return true;
     const { self } = this.#owner;
     // The side that dials has sent its hello already.
-    if (this.isInbound && self !== undefined) this.send(retirementNotice(self));
+    if (this.isInbound && self !== undefined) this.send(answerToRetired(self, this.#owner.isMember(first.self.id)));
     // The port of an incoming connection would not tell an operator which process to upgrade.
-    this.#owner.onRefusal({ remote: this.isInbound ? first.self.address : this.remote, why: "retired-release" });
-    this.#owner.onDown(this, "garbage");
+    const remote = this.isInbound ? first.self.address : this.remote;
+    this.#owner.onRefusal({ remote, why: "retired-release", isDialed: !this.isInbound });
+    // Gossip may list that process as alive. A closed connection fails its health check, so that it does not stay so.
+    this.#owner.onDown(this, "closed");
     this.#endSoon();
     return false;
   }

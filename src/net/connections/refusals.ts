@@ -59,6 +59,8 @@ export interface Refusal {
   readonly nativeRefusal?: NativeRefusal;
   /** The reason, if no bytes were refused. */
   readonly why?: keyof typeof causes;
+  /** Whether this side has dialed. Only for `retired-release`. */
+  readonly isDialed?: boolean;
   /** The cause of `unwritable`, `handshake-failed` and `bad-certificate`. */
   readonly error?: Error;
 }

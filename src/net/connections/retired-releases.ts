@@ -32,7 +32,11 @@ export function isRetiredPeer({ capabilities, self }: Hello): boolean {
 /**
  * The answer to a retired peer. If its connection were only closed, it would redial forever without saying why. Those
  * releases have no frame for a reason, but they give up on a hello of another network, and report that network's name.
+ *
+ * @param isMember - whether it has joined through a peer of 0.4 to 0.6. Its health checks then get the true hello,
+ *   because another network's would make it accuse this peer without end
  */
-export function retirementNotice(self: HelloSelf): Hello {
+export function answerToRetired(self: HelloSelf, isMember: boolean): Hello {
+  if (isMember) return helloOf(self);
   return helloOf({ ...self, network: `Hearsay 0.7 or later, which refuses releases 0.2 and 0.3: ${upgradePath}` });
 }

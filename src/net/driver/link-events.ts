@@ -4,6 +4,7 @@ import type { Socket } from "node:net";
 import type { Dialect, DownReason, LinkId } from "../../core/effects.js";
 import type { HelloSelf } from "../../core/links/hello.js";
 import type { Address } from "../../core/model/address.js";
+import type { PeerId } from "../../core/model/identity.js";
 import type { AckTiming } from "../../core/timing/ack-delay.js";
 import { defaultMaxPayloadBytes } from "../../wire/native.js";
 import { ClassicConnection, type ClassicOwner } from "../connections/classic-connection.js";
@@ -59,6 +60,10 @@ export class LinkEvents implements ClassicOwner, NativeOwner {
 
   get self(): HelloSelf | undefined {
     return this.#loop.core.self;
+  }
+
+  isMember(id: PeerId): boolean {
+    return this.#loop.core.isMember?.(id) === true;
   }
 
   get inputAt(): number {
