@@ -34,6 +34,8 @@ import { type PeerId, parsePeerId } from "../core/model/identity.js";
 import type { Tags } from "../core/model/record.js";
 import { type Random, seededRandom } from "../core/random.js";
 import { SeedCore, type SeedEvent, seedDefaults } from "../seed/seed-core.js";
+import { TestDirectories, TestDirectoryUser } from "./data-directory/test-directories.js";
+import { defaultMaxPauseMs } from "./data-directory/virtual-directory.js";
 import { SimulationError } from "./errors.js";
 import { messageBytes } from "./message-bytes.js";
 import { VirtualNetwork } from "./network.js";
@@ -44,8 +46,13 @@ import { WaitCondition } from "./wait-condition.js";
 
 /** Options of a test network. */
 export interface TestNetworkOptions {
-  /** Number of peers at the start. Default: 3. */
+  /** Number of peers at the start. Default: 3, or one for each directory if `dataDir` is a list. */
   readonly peers?: number | undefined;
+  /**
+   * The name of a virtual data directory that all peers share, as on one machine. A list names one directory for each
+   * machine, and the peers use them in turn. Default: none.
+   */
+  readonly dataDir?: string | readonly string[] | undefined;
   /** Number of seeds, through which peers find each other. Default: 0, then each peer joins through another peer. */
   readonly seeds?: number | undefined;
   /** An integer that determines all random choices. Default: 1. */
@@ -66,8 +73,13 @@ export interface TestPeerOptions {
   readonly tags?: Tags | undefined;
   /** Whether the peer never owns a key, as for `createPeer`. Default: false. */
   readonly observer?: boolean | undefined;
-  /** How long the peer may stay frozen before others declare it dead, as for `createPeer`. Default: 0. */
+  /**
+   * How long the peer may stay frozen before others declare it dead, as for `createPeer`. Default: 30,000 with
+   * `dataDir`, otherwise 0.
+   */
   readonly maxPauseMs?: number | undefined;
+  /** The name of a virtual data directory, which outlives its peers. Default: the network's, if it was given only one. */
+  readonly dataDir?: string | undefined;
   /** With false, no other peer can dial it, as behind a NAT. It needs a peer that can be dialed. Default: true. */
   readonly dialable?: boolean | undefined;
 }
@@ -101,7 +113,8 @@ const turnsMax = 100_000;
  * Makes a network, and lets it run until each peer has joined. Listeners that are added before more time passes get
  * all events since the start.
  *
- * @throws RangeError for options out of range; SimulationError `out-of-time` if peers can't find each other
+ * @throws RangeError for options out of range; HearsayError `bad-option` for an invalid `dataDir`; SimulationError
+ *   `out-of-time` if peers can't find each other
  */
 export function createTestNetwork(options: TestNetworkOptions = {}): Promise<TestNetwork> {
   return TestNetwork.start(options);
@@ -116,6 +129,8 @@ export class TestNetwork implements AsyncDisposable {
   readonly #seeds: Address[] = [];
   readonly #peers: Peer[] = [];
   readonly #virtual = new Map<Peer, VirtualPeer>();
+  readonly #directories: TestDirectories;
+  readonly #directoryUsers = new Map<Peer, TestDirectoryUser>();
   /** Peers whose events wait until the test has had time to add listeners, which is when it lets time pass. */
   #held: VirtualPeer[] = [];
   /** Number of calls from and to the code under test. */
@@ -139,6 +154,7 @@ export class TestNetwork implements AsyncDisposable {
     this.#randomSeed = randomSeed;
     this.#config = userConfig(config);
     this.#ids = seededRandom(randomSeed);
+    this.#directories = new TestDirectories(options.dataDir, seeds > 0);
     for (let i = 0; i < seeds; i++) this.#startSeed(addressOf(1, i));
   }
 
@@ -146,6 +162,7 @@ export class TestNetwork implements AsyncDisposable {
   static async start(options: TestNetworkOptions): Promise<TestNetwork> {
     warnOfUnknown("createTestNetwork", options, {
       peers: true,
+      dataDir: true,
       seeds: true,
       randomSeed: true,
       latencyMs: true,
@@ -153,14 +170,15 @@ export class TestNetwork implements AsyncDisposable {
       processors: true,
       config: true,
     } satisfies OptionNames<TestNetworkOptions>);
-    const { peers = 3, seeds = 0 } = options;
+    const { dataDir, peers = Array.isArray(dataDir) ? dataDir.length : 3, seeds = 0 } = options;
     for (const [name, count] of Object.entries({ peers, seeds })) {
       if (!Number.isInteger(count) || count < 0 || count > countMax) {
         throw new RangeError(`${name} must be an integer from 0 to ${countMax}, not ${count}`);
       }
     }
     const network = new TestNetwork(options);
-    for (let i = 0; i < peers; i++) network.addPeer();
+    const { firstNames } = network.#directories;
+    for (let i = 0; i < peers; i++) network.addPeer({ dataDir: firstNames[i % firstNames.length] });
     const first = [...network.#virtual.values()];
     for (const { events } of first) events.hold();
     const areLinked = () => peers < 2 || network.peers.every((peer) => peer.neighbors().length > 0);
@@ -189,33 +207,42 @@ export class TestNetwork implements AsyncDisposable {
    * Starts another peer. It joins as time passes: `await network.until(peer.once("joined"))`.
    *
    * @returns the peer, which is also the last of {@link peers}
-   * @throws HearsayError `bad-option` for invalid tags
+   * @throws HearsayError `bad-option` for invalid tags, and for another `dataDir` in a network that is one machine
    */
   addPeer(options: TestPeerOptions = {}): Peer {
     warnOfUnknown("addPeer", options, {
       tags: true,
       observer: true,
       maxPauseMs: true,
+      dataDir: true,
       dialable: true,
     } satisfies OptionNames<TestPeerOptions>);
-    const tags = ownTags(options.tags ?? {}, options.observer, options.maxPauseMs);
+    const { dataDir = this.#directories.defaultName } = options;
+    const { maxPauseMs = dataDir === undefined ? 0 : defaultMaxPauseMs } = options;
+    const tags = ownTags(options.tags ?? {}, options.observer, maxPauseMs);
+    const volume = this.#directories.admit(dataDir);
+    const { hasContacts } = this.#directories;
     const address = addressOf(0, this.#peers.length);
     const testsAddress = options.dialable === false;
     if (testsAddress) this.#network.setUndialable(address, "drop");
     const contact = { id: peerIdOf(this.#ids), address };
     const self = { contact, epoch: this.now, network: networkName, tags, testsAddress };
+    const onActivity = (): void => void this.#activity++;
+    const user = volume && new TestDirectoryUser(volume, self, maxPauseMs, onActivity);
+    const peers = hasContacts && this.#seeds.length === 0 ? this.#joinAddresses() : [];
     const virtual: VirtualPeer = new VirtualPeer(this.#network, {
       self,
       config: this.#config,
       makeClassic: bridgeWith((bytes) => createHash("sha256").update(bytes).digest("hex")),
-      beginning: { seeds: this.#seeds, peers: this.#seeds.length > 0 ? [] : this.#joinAddresses() },
-      onActivity: () => {
-        this.#activity++;
-      },
+      beginning: { seeds: this.#seeds, peers, ...(user && { contacts: user.directory.enter() }) },
+      ...(user && { dataDirectory: user.directory, hasContacts }),
+      onActivity,
       settle: (isSettled, limitMs) => this.#settle(isSettled, limitMs, () => virtual.process.frozen),
     });
     this.#peers.push(virtual.peer);
     this.#virtual.set(virtual.peer, virtual);
+    if (user !== undefined) this.#directoryUsers.set(virtual.peer, user);
+    user?.start(virtual, options.observer === true);
     return virtual.peer;
   }
 
@@ -303,6 +330,7 @@ export class TestNetwork implements AsyncDisposable {
   /** Lets a frozen peer continue. */
   thaw(peer: Peer): void {
     this.#virtualOf(peer).process.thaw();
+    this.#directoryUsers.get(peer)?.resume();
   }
 
   /** The CPU time that a peer has used since its start, in milliseconds. 0 without the option `processors`. */

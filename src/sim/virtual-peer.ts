@@ -40,6 +40,8 @@ export interface VirtualPeerOptions {
   readonly clockAheadMs?: number;
   /** The data directory that the peer uses. Default: none. */
   readonly dataDirectory?: DataDirectory | undefined;
+  /** Whether the peer acts as one that was given seeds or peers. Default: whether `beginning` has any. */
+  readonly hasContacts?: boolean | undefined;
   /** An event loop in which handlers take virtual time, and therefore run in slices. Default: they take no time. */
   readonly eventLoop?: Required<Pick<PeerRunner, "monotonicMs" | "nextTurn">>;
 }
@@ -75,7 +77,7 @@ export class VirtualPeer {
       maxPayloadBytes,
       directory: directory.directory,
       isObserver: isObserver({ tags: self.tags ?? {} }),
-      hasContacts: beginning.seeds.length + beginning.peers.length > 0,
+      hasContacts: options.hasContacts ?? beginning.seeds.length + beginning.peers.length > 0,
       maxPauseMs: maxPauseMsOf({ tags: self.tags ?? {} }),
       dataDirectory: options.dataDirectory,
     };

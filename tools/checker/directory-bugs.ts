@@ -44,7 +44,7 @@ export const directoryBugs = {
   },
   // The simulator's file stands in for `DiskFile`, which checks its lock after each write.
   "unfenced-write": directoryBug("a file has one owner", 54, {
-    file: "tools/checker/directories/virtual-folder.ts",
+    file: "src/sim/data-directory/virtual-folder.ts",
     from: 'this.#checkLock();\n    if (this.isDeleted()) throw new Error("it was deleted or replaced");',
     to: "",
   }),

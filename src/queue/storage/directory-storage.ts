@@ -23,6 +23,9 @@ const openMaxMs = 30_000;
 /** The symbol is global, because a process may load several copies of this module. */
 const storageKey = Symbol.for("hearsay.queues.directory");
 
+/** A data directory of the simulator has its own folder, which replaces the one on disk. */
+type AnyDirectory = DataDirectory & { readonly folder?: QueueFolder };
+
 /** Decides which queues a peer's data directory stores, and with which options. */
 export class DirectoryStorage implements StoragePolicy {
   readonly #peer: Peer;
@@ -47,7 +50,8 @@ export class DirectoryStorage implements StoragePolicy {
   }
 
   /** Makes a peer take part in holding its directory. A second call does nothing. */
-  static start(peer: Peer, hooks: ExtensionHooks, folder: QueueFolder): void {
+  static start(peer: Peer, hooks: ExtensionHooks, diskFolder: QueueFolder): void {
+    const { folder = diskFolder }: AnyDirectory = hooks.dataDirectory!;
     if (!(storageKey in peer))
       Object.defineProperty(peer, storageKey, { value: new DirectoryStorage(peer, hooks, folder) });
   }

@@ -8,10 +8,13 @@ import { ownLibrary } from "../../../src/sim/checker/library.js";
 import type { Outage } from "../../../src/sim/checker/plan.js";
 import { type StartApp, VirtualCluster } from "../../../src/sim/checker/virtual-cluster.js";
 import { VirtualHost, type VirtualHostOptions } from "../../../src/sim/checker/virtual-host.js";
-import { type DirectoryPlan, defaultMaxPauseMs, directoryOf } from "./plan.js";
-import { VirtualDirectory, type VirtualDirectoryUser } from "./virtual-directory.js";
-import { virtualFolder } from "./virtual-folder.js";
-import { VirtualVolume } from "./virtual-volume.js";
+import {
+  defaultMaxPauseMs,
+  VirtualDirectory,
+  type VirtualDirectoryUser,
+} from "../../../src/sim/data-directory/virtual-directory.js";
+import { VirtualVolume } from "../../../src/sim/data-directory/virtual-volume.js";
+import { type DirectoryPlan, directoryOf } from "./plan.js";
 
 /** Before a deployment grows, its processes are given no port, and listen on one above this. */
 const ephemeralPortMin = 40_000;
@@ -76,12 +79,11 @@ export class DirectoryCluster extends VirtualCluster {
     const name = processName({ id, epoch: options.self.epoch });
     const user: VirtualDirectoryUser = {
       sleep: (forMs) => host.sleep(forMs),
+      systemCall: (takesMs) => host.sleep(takesMs),
       record: (event) => options.record({ event: "disk", ...event }),
-      knows(other, { id: otherId }) {
-        const known = host.virtual.process.core.peer(otherId);
-        return (known?.status === "alive" || known?.status === "suspect") && processName(known) === other;
+      get process() {
+        return host.virtual.process;
       },
-      meet: (stranger) => host.virtual.process.call((core, now) => core.connect(now, stranger)),
     };
     const dataDirectory = new VirtualDirectory(volume, name, { contact, maxPauseMs, secret }, user);
     const host: VirtualHost = new VirtualHost(this.network, {
@@ -91,7 +93,7 @@ export class DirectoryCluster extends VirtualCluster {
       beginning: { seeds: [], peers: isBeforeGrowth ? [] : options.beginning.peers, contacts: dataDirectory.enter() },
       startApp(peer, own) {
         options.onActivity();
-        DirectoryStorage.start(peer, hooksOf(peer), virtualFolder(volume, name, user));
+        DirectoryStorage.start(peer, hooksOf(peer), dataDirectory.folder);
         return options.startApp(peer, own);
       },
     });

@@ -3,7 +3,8 @@
  * also report its own state wrongly.
  */
 import { type History, isBefore, type LineOf, type ProcessRecord } from "../../../src/sim/checker/history.js";
-import { type DirectoryPlan, defaultMaxPauseMs, directoryOf } from "./plan.js";
+import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-directory.js";
+import { type DirectoryPlan, directoryOf } from "./plan.js";
 
 /** From one time to another, in milliseconds since the start. */
 export type Span = readonly [fromMs: number, toMs: number];

@@ -1,6 +1,8 @@
 /** The faults and operations of the workload `directories`. */
+
+import { defaultMaxPauseMs } from "../../../src/sim/data-directory/virtual-directory.js";
 import type { Draft } from "./draft.js";
-import { defaultMaxPauseMs, directoryOf } from "./plan.js";
+import { directoryOf } from "./plan.js";
 
 /** Adds the steps of one fault or operation in one directory. @returns how long it lasts, in milliseconds */
 export type Episode = (draft: Draft, directory: number, atMs: number) => number;

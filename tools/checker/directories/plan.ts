@@ -20,9 +20,6 @@ export interface DirectoryPlan extends Plan {
   readonly growth?: { readonly atMs: number; readonly changesSecret: boolean };
 }
 
-/** The default `maxPauseMs` of a peer with a data directory. */
-export const defaultMaxPauseMs = 30_000;
-
 /** Whether a plan belongs to this workload. */
 export function isDirectoryPlan(plan: Plan): plan is DirectoryPlan {
   return "directories" in plan;

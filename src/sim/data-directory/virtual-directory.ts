@@ -1,21 +1,29 @@
 /** One process's use of a virtual data directory. It mirrors `DiskDirectory` and `DirectoryPeers`. */
-import type { DataDirectory, DirectoryLock, ProcessListener } from "../../../src/api/data-directory.js";
-import type { Contact } from "../../../src/core/model/identity.js";
+import { type DataDirectory, type DirectoryLock, type ProcessListener, processName } from "../../api/data-directory.js";
+import type { Contact } from "../../core/model/identity.js";
+import type { PeerCore } from "../../core/peer-core.js";
+import type { QueueFolder } from "../../queue/file/queue-folder.js";
+import type { VirtualProcess } from "../process.js";
+import { virtualFolder } from "./virtual-folder.js";
 import type { ListedProcess, SocketClient, VirtualVolume, VolumeUser } from "./virtual-volume.js";
 
 const checkIntervalMs = 2_000;
 
+/** The `maxPauseMs` that `createPeer` gives a peer with a data directory. */
+export const defaultMaxPauseMs = 30_000;
+
 /** What a directory needs of its peer. */
 export interface VirtualDirectoryUser extends VolumeUser {
-  /** Whether the peer knows a process as a member of its network. */
-  knows(process: string, contact: Contact): boolean;
-  meet(stranger: Contact): void;
+  readonly process: VirtualProcess<PeerCore>;
+  /** The promise does not resolve while the process is frozen, or after its death. */
+  sleep(forMs: number): Promise<void>;
 }
 
 /** The lock, the sockets and the process list of a {@link VirtualVolume}, as one process sees them. */
 export class VirtualDirectory implements DataDirectory {
   readonly path: string;
   readonly self: string;
+  readonly folder: QueueFolder;
   readonly #volume: VirtualVolume;
   readonly #entry: ListedProcess;
   readonly #user: VirtualDirectoryUser;
@@ -28,6 +36,7 @@ export class VirtualDirectory implements DataDirectory {
   constructor(volume: VirtualVolume, self: string, entry: ListedProcess, user: VirtualDirectoryUser) {
     this.path = volume.path;
     this.self = self;
+    this.folder = virtualFolder(volume, self, user);
     this.#volume = volume;
     this.#entry = entry;
     this.#user = user;
@@ -36,7 +45,7 @@ export class VirtualDirectory implements DataDirectory {
   /** Adds this process to the directory's list. @returns the peers to join through */
   enter(): Contact[] {
     this.#list();
-    this.#user.record({ did: "enter", name: this.self });
+    this.#user.record?.({ did: "enter", name: this.self });
     return this.#othersExcept(() => false);
   }
 
@@ -44,8 +53,8 @@ export class VirtualDirectory implements DataDirectory {
   async watch(): Promise<void> {
     for (await this.#user.sleep(checkIntervalMs); !this.#hasEnded; await this.#user.sleep(checkIntervalMs)) {
       await this.restore();
-      for (const stranger of this.#othersExcept((name, contact) => this.#user.knows(name, contact)))
-        this.#user.meet(stranger);
+      for (const stranger of this.#othersExcept((name, contact) => this.#knows(name, contact)))
+        this.#user.process.call((core, now) => core.connect(now, stranger));
       for (const listener of this.#listeners) listener();
     }
   }
@@ -60,7 +69,7 @@ export class VirtualDirectory implements DataDirectory {
 
   passLock(lock: DirectoryLock, to: string | undefined): boolean {
     const hasPassed = this.#volume.passLock(lock, to);
-    if (hasPassed) this.#user.record({ did: "pass", from: lock.holder, to });
+    if (hasPassed) this.#user.record?.({ did: "pass", from: lock.holder, to });
     return hasPassed;
   }
 
@@ -70,7 +79,7 @@ export class VirtualDirectory implements DataDirectory {
 
   connect(process: string, listener: ProcessListener): () => void {
     let isWanted = true;
-    const later = (code: () => void): void => void this.#user.sleep(1).then(() => isWanted && code());
+    const later = (code: () => void): void => void this.#user.systemCall(1).then(() => isWanted && code());
     const socket = this.#volume.sockets.get(process);
     if (socket === undefined) later(() => listener.onClose(true));
     // A connection that closes does not show whether its process has ended. Only a refused attempt does.
@@ -128,6 +137,12 @@ export class VirtualDirectory implements DataDirectory {
     this.disconnectAll();
   }
 
+  /** Whether the peer knows a process as a member of its network. */
+  #knows(process: string, { id }: Contact): boolean {
+    const known = this.#user.process.core.peer(id);
+    return (known?.status === "alive" || known?.status === "suspect") && processName(known) === process;
+  }
+
   #list(): void {
     this.disconnectAll();
     this.#volume.processes.set(this.self, this.#entry);
@@ -137,7 +152,7 @@ export class VirtualDirectory implements DataDirectory {
   /** The kernel accepts the connection at once, but only a process that runs can answer. */
   async #accept(client: SocketClient): Promise<void> {
     this.#clients.add(client);
-    await this.#user.sleep(1);
+    await this.#user.systemCall(1);
     if (!this.#clients.has(client)) return;
     client.answer();
     if (client.asker !== undefined) this.#onAsk?.();

@@ -1,13 +1,13 @@
 /** What a data directory contains in the simulator. It outlives the processes that use it. */
-import type { DirectoryLock } from "../../../src/api/data-directory.js";
-import type { Contact } from "../../../src/core/model/identity.js";
-import type { DiskEvent } from "../../../src/sim/checker/lines.js";
+import type { DirectoryLock } from "../../api/data-directory.js";
+import type { Contact } from "../../core/model/identity.js";
+import type { DiskEvent } from "../checker/lines.js";
 
 /** The event loop of one process. */
 export interface VolumeUser {
-  /** The promise does not resolve while the process is frozen, or after its death. */
-  sleep(forMs: number): Promise<void>;
-  record(event: DiskEvent): void;
+  /** Waits for a system call, which takes this long if time is simulated for it. It waits longer for a frozen process. */
+  systemCall(takesMs: number): Promise<void>;
+  record?(event: DiskEvent): void;
 }
 
 /** A process's entry in the list of its directory. */

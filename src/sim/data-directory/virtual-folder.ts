@@ -1,14 +1,19 @@
-/** The queues' files in a virtual data directory. They mirror `DiskFolder` and `DiskFile`. */
-import { type LockedStorage, lockLostMessage } from "../../../src/queue/file/locked-storage.js";
-import type { QueueFolder, StoredFile } from "../../../src/queue/file/queue-folder.js";
+/**
+ * The queues' files in a virtual data directory. They mirror `DiskFolder` and `DiskFile`. This file is part of
+ * `import "hearsay"`, so it imports only types from the queues.
+ */
+import type { LockedStorage } from "../../queue/file/locked-storage.js";
+import type { QueueFolder, StoredFile } from "../../queue/file/queue-folder.js";
 import type { Inode, VirtualVolume, VolumeUser } from "./virtual-volume.js";
+
+const lockLostMessage = "another process has taken it over";
 
 /** The folder as the process of this name sees it. */
 export function virtualFolder(volume: VirtualVolume, self: string, user: VolumeUser): QueueFolder {
   return { queues: () => [...volume.files.keys()], fileOf: (queue) => new VirtualQueueFile(volume, self, user, queue) };
 }
 
-/** Each system call waits on the process's timers, so a kill or a freeze can come between any two. */
+/** Each system call yields, so a kill or a freeze can come between any two. */
 class VirtualQueueFile implements LockedStorage, StoredFile {
   readonly path: string;
   readonly wasEmpty = false;
@@ -60,10 +65,10 @@ class VirtualQueueFile implements LockedStorage, StoredFile {
 
   async append(bytes: Uint8Array): Promise<void> {
     const { chunks } = this.#inode!;
-    await this.#user.sleep(1);
+    await this.#user.systemCall(1);
     chunks.push(Uint8Array.from(this.#volume.isFull ? bytes.subarray(0, bytes.length >> 1) : bytes));
     this.#checkSpace();
-    await this.#user.sleep(this.#volume.syncMs);
+    await this.#user.systemCall(this.#volume.syncMs);
     this.#checkLock();
     if (this.isDeleted()) throw new Error("it was deleted or replaced");
     this.#record("write");
@@ -73,16 +78,16 @@ class VirtualQueueFile implements LockedStorage, StoredFile {
     this.#checkLock();
     const draft: Inode = { chunks: [] };
     for await (const chunk of source) {
-      await this.#user.sleep(1);
+      await this.#user.systemCall(1);
       this.#checkSpace();
       draft.chunks.push(Uint8Array.from(chunk));
     }
-    await this.#user.sleep(this.#volume.syncMs);
+    await this.#user.systemCall(this.#volume.syncMs);
     this.#inode = undefined;
     this.#checkLock();
     this.#volume.files.set(this.#queue, draft);
     this.#record("write");
-    await this.#user.sleep(1);
+    await this.#user.systemCall(1);
     this.#inode = this.#volume.files.get(this.#queue);
     if (this.#inode === undefined) throw Object.assign(new Error("no such file or directory"), { code: "ENOENT" });
   }
@@ -94,25 +99,25 @@ class VirtualQueueFile implements LockedStorage, StoredFile {
 
   async close(): Promise<void> {
     if (this.#deletesOnClose && this.isHeld()) {
-      await this.#user.sleep(1);
+      await this.#user.systemCall(1);
       if (this.isHeld() && this.#volume.files.delete(this.#queue)) this.#record("delete");
     }
     if (this.isHeld()) this.#volume.fileLocks.delete(this.#queue);
     if (this.#isOpen) this.#record("close");
     this.#isOpen = false;
     this.#inode = undefined;
-    await this.#user.sleep(1);
+    await this.#user.systemCall(1);
   }
 
   async #read(): Promise<Uint8Array> {
-    await this.#user.sleep(1);
+    await this.#user.systemCall(1);
     const content = Buffer.concat(this.#volume.files.get(this.#queue)?.chunks ?? []);
-    await this.#user.sleep(this.#volume.syncMs);
+    await this.#user.systemCall(this.#volume.syncMs);
     return content;
   }
 
   #record(did: "open" | "write" | "close" | "delete"): void {
-    this.#user.record({ did, queue: this.#queue });
+    this.#user.record?.({ did, queue: this.#queue });
   }
 
   #checkLock(): void {

@@ -1,0 +1,114 @@
+/** The data directories of a test network. Their system calls take no time, so a plain `await openQueue(…)` works. */
+import { processName, queueStorage } from "../../api/data-directory.js";
+import { HearsayError } from "../../api/errors.js";
+import { type ExtensionHooks, extensionKey } from "../../api/extension.js";
+import type { PeerCore } from "../../core/peer-core.js";
+import type { PeerSelf } from "../../core/peer-events.js";
+import type { VirtualProcess } from "../process.js";
+import type { VirtualPeer } from "../virtual-peer.js";
+import { VirtualDirectory, type VirtualDirectoryUser } from "./virtual-directory.js";
+import { VirtualVolume } from "./virtual-volume.js";
+
+/** @throws HearsayError `bad-option` */
+function checkName(name: string): void {
+  if (typeof name !== "string" || name === "")
+    throw new HearsayError("bad-option", "dataDir must be the name of a virtual directory");
+}
+
+/** The directories of one test network, by name. */
+export class TestDirectories {
+  /** The directory of each peer that names none. */
+  readonly defaultName: string | undefined;
+  /** The directories that the first peers use in turn. */
+  readonly firstNames: readonly string[];
+  readonly #volumes = new Map<string, VirtualVolume>();
+  /** Whether the peers run as if they were given seeds or peers. Undefined until the options or a peer decide that. */
+  #hasContacts: boolean | undefined;
+
+  /** @throws HearsayError `bad-option` */
+  constructor(dataDir: string | readonly string[] | undefined, hasSeeds: boolean) {
+    const names = dataDir === undefined ? [] : [dataDir].flat();
+    if (dataDir !== undefined && names.length === 0)
+      throw new HearsayError("bad-option", "dataDir must not be an empty list");
+    for (const name of names) checkName(name);
+    this.firstNames = names;
+    this.defaultName = new Set(names).size === 1 ? names[0] : undefined;
+    if (hasSeeds || new Set(names).size > 1) this.#hasContacts = true;
+  }
+
+  /** False if the network is one machine, whose peers find each other only through their directory. */
+  get hasContacts(): boolean {
+    return this.#hasContacts === true;
+  }
+
+  /**
+   * Admits a peer that is about to start. The peers of a single machine keep one copy of each job. Another machine could
+   * not join them in production, and a test in which it did would seem to have replication without having it.
+   *
+   * @returns its directory, if it names one
+   * @throws HearsayError `bad-option`
+   */
+  admit(name: string | undefined): VirtualVolume | undefined {
+    if (name !== undefined) checkName(name);
+    this.#hasContacts ??= name === undefined;
+    const [first = name] = this.#volumes.keys();
+    if (!this.#hasContacts && name !== first) {
+      throw new HearsayError(
+        "bad-option",
+        `this test network is one machine, so each peer needs the dataDir ${JSON.stringify(first)}. For several machines, list their directories: createTestNetwork({ dataDir: ["a", "b", "c"] })`,
+      );
+    }
+    if (name !== undefined && !this.#volumes.has(name)) this.#volumes.set(name, new VirtualVolume(name, 0));
+    return name === undefined ? undefined : this.#volumes.get(name);
+  }
+}
+
+/** Connects one test peer with its directory. */
+export class TestDirectoryUser implements VirtualDirectoryUser {
+  readonly directory: VirtualDirectory;
+  readonly #onActivity: () => void;
+  /** The system calls that have returned while the process was frozen. */
+  readonly #parked: (() => void)[] = [];
+  #virtual!: VirtualPeer;
+
+  constructor(volume: VirtualVolume, { contact, epoch }: PeerSelf, maxPauseMs: number, onActivity: () => void) {
+    const name = processName({ id: contact.id, epoch });
+    this.directory = new VirtualDirectory(volume, name, { contact, maxPauseMs, secret: "" }, this);
+    this.#onActivity = onActivity;
+  }
+
+  get process(): VirtualProcess<PeerCore> {
+    return this.#virtual.process;
+  }
+
+  /** Does what `createPeer` does once its peer runs. Queues that are loaded later start their storage in `openQueue`. */
+  start(virtual: VirtualPeer, isObserver: boolean): void {
+    this.#virtual = virtual;
+    this.#hooks.schedule.whenEnded(() => {
+      this.directory.close();
+      // The application of a crashed peer may still await `close` of its queues.
+      this.resume();
+    });
+    void this.directory.watch();
+    if (!isObserver) void this.systemCall().then(() => queueStorage.start?.(virtual.peer));
+  }
+
+  sleep(forMs: number): Promise<void> {
+    return new Promise((resolve) => this.#hooks.schedule.after(forMs, resolve));
+  }
+
+  async systemCall(): Promise<void> {
+    this.#onActivity();
+    await undefined;
+    while (this.process.frozen) await new Promise<void>((resolve) => this.#parked.push(resolve));
+  }
+
+  /** Call it when the process is no longer frozen. */
+  resume(): void {
+    for (const resolve of this.#parked.splice(0)) resolve();
+  }
+
+  get #hooks(): ExtensionHooks {
+    return Reflect.get(this.#virtual.peer, extensionKey);
+  }
+}
