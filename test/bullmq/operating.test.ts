@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { addJob } from "../../src/observe/queue-pages.js";
 import { openQueue } from "../../src/queue/index.js";
-import { virtualWorld } from "./virtual-world.js";
+import { jobsOf, virtualWorld } from "./virtual-world.js";
 
 async function scene() {
   const { until, start } = await virtualWorld();
@@ -61,4 +61,39 @@ test("an extra run uses the scheduler's template, and does not advance the sched
   expect([job.repeatJobKey, job.opts.repeat]).toEqual([undefined, undefined]);
   await until(job.moveToCompleted(1, job.token!, false));
   expect([await until(queue.getJobSchedulers()), await until(queue.getDelayedCount())]).toEqual([before, 1]);
+});
+
+test.each([
+  ["is finishing a job", "wait while its last workers finish their running jobs: that is normal during a shutdown"],
+  ["has crashed during a job", "has due jobs, but no worker: start a process"],
+])("the warning about due jobs fits the cause if the only worker %s", async (how, text) => {
+  const { network, until, start } = await virtualWorld();
+  const app = await start({ store: true, copies: 1 });
+  const messages: string[] = [];
+  app.peer.on("queue-trouble", ({ message }) => messages.push(message));
+  await until(app.queue().addBulk(jobsOf(2)));
+  const other = await start();
+  // This keeps the queue open, so the claim of a closed worker stays valid.
+  other.queue();
+  const { worker, next } = other.worker();
+  await next();
+  if (how === "is finishing a job") await until(worker.close());
+  else network.crash(other.peer);
+  await network.advance(25_000);
+  expect(messages).toEqual([expect.stringContaining(text)]);
+});
+
+test("waitUntilReady resolves without a replica, and a read waits for one", async () => {
+  const { network, until, start } = await virtualWorld();
+  const app = await start();
+  await until(app.worker().worker.waitUntilReady());
+  let isAnswered = false;
+  const read = app
+    .queue()
+    .getJobCounts()
+    .then(() => (isAnswered = true));
+  await network.advance(20_000);
+  expect(isAnswered).toBe(false);
+  (await start({ store: true, copies: 1 })).queue();
+  expect(await until(read)).toBe(true);
 });

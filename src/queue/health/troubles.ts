@@ -45,12 +45,8 @@ export function troublesOf(status: QueueStatus, hasTopicWorker: () => boolean): 
     troubles.push({ cause: "paused", text: "is paused, so no job starts", remedy });
   }
   // While something else holds the jobs back, a worker would not help.
-  if (troubles.length === 0 && (counts.waiting > 0 || status.oldestWaitingMs > 0) && workers === 0) {
-    const remedy = hasTopicWorker()
-      ? "call queue.work() instead of peer.work(), which uses this name but gets only jobs from peer.dispatch()"
-      : "start a process that calls queue.work() or has a Worker of BullMQ, and check that it opens the queue with this name";
-    troubles.push({ cause: "no-worker", text: "has due jobs, but no worker", remedy });
-  }
+  if (troubles.length === 0 && (counts.waiting > 0 || status.oldestWaitingMs > 0) && workers === 0)
+    troubles.push(lackOfWorkers(status, hasTopicWorker));
   if (usageOf(status) >= nearlyFull) troubles.push(fullness(status));
   return troubles;
 }
@@ -84,6 +80,24 @@ export function disagreementOf(replicas: readonly ReplicaMember[]): Trouble<"dif
     text: `has replicas that disagree about copies (${examples.join(", ")}), and only its leader's value applies`,
     remedy: "open it with the same value of copies in every process that stores it, and restart those that differ",
   };
+}
+
+/**
+ * A worker that is closing or paused does not count as a worker, but its running jobs show that the queue's name is
+ * right. The trouble is still reported, because a job that never ends would otherwise hide the backlog forever.
+ */
+function lackOfWorkers({ counts }: QueueStatus, hasTopicWorker: () => boolean): Trouble {
+  if (counts.running > 0) {
+    return {
+      cause: "no-worker",
+      text: "has due jobs that wait while its last workers finish their running jobs",
+      remedy: "that is normal during a shutdown; to avoid the wait, start a new worker before you stop the old one",
+    };
+  }
+  const remedy = hasTopicWorker()
+    ? "call queue.work() instead of peer.work(), which uses this name but gets only jobs from peer.dispatch()"
+    : "start a process that calls queue.work() or has a Worker of BullMQ, and check that it opens the queue with this name";
+  return { cause: "no-worker", text: "has due jobs, but no worker", remedy };
 }
 
 function unsynced({ copies, missingCopies }: QueueStatus): Trouble {
