@@ -44,7 +44,7 @@ export const environment = {
   get peers(): readonly Address[] | undefined {
     return variable("HEARSAY_PEERS", readAddresses, expectedAddresses);
   },
-  /** `HEARSAY_LISTEN`: a port, an IP, or both. */
+  /** `HEARSAY_LISTEN`: a port or a range of ports, an IP, or both. */
   get listen(): ListenPlace | undefined {
     return variable("HEARSAY_LISTEN", readListenPlace, "a port, an IP, ip:port, or ip:first-last");
   },

@@ -26,6 +26,7 @@ const gettingStarted = readFileSync("docs/start.md", "utf8");
 const redisGuide = readFileSync("docs/guides/migrating-from-redis.md", "utf8");
 const [glance] = blocksOf(readme, "js");
 const [shop] = blocksOf(gettingStarted, "js");
+const [, network] = /^HEARSAY_NETWORK=(\S+) node shop\.mjs$/m.exec(gettingStarted)!;
 const [listen, tell] = blocksOf(readFileSync("docs/operate/network.md", "utf8"), "js");
 const [, service] = blocksOf(redisGuide, "js");
 const [calls] = blocksOf(readFileSync("docs/guarantees.md", "utf8"), "js");
@@ -109,7 +110,7 @@ describe("in the project that the first lines make", () => {
 
   test("the quick start's shop runs as one process, and prints what the page says", async () => {
     const port = String(await savePrograms());
-    const { order, printed, stop } = await openShop({ PORT: port });
+    const { order, printed, stop } = await openShop({ HEARSAY_NETWORK: network, PORT: port });
     expect(await order("tea")).toBe("tea for 3\n");
     await expect.poll(printed).toBe(blocksOf(gettingStarted, "text")[0]!.replace("3000", port));
     await stop();
@@ -142,7 +143,7 @@ describe("in the project that the first lines make", () => {
     await savePrograms();
     const [shopPorts, peerPorts] = [await freePorts(3), await freePorts(3)];
     const machines = shopPorts.map(() => tempFolder());
-    const alone = await openShop({ PORT: String(shopPorts[0]) }, machines[0]);
+    const alone = await openShop({ HEARSAY_NETWORK: network, PORT: String(shopPorts[0]) }, machines[0]);
     await alone.order("tea");
     await alone.stop();
 
