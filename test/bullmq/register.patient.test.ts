@@ -1,13 +1,14 @@
 /** Unchanged programs of BullMQ in real processes, with `hearsay/bullmq/register` and one directory. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 import { createPeer } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
 import { others, type Runtime } from "../environments/runtimes.js";
 import { closedAtEnd, killedAtEnd } from "../support/cleanup.js";
+import { freePorts } from "../support/ports.js";
 import { bullProject, linkPackage } from "./project.js";
 
 const register = "hearsay/bullmq/register";
@@ -154,6 +155,87 @@ describe("the environment", () => {
       await queue.close();`;
     expect(await run(body)).toEqual(["true true", "1"]);
   });
+});
+
+describe("configurePeer", () => {
+  const imports = `import { configurePeer, getPeer } from "${register}";`;
+
+  test("starts nothing, and gives its options to each peer, which still ends with the last object", async () => {
+    const body = `${imports}
+      const lines = [];
+      const note = (...parts) => lines.push(JSON.stringify(parts));
+      configurePeer({ dataDir: "jobs", logger: { debug() {}, info: note, warn: note, error: note } });
+      console.log(listeners());
+      for (let round = 0; round < 2; round++) {
+        ${addJob}
+        console.log(lines.splice(0).some((line) => line.includes("Listening at")));
+      }`;
+    expect(await run(body, {})).toEqual(["0", "1", "true", "2", "true"]);
+  });
+
+  test("throws while the peer starts or runs, and works again once it has ended", async () => {
+    const body = `${imports}
+      const late = () => { try { configurePeer({}); } catch (error) { console.log(error.code, error.message); } };
+      const queue = new Queue("mail", { connection });
+      late();
+      await queue.waitUntilReady();
+      late();
+      await queue.close();
+      configurePeer({ tags: { name: "mailer" } });
+      const peer = await getPeer();
+      console.log(peer.peers().find(({ id }) => id === peer.id).tags.name);
+      await peer.drain();`;
+    const error = expect.stringMatching(/^bad-option configurePeer was called after the peer had started/);
+    expect(await run(body)).toEqual([error, error, "mailer"]);
+  });
+
+  test("leads to an error for invalid options, and for an empty list that overrides the only variable", async () => {
+    const body = `${imports}
+      for (const options of [null, { signal: AbortSignal.abort() }, { dataDir: "jobs", peers: [], loger: console }, { peers: [] }]) {
+        try {
+          configurePeer(options);
+          await getPeer();
+        } catch (error) {
+          console.log(error.code, error.message);
+        }
+      }`;
+    const peer = closedAtEnd(await createPeer({ listen: { host: "127.0.0.1" } }));
+    expect(await run(body, { HEARSAY_PEERS: peer.address })).toEqual(
+      ["needs an object", "takes no signal", "no option loger", "nowhere to keep the jobs"].map((text) =>
+        expect.stringMatching(`^bad-option .*${text}`),
+      ),
+    );
+  });
+});
+
+test("the guide's worker for production logs, answers probes, and finishes its job after SIGTERM", async () => {
+  const section = readFileSync("docs/guides/bullmq.md", "utf8").split("\n## In production\n")[1];
+  const [port] = await freePorts(1);
+  const token = "a-token-for-this-test";
+  const program = /```js\n(.*?)```/s
+    .exec(section)[1]
+    .replace('host: "0.0.0.0", port: 9090', `host: "127.0.0.1", port: ${port}`)
+    .replace("connection: {}", 'connection: { path: "no-redis.sock" }')
+    .replace(/console\.log\(.*?\)/, '{ console.log("running"); await once(process, "SIGUSR2"); }');
+  const app = application(
+    { "worker.mjs": program, "add.mjs": head + addJob },
+    { HEARSAY_DATA_DIR: "data", HEARSAY_NETWORK: "guide-test", HEARSAY_HTTP_TOKEN: token },
+  );
+  await app.run("add.mjs");
+  const { child, printed, ended } = app.start("worker.mjs", [process.execPath]);
+  const get = (path: string, headers = {}) => fetch(`http://127.0.0.1:${port}/${path}`, { headers });
+  const statusOf = async (path: string) => (await get(path)).status;
+  await printed("running");
+  await expect.poll(() => statusOf("readyz")).toBe(200);
+  expect([await statusOf("healthz"), await statusOf("metrics")]).toEqual([200, 401]);
+  expect(await (await get("api/v1/directory", { authorization: `Bearer ${token}` })).text()).toContain(
+    '"name":"mailer"',
+  );
+  child.kill("SIGTERM");
+  await expect.poll(() => statusOf("readyz")).toBe(503);
+  child.kill("SIGUSR2");
+  expect(await ended).toMatchObject({ code: 0, stderr: "", stdout: expect.stringContaining("Listening at") });
+  expect(await app.counts()).toEqual({ waiting: 0, active: 0, delayed: 0, completed: 1 });
 });
 
 describe("the peer", () => {

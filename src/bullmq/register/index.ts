@@ -10,15 +10,27 @@
  */
 import * as bullmq from "bullmq";
 import type { Peer } from "../../api/peer.js";
+import type { PeerOptions } from "../../runtime/peer-options.js";
 import { applicationCopy } from "../installed.js";
 import { versionError } from "../version.js";
 import { entryPoint, processPeer } from "./process-peer.js";
 
 /**
+ * Sets the options of the peer behind BullMQ's objects, such as `logger` and `tags`. Environment variables supply the
+ * omitted ones, and a later call replaces all of them. It starts nothing, so closing the last of those objects still
+ * ends the peer. The values are checked when the peer starts.
+ *
+ * @throws HearsayError `bad-option` if the peer has started, because `getPeer` was called or one of those objects is open
+ */
+export function configurePeer(options: Omit<PeerOptions, "signal">): void {
+  processPeer().configure(options);
+}
+
+/**
  * The peer behind BullMQ's objects, for pub/sub or the dashboard. It is started if it does not run. From then on, closing
  * the last of those objects no longer ends it, and the application must call `peer.drain()`.
  *
- * @throws HearsayError as a rejection: `bad-option` if the environment names no directory, peers or seeds; the errors of
+ * @throws HearsayError as a rejection: `bad-option` if the peer is given no directory, peers or seeds; the errors of
  *   `createPeer`
  */
 export function getPeer(): Promise<Peer> {

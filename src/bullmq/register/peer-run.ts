@@ -1,6 +1,7 @@
 /** The lifetime of one peer: the first call of a backend starts it, and releasing the last lease drains it. */
 import { HearsayError } from "../../api/errors.js";
 import { createPeer } from "../../runtime/create-peer.js";
+import type { PeerOptions } from "../../runtime/peer-options.js";
 import type { Lease } from "../lease.js";
 import { Queues } from "../queues.js";
 
@@ -11,6 +12,7 @@ const forcedDrainMs = 1_000;
  * Counts the leases on one peer. A run is idle, starting, running, and then over. A failed start makes it idle again.
  */
 export class PeerRun {
+  readonly #options: PeerOptions;
   /** Resolves when the previous run's peer has closed. Until then, that peer may hold a fixed port. */
   readonly #previousEnd: Promise<void> | undefined;
   readonly #abortStart = new AbortController();
@@ -19,7 +21,8 @@ export class PeerRun {
   #queues: Queues | undefined;
   #ending: Promise<void> | undefined;
 
-  constructor(previousEnd: Promise<void> | undefined) {
+  constructor(options: PeerOptions, previousEnd: Promise<void> | undefined) {
+    this.#options = options;
     this.#previousEnd = previousEnd;
   }
 
@@ -59,7 +62,7 @@ export class PeerRun {
 
   async #createPeer(): Promise<Queues> {
     await this.#previousEnd;
-    this.#queues = new Queues(await createPeer({ signal: this.#abortStart.signal }), {});
+    this.#queues = new Queues(await createPeer({ ...this.#options, signal: this.#abortStart.signal }), {});
     return this.#queues;
   }
 

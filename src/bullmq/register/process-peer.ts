@@ -1,8 +1,9 @@
-/** The peer that all BullMQ objects of a thread share. Only environment variables configure it. */
+/** The peer that all BullMQ objects of a thread share. */
 import type { BackendFactory } from "bullmq";
 import { HearsayError } from "../../api/errors.js";
 import type { Peer } from "../../api/peer.js";
 import { readVariable } from "../../net/platform/read-variable.js";
+import type { PeerOptions } from "../../runtime/peer-options.js";
 import { factoryOf } from "../factory.js";
 import type { Lease } from "../lease.js";
 import { PeerRun } from "./peer-run.js";
@@ -16,7 +17,23 @@ const instanceKey = Symbol.for("hearsay.bullmq.register");
 /** Hands out leases on the current {@link PeerRun}, and begins a new run if the last one is over. */
 export class ProcessPeer {
   readonly factory: BackendFactory = factoryOf(entryPoint, () => this.#acquire());
+  #options: PeerOptions = {};
   #run: PeerRun | undefined;
+
+  /** Sets the options of all later runs. @throws HearsayError `bad-option` */
+  configure(options: PeerOptions): void {
+    if (typeof options !== "object" || options === null)
+      throw new HearsayError("bad-option", "configurePeer needs an object with options of createPeer");
+    if (options.signal !== undefined)
+      throw new HearsayError("bad-option", "configurePeer takes no signal: closing BullMQ's objects aborts the start");
+    if (this.#run !== undefined && !this.#run.isOver)
+      throw new HearsayError(
+        "bad-option",
+        "configurePeer was called after the peer had started: call it before getPeer and the first Queue, Worker or " +
+          "QueueEvents. If an imported module creates one, call it in a module that is imported earlier",
+      );
+    this.#options = { ...options };
+  }
 
   /** Takes a lease for the application, which is never released. */
   async keep(): Promise<Peer> {
@@ -31,8 +48,8 @@ export class ProcessPeer {
 
   #acquire(): Lease {
     if (this.#run === undefined || this.#run.isOver) {
-      checkEnvironment();
-      this.#run = new PeerRun(this.#run?.ended());
+      checkStorage(this.#options);
+      this.#run = new PeerRun(this.#options, this.#run?.ended());
     }
     return this.#run.acquire();
   }
@@ -45,8 +62,11 @@ export function processPeer(): ProcessPeer {
 }
 
 /** Requires a data directory, peers or seeds. Without any, no job could be stored, and each call would time out. */
-function checkEnvironment(): void {
-  if (["HEARSAY_DATA_DIR", "HEARSAY_PEERS", "HEARSAY_SEEDS"].some((name) => readVariable(name)?.trim())) return;
+function checkStorage({ dataDir, peers, seeds }: PeerOptions): void {
+  const options = { HEARSAY_DATA_DIR: dataDir, HEARSAY_PEERS: peers, HEARSAY_SEEDS: seeds };
+  // An option overrides its variable even if it is empty.
+  if (Object.entries(options).some(([name, option]) => (option ?? readVariable(name)?.trim() ?? "").length !== 0))
+    return;
   throw new HearsayError(
     "bad-option",
     `${entryPoint} has nowhere to keep the jobs: set HEARSAY_DATA_DIR to a directory, ` +
