@@ -85,3 +85,10 @@ test("an export of version 2 is restored with everything but the claim, and --ne
     stderr: expect.stringContaining("skipped 3 jobs whose key"),
   });
 });
+
+test("the listings of a doubtful job name both of its possible causes", async () => {
+  const { run } = await service();
+  await run("import", [], stored.replace('"state":"failed"', '"state":"doubtful"'));
+  for (const { stdout } of [await run("failed", ["--doubtful"]), await run("jobs", ["doubtful"])])
+    expect(stdout).toContain("another job has its key, or it came from an outdated replica");
+});

@@ -1,6 +1,7 @@
 /** A directory with one file for each queue, on a real disk. */
 import { closeSync, openSync, readdirSync, readSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { shellWord } from "../model/shell-word.js";
 import { DiskFile } from "./disk-file.js";
 import { fileNameOf, olderFileNameOf, queueOfFile } from "./file-names.js";
 import { queueNameOf } from "./format.js";
@@ -50,7 +51,7 @@ export class DiskFolder implements QueueFolder {
     if (unused !== undefined) {
       this.#options.report(
         unused,
-        `the queue ${JSON.stringify(queue)} has two files, and uses only ${path}. To get the jobs of ${unused}, move it into an empty directory, and pipe hearsay queue export --data-dir from there into hearsay queue import`,
+        `the queue ${JSON.stringify(queue)} has two files, and uses only ${path}. To get the jobs of ${unused}, move it into an empty directory, and pipe hearsay queue export ${shellWord(queue)} --data-dir <that directory> --network <this network> into hearsay queue import ${shellWord(queue)}`,
       );
     }
     return path;

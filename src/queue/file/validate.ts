@@ -1,6 +1,7 @@
 /** Which files a replica refuses. All functions throw an `Error` that says why. */
 import type { Schedule } from "../../api/scheduling/schedule.js";
 import { contentBytes } from "../model/records.js";
+import { shellWord } from "../model/shell-word.js";
 import { largePartsOf, Store } from "../model/store.js";
 import { networkOf, readBlocks, whyForeign } from "./format.js";
 
@@ -24,7 +25,7 @@ export function mustOwn(file: Buffer, { name, network, adoptFrom }: FileOwner): 
   if (origin === undefined || origin === network || origin === adoptFrom) return;
   const quoted = JSON.stringify(origin);
   throw new Error(
-    `it belongs to the network ${quoted}, not to ${JSON.stringify(network)}. If that network was renamed, pass adoptFrom: ${quoted}, or --adopt-from to hearsay queue replica`,
+    `it belongs to the network ${quoted}, not to ${JSON.stringify(network)}. If that network was renamed, pass adoptFrom: ${quoted}, or run hearsay queue replica ${shellWord(name)} --adopt-from ${shellWord(origin)} once on its directory (see docs/operate/one-machine.md#renaming-the-network)`,
   );
 }
 

@@ -9,6 +9,7 @@ import { compareFailures, type StoredJob } from "../model/job-index.js";
 import { stateOf } from "../model/job-life-cycle.js";
 import { scheduleOf, settingsOf } from "../model/records.js";
 import { doubted, isRetriedSince } from "../model/transitions.js";
+import { reportDoubts } from "../replication/doubt-report.js";
 import type { JobWriter } from "./job-writer.js";
 
 function compareAdds({ record: one }: StoredJob, { record: other }: StoredJob): number {
@@ -38,7 +39,5 @@ export function resolveKeyConflicts(writer: JobWriter): void {
     }
   }
   for (const { record } of [...store.index.parked]) writer.unpark(record.dedupeKey);
-  if (setAside === 0) return;
-  const message = `${setAside} jobs of the queue ${JSON.stringify(term.group.queue)} got the key of another job during a partition, so they are set aside as doubtful. List them with hearsay queue failed --doubtful, and retry or remove them`;
-  term.group.hooks.emit({ type: "storage", path: "", message });
+  reportDoubts(term.group, setAside, "got the key of another job during a partition or before the replicas first met");
 }

@@ -22,6 +22,7 @@ import {
 } from "../model/records.js";
 import type { ScheduleEntry } from "../model/schedule-entry.js";
 import { doubted, quarantined, removal } from "../model/transitions.js";
+import { reportDoubts } from "./doubt-report.js";
 import type { Log } from "./log.js";
 import { areSame, type JobSummary, lateJob, mergedJob, recordsOfSummary, summaryOf } from "./merge-job.js";
 import type { Term } from "./term.js";
@@ -155,8 +156,10 @@ export class Merge {
     });
     this.#differing.clear();
     this.#values.length = 0;
-    this.#report(this.#doubts.outdated, "came from an outdated replica and may already have run");
-    this.#report(this.#doubts.duplicates, "were added by a leader that was cut off, and may be duplicates of others");
+    reportDoubts(term.group, this.#doubts.outdated, "came from an outdated replica and may already have run");
+    const { duplicates } = this.#doubts;
+    const were = duplicates === 1 ? "was" : "were";
+    reportDoubts(term.group, duplicates, `${were} added by a leader that was cut off, and may duplicate others`);
   }
 
   #decide(job: StoredJob, listed: JobSummary, relation: Relation): void {
@@ -252,11 +255,5 @@ export class Merge {
     const { lastId } = events;
     if (term.write(event) && event.id < lastId) term.write({ ...event, id: lastId + 1, previousId: lastId });
     this.sharedEvents.add(events.get(event.id) ?? event);
-  }
-
-  #report(count: number, why: string): void {
-    const { queue, hooks } = this.#term.group;
-    const message = `${count} jobs of the queue ${JSON.stringify(queue)} ${why}, so they are set aside as doubtful. List them with hearsay queue failed --doubtful, and retry or remove them`;
-    if (count > 0) hooks.emit({ type: "storage", path: "", message });
   }
 }

@@ -9,7 +9,7 @@ import { type ObserverOptions, withObserver } from "../../observer.js";
 import { payloadFields } from "../../terminal/message-print.js";
 import { withProgress } from "../../terminal/output.js";
 import { tableLines } from "../../terminal/table.js";
-import { previewOf } from "./job-print.js";
+import { doubtText, previewOf } from "./job-print.js";
 import { withObserverQueue } from "./observer-queue.js";
 
 const columns: Readonly<Record<string, (status: QueueStatus) => number | string>> = {
@@ -82,7 +82,7 @@ export function runFailed(
       output.jsonLine({ id, name: jobName, attempts, error, addedAt, failedAt, headers, ...payloadFields(job) });
       output.line(`${printable(id)}  ${new Date(failedAt).toISOString()}  ${counted(attempts, "attempt")}`);
       if (jobName) output.line(`  name:    ${printable(jobName)}`);
-      output.line(`  error:   ${printable(error)}`);
+      output.line(`  error:   ${options.doubtful ? doubtText : printable(error)}`);
       output.line(`  payload: ${previewOf(job)}`);
       if (++printed === options.limit) break;
       await output.waitForDrain();

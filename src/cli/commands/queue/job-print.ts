@@ -9,6 +9,13 @@ import { payloadFields } from "../../terminal/message-print.js";
 /** Longest part of a value that is printed without `--json`, in characters. */
 const previewMax = 200;
 
+/**
+ * Replaces the `error` of a doubtful job for people. That string names only one cause and can't change, and the job does
+ * not record which one it had.
+ */
+export const doubtText =
+  "another job has its key, or it came from an outdated replica and may already have run: retry or remove it";
+
 /** The start of a payload, safe for a terminal. */
 export function previewOf(job: WithPayload): string {
   const text = textOf(job);
@@ -38,7 +45,7 @@ export function jobText(job: JobInfo, peer: Peer): string[] {
     priority: priority || undefined,
     worker: job.worker && printable(workerText(job.worker, peer)),
     started: job.startedAt && timeText(job.startedAt),
-    error: error && printable(error),
+    error: state === "doubtful" ? doubtText : error && printable(error),
     payload: previewOf(job),
     progress: json(progress),
     result: json(result),

@@ -1,0 +1,11 @@
+/** Tells the operator about jobs that a leader has set aside as doubtful. */
+import type { Group } from "../group/group.js";
+import { shellWord } from "../model/shell-word.js";
+
+/** Emits `storage`, unless the count is 0. @param why - continues "2 jobs of the queue …" or "1 job of the queue …" */
+export function reportDoubts({ queue, hooks }: Group, count: number, why: string): void {
+  if (count === 0) return;
+  const [jobs, theyAre, them] = count === 1 ? ["job", "it is", "it"] : ["jobs", "they are", "them"];
+  const message = `${count} ${jobs} of the queue ${JSON.stringify(queue)} ${why}, so ${theyAre} set aside as doubtful. List ${them} with hearsay queue failed ${shellWord(queue)} --doubtful, and retry or remove ${them}`;
+  hooks.emit({ type: "storage", path: "", message });
+}
