@@ -1,10 +1,14 @@
-import { existsSync, readdirSync } from "node:fs";
+import { randomUUID } from "node:crypto";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { createPeer } from "../../src/index.js";
+import { createPeer, type Peer } from "../../src/index.js";
 import { openQueue } from "../../src/queue/index.js";
+import { networkOfDirectory } from "../../src/storage/data-directory/layout.js";
+import { diagnosisOf } from "../cli/doctor-findings.js";
 import { until, Workshop } from "../cli/running.js";
 import { closedAtEnd, tempFolder } from "../support/cleanup.js";
+import { patienceMs } from "../support/patience.js";
 
 const workshop = new Workshop();
 
@@ -65,4 +69,141 @@ test("a dedicated replica joins a directory that peers share", async () => {
   await until(() => (replica.stdout() + replica.stderr()).includes("Storing the queue mail"), "its start", replica);
   await peer.drain();
   expect(JSON.parse((await hearsay(dataDir, ["queue", "status", "mail", "--json"])).stdout).counts.waiting).toBe(1);
+});
+
+/** The directories of three machines with ten jobs, in the order in which they were stopped. */
+async function stoppedMachines({ hasSchedule = false } = {}): Promise<string[]> {
+  const directories = [tempFolder(), tempFolder(), tempFolder()];
+  const shared = { network: randomUUID(), secret: randomUUID(), listen: { host: "127.0.0.1" } };
+  const peers: Peer[] = [];
+  const queues = [];
+  for (const dataDir of directories) {
+    peers.push(closedAtEnd(await createPeer({ ...shared, dataDir, peers: peers.map(({ address }) => address) })));
+    queues.push(await openQueue(peers.at(-1)!, "mail", { copies: 2 }));
+  }
+  const queue = queues[0]!;
+  for (let job = 0; job < 10; job++) await queue.add(`job ${job}`);
+  if (hasSchedule) await queue.schedule("digest", "", { everyMs: 3_600_000 });
+  const synced = async () => (await queue.status()).replicas.filter(({ isSynced }) => isSynced).length;
+  await expect.poll(synced, { timeout: patienceMs }).toBe(3);
+  for (const peer of peers) await peer.drain();
+  return directories;
+}
+
+test("export refuses a directory that has handed its jobs over or may be outdated, and keeps the backup", async () => {
+  const [first, second, last] = (await stoppedMachines()) as [string, string, string];
+  const file = join(tempFolder(), "mail.jsonl");
+  expect(await hearsay(last, ["queue", "export", "mail", file])).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/^Exported 10 jobs/m),
+  });
+  const backup = readFileSync(file, "utf8");
+  for (const [dataDir, cause] of [
+    [first, "lacks its jobs"],
+    [second, "may be outdated"],
+  ] as const) {
+    expect(await hearsay(dataDir, ["queue", "export", "mail", file])).toMatchObject({
+      code: 1,
+      stderr: expect.stringMatching(`${cause}.*start the other replicas.*--allow-incomplete`),
+    });
+  }
+  expect(readFileSync(file, "utf8")).toBe(backup);
+  expect(await hearsay(first, ["queue", "export", "mail"])).toMatchObject({ code: 1, stdout: "" });
+  expect(await hearsay(second, ["queue", "export", "mail", "--allow-incomplete"])).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('"jobs":10'),
+    stderr: expect.stringMatching(/warning:.*may be outdated/),
+  });
+});
+
+test("export keeps refusing an emptied directory after a schedule has added its next run there", async () => {
+  const [first] = await stoppedMachines({ hasSchedule: true });
+  for (const _attempt of [1, 2])
+    expect(await hearsay(first!, ["queue", "export", "mail"])).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("start the other replicas"),
+    });
+});
+
+test("doctor reports one directory of three, whether or not an application runs on it alone", async () => {
+  const [first, second, last] = (await stoppedMachines()) as [string, string, string];
+  const causesOf = async (dataDir: string) => {
+    const doctor = workshop.run(["doctor", "--json"], undefined, { HEARSAY_DATA_DIR: dataDir, HEARSAY_NETWORK: "" });
+    return (await diagnosisOf(doctor)).causes.filter((cause) => !cause.endsWith("no-worker"));
+  };
+  const expected = [["problem queues handed-over"], ["warning queues outdated"]];
+  expect(await Promise.all([first, second, last].map(causesOf))).toEqual([...expected, []]);
+  for (const dataDir of [first, second]) {
+    const network = await networkOfDirectory(dataDir);
+    await openQueue(closedAtEnd(await createPeer({ dataDir, network })), "mail");
+  }
+  expect(await Promise.all([first, second].map(causesOf))).toEqual(expected);
+  expect((await hearsay(first, ["queue", "export", "mail"])).code).toBe(1);
+  expect(await hearsay(second, ["queue", "export", "mail"])).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/warning:.*may be outdated/),
+  });
+});
+
+/** A stopped application with one job in the queue `bull:mail`. */
+async function stoppedShop(): Promise<{ dataDir: string; network: string }> {
+  const shop = { dataDir: tempFolder(), network: randomUUID() };
+  const peer = closedAtEnd(await createPeer(shop));
+  await (await openQueue(peer, "bull:mail")).add("{}");
+  await peer.drain();
+  return shop;
+}
+
+async function waitingJobs(dataDir: string, network: string): Promise<number> {
+  const queue = await openQueue(closedAtEnd(await createPeer({ dataDir, network })), "bull:mail");
+  return (await queue.counts()).waiting;
+}
+
+test("import gives a new directory the export's network, unless another one is named", async () => {
+  const { dataDir, network } = await stoppedShop();
+  const [fromFile, fromPipe, moved, file] = [
+    tempFolder(),
+    tempFolder(),
+    tempFolder(),
+    join(tempFolder(), "mail.jsonl"),
+  ];
+  await hearsay(dataDir, ["queue", "export", "bull:mail", file]);
+  expect((await hearsay(fromFile, ["queue", "import", "bull:mail", file])).stderr).not.toContain("warning");
+  expect((await hearsay(fromPipe, ["queue", "import", "bull:mail"], "no export")).code).toBe(2);
+  await hearsay(fromPipe, ["queue", "import", "bull:mail"], readFileSync(file, "utf8"));
+  await hearsay(moved, ["queue", "import", "bull:mail", file, "--network", `${network}-2`]);
+  expect(await waitingJobs(fromFile, network)).toBe(1);
+  expect(await waitingJobs(fromPipe, network)).toBe(1);
+  expect(await waitingJobs(moved, `${network}-2`)).toBe(1);
+});
+
+test("a name without BullMQ's prefix gets a hint, and an import under it works with a warning", async () => {
+  const { dataDir } = await stoppedShop();
+  expect(await hearsay(dataDir, ["queue", "status", "mail"])).toMatchObject({
+    code: 7,
+    stderr: expect.stringContaining('there is a queue "bull:mail"'),
+  });
+  const { stdout } = await hearsay(dataDir, ["queue", "export", "bull:mail"]);
+  expect(await hearsay(dataDir, ["queue", "import", "mail"], stdout)).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/not the existing "bull:mail".*Imported 1 job.*an export of the queue "bull:mail"/s),
+  });
+});
+
+test("the command in the error of a renamed network makes the queue open again", async () => {
+  const { dataDir, network } = await stoppedShop();
+  const manifest = join(dataDir, "hearsay.json");
+  writeFileSync(manifest, readFileSync(manifest, "utf8").replace(network, `${network}-2`));
+  const { stderr } = await hearsay(dataDir, ["queue", "status", "bull:mail"]);
+  const words = /run hearsay (.*) once/.exec(stderr)![1]!.split(" ");
+  const replica = workshop.run([...words, "--data-dir", dataDir], undefined, { HEARSAY_NETWORK: "" });
+  await until(() => replica.stderr().includes("Storing the queue bull:mail"), "its start", replica);
+  replica.child.kill("SIGINT");
+  expect(await replica.exit()).toBe(0);
+  expect(await waitingJobs(dataDir, `${network}-2`)).toBe(1);
+});
+
+test("a timeout for lack of copies says that the other machines may have jobs", async () => {
+  const queue = await openQueue(closedAtEnd(await createPeer({ dataDir: tempFolder() })), "mail", { copies: 2 });
+  await expect(queue.add("ann", { waitMs: 500 })).rejects.toThrow("they may have jobs that this one lacks");
 });

@@ -45,7 +45,7 @@ export function queueCommand(): Command {
     ),
     namedCommand("failed", "list the failed jobs with their last errors, oldest first")
       .option("--limit <count>", "print at most this many jobs (default: all)", positive)
-      .option("--doubtful", "list the jobs from outdated files instead, which may already have run")
+      .option("--doubtful", "list the doubtful jobs instead, which may be duplicates or already have run")
       .action(lazyAction(async () => (await inspect()).runFailed)),
     jobsCommand("retry", "give failed jobs all their attempts again"),
     namedCommand("promote", "run delayed or waiting jobs now, ahead of the others of their priority")
@@ -72,6 +72,7 @@ export function queueCommand(): Command {
     ),
     namedCommand("export", "write all jobs, settings and schedules as JSON Lines")
       .argument("[file]", "file to write, or - for standard output (default: -)")
+      .option("--allow-incomplete", "export although replicas that are out of reach may have other jobs")
       .action(lazyAction(async () => (await import("./queue/run-export.js")).runExport)),
     namedCommand("import", "add the jobs of an export; repeating it adds no job twice")
       .argument("[file]", "file to read, or - for standard input (default: -)")
@@ -127,7 +128,7 @@ function jobsCommand(name: "retry" | "remove", summary: string): Command {
   return namedCommand(name, summary)
     .argument("[ids...]", "keys or ids of the jobs")
     .option("--all-failed", `${name} all failed jobs`)
-    .option("--all-doubtful", `${name} all jobs from outdated files, which may already have run`)
+    .option("--all-doubtful", `${name} all doubtful jobs, which may be duplicates or already have run`)
     .action(lazyAction(async () => (await change()).runJobs.bind(undefined, name)));
 }
 

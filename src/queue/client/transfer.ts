@@ -5,6 +5,7 @@ import type { Peer } from "../../api/peer.js";
 import type { Group } from "../group/group.js";
 import { registryOf } from "../local-queues.js";
 import { type Item, shifted } from "../model/export-items.js";
+import type { Gap } from "../model/gap.js";
 import type { QueueRecord } from "../model/records.js";
 import { type ExportCursor, emptyImportCounts, type ImportCounts } from "../protocol/commands.js";
 import type { LocalQueue, QueueStatus } from "../types.js";
@@ -51,13 +52,23 @@ export class Transfer {
     return this.#group.jobMaxBytes;
   }
 
-  /** All entries and jobs, a page at a time. Each has the state that it had when its page was read. */
-  async *read(): AsyncGenerator<Item[], void, void> {
+  /** Asks the leader whether an export could lack jobs now. */
+  async gap(): Promise<Gap | undefined> {
+    return (await this.#send("status", { withGap: true })).value!.gap;
+  }
+
+  /**
+   * All entries and jobs, a page at a time. Each has the state that it had when its page was read.
+   *
+   * @param onGap - is called before each page whose leader may lack jobs, and may throw to end the export
+   */
+  async *read(onGap?: (gap: Gap) => void): AsyncGenerator<Item[], void, void> {
     const assembler = new ExportAssembler();
     let after: ExportCursor | undefined;
     do {
       const { value, records = [] } = await this.#send("export", { after });
-      const { cursor } = value!;
+      const { cursor, gap } = value!;
+      if (gap !== undefined) onGap?.(gap);
       yield Array.from(assembler.take(records, cursor === undefined), (item) => shifted(item, -this.#skewMs));
       after = cursor;
     } while (after !== undefined);

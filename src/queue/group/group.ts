@@ -253,7 +253,7 @@ export class Group {
     const remedy =
       directory === undefined
         ? "Open it in more processes with store: true, or pass copies: 1 for development"
-        : "Each data directory is one replica: start the other machines, or give this one no seeds and peers";
+        : "Each data directory is one replica: start the other machines. Remove the seeds and peers only if there have never been others, because they may have jobs that this one lacks";
     return `it needs ${copies} replicas, and ${missing} ${missing === 1 ? "is" : "are"} missing. ${remedy}`;
   }
 

@@ -3,6 +3,7 @@
 import { Condition } from "../group/condition.js";
 import type { Group } from "../group/group.js";
 import { formatOf } from "../group/members.js";
+import { type Gap, gapOf } from "../model/gap.js";
 import type { QueueRecord } from "../model/records.js";
 import type { ReplicaSettings } from "../options.js";
 import { type LeaderOp, type Reply, type Request, refusal } from "../protocol/messages.js";
@@ -101,9 +102,11 @@ export class Leader implements Term {
       ...queueCommands(parts),
       ...claims.handlers,
       ...this.#bulks.handlers,
-      status: () => ({ value: { status: this.status(), now: copy.now } }),
+      status: ({ withGap }) => ({
+        value: { status: this.status(), now: copy.now, gap: withGap ? this.#gap : undefined },
+      }),
       activity: () => ({ value: activity.read() }),
-      export: ({ after }) => this.#exports.page(after),
+      export: ({ after }) => this.#exports.page(after, this.#gap),
       import: (_args, { records }) => importer.page(records),
     });
     this.handover = new Handover(this, this.#replication, this.#scheduler);
@@ -238,5 +241,9 @@ export class Leader implements Term {
       replicas,
       workers: this.#scheduler.workers.length,
     };
+  }
+
+  get #gap(): Gap | undefined {
+    return gapOf(this.copy.store, this.group.replicas.length, this.settings.copies);
   }
 }

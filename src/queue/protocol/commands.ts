@@ -5,6 +5,7 @@
 
 import type { Activity } from "../model/activity.js";
 import type { Footprint } from "../model/footprint.js";
+import type { Gap } from "../model/gap.js";
 import type { JobKey, QueueRecord } from "../model/records.js";
 import type { Timing } from "../model/timing.js";
 import type { JobListState, QueueSettings, QueueStatus, RateLimit, Retention } from "../types.js";
@@ -175,14 +176,14 @@ interface Signatures {
    */
   withdraw: [{ seqs: readonly number[] }, never];
 
-  /** `now`: the queue's clock. */
-  status: [object, { status: QueueStatus; now: number }];
+  /** `now`: the queue's clock. `gap` is sent only if `withGap` asks for it, and never by release 0.6. */
+  status: [{ withGap?: boolean }, { status: QueueStatus; now: number; gap?: Gap | undefined }];
   /** Release 0.6 does not know this command. */
   activity: [object, Activity];
   /** Replies with a page of jobs and their states. */
   failed: [{ cursor: FailedCursor | undefined; doubtful: boolean }, { cursor: FailedCursor | undefined; now: number }];
   /** Replies with a page of entries and jobs. The cursor is undefined after the last one. */
-  export: [{ after: ExportCursor | undefined }, { cursor: ExportCursor | undefined }];
+  export: [{ after: ExportCursor | undefined }, { cursor: ExportCursor | undefined; gap?: Gap | undefined }];
   /** Replies with the job's view, unless `isBrief`. */
   get: [
     OfJob & { isBrief?: boolean },

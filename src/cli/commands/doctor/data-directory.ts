@@ -5,6 +5,7 @@ import { failureOf } from "../../failure.js";
 import { readContacts } from "../../options/contacts.js";
 import { directoryContacts } from "../../options/directory-contacts.js";
 import type { Findings } from "./findings.js";
+import { checkFiles } from "./gaps.js";
 import type { DoctorOptions } from "./service.js";
 
 /**
@@ -21,6 +22,7 @@ export async function checkDirectory(options: DoctorOptions, findings: Findings)
     findings.ok("settings", `the data directory ${path} has ${counted(peer.length, "running peer")}`);
     const contacts = [...new Set([...peers, ...peer])];
     if (seeds.length + contacts.length > 0) return { ...access, ...options, peer: contacts };
+    await checkFiles(path, findings);
     findings.skipped("reach", "the network and the queues are checked while the service runs");
   } catch (error) {
     const remedy = "check the settings, and run this command as the service's user, after the service has started once";

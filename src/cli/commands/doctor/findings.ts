@@ -50,6 +50,8 @@ export type Cause =
   | "undialable"
   | "clock-off"
   | "missing-copies"
+  | "handed-over"
+  | "outdated"
   | "no-worker"
   | "nearly-full"
   | "paused";

@@ -4,23 +4,32 @@ import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/format.js";
 import { confirmationMs, knownQueues, surveyedTroubles, surveyQueue } from "../../../observe/queue-survey.js";
+import type { QueueListing } from "../../../queue/index.js";
 import type { Findings } from "./findings.js";
+import { gapAtLeader, reportGap } from "./gaps.js";
 
 /** Reports the queues that need an operator. A network without queues gets no finding. */
 export async function checkQueues(peer: Peer, timeoutMs: number, findings: Findings): Promise<void> {
   const sample = async () => {
     const listings = await knownQueues(peer, timeoutMs);
-    const queues = await Promise.all(listings.map((listing) => surveyQueue(peer, listing, timeoutMs)));
-    return new Map(queues.map((queue) => [queue.name, surveyedTroubles(peer, queue)]));
+    const examine = async (listing: QueueListing) => {
+      const queue = await surveyQueue(peer, listing, timeoutMs);
+      // A queue that lacks copies is reported anyway, and with the same remedy.
+      const gap = queue.status?.missingCopies === 0 ? await gapAtLeader(peer, queue.name, timeoutMs) : undefined;
+      return [queue.name, { troubles: surveyedTroubles(peer, queue), gap }] as const;
+    };
+    return new Map(await Promise.all(listings.map(examine)));
   };
   try {
     const first = await sample();
-    const isHealthy = [...first.values()].every((troubles) => troubles.length === 0);
+    const isHealthy = [...first.values()].every(({ troubles, gap }) => troubles.length === 0 && gap === undefined);
     const second = isHealthy ? first : await sleep(confirmationMs, undefined, { ref: false }).then(sample);
     let healthy = 0;
-    for (const [name, troubles] of second) {
-      const lasting = troubles.filter(({ cause }) => first.get(name)?.some((earlier) => earlier.cause === cause));
-      if (lasting.length === 0) healthy++;
+    for (const [name, { troubles, gap }] of second) {
+      const earlier = first.get(name);
+      const lasting = troubles.filter(({ cause }) => earlier?.troubles.some((trouble) => trouble.cause === cause));
+      if (gap !== undefined && earlier?.gap !== undefined) reportGap(name, gap, findings);
+      else if (lasting.length === 0) healthy++;
       for (const { cause, text, remedy } of lasting) {
         const status = cause === "paused" || cause === "nearly-full" ? "warning" : "problem";
         findings[status]("queues", { cause, text: `the queue ${JSON.stringify(name)} ${text}`, remedy });

@@ -8,7 +8,7 @@ import { countMax, type Fields, integerOf, lineOf, stringOf, timeMax } from "./e
 import { jobLines } from "./export-jobs.js";
 
 const format = "hearsay-queue";
-/** A new field needs a new version, because a reader must not drop what it does not know. */
+/** A new field of a job or an entry needs a new version, because a reader must not drop what it does not know. */
 const version = 2;
 
 /** What the first line says about the exported queue. */
@@ -17,6 +17,8 @@ export interface Header {
   /** Milliseconds since 1970. */
   readonly exportedAt: number;
   readonly isPaused: boolean;
+  /** Only the default for a new data directory, so a reader may ignore it. Exports of release 0.6 lack it. */
+  readonly network?: string;
 }
 
 /** The number of lines of each kind. */
@@ -49,7 +51,8 @@ export function headerOf(fields: Fields): Header {
       `the export has version ${fields.version}, and this release reads only up to ${version}: upgrade Hearsay`,
     );
   const exportedAt = integerOf(fields, "exportedAt", 0, timeMax);
-  return { queue: stringOf(fields, "queue"), exportedAt, isPaused: fields.isPaused === true };
+  const network = typeof fields.network === "string" && fields.network !== "" && { network: fields.network };
+  return { queue: stringOf(fields, "queue"), exportedAt, isPaused: fields.isPaused === true, ...network };
 }
 
 /** Reads the counts of a trailer. Undefined for any other line. Version 1 counts only jobs. */

@@ -3,7 +3,7 @@
 import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import { knownQueues, withQueue } from "../../../observe/queue-survey.js";
-import { openQueue, type Queue } from "../../../queue/index.js";
+import { openQueue, type Queue, type QueueListing } from "../../../queue/index.js";
 import { checkName } from "../../../queue/options.js";
 import { DirectoryStorage } from "../../../queue/storage/directory-storage.js";
 import { exitAlone, exitFailed } from "../../exit-codes.js";
@@ -41,7 +41,9 @@ export function withObserverQueue(
         if (!(error instanceof HearsayError) || error.code === "closed") throw error;
         output.jsonLine({ error: error.code, message: error.message });
         if (error.code !== "no-responder") throw error;
-        throw new Failure(`${error.message}; see hearsay queue list`, exitAlone, error);
+        const similar = similarName(name, await knownQueues(peer, options.timeout));
+        const hint = similar === undefined ? "" : `, but there is a queue ${JSON.stringify(similar)}`;
+        throw new Failure(`${error.message}${hint}; see hearsay queue list`, exitAlone, error);
       }
     },
     creates ? "create" : "open",
@@ -60,8 +62,17 @@ export function missingFailure(output: Output, queue: string, kind: "job" | "sch
  * Creates a queue that no replica stores yet, for a backup or a first job that comes before the application has run.
  */
 async function createQueue(peer: Peer, name: string, waitMs: number, output: Output): Promise<void> {
-  if ((await knownQueues(peer, waitMs)).some((known) => known.name === name && known.replicas > 0)) return;
+  const queues = await knownQueues(peer, waitMs);
+  if (queues.some((known) => known.name === name && known.replicas > 0)) return;
   const queue = await openQueue(peer, name);
   await queue.status({ waitMs });
   output.note(`Created the queue ${name}`);
+  const similar = similarName(name, queues);
+  if (similar !== undefined)
+    output.warning(`${JSON.stringify(name)} is a new queue, and not the existing ${JSON.stringify(similar)}`);
+}
+
+/** A queue whose name differs only by a prefix. BullMQ's users know their queue `bull:mail` as `mail`. */
+function similarName(name: string, queues: readonly QueueListing[]): string | undefined {
+  return queues.map((known) => known.name).find((other) => other.endsWith(`:${name}`) || name.endsWith(`:${other}`));
 }

@@ -1,10 +1,12 @@
 /** `hearsay queue export`: writes a queue in the format of `export-format.ts`, one page at a time. */
 import { type FileHandle, open, rename, stat } from "node:fs/promises";
+import { HearsayError } from "../../../api/errors.js";
 import type { Peer } from "../../../api/peer.js";
 import { counted } from "../../../observe/format.js";
 import { Transfer } from "../../../queue/client/transfer.js";
 import { storedJobsOf } from "../../../queue/health/troubles.js";
 import { isJob } from "../../../queue/model/export-items.js";
+import type { Gap } from "../../../queue/model/gap.js";
 import type { Queue } from "../../../queue/types.js";
 import { removeDrafts, targetOf, writeWhole } from "../../../storage/whole-file.js";
 import { exitFine, exitUnwritable } from "../../exit-codes.js";
@@ -12,23 +14,32 @@ import { Failure } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";
 import { type Output, withProgress } from "../../terminal/output.js";
 import { headerLine, itemLines, trailerLine } from "./export-format.js";
+import { gapRemedy, gapText } from "./gap-text.js";
 import { withObserverQueue } from "./observer-queue.js";
 import { withProgressReports } from "./progress.js";
 
+/** The flags of `hearsay queue export`. */
+export interface ExportCommandOptions extends ObserverOptions {
+  readonly allowIncomplete?: boolean;
+}
+
 /** Writes all jobs and entries to a file or to stdout. Resolves with the exit code. */
-export function runExport(name: string, given: string | undefined, options: ObserverOptions): Promise<number> {
+export function runExport(name: string, given: string | undefined, options: ExportCommandOptions): Promise<number> {
   const file = given === "-" ? undefined : given;
   const work = async (_queue: Queue, output: Output, peer: Peer): Promise<number> => {
     const transfer = await withProgress(output, "waiting for the queue", Transfer.begin(peer, name, options.timeout));
     const { isPaused } = transfer.status;
     const total = storedJobsOf(transfer.status) + (transfer.status.completedJobs ?? 0);
+    const onGap = gapHandler(name, transfer.status.leader === peer.id, options, output);
     let jobs = 0;
     let attributes = 0;
     let entries = 0;
     async function* lines(): AsyncIterable<string> {
-      yield headerLine({ queue: name, exportedAt: Date.now(), isPaused });
-      for await (const page of transfer.read()) {
-        yield page.map(itemLines).join("");
+      // The header waits for the first page, so that a refused export prints nothing.
+      let header = headerLine({ queue: name, exportedAt: Date.now(), isPaused, network: peer.network });
+      for await (const page of transfer.read(onGap)) {
+        yield header + page.map(itemLines).join("");
+        header = "";
         const wholeJobs = page.filter(isJob);
         jobs += wholeJobs.length;
         entries += page.length - wholeJobs.length;
@@ -43,6 +54,31 @@ export function runExport(name: string, given: string | undefined, options: Obse
     return exitFine;
   };
   return withObserverQueue(name, options, work, "export");
+}
+
+/**
+ * Refuses an export that would replace a good backup with a part of the queue. A queue that an application runs without
+ * its other replicas gets only a warning, because it may have replaced them for good, and its backups must continue.
+ *
+ * @param readsFiles - whether this command has opened the queue's file itself
+ */
+function gapHandler(
+  name: string,
+  readsFiles: boolean,
+  options: ExportCommandOptions,
+  output: Output,
+): (gap: Gap) => void {
+  let hasWarned = false;
+  return (gap) => {
+    const text = gapText(name, gap);
+    if (!options.allowIncomplete && (readsFiles || gap.cause === "handed-over"))
+      throw new HearsayError(
+        "storage",
+        `${text}. For a complete export, ${gapRemedy}. If they are lost, pass --allow-incomplete`,
+      );
+    if (!hasWarned) output.warning(`${text}. For a complete export, ${gapRemedy}`);
+    hasWarned = true;
+  };
 }
 
 async function print(lines: AsyncIterable<string>, output: Output): Promise<void> {

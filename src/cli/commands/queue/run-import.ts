@@ -3,16 +3,20 @@ import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import type { Peer } from "../../../api/peer.js";
+import { readVariable } from "../../../net/platform/read-variable.js";
 import { counted } from "../../../observe/format.js";
 import { Transfer } from "../../../queue/client/transfer.js";
 import { type Item, withProducers } from "../../../queue/model/export-items.js";
 import type { ImportCounts } from "../../../queue/protocol/commands.js";
 import type { Queue } from "../../../queue/types.js";
+import { isDataDirectory } from "../../../storage/data-directory/layout.js";
 import { exitFine } from "../../exit-codes.js";
 import { type Failure, usageFailure } from "../../failure.js";
 import type { ObserverOptions } from "../../observer.js";
+import { readContacts } from "../../options/contacts.js";
 import { type Output, withProgress } from "../../terminal/output.js";
 import type { Header } from "./export-format.js";
+import { peekExport } from "./export-peek.js";
 import { ExportReader } from "./export-reader.js";
 import { withObserverQueue } from "./observer-queue.js";
 import { withProgressReports } from "./progress.js";
@@ -35,14 +39,23 @@ export async function runImport(
     throw usageFailure("name the file of an export, or pipe one in; see hearsay queue import --help");
   const stats =
     file === undefined ? undefined : await stat(file).catch((error) => Promise.reject(unreadable(file, error)));
+  const source = file ?? "standard input";
+  const input = file === undefined ? process.stdin : bytesOf(file);
+  const newDirectory = await unnamedDirectory(options);
+  const peeked = newDirectory === undefined ? undefined : await peekExport(input, source);
+  const network = peeked?.header.network;
   const work = async (_queue: Queue, output: Output, peer: Peer): Promise<number> => {
+    if (newDirectory !== undefined)
+      output.note(
+        `Created the data directory ${newDirectory} for the network ${JSON.stringify(peer.network)}. If your application names another, import into a new directory with --network`,
+      );
     const transfer = await withProgress(output, "waiting for the queue", Transfer.begin(peer, name, options.timeout));
-    const rules = { source: file ?? "standard input", jobMaxBytes: transfer.jobMaxBytes, allowIncomplete };
+    const rules = { source, jobMaxBytes: transfer.jobMaxBytes, allowIncomplete };
     // Jobs may run as soon as they are added, so a file is checked first. A pipe can be read only once.
     const total = stats?.isFile() ? await check(new ExportReader(rules), file!, output) : undefined;
     const reader = new ExportReader(rules);
     async function* items(): AsyncIterable<Item> {
-      for await (const item of reader.read(file === undefined ? process.stdin : bytesOf(file)))
+      for await (const item of reader.read(peeked?.bytes ?? input))
         yield newIds ? withProducers(item, (producer) => newProducer(producer, reader.header!)) : item;
     }
     const { imported } = transfer;
@@ -58,12 +71,29 @@ export async function runImport(
       throw error;
     }
     summarize(name, imported, newIds, output);
+    if (reader.header!.queue !== name)
+      output.warning(
+        `this is an export of the queue ${JSON.stringify(reader.header!.queue)}, whose workers don't get the jobs of ${JSON.stringify(name)}. Unless you are renaming it, import it under its own name`,
+      );
+    if ((reader.header!.network ?? peer.network) !== peer.network)
+      output.note(`The export is from the network ${reader.header!.network}, and the jobs are now in ${peer.network}`);
     if (reader.header!.isPaused && !transfer.status.isPaused)
       output.note(`${reader.header!.queue} was paused when it was exported, but ${name} is not paused`);
     output.jsonLine({ name, ...imported });
     return exitFine;
   };
-  return withObserverQueue(name, options, work, "import");
+  return withObserverQueue(name, network === undefined ? options : { ...options, network }, work, "import");
+}
+
+/**
+ * The data directory, if the import creates it and nothing says which network it belongs to. It then gets the export's
+ * network: `export` takes that name from its own directory, so the user may never have typed it.
+ */
+async function unnamedDirectory(options: ImportCommandOptions): Promise<string | undefined> {
+  const { dataDir, seeds, peers } = await readContacts(options);
+  const isNamed = options.network !== undefined || Boolean(readVariable("HEARSAY_NETWORK")?.trim());
+  if (dataDir === undefined || isNamed || seeds.length + peers.length > 0) return undefined;
+  return isDataDirectory(dataDir) ? undefined : dataDir;
 }
 
 function summarize(name: string, counts: ImportCounts, hasNewIds: boolean, output: Output): void {

@@ -8,6 +8,7 @@
 import { firstReaching } from "../../../core/collections/binary-search.js";
 import { logPrefix } from "../../model/attributes.js";
 import { scheduleIn, splitName } from "../../model/export-items.js";
+import type { Gap } from "../../model/gap.js";
 import type { StoredJob } from "../../model/job-index.js";
 import { contentBytes, type EntryRecord, type JobKey, type QueueRecord, recordBytes } from "../../model/records.js";
 import { currentRecordOf } from "../../model/views.js";
@@ -49,8 +50,11 @@ export class ExportPages {
     this.#term = term;
   }
 
-  /** @param after - the cursor of the previous page. Undefined begins an export */
-  page(after: ExportCursor | undefined): ResultOf<"export"> {
+  /**
+   * @param after - the cursor of the previous page. Undefined begins an export
+   * @param gap - is sent with every page, because each may come from another leader
+   */
+  page(after: ExportCursor | undefined, gap: Gap | undefined): ResultOf<"export"> {
     const { group } = this.#term;
     const listing = (after && this.#listing) ?? this.#list();
     this.end();
@@ -62,12 +66,12 @@ export class ExportPages {
       if (bytes > group.pageBytes && cursor !== undefined) {
         this.#listing = listing;
         this.#cancelExpiry = group.schedule.after(unusedMs, () => this.end());
-        return { records, value: { cursor } };
+        return { records, value: { cursor, gap } };
       }
       records.push(...step);
       cursor = position;
     }
-    return { records, value: { cursor: undefined } };
+    return { records, value: { cursor: undefined, gap } };
   }
 
   /** Drops the listing. An export that continues gets a new one. */

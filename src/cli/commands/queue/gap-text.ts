@@ -1,0 +1,14 @@
+/** The words in which `hearsay queue export` and `hearsay doctor` describe a queue that may lack jobs. */
+import type { Gap } from "../../../queue/model/gap.js";
+
+/** What to do about any {@link Gap}. */
+export const gapRemedy = "start the other replicas with their files, and use the secret and peers of their network";
+
+/** Says what a queue lacks, and why. */
+export function gapText(queue: string, { cause, running, known }: Gap): string {
+  const why =
+    cause === "handed-over"
+      ? "lacks its jobs: they were left to other replicas, which are not in reach"
+      : `may be outdated: it has had ${known} replicas, and only ${running} ${running === 1 ? "is" : "are"} in reach`;
+  return `the queue ${JSON.stringify(queue)} ${why}`;
+}
