@@ -63,7 +63,7 @@ function mustBelong(path: string, network: string, options: PeerOptions): void {
   if (named === network) return;
   throw new HearsayError(
     "wrong-network",
-    `the data directory ${path} belongs to the network ${JSON.stringify(network)}, not to ${JSON.stringify(named)}: give each network its own directory. If the network was renamed, change the name in ${layoutOf(path).manifest}, and open its queues with adoptFrom`,
+    `the data directory ${path} belongs to the network ${JSON.stringify(network)}, not to ${JSON.stringify(named)}: give each network its own directory. If it was just restored, import again into a new directory, with --network. If the network was renamed, change the name in ${layoutOf(path).manifest}, and let its queues adopt their files (see docs/operate/one-machine.md#renaming-the-network)`,
   );
 }
 

@@ -1,6 +1,7 @@
 /** Judges the state of a queue. The logger, `hearsay doctor` and the dashboard all use these rules and words. */
 import type { QueueTroubleCause } from "../../api/events/queue-trouble-event.js";
 import type { ReplicaMember } from "../group/members.js";
+import { shellWord } from "../model/shell-word.js";
 import type { QueueStatus } from "../types.js";
 
 /** The same threshold as in the alert HearsayQueueAlmostFull. */
@@ -121,9 +122,4 @@ function fullness(status: QueueStatus): Trouble {
     text: tenths >= 10 ? `is full ${limits}, so add rejects with busy` : `is at least ${10 * tenths}% full ${limits}`,
     remedy: `${failed}add workers, or raise ${sharesHeap ? "--max-old-space-size or maxJobs" : "the limits"} on all replicas`,
   };
-}
-
-/** Quotes a name, so that a command with it can be pasted. */
-function shellWord(name: string): string {
-  return /^[\w.:/-]+$/.test(name) ? name : `'${name.replaceAll("'", "'\\''")}'`;
 }
