@@ -9,9 +9,7 @@
  * - An overdue `wake` comes before any other input. Its delay tells the core how long the process was stopped.
  */
 
-import type { HelloSelf } from "./links/hello.js";
 import type { Address } from "./model/address.js";
-import type { PeerId } from "./model/identity.js";
 import type { AckTiming } from "./timing/ack-delay.js";
 
 /** Identifies one connection. The driver chooses it, and never uses it twice. */
@@ -107,10 +105,6 @@ export interface MeetingEffects {
 
 /** The inputs of every core, in any dialect. */
 export interface Core<Message> {
-  /** The sender of this core's hellos, if it speaks the native protocol. */
-  readonly self?: HelloSelf;
-  /** Whether the directory lists this peer as alive or suspect. */
-  isMember?(id: PeerId): boolean;
   /**
    * A link is up: one that this core dialed, or (with an unknown id) an incoming one. The first bytes of an incoming
    * link have shown its dialect.

@@ -58,6 +58,7 @@ export class PeerCore implements Core<Message | ClassicMessage> {
     return this.#components.self;
   }
 
+  /** Whether the directory lists this peer as alive or suspect. */
   isMember(id: PeerId): boolean {
     return this.#components.directory.table.isPresent(id);
   }

@@ -7,10 +7,8 @@
 
 import type { Socket } from "node:net";
 import { type LinkId, progressBytes } from "../../core/effects.js";
-import type { HelloSelf } from "../../core/links/hello.js";
 import type { Address } from "../../core/model/address.js";
 import type { Batch } from "../../core/model/batch.js";
-import type { PeerId } from "../../core/model/identity.js";
 import type { Message } from "../../core/model/message.js";
 import type { AckTiming } from "../../core/timing/ack-delay.js";
 import { distrustNotice, FrameWriter, NativeReader, nativePreamble, referencedBytes } from "../../wire/native.js";
@@ -20,7 +18,7 @@ import type { StallWatch } from "../pacing/stall-watch.js";
 import { now } from "../platform/clock.js";
 import { type AnyMessage, Connection, type ConnectionOwner } from "./connection.js";
 import { Fragmenter } from "./fragmenter.js";
-import { answerToRetired, isRetiredPeer } from "./retired-releases.js";
+import { answerToRetired, type Greeter, isRetiredPeer } from "./retired-releases.js";
 
 /** With this many bytes, messages are written at once, so that the kernel can begin to send. */
 const flushAtBytes = 131_072;
@@ -56,10 +54,7 @@ export interface NativeLimits {
 
 /** Receives the events of a native connection. */
 export interface NativeOwner extends ConnectionOwner {
-  /** Who this side is. Undefined for a core that never says hello. */
-  readonly self: HelloSelf | undefined;
-  /** See `Core.isMember`. */
-  isMember(id: PeerId): boolean;
+  readonly greeter: Greeter;
   /** The time of the latest input to the core. */
   readonly inputAt: number;
   readonly reads: ReadSlices;
@@ -252,9 +247,10 @@ export class NativeConnection extends Connection {
   /** @returns false if the first message is the hello of a retired release. The link has then ended */
   #checkRelease(first: Message): boolean {
     if (first.type !== "hello" || !isRetiredPeer(first)) return true;
-    const { self } = this.#owner;
+    const { greeter } = this.#owner;
     // The side that dials has sent its hello already.
-    if (this.isInbound && self !== undefined) this.send(answerToRetired(self, this.#owner.isMember(first.self.id)));
+    if (this.isInbound && greeter.self !== undefined)
+      this.send(answerToRetired(greeter.self, greeter.isMember?.(first.self.id) === true));
     // The port of an incoming connection would not tell an operator which process to upgrade.
     const remote = this.isInbound ? first.self.address : this.remote;
     this.#owner.onRefusal({ remote, why: "retired-release", isDialed: !this.isInbound });

@@ -4,8 +4,10 @@
  *
  * Specification: docs/internals/protocol/connections.md#retired-releases
  */
+
 import { type HelloSelf, helloOf } from "../../core/links/hello.js";
 import { type Address, joinAddress } from "../../core/model/address.js";
+import type { PeerId } from "../../core/model/identity.js";
 import {
   type Hello,
   relayCapability,
@@ -22,6 +24,12 @@ export const dialTestCapabilities: number = straightCapability | relayCapability
 
 /** What to do about a peer of a retired release. */
 export const upgradePath = "upgrade through 0.6 (see docs/operate/upgrades.md#from-03-and-earlier)";
+
+/** What the answer to a retired peer needs from a core. A seed has no members, and a classic peer says no hello. */
+export interface Greeter {
+  readonly self?: HelloSelf;
+  isMember?(id: PeerId): boolean;
+}
 
 /** Whether a hello is that of a retired peer. Seeds and diagnostic tools of those releases still work. */
 export function isRetiredPeer({ capabilities, self }: Hello): boolean {

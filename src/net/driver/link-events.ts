@@ -1,16 +1,15 @@
 /** Translates the events of connections into inputs to the core. */
 
 import type { Socket } from "node:net";
-import type { Dialect, DownReason, LinkId } from "../../core/effects.js";
-import type { HelloSelf } from "../../core/links/hello.js";
+import type { Core, Dialect, DownReason, LinkId } from "../../core/effects.js";
 import type { Address } from "../../core/model/address.js";
-import type { PeerId } from "../../core/model/identity.js";
 import type { AckTiming } from "../../core/timing/ack-delay.js";
 import { defaultMaxPayloadBytes } from "../../wire/native.js";
 import { ClassicConnection, type ClassicOwner } from "../connections/classic-connection.js";
 import type { AnyMessage, Connection } from "../connections/connection.js";
 import { NativeConnection, type NativeLimits, type NativeOwner } from "../connections/native-connection.js";
 import type { Refusal } from "../connections/refusals.js";
+import type { Greeter } from "../connections/retired-releases.js";
 import { PublishLoop } from "../pacing/publish-loop.js";
 import { ReadBreak } from "../pacing/read-break.js";
 import { ReadSlices } from "../pacing/read-slices.js";
@@ -58,12 +57,9 @@ export class LinkEvents implements ClassicOwner, NativeOwner {
     this.writes = sources.loop.writes;
   }
 
-  get self(): HelloSelf | undefined {
-    return this.#loop.core.self;
-  }
-
-  isMember(id: PeerId): boolean {
-    return this.#loop.core.isMember?.(id) === true;
+  get greeter(): Greeter {
+    const core: Core<AnyMessage> & Greeter = this.#loop.core;
+    return core;
   }
 
   get inputAt(): number {
