@@ -115,6 +115,8 @@ export class ReconcilePeer {
     this.#broadcast.neighborUp(neighbor);
     this.#serve.neighborUp(neighbor);
     this.#comparison.neighborUp(now, neighbor, goesFirst || this.#gaps.isSkippingBacklog);
+    // This world has no `CatchUp`, which asks for the complete inventory that tells a peer what to skip.
+    if (this.#gaps.isSkippingBacklog) this.#world.send(this, neighbor.link, { type: "catching-up", distance: 0 });
   }
 
   neighborDown(now: number, neighbor: Neighbor): void {
@@ -155,6 +157,9 @@ export class ReconcilePeer {
         return true;
       case "want":
         this.#serve.onWant(now, neighbor, message);
+        return true;
+      case "catching-up":
+        this.#inventory.sendItems(now, neighbor, [], true, true);
         return true;
       case "inventory":
         return this.#inventory.onInventory(now, neighbor, message);
