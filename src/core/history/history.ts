@@ -436,7 +436,7 @@ export class History {
     this.#expiryTimer.setBy(dueAt);
     const { retainedPerOriginMax } = this.#config;
     // One batch is always kept, even if it is too large.
-    while (log.count > retainedPerOriginMax && batches.length > 1) this.#evict(now, batches[0]!);
+    while (log.count > retainedPerOriginMax && batches.length > 1) this.#evict(now, batches[0]!, batches[0] === kept);
     if (log.kept.size > keptRangesMax) {
       const last = log.kept.bounds[1]!;
       while (batches[0]!.batch.seq <= last) this.#drop(now, batches[0]!);
@@ -480,10 +480,13 @@ export class History {
    *
    * When a peer freezes, the others announce batches for the moment in which they disagree on whether it is present. If
    * that admitted later batches too, each of them would buffer ten seconds of traffic that it has never announced.
+   *
+   * @param isArriving - later batches have overtaken it, so it is evicted before this peer could announce it
    */
-  #evict(now: number, kept: Kept): void {
+  #evict(now: number, kept: Kept, isArriving = false): void {
     const { log, batch, arrivedAt } = kept;
-    if (batch.seq <= log.announcedUpTo && now - Math.min(arrivedAt, log.announcedAt) < evictionGraceMs) {
+    const mayBeAnnounced = isArriving || batch.seq <= log.announcedUpTo;
+    if (mayBeAnnounced && now - Math.min(arrivedAt, log.announcedAt) < evictionGraceMs) {
       this.#evicted.add(now, log, kept);
       this.#expiryTimer.setBy(this.#evicted.dueAt);
     }

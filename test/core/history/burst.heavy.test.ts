@@ -58,6 +58,17 @@ test("the eviction buffer takes no batches that follow the last announcement", (
   expect(history.offered(idOf(1), 1, { epoch: 0, since: 0 })).toEqual([1, 4, 97, 100]);
 });
 
+test("an overtaken batch that is evicted before it can be announced can still be fetched", () => {
+  const history = new History({ ...peerDefaults.history, retainedPerOriginMax: 4 });
+  const add = (seq: number) => history.add(seq, batch(1, 1, seq), 1, "origin");
+  add(1);
+  history.announced(1, batch(1, 1, 1));
+  for (let seq = 3; seq <= 6; seq++) add(seq);
+  history.add(7, batch(1, 1, 2), 1, "origin");
+  history.announced(7, batch(1, 1, 2));
+  expect(history.offered(idOf(1), 1, { epoch: 0, since: 0 })).toEqual([1, 6]);
+});
+
 test("messages behind a young hole may exceed the limit, and are released in slices and in order", () => {
   const config = { ...peerDefaults.history, reorderMax: 8 };
   const [history, timers] = [new History(config), new Timers()];
