@@ -45,7 +45,8 @@ function explainsLoss(history: History, reader: ProcessRecord, gap: LineOf<"gap"
   if (isBefore(publisher.ending, gap)) return true;
   if (gap.first >= unretainedSeqMin) return wasApart;
   // A new process must finish catching up even if the publisher never returns, so it waits for no dead one's backlog.
-  if (wasApart && isBefore(called, reader.spawned) && listedSince(reader, publisher, gap) === undefined) return true;
+  const lastNews = reader.memberEvents.findLast((one) => one.subject === gap.subject && isBefore(one, gap));
+  if (wasApart && isBefore(called, reader.spawned) && lastNews?.event === "dead") return true;
   // The publisher still runs, so a missed message can be fetched unless it is evicted, or the reader gives up waiting.
   const bytesOfAll = (calls: Iterable<CallRecord>): number =>
     [...calls].reduce((sum, call) => sum + (isRetained(call) && isBefore(call.called, gap) ? bytesOf(call) : 0), 0);
