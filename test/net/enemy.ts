@@ -121,13 +121,14 @@ export class Enemy {
 /** A place where victims come by themselves. */
 export class Trap {
   readonly address: Address;
+  /** Who answers there. A victim hangs up at once if it has dialed for another id. */
+  readonly id = strangeId();
   readonly caught: Enemy[] = [];
 
   private constructor(server: Server) {
     this.address = parseAddress(`127.0.0.1:${(server.address() as { port: number }).port}`)!;
-    const id = strangeId();
     server.on("connection", (socket) => {
-      this.caught.push(new Enemy(socket, this.address, id));
+      this.caught.push(new Enemy(socket, this.address, this.id));
     });
   }
 

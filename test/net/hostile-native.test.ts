@@ -23,6 +23,11 @@ const lyingFrame = fc
     return bytes;
   });
 
+function namesOf({ friend }: PeerVictim, enemy: Enemy): Names {
+  const { self, epoch } = enemy.victim;
+  return { victim: { id: self.id, epoch }, friend: friend.id };
+}
+
 describe("a peer that speaks the native protocol", () => {
   let victim: PeerVictim;
   beforeEach(async () => {
@@ -31,11 +36,6 @@ describe("a peer that speaks the native protocol", () => {
   afterEach(async () => {
     await victim.close();
   });
-
-  function namesFrom(enemy: Enemy): Names {
-    const { self, epoch } = enemy.victim;
-    return { victim: { id: self.id, epoch }, friend: victim.friend.id };
-  }
 
   test("a peer survives arbitrary bytes after the preamble", async () => {
     const said = fc.oneof(fc.uint8Array({ maxLength: 300 }), lyingFrame);
@@ -66,7 +66,7 @@ describe("a peer that speaks the native protocol", () => {
         const enemy = await Enemy.dial(victim.peer.address);
         enemy.sayHello();
         await enemy.hears("hello");
-        const names = namesFrom(enemy);
+        const names = namesOf(victim, enemy);
         enemy.say(...messages.map(([one, choice]) => aimed(one, choice, names)));
         enemy.socket.end();
         await enemy.isHungUp();
@@ -82,7 +82,7 @@ describe("a peer that speaks the native protocol", () => {
       await fc.assert(
         fc.asyncProperty(attack, async (messages) => {
           const enemy = await Enemy.befriend(victim.peer.address);
-          const names = namesFrom(enemy);
+          const names = namesOf(victim, enemy);
           for (const [one, choice] of messages) enemy.say(aimed(one, choice, names));
           await enemy.isDealtWith();
           enemy.socket.destroy();
@@ -114,34 +114,6 @@ describe("a peer that speaks the native protocol", () => {
     await victim.serves();
     expect(victim.unlinks.filter((unlink) => unlink.includes(victim.friend.address))).toEqual([]);
   });
-
-  test(
-    "goes on whatever it is told where it has dialed",
-    async () => {
-      const trap = await Trap.open();
-      let inviter = await Enemy.befriend(victim.peer.address);
-      await fc.assert(
-        fc.asyncProperty(attack, fc.boolean(), async (messages, isAccepting) => {
-          // A contact that is news makes the victim dial.
-          const id = (await Enemy.dial(victim.peer.address)).self.id;
-          const caught = trap.catches();
-          // It answers no probes, and is given up after three seconds.
-          if (inviter.isClosed) inviter = await Enemy.befriend(victim.peer.address);
-          inviter.say({ type: "shuffle", contacts: [{ id, address: trap.address }] });
-          const enemy = await caught;
-          enemy.sayHello();
-          if (isAccepting) enemy.say({ type: "neighbor-reply", accepted: true });
-          const names = namesFrom(enemy);
-          enemy.say(...messages.map(([one, choice]) => aimed(one, choice, names)));
-          enemy.socket.end();
-          await enemy.isHungUp();
-          await victim.serves();
-        }),
-        { numRuns: runs },
-      );
-    },
-    isLong ? 600_000 : 30_000,
-  );
 
   test.each<[string, Message]>([
     [
@@ -181,6 +153,36 @@ describe("a peer that speaks the native protocol", () => {
     expect(victim.turnedAway).toEqual(["misbehaved"]);
   });
 });
+
+test(
+  "a peer survives arbitrary messages on a connection that it has dialed",
+  async () => {
+    await fc.assert(
+      fc.asyncProperty(attack, fc.boolean(), async (messages, isAccepting) => {
+        // A peer dials known contacts again whenever it likes, and limits its dials. Only a new one dials predictably.
+        const victim = await PeerVictim.start();
+        try {
+          const trap = await Trap.open();
+          const caught = trap.catches();
+          const inviter = await Enemy.dial(victim.peer.address);
+          inviter.sayHello().say({ type: "shuffle", contacts: [{ id: trap.id, address: trap.address }] });
+          const enemy = await caught;
+          await enemy.sayHello().hears("neighbor-request");
+          expect([enemy.victim.self.id, enemy.isClosed]).toEqual([victim.peer.id, false]);
+          if (isAccepting) enemy.say({ type: "neighbor-reply", accepted: true });
+          enemy.say(...messages.map(([one, choice]) => aimed(one, choice, namesOf(victim, enemy))));
+          enemy.socket.end();
+          await enemy.isHungUp();
+          await victim.serves();
+        } finally {
+          await victim.close();
+        }
+      }),
+      { numRuns: runs },
+    );
+  },
+  isLong ? 600_000 : 30_000,
+);
 
 describe("a seed that speaks the native protocol", () => {
   let victim: SeedVictim;
