@@ -33,20 +33,35 @@ type FileLine = LineOf<"disk"> & { readonly queue: string };
 interface Use {
   readonly process: ProcessRecord;
   readonly opened: FileLine;
-  readonly closed: LineOf | undefined;
+  closed: LineOf | undefined;
+  /** The first other process that has opened the file in that time. */
+  rival?: Use;
 }
 
 function fileLinesOf(history: History, directory: number): FileLine[] {
   return diskLinesOf(history, directory).filter((line): line is FileLine => "queue" in line);
 }
 
+/** A bug can move the files thousands of times, so this reads the lines once. */
 function usesOf(history: History, directory: number): Use[] {
-  const lines = fileLinesOf(history, directory).filter(({ did }) => did === "open" || did === "close");
-  return lines.flatMap((opened, index) => {
-    const process = history.processes[opened.peer - 1]!;
-    const next = lines.slice(index + 1).find(({ peer, queue }) => peer === opened.peer && queue === opened.queue);
-    return opened.did === "open" ? { process, opened, closed: next ?? process.exited } : [];
-  });
+  const uses: Use[] = [];
+  const open = new Set<Use>();
+  for (const line of fileLinesOf(history, directory)) {
+    if (line.did !== "open" && line.did !== "close") continue;
+    const process = history.processes[line.peer - 1]!;
+    const use: Use = { process, opened: line, closed: process.exited };
+    for (const earlier of open) {
+      if (earlier.opened.queue !== line.queue) continue;
+      if (earlier.process === process) {
+        earlier.closed = line;
+        open.delete(earlier);
+      } else if (line.did === "open") earlier.rival ??= use;
+    }
+    if (line.did === "close") continue;
+    uses.push(use);
+    open.add(use);
+  }
+  return uses;
 }
 
 function hasWorker({ slot, calls }: ProcessRecord, atMs: number): boolean {
@@ -74,16 +89,8 @@ export function* writesAreRead(history: History): Iterable<Violation> {
 export function* oneProcessHoldsAFile(history: History): Iterable<Violation> {
   const deletions = outagesOf(history, "delete");
   for (const directory of planOf(history).directories.keys()) {
-    const uses = usesOf(history, directory);
-    for (const { process, opened, closed = history.last } of uses) {
-      const rival = uses.find(
-        (use) =>
-          use.process !== process &&
-          use.opened.queue === opened.queue &&
-          isBefore(opened, use.opened) &&
-          isBefore(use.opened, closed),
-      );
-      if (rival === undefined) continue;
+    for (const { process, opened, closed = history.last, rival } of usesOf(history, directory)) {
+      if (rival === undefined || !isBefore(rival.opened, closed)) continue;
       const { at } = rival.opened;
       const hasCause = overlaps([...overstaysOf(history, process), ...deletions], [at - promptMs(history), at]);
       const sharedMs = longestCalmMs([...freezesOf(history, process), ...deletions], [at, closed.at]);
