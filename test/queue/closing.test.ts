@@ -16,6 +16,7 @@ const disk = vi.hoisted(() => ({
   closedTwice: [] as number[],
   /** The next call of this function fails. */
   failing: undefined as string | undefined,
+  isUnreadable: false,
 }));
 
 vi.mock("node:fs", async (original) => {
@@ -55,6 +56,7 @@ vi.mock("node:fs", async (original) => {
 vi.mock("node:fs/promises", async (original) => {
   const fs = await original<typeof import("node:fs/promises")>();
   const open: typeof fs.open = async (...args) => {
+    if (disk.isUnreadable) throw Object.assign(new Error("it can't be read"), { code: "EIO" });
     const handle = await fs.open(...args);
     const { fd, close } = handle;
     disk.open.add(fd);
@@ -67,7 +69,9 @@ vi.mock("node:fs/promises", async (original) => {
   return { ...fs, open };
 });
 
-afterEach(() => void Object.assign(disk, { open: new Set(), closedTwice: [], failing: undefined }));
+afterEach(
+  () => void Object.assign(disk, { open: new Set(), closedTwice: [], failing: undefined, isUnreadable: false }),
+);
 
 const newPath = () => join(realpathSync(tempFolder()), "mail");
 
@@ -96,6 +100,13 @@ test.each<[string, Call, boolean, boolean]>([
   expect(disk.closedTwice).toEqual([]);
   expect(Buffer.from(await file.open()).toString()).toBe("ab");
   await file.close();
+});
+
+test("if a file can't be read and its lock can't be closed, open reports the read", async () => {
+  const file = new DiskFile(newPath());
+  Object.assign(disk, { isUnreadable: true, failing: "closeSync" });
+  await expect(file.open()).rejects.toThrow("it can't be read");
+  expect([disk.failing, [...disk.open], disk.closedTwice]).toEqual([undefined, [], []]);
 });
 
 test("two overlapping calls of close delete the file, and close each descriptor once", async () => {
