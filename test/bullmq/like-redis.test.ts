@@ -23,6 +23,17 @@ test("a due job stays delayed until a worker asks for a job, and a failover keep
   await until(overdue.changeDelay(60_000));
 });
 
+test("a job that is retried at once goes behind the delayed jobs that are due", async () => {
+  const { network, until, cluster } = await virtualWorld();
+  const { client, queue } = await cluster();
+  await until(queue.add("retried", 0, { attempts: 2 }));
+  const job = await client.worker().next();
+  await until(queue.add("due", 0, { delay: 100 }));
+  await network.advance(1_000);
+  await until(job.moveToFailed(new Error("down"), job.token!, false));
+  expect((await until(queue.getWaiting())).map(({ name }) => name)).toEqual(["due", "retried"]);
+});
+
 test.each([false, true])(
   "a listing of several pages misses and repeats no job while jobs move (failover: %s)",
   async (hasFailover) => {

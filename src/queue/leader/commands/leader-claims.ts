@@ -176,6 +176,8 @@ export class LeaderClaims {
       const { delayMs, isFirst, usesAttempt } = destination;
       const change = { at: now + delayMs, attempts: usesAttempt ? attempts : attempts - 1 };
       const placement = isFirst ? "first" : "last";
+      // As on Redis, a job that is retried at once goes behind the jobs that have become due while it ran.
+      if (usesAttempt && delayMs === 0) writer.ask(now);
       writer.requeue(
         job,
         next(job, usesAttempt ? "backOff" : "handBack", change, {
