@@ -134,7 +134,7 @@ export class Admission {
     for (const record of records) {
       if (record.type !== "job") continue;
       // A merge sets a job aside if it comes from a superseded copy, and its key is taken. The resend of its `add`
-      // admits it again.
+      // decides whether it is a duplicate.
       if (!store.knows(record) || (isResent && isDoubtful(store.get(record)?.state))) yield { ...record, addedAt: now };
     }
     // Old completion records expire here. Only new jobs make them grow, so no timer is needed.

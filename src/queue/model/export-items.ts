@@ -18,7 +18,7 @@ export interface WholeJob {
   readonly attributes?: readonly AttributeRecord[] | undefined;
 }
 
-/** One unit of an export, which is never split: a job with its state and attributes, or an entry. */
+/** One unit of an export: a job with its state and attributes, or an entry. */
 export type Item = WholeJob | EntryRecord;
 
 /** Tells a job from an entry. */

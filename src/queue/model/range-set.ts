@@ -11,7 +11,7 @@ interface Range {
 
 const compareRanges = (one: Range, other: Range): number => one.first - other.first;
 
-/** The sequence numbers of one producer's finished jobs. No two of its ranges overlap or touch. */
+/** The sequence numbers of one producer's completed or removed jobs. No two of its ranges overlap or touch. */
 export class RangeSet {
   readonly #ranges = new SortedList(compareRanges);
 
