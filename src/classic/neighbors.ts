@@ -57,6 +57,11 @@ export interface Neighbor {
    * When it refused a link, or Infinity. It does not know this link, or died while it was asked: the next test tells.
    */
   disownedAt: number;
+  /**
+   * When its last connect request was accepted, or -Infinity. It believes in the link from then on, and may never ask
+   * again. So an earlier refusal no longer counts, even if it arrives later.
+   */
+  acceptedAt: number;
   /** Time of the next liveness test. */
   testAt: number;
   /** Unanswered tests in a row. After the first one, the neighbor may be dead, and another one can take its place. */
@@ -168,6 +173,8 @@ export class Neighbors {
     const known = this.#all.get(from);
     if (known !== undefined) {
       known.isHearsay ||= isHearsay;
+      known.acceptedAt = now;
+      known.disownedAt = Number.POSITIVE_INFINITY;
       return true;
     }
     const isInNeed = (this.#refused.get(from) ?? 0) > now;
@@ -254,7 +261,7 @@ export class Neighbors {
       onOutcome: (at, { type }) => {
         this.#asking.delete(to);
         if (type === "answered") this.#accepted(at, to);
-        else if (type === "closed") this.#refusedBy(at, to);
+        else if (type === "closed") this.#refusedBy(at, to, now);
         else this.#leaveAlone(at, to, type === "silent" ? questions : 0);
         this.seek(at);
       },
@@ -269,11 +276,11 @@ export class Neighbors {
     else neighbor.disownedAt = Number.POSITIVE_INFINITY;
   }
 
-  #refusedBy(now: number, by: Address): void {
+  #refusedBy(now: number, by: Address, askedAt: number): void {
     const refusals = (this.#marks.get(by)?.refusals ?? 0) + 1;
     this.#marks.set(by, { until: now + refusalMemoryMs, refusals, questions: 0 });
     const neighbor = this.#all.get(by);
-    if (neighbor === undefined) return;
+    if (neighbor === undefined || neighbor.acceptedAt >= askedAt) return;
     neighbor.disownedAt = now;
     neighbor.testAt = now;
   }
@@ -281,8 +288,9 @@ export class Neighbors {
   /** Peers that were asked are tested at once, as in the original. Others may be originals that don't listen yet. */
   #add(now: number, peer: Address, asked: boolean, isHearsay: boolean): void {
     const testAt = asked ? now : now + this.#config.probeIntervalMs;
+    const acceptedAt = asked ? Number.NEGATIVE_INFINITY : now;
     const untested = { hasRefused: false, disownedAt: Number.POSITIVE_INFINITY, silences: 0, rttMs: undefined };
-    this.#all.set(peer, { address: peer, linkedAt: now, isHearsay, testAt, ...untested });
+    this.#all.set(peer, { address: peer, linkedAt: now, isHearsay, acceptedAt, testAt, ...untested });
     this.#emit(now, { type: "linked", peer, asked });
   }
 

@@ -190,9 +190,7 @@ function anySchedule(seed: number): void {
     else if (peer.process.frozen) peer.process.thaw();
   }
   world.network.runUntil(() => world.allJoined() && world.whole(), 180_000);
-  // What a lost packet can leave behind: one side of a link more than there should be, beside an overlay that is whole.
-  if (lossy) expect(world.components()).toBe(1);
-  else expect(world.whole(), world.describe()).toBe(true);
+  expect(world.whole(), world.describe()).toBe(true);
   const text = world.publish(world.peers[0]!);
   world.run(3_000);
   for (const peer of world.alive.slice(1)) expect(deliveredTo(peer).filter((one) => one === text)).toHaveLength(1);
