@@ -53,12 +53,13 @@ export class Queues {
       throw badOption("dataDir", "the path of a directory", dataDir);
     const stores = replicaSettingsOf({ ...limits, store, file: dataDir }, (path) => new DiskFile(path)) !== undefined;
     const shared = hooks.dataDirectory?.path;
-    const usesShared =
-      shared !== undefined && store !== false && (dataDir === undefined || resolve(dataDir) === shared);
+    // The path of a test peer's virtual directory is only a name, and is not resolved.
+    const namesShared = dataDir === undefined || dataDir === shared || resolve(dataDir) === shared;
+    const usesShared = shared !== undefined && store !== false && namesShared;
     // A process that stores nothing still needs the other processes of its directory to store its queues.
     this.#handleOptions = usesShared || (shared !== undefined && store === false) ? limits : { store: false };
     if (shared !== undefined && sandboxProgram.test(process.argv[1] ?? "")) noteWorker(peer);
-    if (store === false) DirectoryStorage.of(peer)?.optOut();
+    if (store === false) DirectoryStorage.optOut(peer);
     if (usesShared || !stores || hooks.schedule.isEnded) return;
     const folder = dataDir === undefined ? undefined : folderAt(peer, dataDir, { prefersOlderNames: true });
     measureHeap(peer);

@@ -276,7 +276,7 @@ describe("no queue is stranded", () => {
   test("a holder that opts out passes the files to another process", async () => {
     const world = new DirectoryWorld();
     const [first, second] = [await producer(world, "a"), await producer(world)];
-    DirectoryStorage.of(first.peer)!.optOut();
+    DirectoryStorage.optOut(first.peer);
     await world.advance(1_000);
     expect([first.stored(), second.stored(), await first.waiting()]).toEqual([[], ["mail"], ["a"]]);
   });

@@ -22,6 +22,7 @@ const settledMs = 5_000;
 const openMaxMs = 30_000;
 /** The symbol is global, because a process may load several copies of this module. */
 const storageKey = Symbol.for("hearsay.queues.directory");
+const optOutKey = Symbol.for("hearsay.queues.directory.opted-out");
 
 /** A data directory of the simulator has its own folder, which replaces the one on disk. */
 type AnyDirectory = DataDirectory & { readonly folder?: QueueFolder };
@@ -42,7 +43,6 @@ export class DirectoryStorage implements StoragePolicy {
   /** The replaced holders that are still members, and that this process has checked. */
   #checked = new Set<string>();
   #isSettled = false;
-  #hasOptedOut = false;
 
   /** @returns undefined if the peer has no directory, or has not begun to store its queues */
   static of(peer: Peer): DirectoryStorage | undefined {
@@ -54,6 +54,12 @@ export class DirectoryStorage implements StoragePolicy {
     const { folder = diskFolder }: AnyDirectory = hooks.dataDirectory!;
     if (!(storageKey in peer))
       Object.defineProperty(peer, storageKey, { value: new DirectoryStorage(peer, hooks, folder) });
+  }
+
+  /** Makes a peer leave the files to the other processes for good, even if its storage has yet to start. */
+  static optOut(peer: Peer): void {
+    Object.defineProperty(peer, optOutKey, { value: true });
+    DirectoryStorage.of(peer)?.publishTraits();
   }
 
   private constructor(peer: Peer, hooks: ExtensionHooks, folder: QueueFolder) {
@@ -82,7 +88,7 @@ export class DirectoryStorage implements StoragePolicy {
       for (const [process, isListed] of this.#isListed)
         if (!isListed || !running.has(process)) this.#isListed.delete(process);
     });
-    const publish = (): void => requests.setTraits(this.#traits());
+    const publish = (): void => this.publishTraits();
     publish();
     registryOf(peer).onFirstWorker = publish;
     peer.onDrain(publish);
@@ -99,9 +105,12 @@ export class DirectoryStorage implements StoragePolicy {
     return this.#queues;
   }
 
-  /** Leaves the files to the other processes of the directory, for good. */
-  optOut(): void {
-    this.#hasOptedOut = true;
+  get #hasOptedOut(): boolean {
+    return optOutKey in this.#peer;
+  }
+
+  /** Tells the other processes of the directory how suitable a holder this one is. */
+  publishTraits(): void {
     this.#requests.setTraits(this.#traits());
   }
 
