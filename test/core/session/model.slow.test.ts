@@ -61,8 +61,10 @@ async function play(randomSeed: number): Promise<string[]> {
     const count = () => {
       for (const to of members) pipe(nameOf(from), nameOf(to)).published++;
     };
-    // A peer that is alone refuses to publish.
-    from.peer.publish("all", `${broadcasts.get(from)}`, { retain: false, ack: false }).then(count, () => {});
+    // A peer that is alone refuses to publish. A message that has timed out is published all the same.
+    from.peer
+      .publish("all", `${broadcasts.get(from)}`, { retain: false, ack: false })
+      .then(count, ({ code }) => code === "timeout" && count());
   };
   const traffic = async (forMs: number, faulty?) => {
     for (const end = network.now + forMs; network.now < end; await world.run(random.below(forMs / 8))) {
