@@ -1,16 +1,35 @@
-import { expect } from "vitest";
+import { expect, test } from "vitest";
+import { peerConfig } from "../../../src/core/config.js";
 import { FaultSchedule } from "../../support/core/fault-schedule.js";
+import { newsOf, type PeerWorld } from "../../support/core/peer-world.js";
 import { seededRuns } from "../../support/seeded.js";
 
 const runs = process.env.HEARSAY_LONG ? 1_000 : 8;
 /** After the last fault. */
 const settleMs = 10_000;
 
-seededRuns("directories are equal, and true, ten seconds after any faults end", runs, (randomSeed) => {
+/**
+ * The faults about peers that have outlived every witness of their death. The others can't know how often such a peer
+ * has died, so flap damping may treat it as flapping.
+ */
+function unwitnessedDeaths({ peers }: PeerWorld): string[] {
+  return peers
+    .filter(({ id }) => !peers.some((other) => newsOf(other).some((one) => one.id === id && one.type === "dead")))
+    .flatMap(({ address }) => peers.map((other) => `${address} is dead to ${other.address}`));
+}
+
+function expectConvergence(randomSeed: number): void {
   const schedule = new FaultSchedule(randomSeed);
   const { world } = schedule;
   schedule.run();
   world.network.run(settleMs);
-  expect(world.directoryFaults()).toEqual([]);
+  const damped = unwitnessedDeaths(world);
+  expect(world.directoryFaults().filter((fault) => !damped.includes(fault))).toEqual([]);
   expect(schedule.longDeaths()).toEqual([]);
-});
+  expect(world.agreesWithin(peerConfig({}).directory.flapDampingMs), "after flap damping").toBe(true);
+}
+
+seededRuns("directories are equal, and true, ten seconds after any faults end", runs, expectConvergence);
+
+test("a peer that has outlived the witnesses of its death is readmitted after flap damping", () =>
+  expectConvergence(607));
