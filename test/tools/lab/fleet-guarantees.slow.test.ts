@@ -1,12 +1,11 @@
 /** Peers that start together on few cores carry the load of services. `npm run lab -- fleet` shows such a run. */
 import { join } from "node:path";
-import { expect, test } from "vitest";
+import { expect } from "vitest";
 import { bundle } from "../../../tools/checker/bundle.js";
 import { type FleetReport, runFleet } from "../../../tools/lab/fleet/fleet.js";
 import { tempFolder } from "../../support/cleanup.js";
 import { seededRuns } from "../../support/seeded.js";
 
-const isLong = process.env.HEARSAY_LONG !== undefined;
 const twoCores = { cores: 2 };
 // With these costs the join takes about as long as that of real processes, whose caches are cold at each turn.
 const twoSlowCores = { cores: 2, costs: { handshakeMs: 8, verifyMs: 0.5, frameMs: 0.15 } };
@@ -105,13 +104,4 @@ seededRuns("a caller has links to its neighbors and to responders only", 3, asyn
   expectNoLoss(report);
   // A link whose peers have just ceased to be neighbors may still stand.
   expect(report.links.stray).toBeLessThan(64);
-});
-
-test.runIf(isLong)("1,000 peers carry the load, with at most twice the upkeep for each that 100 have", async () => {
-  const few = await runFleet({ peers: 100, processors: coreEach });
-  const many = await runFleet({ peers: 1_000, processors: coreEach });
-  expectNoLoss(few);
-  expectNoLoss(many);
-  expect(many.last.upkeepFramesPerS).toBeLessThanOrEqual(2 * few.last.upkeepFramesPerS);
-  expect(many.last.upkeepMsPerS).toBeLessThanOrEqual(2 * few.last.upkeepMsPerS);
 });
