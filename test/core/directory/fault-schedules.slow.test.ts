@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { peerConfig } from "../../../src/core/config.js";
 import { FaultSchedule } from "../../support/core/fault-schedule.js";
-import { newsOf, type PeerWorld } from "../../support/core/peer-world.js";
+import { newsOf } from "../../support/core/peer-world.js";
 import { seededRuns } from "../../support/seeded.js";
 
 const runs = process.env.HEARSAY_LONG ? 1_000 : 8;
@@ -9,11 +9,12 @@ const runs = process.env.HEARSAY_LONG ? 1_000 : 8;
 const settleMs = 10_000;
 
 /**
- * The faults about peers that have outlived every witness of their death. The others can't know how often such a peer
- * has died, so flap damping may treat it as flapping.
+ * The faults about unresponsive peers that have outlived every witness of their death. The others can't know how often
+ * such a peer has died, so flap damping treats it as flapping.
  */
-function unwitnessedDeaths({ peers }: PeerWorld): string[] {
+function unwitnessedDeaths({ world: { peers }, unresponsive }: FaultSchedule): string[] {
   return peers
+    .filter(({ id }) => unresponsive.has(id))
     .filter(({ id }) => !peers.some((other) => newsOf(other).some((one) => one.id === id && one.type === "dead")))
     .flatMap(({ address }) => peers.map((other) => `${address} is dead to ${other.address}`));
 }
@@ -23,7 +24,7 @@ function expectConvergence(randomSeed: number): void {
   const { world } = schedule;
   schedule.run();
   world.network.run(settleMs);
-  const damped = unwitnessedDeaths(world);
+  const damped = unwitnessedDeaths(schedule);
   expect(world.directoryFaults().filter((fault) => !damped.includes(fault))).toEqual([]);
   expect(schedule.longDeaths()).toEqual([]);
   expect(world.agreesWithin(peerConfig({}).directory.flapDampingMs), "after flap damping").toBe(true);

@@ -9,9 +9,16 @@ export class FaultSchedule {
   readonly world: PeerWorld;
   /** Peers that nothing has happened to. */
   readonly untouched = new Set<TestPeer>();
+  /** The IDs of the peers that have been accused of being unresponsive. */
+  readonly unresponsive = new Set<string>();
 
   constructor(randomSeed: number) {
-    this.world = new PeerWorld(randomSeed, { seeds: randomSeed % 2 === 0 ? 3 : 0 });
+    const departed = ({ message }) => {
+      if (message.type !== "news") return;
+      for (const { subject, evidence } of message.accusations)
+        if (evidence === "unresponsive") this.unresponsive.add(subject);
+    };
+    this.world = new PeerWorld(randomSeed, { seeds: randomSeed % 2 === 0 ? 3 : 0, network: { departed } });
     this.world.grow(6 + this.world.random.below(10));
     for (const peer of this.world.peers) this.untouched.add(peer);
   }
