@@ -34,8 +34,10 @@ describe("hearsay up", () => {
   }
 
   test("without a terminal: plain lines without colors, progress, and the summary", async () => {
+    // The NO_COLOR of a developer's shell would turn colors off by itself, and Node.js warns if both variables are set.
     const up = workshop.run(["up", "--for", "4s", "--seeds", "2", "--peers", "4", "--messages", "3"], "", {
       FORCE_COLOR: "",
+      NO_COLOR: undefined,
     });
     expect(await up.exit()).toBe(0);
     const lines = up.stdout().trimEnd().split("\n");

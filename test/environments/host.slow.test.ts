@@ -124,7 +124,7 @@ const cwd = projectWith({
 });
 
 function run(program: string, ...args: readonly string[]): Promise<{ stdout: string; stderr: string }> {
-  const env = { ...process.env, NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1" };
+  const env = { ...process.env, FORCE_COLOR: undefined, NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1" };
   return promisify(execFile)(program, args, { cwd, env, timeout: 60_000, killSignal: "SIGKILL" });
 }
 
