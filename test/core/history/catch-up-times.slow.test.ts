@@ -1,0 +1,44 @@
+/**
+ * How soon peers have what they have missed. In real time that depends on the machine, so the deadlines are checked
+ * here. test/net/guarantees/ checks over real sockets that nothing is missing.
+ */
+import { expect, test } from "vitest";
+import { settled, upTo } from "../fanout/streams.js";
+
+const catchUpMs = 5_000;
+
+test.each([
+  [12, "silent"],
+  [12, "broken"],
+  [20, "broken"],
+])("%i peers, parted for 30 s by %s links, have every message 5 s after the partition", async (peers, links) => {
+  const { world } = await settled(peers);
+  const readers = world.peers.map((peer) => world.read(peer));
+  await world.run(100);
+  const side = world.peers.slice(0, peers / 2).map(({ address }) => address);
+  if (links === "broken") for (const address of side) world.network.resetLinks(address);
+  world.network.partition([side]);
+  const each = 300;
+  for (const _ of upTo(each)) {
+    // A peer with all its neighbors on the other side may wait in vain for an acknowledgement.
+    for (const peer of world.peers) peer.publish("news", new Uint8Array(100)).catch(() => {});
+    await world.run(100);
+  }
+  for (const { got } of readers) expect(got.length).toBeLessThanOrEqual((each * peers) / 2);
+  world.network.heal();
+  await world.run(catchUpMs);
+  expect(readers.map(({ got, gaps }) => [got.length, gaps])).toEqual(readers.map(() => [each * peers, []]));
+});
+
+test("one of 32 peers, stopped for 20 s, has every message 5 s after it resumes", async () => {
+  const { world, publisher, reader } = await settled(32);
+  const stopped = world.read(reader);
+  await world.run(100);
+  world.network.suspend(reader.address);
+  const count = 2_000;
+  await world.stream(publisher, count, 20_000 / count);
+  expect(stopped.got).toEqual([]);
+  world.network.resume(reader.address);
+  await world.run(catchUpMs);
+  expect([stopped.got, stopped.gaps]).toEqual([upTo(count), []]);
+});
