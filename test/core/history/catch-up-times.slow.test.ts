@@ -1,6 +1,6 @@
 /**
- * How soon peers have what they have missed. In real time that depends on the machine, so the deadlines are checked
- * here. test/net/guarantees/ checks over real sockets that nothing is missing.
+ * How soon peers have what they have missed, in virtual time. test/net/guarantees/ has the same deadlines on real
+ * sockets, where a slow machine can also miss them. A failure here is one of the protocol.
  */
 import { expect, test } from "vitest";
 import { settled, upTo } from "../fanout/streams.js";

@@ -1,4 +1,3 @@
-/** How long catching up may take is checked in virtual time: see test/core/history/catch-up-times.slow.test.ts. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import type { Report, Streamed } from "../actor.js";
@@ -71,6 +70,7 @@ describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
       }
       if (isLong) {
         // Judged on a quiet machine only. Where a millisecond is the usual, one more is no harm.
+        expect(tookMs).toBeLessThan(5_000);
         expect(during.rate).toBeGreaterThan(0.8 * Math.min(before.rate, rate));
         expect(during.medianMs).toBeLessThan(2 * before.medianMs + 20);
       }

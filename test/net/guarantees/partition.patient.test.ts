@@ -1,4 +1,4 @@
-/** How long healing may take is checked in virtual time: see test/core/history/catch-up-times.slow.test.ts. */
+import { availableParallelism } from "node:os";
 import { beforeEach, describe, expect, test } from "vitest";
 import { atEnd } from "../../support/cleanup.js";
 import { Actors, type Kind, type Played } from "../actors.js";
@@ -6,6 +6,8 @@ import { Crossings } from "../crossings.js";
 import { lackingOf, started, untilAll } from "../played.js";
 
 const isLong = Boolean(process.env.HEARSAY_LONG);
+/** How long everybody may take to have everything, from the mending on. */
+const healMs = 5_000;
 
 type Scene = readonly [partMs: number, links: "silent" | "broken", peers?: number];
 
@@ -28,7 +30,7 @@ describe.each(kinds)("peers %s", (kind) => {
   ];
   const scenes = (isLong ? long : short).map(([partMs, links, peers = isLong ? 12 : 8]) => ({ peers, partMs, links }));
   test.each(scenes)(
-    "$peers, parted for $partMs ms by $links links: afterwards, everybody has everything",
+    "$peers, parted for $partMs ms by $links links: 5 s after, everybody has everything",
     async (scene) => {
       const played = await started(actors, scene.peers, { crossings });
       const half = scene.peers / 2;
@@ -56,19 +58,29 @@ describe.each(kinds)("peers %s", (kind) => {
           expect(crossed, "the partition holds").toEqual([]);
         }
       }
+      const busyBeforeMs = await busyMs(played);
       crossings.mend();
       const mendedAt = performance.now();
       await untilAll(played, (report) => lackingOf(report, due) === 0, "healed");
       const tookMs = performance.now() - mendedAt;
+      // Twenty processes compile for some 7 s what they have not done before. On as many machines that is done side by side.
+      const compilingMs = kind === "as processes" ? (await busyMs(played)) - busyBeforeMs : 0;
       const failed = streamed.flatMap((one) => Object.entries(one.failed));
-      if (isLong) console.log(JSON.stringify({ kind, ...scene, healedInMs: Math.round(tookMs), failed }));
+      if (isLong) console.log(JSON.stringify({ kind, ...scene, healedInMs: Math.round(tookMs), compilingMs, failed }));
       for (const one of played) {
         const { faults, gaps } = await one.report();
         expect({ faults, gaps }).toEqual({ faults: [], gaps: [] });
       }
+      if (isLong) expect(tookMs - compilingMs).toBeLessThan(healMs);
     },
   );
 });
+
+/** For how long the processors of this machine have been busy with these processes. */
+async function busyMs(played: readonly Played[]): Promise<number> {
+  const reports = await Promise.all(played.map((one) => one.report()));
+  return reports.reduce((sum, { cpuMs }) => sum + cpuMs, 0) / availableParallelism();
+}
 
 /** How many messages each has published, by what it has heard of itself. */
 async function ownOf(played: readonly Played[]): Promise<Map<string, number>> {
