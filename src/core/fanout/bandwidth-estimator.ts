@@ -123,7 +123,12 @@ export class BandwidthEstimator {
     return this.#fallback?.isLowBandwidth === true && now < this.#fallback.until;
   }
 
-  /** Counts outgoing bytes. @returns whether to request an immediate ack, since a delayed one measures nothing */
+  /**
+   * Counts outgoing bytes. They must include the overhead, as in {@link onSent}, or small batches would fill the
+   * slow-start window before any ack was requested.
+   *
+   * @returns whether to request an immediate ack, since a delayed one measures nothing
+   */
   needsPromptAck(bytes: number): boolean {
     this.#untimedBytes += bytes;
     if (this.#untimedBytes <= lateAckMinBytes) return false;

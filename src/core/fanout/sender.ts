@@ -102,10 +102,10 @@ export class FanoutSender {
       else isAnnounced = true;
     }
     audience >>>= 0;
-    const isAwaited = wantsAck || (isRetained && this.#bandwidth.needsPromptAck(batch.payloadBytes * readers.length));
+    const bytes = queuedBytesOf(batch);
+    const isAwaited = wantsAck || (isRetained && this.#bandwidth.needsPromptAck(bytes * readers.length));
     const asked = isAwaited ? this.#chooseAcker(readers, batch, isRetained) : undefined;
     const number = ++this.#lastNumber;
-    const bytes = queuedBytesOf(batch);
     if (isRetained) this.#bandwidth.onSent(now, bytes, readers.length);
     const { sentBytes, ackedBytes } = this.#bandwidth;
     const outbound: OutboundBatch = {
