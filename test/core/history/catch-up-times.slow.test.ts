@@ -1,6 +1,6 @@
 /**
  * How soon peers have what they have missed, in virtual time. test/net/guarantees/ has the same deadlines on real
- * sockets, where a slow machine can also miss them. A failure here is one of the protocol.
+ * sockets, where computing can hide a wait or look like one. A failure here is one of the protocol.
  */
 import { expect, test } from "vitest";
 import { settled, upTo } from "../fanout/streams.js";
@@ -30,13 +30,18 @@ test.each([
   expect(readers.map(({ got, gaps }) => [got.length, gaps])).toEqual(readers.map(() => [each * peers, []]));
 });
 
-test("one of 32 peers, stopped for 20 s, has every message 5 s after it resumes", async () => {
-  const { world, publisher, reader } = await settled(32);
-  const stopped = world.read(reader);
+test("one of 32 peers, stopped for 20 s, delays nobody, and has every message 5 s after it resumes", async () => {
+  const { world, publisher, reader, other } = await settled(32);
+  const [stopped, running] = [world.read(reader), world.read(other)];
   await world.run(100);
   world.network.suspend(reader.address);
   const count = 2_000;
-  await world.stream(publisher, count, 20_000 / count);
+  const everyMs = 10;
+  const step = 50;
+  for (let sent = 0; sent < count; sent += step) {
+    await world.stream(publisher, step, everyMs);
+    expect(running.got.length).toBeGreaterThan(sent);
+  }
   expect(stopped.got).toEqual([]);
   world.network.resume(reader.address);
   await world.run(catchUpMs);
