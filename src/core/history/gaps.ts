@@ -52,15 +52,17 @@ interface Hole {
   /** When `holes` was recorded. */
   since: number;
   holes: Ranges;
-  /** When neighbors were last asked about it. They are asked again after {@link replyValidMs}. */
+  /** When neighbors were last asked about it. They are asked again once their answers are outdated. */
   askedAt: number;
   /** Neighbors that have answered. */
   readonly replied: Set<Neighbor>;
   /** Sequence numbers that a neighbor has seen but no longer retains. */
   gone: Ranges;
+  /** Sequence numbers that were still on offer when the last neighbor answered. */
+  offered: Ranges;
 }
 
-/** Answers of neighbors are valid for this long. Then the neighbors are asked again. */
+/** Answers of neighbors are valid for at most this long. */
 const replyValidMs = 5_000;
 /** Limit for the epochs whose reported losses are remembered. Beyond it, a loss may be reported twice. */
 const settledMax = 20_000;
@@ -196,7 +198,8 @@ export class Gaps {
       hole.gone = union(hole.gone, subtract(seen, kept));
       if (!this.#io.neighbors.every((one) => hole.replied.has(one))) continue;
       const gone = intersect(union(hole.gone, this.settled(log)), holesOf(log.seen.bounds));
-      this.giveUp(now, log, subtract(gone, this.#fetch.known(log.origin, log.epoch)));
+      hole.offered = this.#fetch.known(log.origin, log.epoch);
+      this.giveUp(now, log, subtract(gone, hole.offered));
     }
   }
 
@@ -231,6 +234,7 @@ export class Gaps {
       askedAt: now,
       replied: new Set<Neighbor>(),
       gone: noRanges,
+      offered: noRanges,
     };
     this.#holes.set(log, hole);
     const lasting = intersect(hole.holes, holes);
@@ -246,12 +250,22 @@ export class Gaps {
         hole.holes = holesOf(log.seen.bounds);
       }
     }
-    if (now >= hole.askedAt + replyValidMs) {
+    if (this.#isOutdated(now, log, hole)) {
       hole.askedAt = now;
       hole.replied.clear();
       hole.gone = noRanges;
+      hole.offered = noRanges;
     }
     return this.#io.neighbors.filter((neighbor) => !hole.replied.has(neighbor));
+  }
+
+  /**
+   * Whether the neighbors must be asked again. One that evicts a message after offering it ignores the request, and all
+   * later messages wait. A failed request does not prove a loss, though, so it only invalidates the answers.
+   */
+  #isOutdated(now: number, { origin, epoch, seen }: EpochView, { askedAt, offered }: Hole): boolean {
+    const awaited = intersect(offered, holesOf(seen.bounds));
+    return now >= askedAt + replyValidMs || subtract(awaited, this.#fetch.known(origin, epoch)).length > 0;
   }
 
   /** Stops waiting for these sequence numbers, so that later messages can be delivered, and reports the loss. */

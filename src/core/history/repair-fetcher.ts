@@ -324,11 +324,19 @@ export class RepairFetcher {
     this.#asked.delete(neighbor);
   }
 
-  /** Drops the sources that the neighbor no longer retains, so that others are asked immediately. */
+  /**
+   * Drops the sources that the neighbor no longer retains, so that others are asked immediately.
+   *
+   * If only the part that has already arrived is still retained, each neighbor would be asked in turn, and time out. So
+   * a waiting source needs a missing message. An asked one does not, because an inventory overtakes queued repairs.
+   */
   onInventory(now: number, neighbor: Neighbor, { origin, epoch }: EpochId, kept: Ranges): void {
     const missing = this.#missing.get(epochKey({ origin, epoch }));
     if (missing === undefined) return;
-    this.#lose(now, missing, (source) => source.neighbor === neighbor && intersect(source.seqs, kept).length === 0);
+    const lacking = subtract(kept, this.#history.seen(origin, epoch));
+    const isEmpty = ({ seqs, askedAt }: Source): boolean =>
+      intersect(seqs, askedAt === undefined ? lacking : kept).length === 0;
+    this.#lose(now, missing, (source) => source.neighbor === neighbor && isEmpty(source));
   }
 
   /** Removes the matching sources. If one had a request in flight, the remaining sources are asked at once. */
