@@ -172,6 +172,11 @@ export class RepairFetcher {
     return Math.max(...[id.origin, ...holders].map(this.#downloadedAt));
   }
 
+  /** Whether bulk data is arriving from a neighbor that was asked. It may be a repair that is no longer on offer. */
+  isDownloading(now: number): boolean {
+    return [...this.#asked.keys()].some(({ contact }) => now < this.#downloadedAt(contact.id) + transferPauseMs);
+  }
+
   /**
    * Records that a neighbor can supply these sequence numbers, all of which are missing here.
    *

@@ -8,21 +8,27 @@ import { RepairFetcher } from "../../../src/core/history/repair-fetcher.js";
 import { partIo } from "../../support/component/context.js";
 import { batch, idOf, neighborOf } from "../../support/numbered.js";
 
-/** A peer has messages 1 and 5 to 9. Its five neighbors answer each `ask` at once, and never send a repair. */
-function scene() {
+/**
+ * A peer has messages 1 and 5 to 9. Its five neighbors answer each `ask` at once, and never complete a repair.
+ *
+ * @param transferUntil - until when bulk data keeps arriving from the first one
+ */
+function scene(transferUntil = Number.NEGATIVE_INFINITY) {
+  let now = 0;
   const lost = [];
   const { io, sent, neighbors } = partIo((now, { type, gap }) => {
     if (type === "gap") lost.push({ at: now, seqs: [gap.first, gap.last] });
   });
   neighbors.push(...[1, 2, 3, 4, 5].map((slot) => neighborOf(slot, slot)));
   const history = new History(peerDefaults.history, io.timers);
-  const fetch = new RepairFetcher(history, io);
+  const downloadedAt = (id) =>
+    id === neighbors[0].contact.id ? Math.min(now, transferUntil) : Number.NEGATIVE_INFINITY;
+  const fetch = new RepairFetcher(history, io, undefined, downloadedAt);
   io.timers.add("fetch-missing", (now) => fetch.takeDue(now));
   const gaps = new Gaps(peerDefaults, history, fetch, () => true, io);
   const inventory = new Inventory({ history, fetch, gaps, isCaughtUp: () => true }, io);
   for (const seq of [1, 5, 6, 7, 8, 9]) history.add(0, batch(9, 1, seq), 1, 0);
   const askedAt = new Set();
-  let now = 0;
   const list = (neighbor, kept) => {
     const epochs = [{ origin: idOf(9), epoch: 1, seen: kept.length > 0 ? [1, 9] : [], kept }];
     inventory.onInventory(now, neighbor, { type: "inventory", isAll: false, epochs });
@@ -46,6 +52,17 @@ test("messages that are evicted after they were offered are reported at the next
   expect(lost).toEqual([]);
   run(10_000, () => [5, 9]);
   expect(lost).toEqual([{ at: 2_000, seqs: [2, 4] }]);
+});
+
+test("a repair that is evicted during its transfer is not reported before the transfer has ended", () => {
+  const { neighbors, list, run, lost } = scene(2_400);
+  list(neighbors[0], [2, 9]);
+  run(900, () => []);
+  list(neighbors[1], [2, 9]);
+  list(neighbors[0], [5, 9]);
+  run(1_100, (link) => (link === 2 ? [2, 9] : [5, 9]));
+  run(10_000, () => [5, 9]);
+  expect(lost).toEqual([{ at: 5_000, seqs: [2, 4] }]);
 });
 
 test("neighbors that have evicted only a part of their offers are not asked for it one after the other", () => {
