@@ -341,6 +341,17 @@ describe("an idle worker", () => {
     story.add(24_000, 1, { event: "dead", subject: "p2" }).run(40_000, 2, job, "worker");
     expect(story.violates(noIdleWorker)).toBe(true);
   });
+
+  test("is excused while an outage holds up the result of a worker that the dispatcher still lists", () => {
+    const isReported = (slot: number, isDeclaredDead: boolean) => {
+      const story = new Story(three).outage(20_000, partition(slot, [0], 40_000));
+      const job = story.call(19_999, 1, { kind: "job" }, { at: 60_100, code: "resolved" });
+      story.run(20_001, 2, job, "worker").add(20_002, 2, { event: "returned", run: "2/2" });
+      if (isDeclaredDead) story.add(24_000, 1, { event: "dead", subject: "p2" });
+      return story.violates(noIdleWorker);
+    };
+    expect([isReported(1, false), isReported(2, false), isReported(1, true)]).toEqual([false, true, true]);
+  });
 });
 
 describe("a detection that takes over 10 s", () => {

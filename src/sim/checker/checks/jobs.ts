@@ -50,7 +50,7 @@ export function* noIdleWorker(history: History): Iterable<Violation> {
       const allowedMs = idleMaxMs + (from.event === "threw" ? untriedWorkerMs : 0);
       // Checking the end of a long wait is enough, because a stuck worker is still idle then.
       const sinceMs = to.at - allowedMs - blockedMs(history, history.processes, to.at - allowedMs, to.at);
-      if (sinceMs < from.at || isHeldUpInTransit(history, job, sinceMs, to.at)) continue;
+      if (sinceMs < from.at || isHeldUpInTransit(history, job, from, sinceMs, to.at)) continue;
       const isIdle = (worker: ProcessRecord): boolean =>
         (listedSince(job.caller, worker, to) ?? to.at) <= sinceMs &&
         isBefore(to, worker.ending) &&
@@ -64,15 +64,23 @@ export function* noIdleWorker(history: History): Iterable<Violation> {
 }
 
 /**
- * Whether an outage kept a job from the worker that later ran it. The dispatcher can't tell whether the job has started
- * there, so it must not send the job elsewhere while it lists that worker.
+ * Whether an outage kept a job from the worker that later ran it, or kept the result of its last run from the
+ * dispatcher. The dispatcher can't tell whether the job is running there, so it must not send the job elsewhere while it
+ * lists that worker.
+ *
+ * @param wait - the line at which the wait began
  */
-function isHeldUpInTransit(history: History, { caller, runs }: CallRecord, fromMs: number, toMs: number): boolean {
-  const worker = runs.find(({ began }) => began.at > fromMs)?.process;
-  if (worker === undefined) return false;
-  const last = caller.memberEvents.findLast(({ subject, at }) => subject === worker.started?.name && at <= fromMs);
-  const wasListed = last?.event === "join" || last?.event === "alive";
-  return wasListed && wasDisconnected(history, caller, worker, fromMs, toMs);
+function isHeldUpInTransit(history: History, job: CallRecord, wait: LineOf, fromMs: number, toMs: number): boolean {
+  const { caller, runs } = job;
+  const next = runs.find(({ began }) => began.at > fromMs);
+  const returned = runs.find(({ ended }) => ended === wait && ended.event === "returned");
+  return [next, returned].some((run) => {
+    if (run === undefined) return false;
+    const worker = run.process;
+    const last = caller.memberEvents.findLast(({ subject, at }) => subject === worker.started?.name && at <= fromMs);
+    const wasListed = last?.event === "join" || last?.event === "alive";
+    return wasListed && wasDisconnected(history, caller, worker, fromMs, toMs);
+  });
 }
 
 /** The long intervals in which a job was open, and no handler ran it. */
