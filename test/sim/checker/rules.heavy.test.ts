@@ -68,6 +68,17 @@ describe("an error", () => {
     expect([reports(50_900), reports(30_000)]).toEqual([false, true]);
   });
 
+  test("of a request may be a refusal if it would wait over 1 s in a queue that has not been empty for 25 s", () => {
+    const reports = (fromMs: number, toMs: number) => {
+      const story = new Story(three);
+      for (let at = fromMs; at < toMs; at += 500)
+        story.run(at, 2, story.call(fromMs, 3, { kind: "job", computeMs: 500 }), "worker");
+      story.call(50_100, 1, { kind: "request" }, { at: 50_500, code: "busy" });
+      return story.violates(resultOrStatedError);
+    };
+    expect([reports(24_000, 52_000), reports(27_000, 52_000), reports(24_000, 50_500)]).toEqual([false, true, true]);
+  });
+
   test("of a send is excused only by an outage of its own path", () => {
     const reports = (slot: number) =>
       isReported(new Story(three).outage(20_000, freeze(slot)), { kind: "send", to: 1 }, "gone");

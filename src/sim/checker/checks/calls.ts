@@ -10,6 +10,8 @@ import { type Violation, violation } from "./violation.js";
 const requestTimeoutMs = 30_000;
 /** The most bytes of payload that may wait to be published, or to be acknowledged by one receiver. */
 const queueMaxBytes = 16_777_216;
+/** A responder whose queue has not been empty for `afterMs` refuses requests that would wait more than `waitMaxMs`. */
+const standingQueue = { afterMs: 25_000, waitMaxMs: 1_000 } as const;
 
 /** A request without `retry` runs at most once, as does a job with one attempt, and `ask` at each peer. */
 export function* atMostOnce({ calls }: History): Iterable<Violation> {
@@ -87,6 +89,7 @@ function hasCause(history: History, call: CallRecord): boolean {
       // Failovers may leave so little of the timeout that even an idle responder expects to miss it.
       if (plan.retry && settled.at - called.at >= 0.9 * requestTimeoutMs && hasFailedOverUntil(runs, settled.at))
         return true;
+      if (isRequest && partners.some((one) => hadStandingQueue(history, call, one))) return true;
       return (isRequest && isOverloaded()) || hadFullQueue(history, call, partners);
     case "timeout":
       if (isExcused(history, call) || plan.timeoutMs !== undefined) return true;
@@ -152,6 +155,15 @@ function wasTooSlow(history: History, call: CallRecord, partner: ProcessRecord):
     ? (plan.waitMs ?? 0) + queuedMs(partner, called.at, at) + queuedMs(caller, called.at, at)
     : 0;
   return transitMs(history, call, partner, at) + handlersMs >= at - called.at;
+}
+
+/** Whether a responder had been busy for so long when a request arrived that it accepted only a short wait. */
+function hadStandingQueue(history: History, { called, settled }: CallRecord, responder: ProcessRecord): boolean {
+  const { afterMs, waitMaxMs } = standingQueue;
+  return (
+    blockedMs(history, [responder], called.at - afterMs, settled!.at) > afterMs &&
+    blockedMs(history, [responder], called.at, called.at + requestTimeoutMs) > waitMaxMs
+  );
 }
 
 /** Whether the caller's queue was full, with calls that none of its partners could have acknowledged yet. */
