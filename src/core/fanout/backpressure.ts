@@ -66,8 +66,10 @@ export class Backpressure {
     const ackDueAt = Math.max(backlog.since, lane.waitingSince) + ackIntervalMaxMs;
     if (now >= ackDueAt) lane.markLagging();
     if (lane.pace === "prompt") return ackDueAt;
-    // Data still moves after the ack was due, and the subscriber has not reported that it was busy.
-    if (link !== undefined && link.progressAt >= Math.max(ackDueAt, link.queue.waitedForProcessAt + ackIntervalMaxMs))
+    // A busy subscriber that is taken for a narrow one loses messages, and the acks of one turn can mislead. So data
+    // must keep moving for a while without a stall, and a later report of one reverses the decision.
+    if (link?.queue.isReceiverBusy) lane.markBusy();
+    else if (link !== undefined && link.progressAt >= Math.max(ackDueAt, link.queue.unstalledSince + ackIntervalMaxMs))
       lane.markNarrow();
     const isOversubscribed = lane.pace === "narrow" && 2 * lane.subscribedBytes > lane.backlogBytes;
     if (isOversubscribed || lane.backlogBytes < broadcastLimits.laggingBytes) return longAgo;

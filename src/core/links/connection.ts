@@ -18,7 +18,10 @@ export interface PooledConnection
   > {
   /** The other side's hello. With encryption, the driver has checked who sent it. */
   readonly hello: Hello;
-  readonly queue: Pick<SendQueue, "backlog" | "dropCopies" | "isWaitingForProcess" | "waitedForProcessAt">;
+  readonly queue: Pick<
+    SendQueue,
+    "backlog" | "dropCopies" | "isWaitingForProcess" | "unstalledSince" | "isReceiverBusy"
+  >;
   /** The components' links by channel number. */
   readonly channels: ReadonlyMap<number, LinkId>;
 }

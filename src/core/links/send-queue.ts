@@ -9,7 +9,7 @@ import { Queue } from "../collections/queue.js";
 import type { Effects, LinkId } from "../effects.js";
 import type { Batch } from "../model/batch.js";
 import type { Copy, Entries, Message, Straight } from "../model/message.js";
-import { AckDelay, type AckTiming } from "../timing/ack-delay.js";
+import { AckDelay, type AckTiming, stallResolutionMs } from "../timing/ack-delay.js";
 import { packetBytes } from "../timing/flow-start-limiter.js";
 import { longAgo } from "../timing/timers.js";
 import type { Flow, UplinkWindow } from "../timing/uplink-window.js";
@@ -55,6 +55,8 @@ interface Entry {
  */
 export class SendQueue {
   readonly isCongested: boolean = false;
+  /** Whether the last ack was late because the receiver was busy, by its own report. */
+  readonly isReceiverBusy: boolean = false;
   readonly #writable: Writable<SendQueue> = this;
   readonly #link: LinkId;
   readonly #effects: Pick<Effects<Message, never>, "send" | "fragments">;
@@ -136,6 +138,7 @@ export class SendQueue {
     if (flow === undefined || fragment === undefined) return false;
     const { bytes, sentAt } = fragment;
     flow.measured(now, bytes, sentAt, this.#ackDelay.measure(now, sentAt, timing, stalledMs));
+    this.#writable.isReceiverBusy = flow.isWaitingForProcess && (timing?.delayMs ?? 0) > stallResolutionMs;
     flow.release(bytes);
     if (fragment.ends !== undefined) this.#forget(fragment.ends);
     this.#drain(now, flow, false);
@@ -152,9 +155,9 @@ export class SendQueue {
     return this.#flow?.isWaitingForProcess === true;
   }
 
-  /** See {@link Flow.waitedForProcessAt}. */
-  get waitedForProcessAt(): number {
-    return this.#flow?.waitedForProcessAt ?? longAgo;
+  /** See {@link Flow.unstalledSince}. */
+  get unstalledSince(): number {
+    return this.#flow?.unstalledSince ?? longAgo;
   }
 
   /** See {@link Flow.isCompeting}. */

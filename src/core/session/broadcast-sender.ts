@@ -56,7 +56,8 @@ export interface BatchObserver {
  * - `lagging`: it has paused. It may be busy or frozen.
  * - `narrow`: it reads steadily, but its link is too slow for prompt acks.
  *
- * Late acks lead from `prompt` through `lagging` to `narrow`, and catching up leads back to `prompt`.
+ * Late acks lead from `prompt` through `lagging` to `narrow`, and catching up leads back to `prompt`. A reader
+ * that reports being busy goes back from `narrow` to `lagging`.
  */
 export type Pace = "prompt" | "lagging" | "narrow";
 
@@ -436,6 +437,11 @@ export class BroadcastSender {
   /** The reader's ack is late. */
   markLagging(): void {
     if (this.pace === "prompt") this.#writable.pace = "lagging";
+  }
+
+  /** The reader's own work explains why its ack is late. */
+  markBusy(): void {
+    if (this.pace === "narrow") this.#writable.pace = "lagging";
   }
 
   /** The reader's link explains why its ack is late. */

@@ -12,7 +12,7 @@
 import type { Writable } from "../writable.js";
 import { FlowStartLimiter, firstWindowBytes, InFlight, sliceMinBytes } from "./flow-start-limiter.js";
 import type { LocalLoad } from "./local-load.js";
-import { longAgo } from "./timers.js";
+import { longAgo, never } from "./timers.js";
 
 /** The smallest window. It takes half a second at 128 kbit/s, which is an acceptable delay for control frames. */
 const windowMinBytes = 8_192;
@@ -111,7 +111,7 @@ export class Flow {
   #capBytes = firstWindowBytes;
   #isPathSlow = false;
   #isWaitingForProcess = false;
-  #waitedForProcessAt = longAgo;
+  #unstalledSince = longAgo;
   #queuedAt = longAgo;
   #baseDelayMs = baseDelayMaxMs;
   #baseMeasuredAt = longAgo;
@@ -136,9 +136,9 @@ export class Flow {
     return this.#isWaitingForProcess;
   }
 
-  /** When a busy process last explained the delay of an ack. */
-  get waitedForProcessAt(): number {
-    return this.#waitedForProcessAt;
+  /** When the first ack came after the last one whose delay a busy process explained. `never` until there is one. */
+  get unstalledSince(): number {
+    return this.#unstalledSince;
   }
 
   /** The size of the slice that may be written now. If it is 0, ask again after this flow's next ack. */
@@ -203,7 +203,7 @@ export class Flow {
     const gain = isSlowStart ? 1 : Math.min(1, (targetDelayMs - queuedMs) / delayMs);
     const isStalled = ackDelayMs > targetDelayMs && delayMs > targetDelayMs;
     this.#isWaitingForProcess = isStalled && (gain >= 0 || this.usedBytes >= receiveBufferMinBytes);
-    if (this.#isWaitingForProcess) this.#waitedForProcessAt = now;
+    this.#unstalledSince = this.#isWaitingForProcess ? never : Math.min(this.#unstalledSince, now);
     if (gain >= 0) {
       uplink.onPromptAck(now, this);
       this.#grow(now, bytes * gain);

@@ -121,6 +121,21 @@ describe("a subscriber on a narrow link", () => {
     expect(scene.seen.gaps).toBeGreaterThan(0);
     expect(scene.seen.failures).toEqual([]);
   });
+
+  test("is left behind also by a publisher that blocks now and then", async () => {
+    const scene = await started(["rows", "invalidate"]);
+    const { world, exporter, replica } = scene;
+    const { process } = world.of(exporter);
+    world.network.setIncomingBandwidth(replica.address, 500_000);
+    scene.step = async () => {
+      await world.run(1_000);
+      process.freeze();
+      await world.run(200);
+      process.thaw();
+    };
+    // The narrow link would need more than two minutes.
+    expect(await exported(scene, 100)).toBeLessThan(2 * unslowedMs);
+  });
 });
 
 describe("a busy subscriber", () => {
@@ -131,6 +146,41 @@ describe("a busy subscriber", () => {
       await exported(scene, 60, { retain });
       await expectAllInvalidations(scene, 60);
     });
+  });
+
+  test("loses nothing although its link was narrow when it began to fall behind", async () => {
+    const scene = await started(["rows", "invalidate"], shortRetention);
+    const { network } = scene.world;
+    network.setIncomingBandwidth(scene.replica.address, 500_000);
+    await exported(scene, 15);
+    await scene.world.run(2_000);
+    await exported(scene, 1);
+    network.setIncomingBandwidth(scene.replica.address, 50_000_000);
+    compute(scene, 700);
+    await scene.step();
+    await scene.step();
+    await exported(scene, 60);
+    await expectAllInvalidations(scene, 76);
+  });
+
+  test("loses nothing if the acks of single turns report no delay", async () => {
+    const scene = await started(["rows", "invalidate"], shortRetention);
+    compute(scene, 700);
+    const { world, step, replica } = scene;
+    const { process } = world.of(replica);
+    let [turns, stalledMs] = [0, 0];
+    Object.defineProperty(process, "stalledMs", {
+      get: () => (turns % 3 === 0 ? 0 : stalledMs),
+      set: (ms) => {
+        stalledMs = ms;
+      },
+    });
+    scene.step = () => {
+      turns++;
+      return step();
+    };
+    await exported(scene, 60);
+    await expectAllInvalidations(scene, 60);
   });
 
   test("loses nothing if it blocks once in the middle of a fast stream", async () => {
