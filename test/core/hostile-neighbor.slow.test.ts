@@ -1,9 +1,19 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { lastOfBatch } from "../../src/core/model/batch.js";
+import { skippedMax } from "../../src/core/publish/own-epoch.js";
 import { PeerWorld, type TestPeer } from "../support/core/peer-world.js";
 import { aimed, attack, type Names } from "../wire/aimed-messages.js";
 
 const runs = process.env.HEARSAY_LONG ? 5_000 : 60;
+
+/**
+ * Whether a batch was forged in this peer's name, too far ahead for it to skip. Others take the numbers below for lost.
+ * Only signatures prevent that, and these peers have none: see the threat model in docs/operate/security.md.
+ */
+function hasTakenNumbersOf({ id, epoch }: TestPeer, said): boolean {
+  return said.some(({ batch }) => batch?.origin === id && batch.epoch === epoch && lastOfBatch(batch) > skippedMax);
+}
 
 // All that is sent here is written and read: what cannot be written would end the run, and a link between real processes.
 test("whatever a neighbor says, the others go on, and say nothing that cannot be written", {
@@ -16,7 +26,8 @@ test("whatever a neighbor says, the others go on, and say nothing that cannot be
       const foe = world.startFoe();
       world.run(500);
       const names: Names = { victim: { id: one.id, epoch: one.core.self.epoch }, friend: other.id };
-      foe.say(messages.map(([message, choice]) => aimed(message, choice, names)));
+      const said = messages.map(([message, choice]) => aimed(message, choice, names));
+      foe.say(said);
       world.run(2_000);
       foe.process.crash();
       const keys = world.peers.map((peer) => {
@@ -24,7 +35,9 @@ test("whatever a neighbor says, the others go on, and say nothing that cannot be
         // Its number may be a high one: somebody else has spoken in its name.
         return peer.arrived.at(-1);
       });
-      const isHeard = () => one.arrived.includes(keys[1]!) && other.arrived.includes(keys[0]!);
+      const heard = (reader, index) =>
+        reader.arrived.includes(keys[index]!) || hasTakenNumbersOf(world.peers[index]!, said);
+      const isHeard = () => heard(one, 1) && heard(other, 0);
       expect(world.network.runUntil(isHeard, 10_000)).toBe(true);
       for (const { arrived } of world.peers) expect(new Set(arrived).size).toBe(arrived.length);
     }),

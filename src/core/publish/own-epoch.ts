@@ -3,7 +3,7 @@ import type { History } from "../history/history.js";
 import { type Batch, type Content, type EpochId, lastOfBatch, NewBatch, unretainedSeqMin } from "../model/batch.js";
 
 /** The most sequence numbers skipped for one forged batch, so that a huge number cannot exhaust them all. */
-const skippedMax = 1_000;
+export const skippedMax = 1_000;
 
 /**
  * Numbers this process's messages, and detects batches forged in its name, which is possible without signatures.
