@@ -112,7 +112,12 @@ export default defineConfig(({ mode }) => {
       ...(isLong && { HEARSAY_LONG: "1" }),
       ...(mode === "gate" && { HEARSAY_GATE: "1" }),
     },
-    setupFiles: ["test/support/own-network.ts", "test/support/unknown-options.ts", "test/support/equal-bytes.ts"],
+    setupFiles: [
+      "test/support/own-network.ts",
+      "test/support/unknown-options.ts",
+      "test/support/equal-bytes.ts",
+      "test/support/property-seed.ts",
+    ],
     // Limits only end what hangs: a test that waits (see test/support/patience.ts) says for what, before its own time is over.
     testTimeout: isLong ? 900_000 : 150_000,
     hookTimeout: 150_000,
