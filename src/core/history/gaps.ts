@@ -262,12 +262,12 @@ export class Gaps {
   /**
    * Whether the neighbors must be asked again. One that evicts a message after offering it ignores the request, and all
    * later messages wait. A failed request does not prove a loss, though, so it only invalidates the answers. And new
-   * answers must wait for a repair that may be in transfer, because they would overtake it.
+   * answers must wait for a batch that may be in transit, because they would overtake it.
    */
   #isOutdated(now: number, { origin, epoch, seen }: EpochView, { askedAt, offered }: Hole): boolean {
     if (now >= askedAt + replyValidMs) return true;
     const lapsed = subtract(intersect(offered, holesOf(seen.bounds)), this.#fetch.known(origin, epoch));
-    return lapsed.length > 0 && !this.#fetch.isDownloading(now);
+    return lapsed.length > 0 && !this.#fetch.mayBeInTransit(now);
   }
 
   /** Stops waiting for these sequence numbers, so that later messages can be delivered, and reports the loss. */

@@ -172,8 +172,12 @@ export class RepairFetcher {
     return Math.max(...[id.origin, ...holders].map(this.#downloadedAt));
   }
 
-  /** Whether bulk data is arriving from a neighbor that was asked. It may be a repair that is no longer on offer. */
-  isDownloading(now: number): boolean {
+  /**
+   * Whether a batch that is no longer on offer may still arrive: from the backlog of a tree, or as bulk data from a
+   * neighbor that was asked.
+   */
+  mayBeInTransit(now: number): boolean {
+    if (this.backlogMs > 0) return true;
     return [...this.#asked.keys()].some(({ contact }) => now < this.#downloadedAt(contact.id) + transferPauseMs);
   }
 
@@ -334,13 +338,14 @@ export class RepairFetcher {
    *
    * If only the part that has already arrived is still retained, each neighbor would be asked in turn, and time out. So
    * a waiting source needs a missing message. An asked one does not, because an inventory overtakes queued repairs.
+   * Nor does any while the trees have a backlog.
    */
   onInventory(now: number, neighbor: Neighbor, { origin, epoch }: EpochId, kept: Ranges): void {
     const missing = this.#missing.get(epochKey({ origin, epoch }));
     if (missing === undefined) return;
     const lacking = subtract(kept, this.#history.seen(origin, epoch));
     const isEmpty = ({ seqs, askedAt }: Source): boolean =>
-      intersect(seqs, askedAt === undefined ? lacking : kept).length === 0;
+      intersect(seqs, askedAt === undefined && this.backlogMs === 0 ? lacking : kept).length === 0;
     this.#lose(now, missing, (source) => source.neighbor === neighbor && isEmpty(source));
   }
 

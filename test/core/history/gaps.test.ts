@@ -1,5 +1,5 @@
 /** A hole delays all later messages of its publisher, so a peer must find out soon whether it can still be filled. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { peerDefaults } from "../../../src/core/config.js";
 import { Gaps } from "../../../src/core/history/gaps.js";
 import { History } from "../../../src/core/history/history.js";
@@ -43,7 +43,7 @@ function scene(transferUntil = Number.NEGATIVE_INFINITY) {
       }
     }
   };
-  return { history, neighbors, list, run, lost, askedAt };
+  return { io, history, neighbors, list, run, lost, askedAt };
 }
 
 test("messages that are evicted after they were offered are reported at the next check", () => {
@@ -72,6 +72,20 @@ test("neighbors that have evicted only a part of their offers are not asked for 
   history.add(600, batch(9, 1, 4), 1, 0);
   run(10_000, () => [4, 9]);
   expect(lost).toEqual([{ at: 1_000, seqs: [2, 3] }]);
+});
+
+test.each([
+  ["a whole offer", []],
+  ["a part of an offer", [4]],
+])("while the trees have a backlog, the eviction of %s is not reported early", (_what, arrived) => {
+  const { io, history, neighbors, list, run, lost } = scene();
+  vi.spyOn(io.delays, "backlogMs", "get").mockReturnValue(900);
+  run(600, () => []);
+  list(neighbors[0], [2, 9]);
+  for (const seq of arrived) history.add(600, batch(9, 1, seq), 1, 0);
+  run(1_100, () => (arrived.length > 0 ? [4, 9] : [2, 9]));
+  run(10_000, () => [5, 9]);
+  expect(lost.map((one) => one.at)).toEqual([6_000]);
 });
 
 test("failed requests cause no gap while a neighbor retains the messages", () => {
