@@ -6,7 +6,7 @@ import { Crossings } from "../crossings.js";
 import { lackingOf, started, untilAll } from "../played.js";
 
 const isLong = Boolean(process.env.HEARSAY_LONG);
-/** How long everybody may take to have everything, from the mending on, apart from the time spent computing. */
+/** How long everybody may take to have everything, from the mending on. */
 const healMs = 5_000;
 
 type Scene = readonly [partMs: number, links: "silent" | "broken", peers?: number];
@@ -58,27 +58,26 @@ describe.each(kinds)("peers %s", (kind) => {
           expect(crossed, "the partition holds").toEqual([]);
         }
       }
-      const busyBeforeMs = await busyMs(kind, played);
+      const busyBeforeMs = await busyMs(played);
       crossings.mend();
       const mendedAt = performance.now();
       await untilAll(played, (report) => lackingOf(report, due) === 0, "healed");
       const tookMs = performance.now() - mendedAt;
-      // Twenty peers verify and deliver 60,000 messages on one or two cores here. Their own machines would do it side by side.
-      const computingMs = (await busyMs(kind, played)) - busyBeforeMs;
+      // Twenty processes compile for some 7 s what they have not done before. On as many machines that is done side by side.
+      const compilingMs = kind === "as processes" ? (await busyMs(played)) - busyBeforeMs : 0;
       const failed = streamed.flatMap((one) => Object.entries(one.failed));
-      if (isLong) console.log(JSON.stringify({ kind, ...scene, healedInMs: Math.round(tookMs), computingMs, failed }));
+      if (isLong) console.log(JSON.stringify({ kind, ...scene, healedInMs: Math.round(tookMs), compilingMs, failed }));
       for (const one of played) {
         const { faults, gaps } = await one.report();
         expect({ faults, gaps }).toEqual({ faults: [], gaps: [] });
       }
-      if (isLong) expect(tookMs - computingMs).toBeLessThan(healMs);
+      if (isLong) expect(tookMs - compilingMs).toBeLessThan(healMs);
     },
   );
 });
 
-/** For how long the processors that these peers share have been busy with them. */
-async function busyMs(kind: Kind, played: readonly Played[]): Promise<number> {
-  if (kind === "in one process") return performance.eventLoopUtilization().active;
+/** For how long the processors of this machine have been busy with these processes. */
+async function busyMs(played: readonly Played[]): Promise<number> {
   const reports = await Promise.all(played.map((one) => one.report()));
   return reports.reduce((sum, { cpuMs }) => sum + cpuMs, 0) / availableParallelism();
 }
