@@ -8,7 +8,7 @@ import { aimed, attack, type Names } from "../wire/aimed-messages.js";
 const runs = process.env.HEARSAY_LONG ? 5_000 : 60;
 
 /**
- * Whether a batch was forged in this peer's name, too far ahead for it to skip. Others take the numbers below for lost.
+ * Whether a batch was forged in this peer's name, too far ahead for it to skip. Others may report the numbers below lost.
  * Only signatures prevent that, and these peers have none: see the threat model in docs/operate/security.md.
  */
 function hasTakenNumbersOf({ id, epoch }: TestPeer, said): boolean {
@@ -36,7 +36,8 @@ test("whatever a neighbor says, the others go on, and say nothing that cannot be
         return peer.arrived.at(-1);
       });
       const heard = (reader, index) =>
-        reader.arrived.includes(keys[index]!) || hasTakenNumbersOf(world.peers[index]!, said);
+        reader.arrived.includes(keys[index]!) ||
+        (reader.core.counters.gaps > 0 && hasTakenNumbersOf(world.peers[index]!, said));
       const isHeard = () => heard(one, 1) && heard(other, 0);
       expect(world.network.runUntil(isHeard, 10_000)).toBe(true);
       for (const { arrived } of world.peers) expect(new Set(arrived).size).toBe(arrived.length);
