@@ -72,6 +72,8 @@ describe("a pubsub", () => {
     const loud = new HearsayPubSub(first, { serializer, deserializer, triggerTransform });
     await loud.subscribe("posts", heard, { id: 7 });
     await there.publish("posts", { at });
+    // Events of different publishers are not ordered.
+    await expect.poll(() => heard.mock.calls).toEqual([[{ at }]]);
     await loud.publish("posts.7", "hello");
     await expect.poll(() => heard.mock.calls).toEqual([[{ at }], ["HELLO!"]]);
     expect(() => new HearsayPubSub(first, { reviver, deserializer })).toThrow(TypeError);

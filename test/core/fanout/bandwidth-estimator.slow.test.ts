@@ -46,16 +46,19 @@ test.each([
   [8, 50, 1_000],
   [16, 4, 500],
   [16, 1_000, 500],
-])("%i peers, %i bytes without acks, %i per second: slow start never pauses a fast uplink", async (peers, bytes, rate) => {
-  const { world, publisher, reader } = await settled(peers);
-  const { got } = world.read(reader);
-  await world.run(1_000);
-  const each = rate / 10;
-  for (const tenth of upTo(15)) {
-    await world.stream(publisher, each, 1_000 / rate, { bytes });
-    expect(got.length).toBeGreaterThan((tenth - 1) * each);
-  }
-});
+])(
+  "%i peers, %i bytes without acks, %i per second: slow start never pauses a fast uplink",
+  async (peers, bytes, rate) => {
+    const { world, publisher, reader } = await settled(peers);
+    const { got } = world.read(reader);
+    await world.run(1_000);
+    const each = rate / 10;
+    for (const tenth of upTo(15)) {
+      await world.stream(publisher, each, 1_000 / rate, { bytes });
+      expect(got.length).toBeGreaterThan((tenth - 1) * each);
+    }
+  },
+);
 
 test("a slow uplink sends each batch once, and direct fan-out resumes when acks show more bandwidth", async () => {
   const { world, publisher } = await settled(8);
