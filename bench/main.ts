@@ -24,6 +24,7 @@ import { progress, report } from "./output.js";
 import { benchPlayground, playgroundTable } from "./playground.js";
 import { queueTable } from "./queue/rows.js";
 import { benchQueue, type QueueBenchOptions, queueParts, usualQueueParts } from "./queue.js";
+import { benchRecovery, type RecoveryOptions, recoveryLayouts, recoveryParts, recoveryTable } from "./recovery.js";
 import { benchRedis, redisTable } from "./redis.js";
 import { benchSeed } from "./seed.js";
 import { benchSim, simTable } from "./sim.js";
@@ -81,6 +82,10 @@ interface LivenessFlags {
   readonly watchSeconds: number;
   readonly idleSeconds: number;
   readonly parts: readonly LivenessPart[];
+}
+
+interface RecoveryFlags extends Omit<RecoveryOptions, "progress"> {
+  readonly json?: boolean;
 }
 
 interface SizingFlags {
@@ -318,6 +323,18 @@ program
       progress,
     });
     report(measured, livenessTable, json);
+  });
+
+program
+  .command("recovery")
+  .description("time until peers have every message after a partition or a stop, and what a stop costs the others")
+  .option("--parts <list>", "what to measure", someOf("Parts", recoveryParts), [...recoveryParts])
+  .option("--layouts <list>", "all peers in one process, or each in its own", someOf("Layouts", recoveryLayouts), [
+    ...recoveryLayouts,
+  ])
+  .option("--json", "print one JSON object for each figure")
+  .action(async ({ json, ...plan }: RecoveryFlags) => {
+    report(await benchRecovery({ ...plan, progress }), recoveryTable, json);
   });
 
 program

@@ -1,0 +1,145 @@
+/** One process is stopped during a stream. The tests judge what arrives, and bench/recovery.ts how soon. */
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Report, Streamed } from "../actor.js";
+import { Actors, type Kind, type Played } from "../actors.js";
+import { lackingOf, started, untilAll } from "../played.js";
+
+const payloadBytes = 256;
+/** Messages that every peer retains. The memory of the running peers is steady when they have that many. */
+const retained = 10_000;
+
+/** The size of the network, its load, and the lengths of the phases. */
+export interface StopScene {
+  readonly peers: number;
+  readonly rate: number;
+  /** The load rises through these shares of the rate first, each for `warmUpStepMs`. */
+  readonly warmUpShares: readonly number[];
+  readonly warmUpStepMs: number;
+  readonly beforeMs: number;
+  readonly stopMs: number;
+  /** How long new messages still arrive while the resumed peer catches up. */
+  readonly afterMs: number;
+}
+
+/** What the peers saw. */
+export interface StopOutcome {
+  /** Failed publishes by code: of the warm-up, and of the stream. */
+  readonly failed: readonly Streamed["failed"][];
+  readonly before: PhaseOfAll;
+  readonly during: PhaseOfAll;
+  /** From resuming until the peer had every message, or a gap for it. */
+  readonly caughtUpMs: number;
+  readonly resumed: Report;
+  readonly running: readonly Report[];
+}
+
+/** The scene of the short tests. */
+export const shortStop: StopScene = {
+  peers: 5,
+  rate: 400,
+  warmUpShares: [0.5],
+  warmUpStepMs: 500,
+  beforeMs: 2_000,
+  stopMs: 5_000,
+  afterMs: 0,
+};
+
+/** The scene of the long tests and the benchmark. */
+export function longStop(kind: Kind): StopScene {
+  // Two cores that are quiet deliver some 160,000 messages a second to processes of their own, and one process has one core;
+  // see what yours can do.
+  const rate = Number(process.env.HEARSAY_RATE ?? (kind === "as processes" ? 5_000 : 2_500));
+  // Thirty-two new processes on few cores are busy compiling themselves for most of a minute: a sixth of their time still
+  // goes to that after forty seconds.
+  const warmUpShares = [0.05, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7];
+  return { peers: 32, rate, warmUpShares, warmUpStepMs: 6_000, beforeMs: 10_000, stopMs: 20_000, afterMs: 1_000 };
+}
+
+/** Rejects if a peer never gets a message, nor a gap for it. */
+export async function playStoppedPeer(kind: Kind, scene: StopScene): Promise<StopOutcome> {
+  const options = { peer: { config: { history: { retainedPerOriginMax: retained } } } };
+  const awake = await started(new Actors(kind), scene.peers - 1, options);
+  const source = awake[0]!;
+  // A process is stopped as a whole, so this peer has its own in both ways.
+  const stopped = await new Actors("as processes").start([source.address], options);
+  await stopped.join();
+  const warm = await warmed(source, scene);
+  // Measuring takes longer on a busy machine, so the stream runs until both phases are over.
+  const streaming = source.stream({ rate: scene.rate, forMs: Number.MAX_SAFE_INTEGER, payloadBytes });
+  await sleep(1_000);
+  const before = await phaseOf(kind, awake, scene.beforeMs);
+  stopped.signal("SIGSTOP");
+  const during = await phaseOf(kind, awake, scene.stopMs);
+  stopped.signal("SIGCONT");
+  const resumedAt = performance.now();
+  await sleep(scene.afterMs);
+  await source.endStream();
+  const { published, failed } = await streaming;
+  const due = new Map([[source.id, warm.published + published]]);
+  const hasAll = (report: Report) => lackingOf(report, due) <= toldOf(report);
+  const [resumed] = (await untilAll([stopped], hasAll, "the resumed peer has it all, or is told")) as [Report];
+  const caughtUpMs = performance.now() - resumedAt;
+  const running = await untilAll(awake, hasAll, "the others have it");
+  return { failed: [warm.failed, failed], before, during, caughtUpMs, resumed, running };
+}
+
+/** How many messages it was told that it will never have. */
+export function toldOf({ gaps }: Report): number {
+  return sumOf(gaps.map(({ count }) => count));
+}
+
+async function warmed(source: Played, { rate, warmUpShares, warmUpStepMs }: StopScene): Promise<Streamed> {
+  let published = 0;
+  for (const share of warmUpShares) {
+    const streamed = await source.stream({ rate: rate * share, forMs: warmUpStepMs, payloadBytes });
+    published += streamed.published;
+    if (Object.keys(streamed.failed).length > 0) return { published, failed: streamed.failed };
+  }
+  return { published, failed: {} };
+}
+
+/** What the running peers saw in one phase. */
+export interface PhaseOfAll {
+  /** Messages a second, to one peer. */
+  readonly rate: number;
+  /** Of the peers' medians: the median. */
+  readonly medianMs: number;
+  readonly p99Ms: number;
+  /** All processes together, in the end. */
+  readonly rssBytes: number;
+  /** The same after a collection of garbage: what the heap has grown to says more about the collector. */
+  readonly usedBytes: number;
+  /** Percent of one core, all processes together. */
+  readonly cpuPercent: number;
+}
+
+/** What a while brings to these peers. */
+async function phaseOf(kind: Kind, played: readonly Played[], ms: number): Promise<PhaseOfAll> {
+  const begun = await Promise.all(played.map((one) => one.report()));
+  await Promise.all(played.map((one) => one.beginPhase()));
+  await sleep(ms);
+  const reports = await Promise.all(played.map((one) => one.report()));
+  // If all processes collect garbage at once, no reader acknowledges in time. The publisher then falls back to a tree,
+  // which fills every peer's eviction buffer during the next phase. So they are measured one at a time.
+  let usedBytes = 0;
+  for (const one of kind === "as processes" ? played : played.slice(0, 1)) usedBytes += await one.usedBytes();
+  const phases = reports.map(({ phase }) => phase);
+  const cpuMs = reports.map((report, index) => (report.cpuMs - begun[index]!.cpuMs) / report.phase.ms);
+  const processes = kind === "as processes" ? 1 : played.length;
+  return {
+    rate: medianOf(phases.map((phase) => (1000 * phase.heard) / phase.ms)),
+    medianMs: medianOf(phases.map((phase) => phase.medianMs ?? Number.POSITIVE_INFINITY)),
+    p99Ms: medianOf(phases.map((phase) => phase.p99Ms ?? Number.POSITIVE_INFINITY)),
+    rssBytes: sumOf(reports.map(({ rssBytes }) => rssBytes)) / processes,
+    usedBytes,
+    cpuPercent: Math.round((100 * sumOf(cpuMs)) / processes),
+  };
+}
+
+function medianOf(values: readonly number[]): number {
+  return [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)]!;
+}
+
+function sumOf(values: readonly number[]): number {
+  return values.reduce((sum, value) => sum + value, 0);
+}
