@@ -61,8 +61,6 @@ class EpochLog {
   holedAt = 0;
   /** When a neighbor last got an announcement in place of a batch. */
   announcedAt = Number.NEGATIVE_INFINITY;
-  /** The highest sequence number that was announced. */
-  announcedUpTo = 0;
   /** This epoch's contribution to its origin's digest. Undefined while none of its messages is retained. */
   version: Digest | undefined = undefined;
 
@@ -196,12 +194,10 @@ export class History {
     return log === undefined ? [] : union(log.kept.bounds, this.#evicted.seqs(log, startedAt)).slice(-2 * rangesMax);
   }
 
-  /** A neighbor gets an announcement in place of these messages, and may ask for them soon. */
-  announced(now: number, messages: MessageId & Pick<Batch, "count">): void {
-    const log = this.#find(messages.origin, messages.epoch);
-    if (log === undefined) return;
-    log.announcedAt = now;
-    log.announcedUpTo = Math.max(log.announcedUpTo, lastOfBatch(messages));
+  /** A neighbor gets an announcement in place of this batch, and may ask for it soon. */
+  announced(now: number, { origin, epoch }: MessageId): void {
+    const log = this.#find(origin, epoch);
+    if (log !== undefined) log.announcedAt = now;
   }
 
   epoch(origin: PeerId, epoch: number): EpochView | undefined {
@@ -436,7 +432,7 @@ export class History {
     this.#expiryTimer.setBy(dueAt);
     const { retainedPerOriginMax } = this.#config;
     // One batch is always kept, even if it is too large.
-    while (log.count > retainedPerOriginMax && batches.length > 1) this.#evict(now, batches[0]!, batches[0] === kept);
+    while (log.count > retainedPerOriginMax && batches.length > 1) this.#evict(now, batches[0]!);
     if (log.kept.size > keptRangesMax) {
       const last = log.kept.bounds[1]!;
       while (batches[0]!.batch.seq <= last) this.#drop(now, batches[0]!);
@@ -478,15 +474,12 @@ export class History {
   /**
    * Evicts a batch. A recently announced one moves to the eviction buffer, because a neighbor may still request it.
    *
-   * When a peer freezes, the others announce batches for the moment in which they disagree on whether it is present. If
-   * that admitted later batches too, each of them would buffer ten seconds of traffic that it has never announced.
-   *
-   * @param isArriving - later batches have overtaken it, so it is evicted before this peer could announce it
+   * When a peer freezes, the others announce batches only for the moment in which they disagree on whether it is
+   * present. It needs the later batches too when it resumes, so an announcement covers its whole epoch.
    */
-  #evict(now: number, kept: Kept, isArriving = false): void {
-    const { log, batch, arrivedAt } = kept;
-    const mayBeAnnounced = isArriving || batch.seq <= log.announcedUpTo;
-    if (mayBeAnnounced && now - Math.min(arrivedAt, log.announcedAt) < evictionGraceMs) {
+  #evict(now: number, kept: Kept): void {
+    const { log, arrivedAt } = kept;
+    if (now - Math.min(arrivedAt, log.announcedAt) < evictionGraceMs) {
       this.#evicted.add(now, log, kept);
       this.#expiryTimer.setBy(this.#evicted.dueAt);
     }

@@ -6,6 +6,7 @@ import { Timers } from "../../../src/core/timing/timers.js";
 import { ScenarioRun } from "../../../src/sim/scenario/run.js";
 import { at, scenario } from "../../../src/sim/scenario/scenario.js";
 import { batch, idOf } from "../../support/numbered.js";
+import { settled, upTo } from "../fanout/streams.js";
 
 test.each([
   [3, 0],
@@ -45,17 +46,6 @@ test("the reserve is limited in bytes and time, and is not for later processes",
   expect(history.offered(idOf(1), 1, { epoch: 1, since: 1 })).toEqual([19, 20]);
   history.wake(timers.next);
   expect(history.offered(idOf(1), 1, { epoch: 0, since: 1 })).toEqual([19, 20]);
-});
-
-test("the eviction buffer takes no batches that follow the last announcement", () => {
-  const history = new History({ ...peerDefaults.history, retainedPerOriginMax: 4 });
-  const add = (seq: number) => history.add(seq, batch(1, 1, seq), 1, "origin");
-  for (let seq = 1; seq <= 4; seq++) add(seq);
-  history.announced(4, { ...batch(1, 1, 2), count: 3 });
-  // The announcement of a late repair must not withdraw that of later batches.
-  history.announced(4, batch(1, 1, 1));
-  for (let seq = 5; seq <= 100; seq++) add(seq);
-  expect(history.offered(idOf(1), 1, { epoch: 0, since: 0 })).toEqual([1, 4, 97, 100]);
 });
 
 test("an overtaken batch that is evicted before it can be announced can still be fetched", () => {
@@ -107,4 +97,16 @@ test("a burst behind a young hole does not cost a quiet publisher its messages",
   for (let seq = 2; seq <= 30; seq++) arrive(11_000, 2, seq);
   arrive(12_000, 1, 1);
   expect(seqs).toEqual([1, 2]);
+});
+
+test.each([3, 8, 16])("one of %i peers, stopped for 10 s, also gets what was evicted meanwhile", async (peers) => {
+  const { world, publisher, reader } = await settled(peers, { history: { retainedPerOriginMax: 100 } });
+  const { got, gaps } = world.read(reader);
+  await world.stream(publisher, 50, 20);
+  world.network.suspend(reader.address);
+  await world.stream(publisher, 500, 20);
+  world.network.resume(reader.address);
+  await world.stream(publisher, 50, 20);
+  await world.run(5_000);
+  expect([got, gaps]).toEqual([upTo(600), []]);
 });

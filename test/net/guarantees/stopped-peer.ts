@@ -52,7 +52,10 @@ export function longStop(kind: Kind): StopScene {
   // Thirty-two new processes on few cores are busy compiling themselves for most of a minute: a sixth of their time still
   // goes to that after forty seconds.
   const warmUpShares = [0.05, 0.1, 0.2, 0.3, 0.4, 0.5, 0.6, 0.7];
-  return { peers: 32, rate, warmUpShares, warmUpStepMs: 6_000, beforeMs: 10_000, stopMs: 20_000, afterMs: 1_000 };
+  // The others keep evicted batches in case the peer resumes soon. Memory is measured at the end of the stop, which
+  // outlasts that: up to 10 s of announcements, 10 s in which the eviction buffer fills, and 15 s until it is empty.
+  const stopMs = 35_000;
+  return { peers: 32, rate, warmUpShares, warmUpStepMs: 6_000, beforeMs: 10_000, stopMs, afterMs: 1_000 };
 }
 
 /** Rejects if a peer never gets a message, nor a gap for it. */
