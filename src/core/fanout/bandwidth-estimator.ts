@@ -1,4 +1,5 @@
 import type { OutboundBatch } from "../session/broadcast-sender.js";
+import type { LocalLoad } from "../timing/local-load.js";
 import type { Writable } from "../writable.js";
 
 /** The uplink counts as full if an ack takes this long while this many bytes are queued. */
@@ -65,6 +66,7 @@ export class BandwidthEstimator {
   readonly #writable: Writable<BandwidthEstimator> = this;
   /** The most copies that a publisher sends on a tree. */
   readonly neighborsMax: number;
+  readonly #load: LocalLoad;
   /** The current measurement: when acks became late, and the bytes of all copies acknowledged since. */
   #lateAcks: { readonly since: number; bytes: number } | undefined;
   #fallback: TreeFallback | undefined;
@@ -79,8 +81,9 @@ export class BandwidthEstimator {
   /** When the window filled up, or the last ack arrived. */
   #progressAt = Number.NEGATIVE_INFINITY;
 
-  constructor(neighborsMax: number) {
+  constructor(neighborsMax: number, load: LocalLoad) {
     this.neighborsMax = neighborsMax;
+    this.#load = load;
   }
 
   /** Whether more bytes are unacknowledged than the uplink has proved to carry promptly. */
@@ -151,7 +154,9 @@ export class BandwidthEstimator {
    */
   onAcked(now: number, upload: Upload, queuedBytes: number, isBusy = false): void {
     const { bytes, readers, isAwaited, publishedAt, sentOffset, inFlightBytes } = upload;
-    const isPrompt = isBusy || now - publishedAt <= lateAckMs;
+    // A loaded publisher writes and reads late, and waits longer before it asks more readers. Trees would add to the
+    // load of its machine and end backpressure, so that delay does not count.
+    const isPrompt = isBusy || now <= this.#load.deadline(publishedAt, lateAckMs);
     if (this.#fallback?.isLowBandwidth && isPrompt) this.#recheckLowBandwidth(now, this.#fallback, bytes * readers);
     this.#writable.ackedBytes = Math.max(this.ackedBytes, sentOffset);
     if (readers > 2) this.#progressAt = now;

@@ -58,7 +58,7 @@ export class DirectFanout {
     this.#context = sessions.context;
     this.#table = sessions.table;
     this.#io = io;
-    this.bandwidth = new BandwidthEstimator(config.overlay.activeViewMax);
+    this.bandwidth = new BandwidthEstimator(config.overlay.activeViewMax, io.load);
     this.sender = new FanoutSender(config.publish, sessions, this.bandwidth, io);
     this.#published = new PublishedTopics(sessions);
     this.rounds = new InterestRounds(sessions);

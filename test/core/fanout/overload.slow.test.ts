@@ -99,6 +99,37 @@ test("a starved publisher waits longer for its readers before it starts repairs"
   expect(got).toEqual(upTo(35));
 });
 
+test("a starved publisher does not take a frozen acker for a full uplink", async () => {
+  const { world, publisher } = await settled(16);
+  const readers = new Map(world.peers.map((peer) => [peer, world.read(peer)]));
+  const publish = () => void world.publish(publisher, "news", { bytes: 20_000 });
+  await starve(world, publisher, 2_000, publish);
+  const asked = world.frames.findLast(({ message }) => message.type === "straight" && message.wantsReceipt);
+  const acker = world.peers.find(({ address }) => address === asked.to);
+  world.of(acker).process.freeze();
+  readers.delete(acker);
+  await starve(world, publisher, 3_000, publish);
+  await world.run(10_000);
+  expect(world.count(["gossip"])).toBe(0);
+  for (const { got } of readers.values()) expect(got).toEqual(upTo(25));
+});
+
+test("a publisher that stalls before it reads its acks does not take that for a full uplink", async () => {
+  const { world, publisher, reader } = await settled(16);
+  const { got } = world.read(reader);
+  const { process } = world.of(publisher);
+  for (const _ of upTo(3)) {
+    void world.publish(publisher, "news", { bytes: 40_000 });
+    await world.run(1);
+    process.freeze();
+    await world.run(700);
+    process.thaw();
+    await world.run(100);
+  }
+  await world.run(10_000);
+  expect([got, world.count(["gossip"])]).toEqual([upTo(3), 0]);
+});
+
 test("a reader that never had a link fetches its messages at first, and trees take over only later", async () => {
   const { world, publisher } = await settled(9);
   const newcomer = world.add();
