@@ -35,11 +35,17 @@ describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
   test.runIf(isLong || kind === "in one process")(
     `one of ${scene.peers} peers is stopped for ${scene.stopMs} ms: the others lose nothing, and it gets the rest or a gap`,
     async () => {
-      const { failed, before, during, resumed, running } = await playStoppedPeer(kind, scene);
-      if (isLong) console.log(kind, JSON.stringify({ ...scene, before, during, unlinks: resumed.unlinks }));
+      const { failed, before, during, caughtUpMs, resumed, running } = await playStoppedPeer(kind, scene);
+      if (isLong) console.log(kind, JSON.stringify({ ...scene, before, during, caughtUpMs, unlinks: resumed.unlinks }));
       expect(failed).toEqual([{}, {}]);
       expect(resumed.missed).toBe(toldOf(resumed));
       for (const { faults, gaps } of running) expect({ faults, gaps }).toEqual({ faults: [], gaps: [] });
+      if (isLong) {
+        // Judged on a quiet machine only. Where a millisecond is the usual, one more is no harm.
+        expect(caughtUpMs).toBeLessThan(5_000);
+        expect(during.rate).toBeGreaterThan(0.8 * Math.min(before.rate, scene.rate));
+        expect(during.medianMs).toBeLessThan(2 * before.medianMs + 20);
+      }
       expect(during.usedBytes - before.usedBytes).toBeLessThan(10_000_000 * running.length);
     },
   );

@@ -15,10 +15,13 @@ describe.each(kinds)("peers %s", (kind) => {
   test.each(isLong ? longPartitions : shortPartitions)(
     "$peers, parted for $partMs ms by $links links: afterwards, every peer has every message",
     async (scene) => {
-      const { lackingAtPublishers, crossed, reports } = await playPartition(kind, scene);
+      const { lackingAtPublishers, crossed, healedMs, busyMs, reports } = await playPartition(kind, scene);
       expect(lackingAtPublishers).toBe(0);
       expect(crossed, "the partition holds").toEqual([]);
       for (const { faults, gaps } of reports) expect({ faults, gaps }).toEqual({ faults: [], gaps: [] });
+      // New processes first compile the code that heals. On as many machines, they would do that side by side.
+      const compilingMs = kind === "as processes" ? busyMs : 0;
+      if (isLong) expect(healedMs - compilingMs).toBeLessThan(5_000);
     },
   );
 });

@@ -1,4 +1,4 @@
-/** A network is split in two while every peer publishes. The tests judge what arrives, and bench/recovery.ts how soon. */
+/** A network is split in two while every peer publishes. The tests and bench/recovery.ts share this scene. */
 import { availableParallelism } from "node:os";
 import { atEnd } from "../../support/cleanup.js";
 import type { Report } from "../actor.js";
@@ -21,7 +21,7 @@ export interface PartitionOutcome {
   readonly crossed: readonly string[];
   /** From the end of the partition until every peer had every message. */
   readonly healedMs: number;
-  /** How much of that time all processors were busy. */
+  /** The processor time that this took. For separate processes, it is divided by the number of processors. */
   readonly busyMs: number;
   readonly reports: readonly Report[];
 }

@@ -1,4 +1,4 @@
-/** One process is stopped during a stream. The tests judge what arrives, and bench/recovery.ts how soon. */
+/** One process is stopped during a stream. The tests and bench/recovery.ts share this scene. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Report, Streamed } from "../actor.js";
 import { Actors, type Kind, type Played } from "../actors.js";
