@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** Serves `shared` and the peer's name as topics, and calls `shared` until `stopCalls`. Returns further orders. */
-export async function startCalls(peer, name, faults) {
+export async function startCalls(peer, name, faults, load) {
   const served = new Map();
   /** What has arrived on each served topic. */
   const live = {};
@@ -59,23 +59,14 @@ export async function startCalls(peer, name, faults) {
   });
   await Promise.all([serve("shared"), serve(name)]);
 
-  let isCalling = true;
-  async function repeat(step) {
-    let count = 0;
-    while (isCalling) {
-      await step(++count);
-      await sleep(50);
-    }
-    return count;
-  }
   const loadOf = (call) => async () => {
     const result = await call("shared", "load");
     if (!result.endsWith(": load")) faults.push(`a ${call.name} has ended with ${result}`);
   };
   const loads = Promise.all([
-    repeat((count) => peer.publish("ticks", `${name} ${count}`, { retain: false, allowAlone: true })),
-    repeat(loadOf(request)),
-    repeat(loadOf(dispatch)),
+    load.repeat(50, (count) => peer.publish("ticks", `${name} ${count}`, { retain: false, allowAlone: true })),
+    load.repeat(50, loadOf(request)),
+    load.repeat(50, loadOf(dispatch)),
   ]);
 
   let begun = [];
@@ -109,7 +100,7 @@ export async function startCalls(peer, name, faults) {
     },
     /** Returns the number of its last tick. */
     async stopCalls() {
-      isCalling = false;
+      load.stop();
       return (await loads)[0];
     },
     drain() {

@@ -1,8 +1,8 @@
 // A peer or seed for upgrade.patient.test.ts. It runs on the build that its first argument names, so it uses only what release 0.4 has.
 // Each line of its standard input is an order, as `["set", "key", "value"]`, and gets one line in return. It closes when the input ends.
 import { createInterface } from "node:readline";
-import { setTimeout as sleep } from "node:timers/promises";
 import { startCalls } from "./upgrade-calls.mjs";
+import { Load } from "./upgrade-load.mjs";
 
 const { createPeer, createSeed } = await import(process.argv[2]);
 const faults = [];
@@ -38,18 +38,12 @@ async function peer({ name, file, hasCalls, ...options }) {
     }
   })();
 
-  let isPublishing = true;
-  const publishing = (async () => {
-    let count = 0;
-    while (isPublishing) {
-      const text = `${name} ${++count} ${"x".repeat(100)}`;
-      await peer.publish("load", text, { allowAlone: true, headers: { number: `${count}` } });
-      await sleep(20);
-    }
-    return count;
-  })();
+  const load = new Load();
+  const publishing = load.repeat(20, (count) =>
+    peer.publish("load", `${name} ${count} ${"x".repeat(100)}`, { allowAlone: true, headers: { number: `${count}` } }),
+  );
   const stop = () => {
-    isPublishing = false;
+    load.stop();
     return publishing;
   };
 
@@ -57,9 +51,14 @@ async function peer({ name, file, hasCalls, ...options }) {
   const room = peer.presence("room");
   await Promise.all([settings.ready(), room.ready(), peer.caughtUp()]);
   const texts = (values) => Object.fromEntries(values.map((value) => [value.key, value.text()]));
+  const callLoad = new Load();
   return {
-    ...(hasCalls && (await startCalls(peer, name, faults))),
+    ...(hasCalls && (await startCalls(peer, name, faults, callLoad))),
     stop,
+    nextPhase() {
+      load.nextPhase();
+      callLoad.nextPhase();
+    },
     set: (key, value) => settings.set(key, value),
     delete: (key) => settings.delete(key),
     track: (key, value) => room.track(key, value),

@@ -11,7 +11,7 @@ import { beforeAll, describe, expect, test } from "vitest";
 import { createSecret } from "../../src/net/security/secret.js";
 import { buildRelease, compatibleReleases, hasRelease, lastRelease } from "../../tools/build/release.js";
 import { killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { patienceMs } from "../support/patience.js";
+import { inTime, patienceMs } from "../support/patience.js";
 import { freePorts } from "../support/ports.js";
 
 const script = fileURLToPath(new URL("./upgrade-program.mjs", import.meta.url));
@@ -51,7 +51,7 @@ class Program {
 
   async order<Result>(...words: readonly unknown[]): Promise<Result> {
     this.#child.stdin!.write(`${JSON.stringify(words)}\n`);
-    const { value, done } = await this.#lines.next();
+    const { value, done } = await inTime(this.#lines.next(), `${this.name} has answered "${words[0]}"`);
     if (done) throw new Error(`${this.name} has ended during "${words[0]}"`);
     return JSON.parse(value) as Result;
   }
@@ -83,7 +83,7 @@ class Program {
   async leave(): Promise<void> {
     await this.view();
     this.#child.stdin!.end();
-    expect(await once(this.#child, "exit"), this.name).toEqual([0, null]);
+    expect(await inTime(once(this.#child, "exit"), `${this.name} has ended`), this.name).toEqual([0, null]);
   }
 }
 
@@ -179,6 +179,7 @@ class Network {
       this.seedPorts.length > 0
         ? { seeds: this.seedPorts.map(addressOf) }
         : { peers: this.peerPorts.filter((_port, other) => other !== place && this.#peers[other]).map(addressOf) };
+    await this.#nextPhase(this.#peers.filter((_peer, other) => other !== place));
     this.#peers[place] = await this.#open(place, version, { ...contacts, hasCalls: true });
     const address = addressOf(this.peerPorts[place]!);
     for (const seed of this.#seeds) await seed.reaches(({ peers }) => peers.includes(address), true);
@@ -186,6 +187,7 @@ class Network {
 
   /** Each peer asks the others and changes both maps. Afterwards all know the same. */
   async work(): Promise<void> {
+    await this.#nextPhase(this.#peers);
     const names = this.#peers.map(({ name }) => name).sort();
     for (const peer of this.#peers) await peer.reaches(({ peers }) => peers.toSorted(), names);
     await this.#mapsAgree();
@@ -262,7 +264,12 @@ class Network {
     return peer;
   }
 
+  async #nextPhase(peers: readonly Program[]): Promise<void> {
+    for (const peer of peers) await peer.order("nextPhase");
+  }
+
   async #stopPeer(peer: Program): Promise<void> {
+    await this.#nextPhase(this.#peers);
     this.#published[peer.name] = await peer.order("stop");
     await drain(
       peer,

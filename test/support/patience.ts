@@ -19,3 +19,12 @@ export async function until(
     await sleep(10);
   }
 }
+
+/** Waits in real time for a promise. The error at the limit says for `what`. */
+export async function inTime<Value>(promise: Promise<Value>, what: string): Promise<Value> {
+  let timer: NodeJS.Timeout | undefined;
+  const limit = new Promise<never>((_resolve, reject) => {
+    timer = setTimeout(() => reject(new Error(`not in ${patienceMs} ms: ${what}`)), patienceMs);
+  });
+  return Promise.race([promise, limit]).finally(() => clearTimeout(timer));
+}
