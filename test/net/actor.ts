@@ -77,8 +77,6 @@ export interface Report {
   /** `gone 127.0.0.1:6001`, … */
   readonly unlinks: readonly string[];
   readonly turnedAway: readonly string[];
-  /** Since the last `beginPhase`. */
-  readonly phase: Phase;
   readonly rssBytes: number;
   readonly cpuMs: number;
 }
@@ -189,9 +187,16 @@ export class Actor {
     this.#phaseSince = performance.now();
   }
 
+  /** What it has heard since `beginPhase`. Sorting is costly, so this is no part of the report, which tests poll. */
+  async phase(): Promise<Phase> {
+    const ms = performance.now() - this.#phaseSince;
+    const sorted = Float64Array.from(this.#latencies).sort();
+    const { length: heard } = sorted;
+    return { ms, heard, medianMs: sorted[Math.floor(heard / 2)], p99Ms: sorted[Math.floor(heard * 0.99)] };
+  }
+
   /** What it has seen. */
   async report(): Promise<Report> {
-    const sorted = Float64Array.from(this.#latencies).sort();
     const cpu = process.cpuUsage();
     return {
       heard: this.#heard,
@@ -204,12 +209,6 @@ export class Actor {
       neighbors: this.#peer.neighbors(),
       unlinks: this.#unlinks,
       turnedAway: this.#turnedAway,
-      phase: {
-        ms: performance.now() - this.#phaseSince,
-        heard: sorted.length,
-        medianMs: sorted[Math.floor(sorted.length / 2)],
-        p99Ms: sorted[Math.floor(sorted.length * 0.99)],
-      },
       rssBytes: process.memoryUsage.rss(),
       cpuMs: (cpu.user + cpu.system) / 1000,
     };

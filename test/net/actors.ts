@@ -14,6 +14,7 @@ import {
   Actor,
   type ActorCommand,
   type ActorStart,
+  type Phase,
   type Report,
   type Sayings,
   type Stream,
@@ -34,6 +35,7 @@ export interface Played {
   /** Ends the stream before its time. */
   endStream(): Promise<void>;
   beginPhase(): Promise<void>;
+  phase(): Promise<Phase>;
   report(): Promise<Report>;
   /** What it says of the others. */
   sayings(): Promise<Sayings>;
@@ -92,6 +94,7 @@ export class Actors {
       stream: (stream) => tell("stream", stream),
       endStream: () => tell("endStream"),
       beginPhase: () => tell("beginPhase"),
+      phase: () => tell("phase"),
       report: () => tell("report"),
       sayings: () => tell("sayings"),
       block: (ms) => tell("block", ms),

@@ -44,7 +44,10 @@ export class Queue<Item> {
 
   /** A copy of the items, oldest first. */
   toArray(): Item[] {
-    return Array.from({ length: this.size }, (_, index) => this.at(index)!);
+    // `Array.from` with a length is several times slower than a loop.
+    const items: Item[] = [];
+    for (let index = 0; index < this.size; index++) items.push(this.at(index)!);
+    return items;
   }
 
   /** Removes all items. @returns them, oldest first */

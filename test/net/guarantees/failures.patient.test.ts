@@ -27,7 +27,8 @@ describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
       const due = new Map([[source.id, published]]);
       const reports = await untilAll(survivors, (report) => lackingOf(report, due) === 0, "all of it has come");
       for (const { faults, gaps } of reports) expect({ faults, gaps }).toEqual({ faults: [], gaps: [] });
-      if (isLong) console.log(kind, "killed half of 20:", JSON.stringify(reports.map(({ phase }) => phase.p99Ms)));
+      const phases = await Promise.all(survivors.map((one) => one.phase()));
+      if (isLong) console.log(kind, "killed half of 20:", JSON.stringify(phases.map(({ p99Ms }) => p99Ms)));
     },
   );
 

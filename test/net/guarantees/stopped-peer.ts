@@ -121,13 +121,15 @@ async function phaseOf(kind: Kind, played: readonly Played[], ms: number): Promi
   const begun = await Promise.all(played.map((one) => one.report()));
   await Promise.all(played.map((one) => one.beginPhase()));
   await sleep(ms);
-  const reports = await Promise.all(played.map((one) => one.report()));
-  // If all processes collect garbage at once, no reader acknowledges in time. The publisher then falls back to a tree,
-  // which fills every peer's eviction buffer during the next phase. So they are measured one at a time.
+  const [reports, phases] = await Promise.all([
+    Promise.all(played.map((one) => one.report())),
+    Promise.all(played.map((one) => one.phase())),
+  ]);
+  // If all processes collect garbage at once, no reader acknowledges in time, and the repairs that follow would count
+  // in the next phase. So they are measured one at a time.
   let usedBytes = 0;
   for (const one of kind === "as processes" ? played : played.slice(0, 1)) usedBytes += await one.usedBytes();
-  const phases = reports.map(({ phase }) => phase);
-  const cpuMs = reports.map((report, index) => (report.cpuMs - begun[index]!.cpuMs) / report.phase.ms);
+  const cpuMs = reports.map((report, index) => (report.cpuMs - begun[index]!.cpuMs) / phases[index]!.ms);
   const processes = kind === "as processes" ? 1 : played.length;
   return {
     rate: medianOf(phases.map((phase) => (1000 * phase.heard) / phase.ms)),
