@@ -67,6 +67,7 @@ export class BandwidthEstimator {
   /** The most copies that a publisher sends on a tree. */
   readonly neighborsMax: number;
   readonly #load: LocalLoad;
+  readonly #remotePeers: () => number;
   /** The current measurement: when acks became late, and the bytes of all copies acknowledged since. */
   #lateAcks: { readonly since: number; bytes: number } | undefined;
   #fallback: TreeFallback | undefined;
@@ -81,7 +82,9 @@ export class BandwidthEstimator {
   /** When the window filled up, or the last ack arrived. */
   #progressAt = Number.NEGATIVE_INFINITY;
 
-  constructor(neighborsMax: number, load: LocalLoad) {
+  /** @param remotePeers - counts the peers on other machines, whose copies need the uplink */
+  constructor(neighborsMax: number, load: LocalLoad, remotePeers: () => number) {
+    this.#remotePeers = remotePeers;
     this.neighborsMax = neighborsMax;
     this.#load = load;
   }
@@ -173,7 +176,8 @@ export class BandwidthEstimator {
       this.#lateAcks = { since: now, bytes: 0 };
     const forMs = now - this.#lateAcks.since;
     const isLowBandwidth = forMs >= measureMs && this.#lateAcks.bytes < forMs * lowBytesPerMs;
-    if (!isLowBandwidth && readers <= 2 * this.neighborsMax) return;
+    // Readers on this machine stall together when it is busy. A tree would add to its load, and spare the uplink nothing.
+    if (!isLowBandwidth && Math.min(readers, this.#remotePeers()) <= 2 * this.neighborsMax) return;
     const bytesPerMs = isLowBandwidth
       ? this.#lateAcks.bytes / forMs
       : (this.#fallback?.bytesPerMs ?? Number.POSITIVE_INFINITY);

@@ -6,6 +6,7 @@
 import type { ComponentContext } from "../component.js";
 import type { PeerConfig } from "../config.js";
 import type { PooledConnection } from "../links/connection.js";
+import { isSameHost } from "../model/address.js";
 import type { Batch, EpochId } from "../model/batch.js";
 import type { Neighbor, PeerId } from "../model/identity.js";
 import { smallNetworkMax } from "../model/members.js";
@@ -58,7 +59,7 @@ export class DirectFanout {
     this.#context = sessions.context;
     this.#table = sessions.table;
     this.#io = io;
-    this.bandwidth = new BandwidthEstimator(config.overlay.activeViewMax, io.load);
+    this.bandwidth = new BandwidthEstimator(config.overlay.activeViewMax, io.load, () => this.#countRemotePeers());
     this.sender = new FanoutSender(config.publish, sessions, this.bandwidth, io);
     this.#published = new PublishedTopics(sessions);
     this.rounds = new InterestRounds(sessions);
@@ -102,6 +103,12 @@ export class DirectFanout {
     if (forward === undefined) return receivers.length;
     this.#io.emit(now, relayEventOf(batch, forward));
     return receivers.length + forward.to.length;
+  }
+
+  #countRemotePeers(): number {
+    const { address } = this.#context.self.contact;
+    return [...this.#table.all].filter(({ isPresent, process }) => isPresent && !isSameHost(address, process.address))
+      .length;
   }
 
   /** Sends a batch to its subscribers. @returns their number, including peers whose subscriptions are unknown */

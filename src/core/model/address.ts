@@ -85,6 +85,12 @@ export function isLoopback(host: string): boolean {
   return ip === "localhost" || ip === "::1" || (isIPv4(ip) && ip.startsWith("127."));
 }
 
+/** Whether two addresses are on one machine. Does not resolve names, and so may miss that they are. */
+export function isSameHost(one: Address, other: Address): boolean {
+  const [ip, otherIp] = [splitAddress(one).ip, splitAddress(other).ip];
+  return ip === otherIp || (isLoopback(ip) && isLoopback(otherIp));
+}
+
 /** Whether a canonical IP is valid only on one link: 169.254.0.0/16 or fe80::/10. */
 export function isLinkLocal(ip: string): boolean {
   return isIPv4(ip) ? ip.startsWith("169.254.") : /^fe[89ab][0-9a-f]:/.test(ip);

@@ -50,7 +50,7 @@ function scene(config: Partial<PublishConfig> = {}): Scene {
         resend: (_now, { slot }, batch) => log.push(`resend #${batch.seq} to ${slot}`),
       },
       fanout: {
-        bandwidth: new BandwidthEstimator(5, io.load),
+        bandwidth: new BandwidthEstimator(5, io.load, () => 5),
         sender: { hasCapacity: () => true, inTransfer: () => new Set() },
         publish: () => undefined,
         publishUnretained: () => 0,

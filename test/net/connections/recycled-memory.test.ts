@@ -87,7 +87,7 @@ test("batches without an acknowledgement keep their bytes, for the next neighbor
       sender: { hasCapacity: () => true, inTransfer: () => new Set() },
       publish: () => undefined,
       publishUnretained: () => 0,
-      bandwidth: new BandwidthEstimator(5, createTiming().load),
+      bandwidth: new BandwidthEstimator(5, createTiming().load, () => 5),
     },
     keepalive: { request() {} },
     isAlone: () => false,
