@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
+import { seedDefaults } from "../../src/seed/seed-core.js";
 import { until } from "../support/patience.js";
 import { freePorts } from "../support/ports.js";
 import { startClassicPeer, startSeed } from "../support/sockets.js";
@@ -158,16 +159,19 @@ function complaintsOf(program: Program, originals: readonly Program[]): string[]
   return program.complaints().filter((line) => program.make === "ours" || !expected.includes(line));
 }
 
+const original: Pace = { messages: 14, everyMs: 5_000, livenessMs: 13_000 };
+
+// An original reports a death only to the majority of seeds that it has drawn. Of three seeds, one may thus get no
+// report, which is the case of the next test. Of two, each gets it.
 test.skipIf(!process.env.HEARSAY_LONG).each([
-  ["their seeds, our peers", "theirs", "ours"],
-  ["our seeds, our peers", "ours", "ours"],
-  ["our seeds, their peers", "ours", "theirs"],
+  ["their seeds, our peers", "theirs", "ours", 3],
+  ["our seeds, our peers", "ours", "ours", 3],
+  ["our seeds, their peers", "ours", "theirs", 2],
 ] as const)(
   "%s, at the pace of the originals: a killed peer leaves every seed's list within 45 s",
-  async (_mix, seedMake, peerMake) => {
-    const [one, two, three, ...ports] = await freePorts(8);
-    const seeds = await Promise.all([one!, two!, three!].map((port) => programs.seed(seedMake, port)));
-    const original: Pace = { messages: 14, everyMs: 5_000, livenessMs: 13_000 };
+  async (_mix, seedMake, peerMake, seedCount) => {
+    const ports = await freePorts(seedCount + 5);
+    const seeds = await Promise.all(ports.splice(0, seedCount).map((port) => programs.seed(seedMake, port)));
     const peers: Program[] = [];
     for (const port of shuffled(ports)) peers.push(await programs.peer(peerMake, port, seeds, original));
     const victim = peers[2]!;
@@ -178,7 +182,7 @@ test.skipIf(!process.env.HEARSAY_LONG).each([
     await until(() => isListed() && tested() > 0, "all are linked", 30_000);
     const killedAt = performance.now();
     victim.kill();
-    await until(() => !isListed(), "the dead one is off every list", 60_000);
+    await leavesEveryList(victim, seeds);
     const seconds = (performance.now() - killedAt) / 1_000;
     console.log(`${_mix}: off every list after ${seconds.toFixed(1)} s`);
     expect(seconds).toBeLessThanOrEqual(45);
@@ -192,6 +196,22 @@ test.skipIf(!process.env.HEARSAY_LONG).each([
     if (peerMake === "ours") await everyMessageReachesAll(survivors, survivors, original, 60_000);
   },
   150_000,
+);
+
+test.skipIf(!process.env.HEARSAY_LONG)(
+  "a seed of ours that gets no report from the originals removes a killed peer within three leases",
+  async () => {
+    const [one, two, three, four] = await freePorts(4);
+    const [common, other] = await Promise.all([one, two].map((port) => programs.seed("ours", port)));
+    await programs.peer("theirs", three, [common], original);
+    const victim = await programs.peer("theirs", four, [common, other], original);
+    // Its first lease is then well under way, so the bound leaves time for the seed's probe.
+    await until(() => victim.printed().filter(isReply).length >= 2, "liveness goes round");
+    victim.kill();
+    await until(() => other.told("removed").length > 0, "the seed has removed it", 3 * seedDefaults.leaseMs);
+    expect(common.told("removed")).toMatchObject([{ peer: victim.address, reporters: 1 }]);
+    expect(other.told("removed")).toMatchObject([{ peer: victim.address, reporters: 0 }]);
+  },
 );
 
 /**
@@ -253,7 +273,7 @@ async function everyMessageReachesAll(
 async function leavesEveryList(victim: Program, seeds: readonly Program[]) {
   await until(
     () => seeds.every((seed) => !seed.listed().includes(victim.address)),
-    () => seeds.map((seed) => seed.listed().join(",")).join("\n"),
+    () => `${victim.address} is off every list:\n${seeds.map((seed) => seed.log().join("\n")).join("\n\n")}`,
   );
 }
 
