@@ -11,6 +11,9 @@ import { until } from "../support/patience.js";
 
 export const memberProgram = fileURLToPath(new URL("member.mjs", import.meta.url));
 
+/** `setsid` gives `unshare` and its child a process group, by which both can be killed. */
+const inOwnPidNamespace = ["setsid", "unshare", "--pid", "--fork", "--kill-child", "--mount-proc"];
+
 export interface Role {
   readonly adds?: boolean;
   readonly works?: boolean;
@@ -48,7 +51,7 @@ export class Application {
     const { name } = setup;
     const args = [memberProgram, JSON.stringify(setup)];
     const child: ChildProcess =
-      role.container?.start("unshare", "--pid", "--fork", "--kill-child", "--mount-proc", process.execPath, ...args) ??
+      role.container?.start(...inOwnPidNamespace, process.execPath, ...args) ??
       killedAtEnd(spawn(process.execPath, args, { stdio: ["ignore", "inherit", "inherit"] }));
     const exited = once(child, "exit");
     const count = (what: string) => this.lines(what).filter((line) => line.name === name).length;
@@ -72,6 +75,8 @@ export class Application {
         this.markKilled(name);
         child.kill("SIGKILL");
         await exited;
+        // A child that `unshare` has only just forked has not yet arranged to die with it.
+        if (role.container !== undefined) killGroup(child.pid!);
       },
       stop: async () => {
         child.kill("SIGTERM");
@@ -122,6 +127,14 @@ export class Application {
     }
     expect(repeated).toEqual([]);
     return added.length;
+  }
+}
+
+function killGroup(leader: number): void {
+  try {
+    process.kill(-leader, "SIGKILL");
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== "ESRCH") throw error;
   }
 }
 
