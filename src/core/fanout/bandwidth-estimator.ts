@@ -124,6 +124,11 @@ export class BandwidthEstimator {
     return this.sentBytes - this.ackedBytes > Math.max(windowMinBytes, 2 * this.#provenBytes);
   }
 
+  /** Whether batches avoid direct fan-out, because late acks have pointed to a full uplink. */
+  isFallingBack(now: number): boolean {
+    return this.#fallback !== undefined && now < this.#fallback.until;
+  }
+
   /** Whether to upload each batch to only one neighbor, which then spreads it. */
   isLowBandwidth(now: number): boolean {
     return this.#fallback?.isLowBandwidth === true && now < this.#fallback.until;

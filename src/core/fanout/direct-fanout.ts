@@ -74,6 +74,9 @@ export class DirectFanout {
       acked: this.sender.acked,
       unwanted: this.sender.unwanted,
       interestChanged: (now, { process }) => this.#published.review(now, this.#table.open(process)),
+      // The uplink window also looks slow while the only reader that acknowledges is on a narrow link. The estimator
+      // needs late acks from several readers, but these may have stalled together. So both must agree.
+      isUplinkFull: (now) => io.admission.uplink.isSlow && this.bandwidth.isFallingBack(now),
       linkLost: (now, session) => this.#stalls.onConnectionLost(now, session),
       lost: (now, session) => this.#stalls.giveUp(now, session),
     });

@@ -48,6 +48,8 @@ export interface BatchObserver {
   unwanted(now: number, outbound: OutboundBatch): void;
   /** The known subscriptions of a process have changed. */
   interestChanged(now: number, remote: RemoteProcess): void;
+  /** Whether the publisher has given up direct fan-out for now, because its uplink can't carry all copies. */
+  isUplinkFull(now: number): boolean;
 }
 
 /**
@@ -221,8 +223,8 @@ export class BroadcastSender {
     const { link, reach } = this.remote;
     this.queue.rewind();
     // A full uplink may have caused the stall, and retransmitting would keep it full. Leave retained batches to gossip.
-    // But on a fast uplink a subscriber was only busy. Without its queue, the publisher would no longer wait for it.
-    const isResent = this.isSubscriber && !this.#context.io.admission.uplink.isSlow;
+    // Otherwise a subscriber was only busy or paused, and its queue may hold batches that no history retains.
+    const isResent = this.isSubscriber && !this.#context.observer.isUplinkFull(now);
     if (reach === "stalled" && !isResent) this.#discard(({ isRetained }) => isRetained);
     this.#isDropWritten = false;
     this.#askedUpTo = 0;

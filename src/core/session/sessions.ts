@@ -92,6 +92,7 @@ export class Sessions {
         acked: unobserved,
         unwanted: unobserved,
         interestChanged: unobserved,
+        isUplinkFull: unobserved,
         linkLost: unobserved,
         lost: unobserved,
       },

@@ -204,3 +204,27 @@ test("a frozen subscriber that is not declared dead stops the publisher once, an
   expect(secondMs).toBeLessThan(unslowedMs);
   expect(scene.seen.failures).toEqual([]);
 });
+
+test.each([1_000_000, 2_000_000])(
+  "a paused subscriber keeps its backlog while the only other reader takes %i bytes/s",
+  async (rate) => {
+    const tuning = { history: { retainedMaxBytes: 4_194_304 }, directory: { silentGraceMs: 60_000 } };
+    const scene = await started(["invalidate"], tuning);
+    const { world, replica } = scene;
+    const importer = world.peers[1];
+    const seen = { rows: 0, gaps: 0 };
+    importer.listen("rows", () => seen.rows++);
+    importer.on("gap", () => seen.gaps++);
+    world.network.setIncomingBandwidth(replica.address, rate);
+    await exported(scene, 12);
+    await until(scene, () => seen.rows === 48);
+    const { process } = world.of(importer);
+    process.freeze();
+    await exported(scene, 24);
+    await world.run(2_000);
+    process.thaw();
+    await until(scene, () => seen.rows === 144 || seen.gaps > 0);
+    expect(seen).toEqual({ rows: 144, gaps: 0 });
+    await expectAllInvalidations(scene, 36);
+  },
+);
