@@ -34,7 +34,7 @@ describe.each<Kind>(["in one process", "as processes"])("peers %s", (kind) => {
 
   const scene = isLong ? longStop(kind) : shortStop;
   test.runIf(isLong || kind === "in one process")(
-    `one of ${scene.peers} peers is stopped for ${scene.stopMs} ms: the others lose nothing, and it gets the rest or a gap`,
+    `one of ${scene.peers} peers is stopped for ${scene.stopMs + scene.settleMs} ms: the others lose nothing, and it gets the rest or a gap`,
     async () => {
       const { failed, before, during, caughtUpMs, resumed, running } = await playStoppedPeer(kind, scene);
       if (isLong) console.log(kind, JSON.stringify({ ...scene, before, during, caughtUpMs, unlinks: resumed.unlinks }));

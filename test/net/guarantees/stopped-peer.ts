@@ -17,6 +17,8 @@ export interface StopScene {
   readonly warmUpStepMs: number;
   readonly beforeMs: number;
   readonly stopMs: number;
+  /** How much longer the peer stays stopped after memory was measured. */
+  readonly settleMs: number;
   /** How long new messages still arrive while the resumed peer catches up. */
   readonly afterMs: number;
 }
@@ -41,6 +43,7 @@ export const shortStop: StopScene = {
   warmUpStepMs: 500,
   beforeMs: 2_000,
   stopMs: 5_000,
+  settleMs: 0,
   afterMs: 0,
 };
 
@@ -55,7 +58,10 @@ export function longStop(kind: Kind): StopScene {
   // The others keep evicted batches in case the peer resumes soon. Memory is measured at the end of the stop, which
   // outlasts that: up to 10 s of announcements, 10 s in which the eviction buffer fills, and 15 s until it is empty.
   const stopMs = 35_000;
-  return { peers: 32, rate, warmUpShares, warmUpStepMs: 6_000, beforeMs: 10_000, stopMs, afterMs: 1_000 };
+  // Measuring memory stalls all peers of a process at once. The publisher then counts as overloaded for up to 8 s, and
+  // holds its last batch back for seconds. That must not count as the resumed peer's time to catch up.
+  const settleMs = 10_000;
+  return { peers: 32, rate, warmUpShares, warmUpStepMs: 6_000, beforeMs: 10_000, stopMs, settleMs, afterMs: 1_000 };
 }
 
 /** Rejects if a peer never gets a message, nor a gap for it. */
@@ -73,6 +79,7 @@ export async function playStoppedPeer(kind: Kind, scene: StopScene): Promise<Sto
   const before = await phaseOf(kind, awake, scene.beforeMs);
   stopped.signal("SIGSTOP");
   const during = await phaseOf(kind, awake, scene.stopMs);
+  await sleep(scene.settleMs);
   stopped.signal("SIGCONT");
   const resumedAt = performance.now();
   await sleep(scene.afterMs);
