@@ -2,7 +2,9 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
 setFlagsFromString("--expose-gc");
-const collectGarbage = runInNewContext("gc") as () => void;
+
+/** Runs a full garbage collection. */
+export const collectGarbage = runInNewContext("gc") as () => void;
 
 /** What this process holds after a collection of garbage. */
 export function bytesInUse(): number {

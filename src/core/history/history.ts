@@ -18,6 +18,7 @@ import type { Gap } from "../peer-events.js";
 import { type Timer, Timers } from "../timing/timers.js";
 import type { Writable } from "../writable.js";
 import { EvictionBuffer, evictionGraceMs } from "./eviction-buffer.js";
+import { EvictionCursor } from "./eviction-cursor.js";
 import { TopicIndex } from "./topic-index.js";
 
 /**
@@ -129,8 +130,7 @@ export class History {
   readonly #holeTimer: Timer;
   /** All kept batches, in order of arrival. */
   readonly #kept = new Set<Kept>();
-  /** The eviction cursor. It is reused, because a new Set iterator must first skip all recently deleted entries. */
-  #oldest = this.#kept.values();
+  readonly #oldest = new EvictionCursor(this.#kept);
   readonly #stepMs: number;
   #recent: EpochLog | undefined;
   #epochCount = 0;
@@ -438,12 +438,8 @@ export class History {
       while (batches[0]!.batch.seq <= last) this.#drop(now, batches[0]!);
     }
     while (this.#isOverfull(batch)) {
-      let oldest = this.#oldest.next();
-      if (oldest.done) {
-        this.#oldest = this.#kept.values();
-        oldest = this.#oldest.next();
-      }
-      if (oldest.value !== kept && !this.#spare(oldest.value!)) this.#evict(now, oldest.value!);
+      const oldest = this.#oldest.next();
+      if (oldest !== kept && !this.#spare(oldest)) this.#evict(now, oldest);
     }
   }
 
@@ -496,6 +492,7 @@ export class History {
     this.#writable.size -= batch.count;
     this.#writable.bytes -= batch.payloadBytes + overheadBytes;
     this.#kept.delete(kept);
+    this.#oldest.onDeleted();
     this.#byTopic?.remove(batch.topics, kept);
     if (log.spared === kept) {
       log.spared = undefined;
