@@ -1,21 +1,12 @@
 /**
- * Which tests run when, and how. The scripts in package.json choose by `--mode`:
+ * Which tests run when, and how. A file's suffix is its kind, and the scripts in package.json choose by `--mode`:
  *
- * - `fast`: the protocol, the API and the formats, without large networks. They run the sources, and need no build.
- * - `main`: all but the slow ones. This is `npm test`.
- * - `slow`: the rest.
- * - `gate`: the slow ones that protect the most. `.ci/run` runs `main` and these.
- * - `long`: all that read `HEARSAY_LONG`, with many more random seeds. `.ci/full` runs `main`, `slow` and these.
+ * - `.test.ts`, mode `quick`: virtual time, and quick tests on loopback. This is `npm test`.
+ * - `.sim.test.ts`, mode `sim`: saved regressions, large simulations and short fixed ranges of random seeds.
+ * - `.system.test.ts`, mode `system`: processes, browsers, upgrades and manifests.
  *
- * A file's suffix chooses its tier:
- *
- * - `.test.ts`: `main`, and also `fast` in the folders that are listed below.
- * - `.heavy.test.ts`: `main` but not `fast`, because it computes for seconds.
- * - `.slow.test.ts`: `slow`. Large simulations, fuzzing, many processes, real timeouts, browsers or other runtimes.
- * - `.patient.test.ts`: `slow`, after the tests that compute. It has real deadlines, and needs a free CPU to meet them.
- * - `.alone.test.ts`: `slow`, with nothing else running, because it fills the machine.
- *
- * `npx vitest run <file>` has no such mode. It finds every test, and runs the sources.
+ * The files in `test/search/` take too long for every run, so only `.ci/search` runs them. Its mode `search` finds every
+ * file. So does `npx vitest run <file>`, which runs the sources instead of the build.
  */
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { posix } from "node:path";
@@ -26,44 +17,15 @@ const all = readdirSync("test", { recursive: true, encoding: "utf8" })
   .filter((name) => name.endsWith(".test.ts"))
   .map((name) => `test/${name.replaceAll("\\", "/")}`);
 
-/** The test files whose paths in test/ begin with one of these texts. */
-function under(...beginnings: string[]): string[] {
-  return all.filter((path) => beginnings.some((beginning) => path.startsWith(`test/${beginning}`)));
-}
-
-const withSuffix = (suffix: string) => all.filter((path) => path.endsWith(`.${suffix}.test.ts`));
-const patient = withSuffix("patient");
-const alone = withSuffix("alone");
-/** With `HEARSAY_LONG` these run 20 to 32 busy peers, which fill the machine. */
-const aloneIfLong = under("net/guarantees/", "net/twenty-peers").filter((path) => patient.includes(path));
-const slow = [...patient, ...alone, ...withSuffix("slow")];
-const heavy = withSuffix("heavy");
-
-const main = all.filter((path) => !slow.includes(path));
-const fast = under("api/", "classic/", "core/", "seed/", "sim/", "web/", "wire/").filter(
-  (path) => main.includes(path) && !heavy.includes(path),
-);
-const gate = under(
-  // Programs, files and peers of earlier releases, and the original programs.
-  "released/files",
-  "types/types",
-  "environments/upgrade",
-  "environments/retired-releases",
-  "queue/older-replicas",
-  "interop/",
-  // Accepted jobs and messages, and running handlers.
-  "queue/replication",
-  "bullmq/processes",
-  "data-directory/processes",
-  "core/fanout/backpressure",
-  "api/shutdown/",
-  "adapters/suite-shutdown",
-  // What users install and see.
-  "environments/installed",
-  "web/queues-page",
-).filter((path) => slow.includes(path));
-const long = all.filter((path) => uses(path, /\bHEARSAY_LONG\b/));
-const filesByMode: Record<string, string[]> = { fast, main, slow, gate, long };
+const kindOf = (path: string): string => /\.(sim|system)\.test\.ts$/.exec(path)?.[1] ?? "quick";
+const ofKind = (kind: string): string[] =>
+  all.filter((path) => kindOf(path) === kind && !path.startsWith("test/search/"));
+const filesByMode: Record<string, string[]> = {
+  quick: ofKind("quick"),
+  sim: ofKind("sim"),
+  system: ofKind("system"),
+  search: all,
+};
 
 /** Whether a test file has this pattern, or a helper in test/ that it imports. */
 function uses(path: string, pattern: RegExp): boolean {
@@ -96,8 +58,6 @@ export default defineConfig(({ mode }) => {
   const left = new Set(filesByMode[mode] ?? all);
   /** Each file belongs to the first project that takes it. */
   const take = (wanted: (path: string) => boolean) => [...left].filter((path) => wanted(path) && left.delete(path));
-  const isLong = mode === "long";
-  const isAlone = (path: string) => alone.includes(path) || (isLong && aloneIfLong.includes(path));
 
   // What a developer's shell says of a network must not reach the tests, nor the programs that they start.
   const ofNetwork = ["DATA_DIR", "SEEDS", "PEERS", "LISTEN", "ADVERTISE", "SECRET"].map((name) => [
@@ -109,8 +69,6 @@ export default defineConfig(({ mode }) => {
     env: {
       ...Object.fromEntries(ofNetwork),
       NODE_EXTRA_CA_CERTS: "",
-      ...(isLong && { HEARSAY_LONG: "1" }),
-      ...(mode === "gate" && { HEARSAY_GATE: "1" }),
     },
     setupFiles: [
       "test/support/own-network.ts",
@@ -119,7 +77,7 @@ export default defineConfig(({ mode }) => {
       "test/support/property-seed.ts",
     ],
     // Limits only end what hangs: a test that waits (see test/support/patience.ts) says for what, before its own time is over.
-    testTimeout: isLong ? 900_000 : 150_000,
+    testTimeout: mode === "search" ? 900_000 : 150_000,
     hookTimeout: 150_000,
     // A failure on another machine leaves only its message, so that must show the values.
     chaiConfig: { truncateThreshold: 600 },
@@ -127,27 +85,16 @@ export default defineConfig(({ mode }) => {
     // Simulations make much short-lived garbage, and the workers leave no processor free for the collector's threads.
     execArgv: ["--min-semi-space-size=32", "--max-semi-space-size=64", "--single-threaded-gc"],
     // More than processors: many tests wait for processes of their own.
-    maxWorkers: mode === "fast" ? 2 : 5,
-    sequence: { groupOrder: 1 },
+    maxWorkers: mode === "sim" ? 2 : 5,
   };
   // Node.js loads the files that were just built. From the sources, Vitest turns each use of an import into a call.
-  const built = ["main", "slow", "gate", "long"].includes(mode) && {
+  const built = mode in filesByMode && {
     alias: [{ find: /^(?:\.\.\/)+src\//, replacement: fileURLToPath(new URL("dist/", import.meta.url)) }],
     server: { deps: { external: [/\/dist\//] } },
   };
-  const last = { maxWorkers: 3, sequence: { groupOrder: 2 } };
-  const afterAll = { maxWorkers: 1, sequence: { groupOrder: 3 } };
 
   const projects = [
     { ...common, name: "mocking", include: take(replacesModules) },
-    {
-      ...common,
-      ...built,
-      ...last,
-      name: "patient",
-      include: take((path) => patient.includes(path) && !isAlone(path)),
-    },
-    { ...common, ...built, ...afterAll, name: "alone", include: take(isAlone) },
     { ...common, ...built, name: "isolated", include: take(needsOwnProcess) },
     // A worker runs one of these after the other, and keeps its imports and its compiled code.
     { ...common, ...built, name: "shared", include: [...left], isolate: false },

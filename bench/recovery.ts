@@ -1,6 +1,6 @@
 /**
  * Measures how soon real peers recover from a partition and from a stopped process, in the scenes of the long tests.
- * These fill a two-core machine, so the times depend on its speed. test/core/history/catch-up-times.slow.test.ts has
+ * These fill a two-core machine, so the times depend on its speed. test/core/history/catch-up-times.sim.test.ts has
  * the same deadlines in virtual time.
  */
 import type { Kind } from "../test/net/actors.js";

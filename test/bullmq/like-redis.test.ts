@@ -1,4 +1,4 @@
-/** Delays, listings and outages, in virtual time. `differential.slow.test.ts` compares the first two with a real Redis. */
+/** Delays, listings and outages, in virtual time. `differential.system.test.ts` compares the first two with a real Redis. */
 import { expect, test } from "vitest";
 import { jobsOf, virtualWorld } from "./virtual-world.js";
 import { alone } from "./world.js";

@@ -1,4 +1,4 @@
-// A server that follows the guides on settings, presence and ask. It takes orders from guides.slow.test.ts.
+// A server that follows the guides on settings, presence and ask. It takes orders from guides.system.test.ts.
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { createPeer, json } from "hearsay";
 

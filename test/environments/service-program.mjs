@@ -1,4 +1,4 @@
-// One process of services.slow.test.ts. It gets orders over IPC, and prints a line for each run of a handler.
+// One process of services.system.test.ts. It gets orders over IPC, and prints a line for each run of a handler.
 import { writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 

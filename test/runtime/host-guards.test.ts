@@ -1,4 +1,4 @@
-/** What protects the application's process. `environments/host.slow.test.ts` has real limits and other runtimes. */
+/** What protects the application's process. `environments/host.system.test.ts` has real limits and other runtimes. */
 import { inspect } from "node:util";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createPeer, createSeed, type PeerOptions } from "../../src/index.js";

@@ -1,4 +1,4 @@
-/** Files that another program has open on Windows. `environments/wine.slow.test.ts` has real locks. */
+/** Files that another program has open on Windows. `environments/wine.system.test.ts` has real locks. */
 import { readdirSync, readFileSync } from "node:fs";
 import { rename } from "node:fs/promises";
 import { join } from "node:path";

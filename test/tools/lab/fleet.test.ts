@@ -1,4 +1,4 @@
-/** The simulated fleet counts truly. `fleet-guarantees.slow.test.ts` judges the protocol with it. */
+/** The simulated fleet counts truly. `fleet-guarantees.sim.test.ts` judges the protocol with it. */
 import { expect, test } from "vitest";
 import { runFleet } from "../../../tools/lab/fleet/fleet.js";
 

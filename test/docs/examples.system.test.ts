@@ -21,7 +21,7 @@ describe("the examples", () => {
       "one-job.ts",
       "one-loader.ts",
       "presence.ts",
-      // It runs in several processes: test/environments/example-service.slow.test.ts.
+      // It runs in several processes: test/environments/example-service.system.test.ts.
       "service.ts",
     ]);
   });

@@ -1,4 +1,4 @@
-/** Peers that can't be dialed, in virtual time. `test/net/nat.patient.test.ts` has real NATs. */
+/** Peers that can't be dialed, in virtual time. `test/net/nat.system.test.ts` has real NATs. */
 
 import { describe, expect, test } from "vitest";
 import type { Peer } from "../../../src/api/peer.js";
