@@ -1,8 +1,8 @@
 /**
- * Queue files and exports of both formats, as releases wrote them with `write-files.ts`. `files.system.test.ts` has the file
+ * Queue files, exports and data directories, as releases wrote them with `write-files.ts`. `files.system.test.ts` has the file
  * of format 1. No release writes exports of version 1, so `0.6/mail.jsonl` is from the last commit that did, 0ab8fcec.
  */
-import { copyFileSync, readFileSync } from "node:fs";
+import { chmodSync, copyFileSync, cpSync, existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Queue as BullQueue } from "bullmq";
 import { describe, expect, onTestFinished, test } from "vitest";
@@ -16,15 +16,21 @@ import { startTestPeer } from "../support/api/loopback.js";
 import { tempFolder } from "../support/cleanup.js";
 import { everyByte, longDelayMs, queueSettings, writtenAt } from "./contents.js";
 
-/** Opens a copy of a queue's file, or imports its export into an empty queue. No job may be skipped. */
+/** Opens a copy of a queue's file or directory, or imports its export into an empty queue. No job may be skipped. */
 async function restore(path: string, name: string) {
-  const peer = await startTestPeer({ network: "hearsay", listen: { host: "127.0.0.1" } });
+  const dataDir = path.endsWith("/data") ? tempFolder() : undefined;
+  if (dataDir !== undefined) {
+    cpSync(path, dataDir, { recursive: true });
+    // Git does not keep the mode.
+    chmodSync(join(dataDir, "secret"), 0o600);
+  }
+  const peer = await startTestPeer({ dataDir, network: dataDir ? "shop" : "hearsay", listen: { host: "127.0.0.1" } });
   const troubles: string[] = [];
   peer.on("storage", ({ message }) => troubles.push(message));
   onTestFinished(() => expect(troubles).toEqual([]));
   const file = join(tempFolder(), "restored.queue");
   if (path.endsWith(".queue")) copyFileSync(path, file);
-  const queue = await openQueue(peer, name, { copies: 1, file });
+  const queue = await openQueue(peer, name, dataDir ? {} : { copies: 1, file });
   if (path.endsWith(".jsonl")) {
     const transfer = await Transfer.begin(peer, name, 30_000);
     const reader = new ExportReader({ source: path, jobMaxBytes: transfer.jobMaxBytes, allowIncomplete: false });
@@ -34,10 +40,11 @@ async function restore(path: string, name: string) {
   return { peer, queue };
 }
 
-test("the stored files have both formats, and the exports both versions", () => {
+test("the stored files have all formats, and the exports both versions", () => {
   const read = (name: string) => readFileSync(`test/released/0.6/${name}`, "latin1");
   const names = ["mail", "reports", "orders"];
   expect(names.map((name) => read(`${name}.queue`).charCodeAt("hearsayq".length))).toEqual([1, 2, 2]);
+  expect(read("../0.7/data/reports.queue").charCodeAt("hearsayq".length)).toBe(3);
   expect(names.map((name) => JSON.parse(read(`${name}.jsonl`).split("\n")[0]!).version)).toEqual([1, 2, 2]);
 });
 
@@ -59,48 +66,62 @@ test("an export of version 1 is imported with its jobs in every state", async ()
 const versions = Object.keys(releases).filter((version) => !["0.2", "0.3", "0.4", "0.5"].includes(version));
 
 describe.each(versions)("queues of release %s", (version) => {
-  test.each(["reports.queue", "reports.jsonl"])("%s has its keys, results, settings and schedules", async (name) => {
-    const { queue } = await restore(`test/released/${version}/${name}`, "reports");
-    expect((await queue.status()).isPaused).toBe(name.endsWith(".queue"));
-    expect(await queue.settings()).toEqual(queueSettings);
-    expect(await queue.schedules()).toMatchObject([
-      { name: "hourly", everyMs: 3_600_000 },
-      { name: "nightly", cron: "0 3 * * *", timeZone: "Europe/Berlin" },
-    ]);
-    expect(await Promise.all(["completed", "failed", "clé", "delayed"].map((key) => queue.get(key)))).toMatchObject([
-      { state: "completed", attempts: 1, progress: { percent: 50 }, result: { pages: 3 } },
-      { state: "failed", attempts: 1, progress: { percent: 50 }, error: "out of paper" },
-      { state: "waiting", payload: everyByte, priority: -5 },
-      { state: "delayed", headers: { tenant: "ü" } },
-    ]);
-    for (const key of ["completed", "failed"]) expect(await queue.logs(key)).toEqual(["begun", "für Zoë"]);
-    expect(new Date((await queue.get("delayed"))!.dueAt! - longDelayMs).setUTCHours(0, 0, 0, 0)).toBe(writtenAt);
+  const directories = existsSync(`test/released/${version}/data`) ? ["data"] : [];
 
-    // Each overdue schedule runs once, and then has a next run.
-    const runs: string[] = [];
-    queue.work((job) => void runs.push(job.payload.toString("latin1")));
-    await queue.resume();
-    await expect.poll(() => queue.counts()).toEqual({ waiting: 0, delayed: 3, running: 0, failed: 1 });
-    expect(runs).toEqual([everyByte.toString("latin1"), "each hour", "at night"]);
-  });
+  test.each(["reports.queue", "reports.jsonl", ...directories])(
+    "%s has its keys, results, settings and schedules",
+    async (name) => {
+      const { queue } = await restore(`test/released/${version}/${name}`, "reports");
+      expect((await queue.status()).isPaused).toBe(!name.endsWith(".jsonl"));
+      expect(await queue.settings()).toEqual(queueSettings);
+      expect(await queue.schedules()).toMatchObject([
+        { name: "hourly", everyMs: 3_600_000 },
+        { name: "nightly", cron: "0 3 * * *", timeZone: "Europe/Berlin" },
+      ]);
+      expect(await Promise.all(["completed", "failed", "clé", "delayed"].map((key) => queue.get(key)))).toMatchObject([
+        { state: "completed", attempts: 1, progress: { percent: 50 }, result: { pages: 3 } },
+        { state: "failed", attempts: 1, progress: { percent: 50 }, error: "out of paper" },
+        { state: "waiting", payload: everyByte, priority: -5 },
+        { state: "delayed", headers: { tenant: "ü" } },
+      ]);
+      for (const key of ["completed", "failed"]) expect(await queue.logs(key)).toEqual(["begun", "für Zoë"]);
+      expect(new Date((await queue.get("delayed"))!.dueAt! - longDelayMs).setUTCHours(0, 0, 0, 0)).toBe(writtenAt);
 
-  test.each(["orders.queue", "orders.jsonl"])("BullMQ finds its jobs and its scheduler in %s", async (name) => {
-    const { peer } = await restore(`test/released/${version}/${name}`, "bull:orders");
-    const queue = new BullQueue("orders", { connection: {} }, createBackendFactory(peer));
-    onTestFinished(() => queue.close());
-    const ids = ["completed", "failed", "prioritized", "delayed"];
-    expect(await Promise.all(ids.map((id) => queue.getJobState(id)))).toEqual(ids);
-    expect(await Promise.all(ids.map((id) => queue.getJob(id)))).toMatchObject([
-      { name: "charge", data: { cents: 250 }, progress: 50, returnvalue: { charged: 250 } },
-      { name: "refund", attemptsMade: 2, failedReason: "no such card", stacktrace: ["at the bank", "at the bank"] },
-      { name: "ship", data: { to: "Zoë" }, opts: { priority: 7, backoff: { type: "fixed", delay: 500 } } },
-      { name: "remind", delay: longDelayMs },
-    ]);
-    expect(await queue.getJobLogs("completed")).toEqual({ logs: ["für Zoë"], count: 1 });
-    expect(await queue.getDeduplicationJobId("reminder")).toBe("delayed");
-    expect(await queue.getGlobalConcurrency()).toBe(3);
-    expect(await queue.getJobSchedulers()).toMatchObject([
-      { key: "nightly", name: "settle", pattern: "0 3 * * *", tz: "Europe/Berlin", template: { data: { all: true } } },
-    ]);
-  });
+      // Each overdue schedule runs once, and then has a next run.
+      const runs: string[] = [];
+      queue.work((job) => void runs.push(job.payload.toString("latin1")));
+      await queue.resume();
+      await expect.poll(() => queue.counts()).toEqual({ waiting: 0, delayed: 3, running: 0, failed: 1 });
+      expect(runs).toEqual([everyByte.toString("latin1"), "each hour", "at night"]);
+    },
+  );
+
+  test.each(["orders.queue", "orders.jsonl", ...directories])(
+    "BullMQ finds its jobs and its scheduler in %s",
+    async (name) => {
+      const { peer } = await restore(`test/released/${version}/${name}`, "bull:orders");
+      const queue = new BullQueue("orders", { connection: {} }, createBackendFactory(peer));
+      onTestFinished(() => queue.close());
+      const ids = ["completed", "failed", "prioritized", "delayed"];
+      expect(await Promise.all(ids.map((id) => queue.getJobState(id)))).toEqual(ids);
+      expect(await Promise.all(ids.map((id) => queue.getJob(id)))).toMatchObject([
+        { name: "charge", data: { cents: 250 }, progress: 50, returnvalue: { charged: 250 } },
+        { name: "refund", attemptsMade: 2, failedReason: "no such card", stacktrace: ["at the bank", "at the bank"] },
+        { name: "ship", data: { to: "Zoë" }, opts: { priority: 7, backoff: { type: "fixed", delay: 500 } } },
+        { name: "remind", delay: longDelayMs },
+      ]);
+      expect(await queue.getJobLogs("completed")).toEqual({ logs: ["für Zoë"], count: 1 });
+      expect(await queue.getDeduplicationJobId("reminder")).toBe("delayed");
+      expect(await queue.getGlobalConcurrency()).toBe(3);
+      expect(await queue.getJobSchedulers()).toMatchObject([
+        {
+          key: "nightly",
+          name: "settle",
+          pattern: "0 3 * * *",
+          tz: "Europe/Berlin",
+          template: { data: { all: true } },
+        },
+      ]);
+    },
+  );
 });

@@ -1,5 +1,5 @@
 /** Lets a release write files and exports of queues that need format 2. `write-files.ts` calls this from release 0.6 on. */
-import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
+import { copyFileSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -20,7 +20,8 @@ export async function writeExtendedQueues(checkout: string, target: string): Pro
   await exportQueue(cli, peer, "reports", join(target, "reports.jsonl"));
 
   await fillOrders(checkout, peer, folder);
-  copyFileSync(join(folder, "bull%3Aorders.queue"), join(target, "orders.queue"));
+  const orders = readdirSync(folder).find((name) => name.endsWith("orders.queue"))!;
+  copyFileSync(join(folder, orders), join(target, "orders.queue"));
   await exportQueue(cli, peer, "bull:orders", join(target, "orders.jsonl"));
 
   await peer.close();
@@ -28,7 +29,7 @@ export async function writeExtendedQueues(checkout: string, target: string): Pro
 }
 
 /** The queue is opened twice, so that both the snapshot and the changes after it have records of format 2. */
-async function fillReports(checkout: string, peer: Peer, file: string): Promise<void> {
+export async function fillReports(checkout: string, peer: Peer, file?: string): Promise<void> {
   const { openQueue }: typeof import("../../src/queue/index.js") = await import(
     resolve(checkout, "lib/queue/index.js")
   );
@@ -57,7 +58,8 @@ async function fillReports(checkout: string, peer: Peer, file: string): Promise<
   await queue.unschedule("removed");
 }
 
-async function fillOrders(checkout: string, peer: Peer, dataDir: string): Promise<void> {
+/** Stores BullMQ jobs in every state, in a folder of the factory or else in the data directory of the peer. */
+export async function fillOrders(checkout: string, peer: Peer, dataDir?: string): Promise<void> {
   const { createBackendFactory }: typeof import("../../src/bullmq/index.js") = await import(
     resolve(checkout, "lib/bullmq/index.js")
   );

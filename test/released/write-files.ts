@@ -4,11 +4,14 @@ import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { secret, values, writtenAt } from "./contents.js";
+import { writeDataDirectory } from "./write-data-directory.js";
 import { writeExtendedQueues } from "./write-extended-queues.js";
 import { writeQueue } from "./write-queue.js";
 
 const [checkout, folder] = process.argv.slice(2) as [string, string];
 mkdirSync(folder, { recursive: true });
+// A failed job keeps its stack, which would name the paths of the writer's machine.
+Error.stackTraceLimit = 0;
 Date.now = () => Math.floor(writtenAt + performance.now());
 const hearsay: typeof import("../../src/index.js") = await import(resolve(checkout, "lib/index.js"));
 const { createPeer } = hearsay;
@@ -35,6 +38,7 @@ for (const [name, security] of Object.entries({ plain: {}, signed: { secret } })
 const queues = resolve(checkout, "lib/queue/index.js");
 if (existsSync(queues)) await writeQueue(hearsay, await import(queues), join(folder, "mail.queue"));
 if (existsSync(resolve(checkout, "lib/bullmq"))) await writeExtendedQueues(checkout, folder);
+if (existsSync(resolve(checkout, "lib/bullmq/register"))) await writeDataDirectory(checkout, join(folder, "data"));
 
 const scenario = sim.scenario({
   peers: 4,

@@ -18,6 +18,7 @@ export const releases = {
   "0.4": { version: "0.4", commit: "6429825070831b96403434ce2ac0596f3d81191c" },
   "0.5": { version: "0.5", commit: "b828f28153a4de5632311b695d65cda1b09a421e" },
   "0.6": { version: "0.6", commit: "2ecdaf70f680fd29a35762b4da1c7034a1776543" },
+  "0.7": { version: "0.7", commit: "7af616d3dd0216977c73c9247d0bf35dd1cce340" },
 } as const satisfies Record<string, Release>;
 
 /** The releases whose peers are refused. */
@@ -29,7 +30,7 @@ export const compatibleReleases: readonly Release[] = Object.values(releases).fi
 );
 
 /** The newest of the {@link releases}. */
-export const lastRelease: Release = releases["0.6"];
+export const lastRelease: Release = releases["0.7"];
 
 const cwd = fileURLToPath(new URL("../..", import.meta.url));
 

@@ -1,0 +1,17 @@
+/** Lets a release write a data directory. `write-files.ts` calls this from release 0.7 on. */
+import { cpSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { fillOrders, fillReports } from "./write-extended-queues.js";
+
+/** The directory is copied while its holder runs, so it has the lock and the process entry that a crash would leave. */
+export async function writeDataDirectory(checkout: string, target: string): Promise<void> {
+  const { createPeer }: typeof import("../../src/index.js") = await import(resolve(checkout, "lib/index.js"));
+  const dataDir = mkdtempSync(join(tmpdir(), "hearsay-released-"));
+  const peer = await createPeer({ dataDir, network: "shop", listen: { host: "127.0.0.1" } });
+  await fillReports(checkout, peer);
+  await fillOrders(checkout, peer);
+  cpSync(dataDir, target, { recursive: true, filter: (path) => !statSync(path).isSocket() });
+  await peer.close();
+  rmSync(dataDir, { recursive: true });
+}
