@@ -27,6 +27,12 @@ const filesByMode: Record<string, string[]> = {
   search: all,
 };
 
+/**
+ * How many files run at once, chosen for two cores. Simulations only compute. Quick tests often wait for sockets. System
+ * tests wait too, but each starts several processes, whose peers declare each other dead if they get too little CPU.
+ */
+const workersByMode: Record<string, number> = { quick: 4, sim: 2, system: 3 };
+
 /** Whether a test file has this pattern, or a helper in test/ that it imports. */
 function uses(path: string, pattern: RegExp): boolean {
   const paths = new Set([path]);
@@ -64,6 +70,7 @@ export default defineConfig(({ mode }) => {
     `HEARSAY_${name}`,
     "",
   ]);
+  const timeoutMs = mode === "quick" ? 150_000 : 900_000;
   const common = {
     // Tests start hundreds of processes. With extra certificates, each would take a tenth of a second to read them.
     env: {
@@ -77,15 +84,14 @@ export default defineConfig(({ mode }) => {
       "test/support/property-seed.ts",
     ],
     // Limits only end what hangs: a test that waits (see test/support/patience.ts) says for what, before its own time is over.
-    testTimeout: mode === "search" ? 900_000 : 150_000,
-    hookTimeout: 150_000,
+    testTimeout: timeoutMs,
+    hookTimeout: timeoutMs,
     // A failure on another machine leaves only its message, so that must show the values.
     chaiConfig: { truncateThreshold: 600 },
     expect: { poll: { timeout: 60_000 } },
     // Simulations make much short-lived garbage, and the workers leave no processor free for the collector's threads.
     execArgv: ["--min-semi-space-size=32", "--max-semi-space-size=64", "--single-threaded-gc"],
-    // More than processors: many tests wait for processes of their own.
-    maxWorkers: mode === "sim" ? 2 : 5,
+    maxWorkers: workersByMode[mode] ?? 2,
   };
   // Node.js loads the files that were just built. From the sources, Vitest turns each use of an import into a call.
   const built = mode in filesByMode && {
@@ -95,7 +101,12 @@ export default defineConfig(({ mode }) => {
 
   const projects = [
     { ...common, name: "mocking", include: take(replacesModules) },
-    { ...common, ...built, name: "isolated", include: take(needsOwnProcess) },
+    {
+      ...common,
+      ...built,
+      name: "isolated",
+      include: take((path) => kindOf(path) === "system" || needsOwnProcess(path)),
+    },
     // A worker runs one of these after the other, and keeps its imports and its compiled code.
     { ...common, ...built, name: "shared", include: [...left], isolate: false },
   ];

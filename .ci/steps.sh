@@ -1,19 +1,7 @@
-# What `.ci/run` and `.ci/full` share. Source it from the root of the repository.
+# What `.ci/run`, `.ci/full` and `.ci/search` share. Source it from the root of the repository.
 set -euo pipefail
 
-# `.ci/full` takes hours. With HEARSAY_CI_RESULTS, a run that was interrupted continues in that folder. Results count
-# only for the files that they were made with, so the folder belongs to one commit.
-results=${HEARSAY_CI_RESULTS:-$(mktemp -d)}
-if [ -n "${HEARSAY_CI_RESULTS:-}" ]; then
-  mkdir -p "$results"
-  [ -e "$results/commit" ] || git rev-parse HEAD > "$results/commit"
-  if [ "$(cat "$results/commit")" != "$(git rev-parse HEAD)" ] || [ -n "$(git status --porcelain)" ]; then
-    echo "$results is for commit $(cat "$results/commit") without changes: check that out, or use another folder" >&2
-    exit 2
-  fi
-fi
-# Some tests run this file themselves.
-unset HEARSAY_CI_RESULTS
+results=$(mktemp -d)
 touch "$results/steps"
 
 # The last line is also printed if an installation ends the script early.
@@ -25,17 +13,8 @@ summarize() {
 trap summarize EXIT
 
 # Runs a command under a name, and records its time and exit code. Steps may run in the background. A failure does not
-# stop the others. A step that has ended is not repeated when a run continues, so a failure stays one.
+# stop the others.
 step() {
-  if has_ended "$1"; then echo "==> $1 (has ended already)"; else repeated_step "$@"; fi
-}
-
-has_ended() {
-  awk -F '\t' -v name="$1" '$1 == name { found = 1 } END { exit !found }' "$results/steps"
-}
-
-# A step that also runs when a run continues, because what it installs may be gone.
-repeated_step() {
   local name=$1 began=$SECONDS code=0
   shift
   echo "==> $name"
@@ -43,29 +22,9 @@ repeated_step() {
   printf '%s\t%s\t%s\n' "$name" "$((SECONDS - began))" "$code" >> "$results/steps"
 }
 
-# A step that runs an npm script of Vitest, and keeps its report for the summary.
+# A step that runs an npm script of Vitest, and keeps its report for the summary. Further arguments go to Vitest.
 test_step() {
-  step "$1" npm run "$1" -- --reporter=default --reporter=json --outputFile.json="$results/$1.json"
-}
-
-# Runs the files of an npm script of Vitest as one step each, so that an interruption loses minutes instead of hours.
-# It keeps the order of `vitest.config.ts`: first the tests that compute, then those that need a free CPU.
-test_steps() {
-  local script=$1 files
-  files=$(npx vitest list --filesOnly --mode "${script#test:}")
-  test_files "$script" "$(($(nproc) + 1))" $(sed -nE '/^\[(patient|alone)\]/!s/^\[.*\] //p' <<< "$files")
-  test_files "$script" 3 $(sed -n 's/^\[patient\] //p' <<< "$files")
-  test_files "$script" 1 $(sed -n 's/^\[alone\] //p' <<< "$files")
-}
-
-test_files() {
-  local script=$1 most=$2 file
-  for file in "${@:3}"; do
-    while [ "$(jobs -pr | wc -l)" -ge "$most" ]; do wait -n || true; done
-    step "$script $file" npx vitest run --mode "${script#test:}" "$file" --reporter=default --reporter=json \
-      --outputFile.json="$results/$script $file.json" &
-  done
-  wait
+  step "$1" npm run "$1" -- "${@:2}" --reporter=default --reporter=json --outputFile.json="$results/$1.json"
 }
 
 # Tests in network namespaces and in a browser are skipped where their programs are missing. Here they must run.
@@ -80,8 +39,8 @@ install_project() {
 
 # Nothing can be checked without its programs, so a failed installation ends the script.
 install_all() {
-  repeated_step "install programs" bash .ci/install-programs.sh &
-  repeated_step "install and build" install_project
+  step "install programs" bash .ci/install-programs.sh &
+  step "install and build" install_project
   wait
   ! grep '^install' "$results/steps" | grep -v $'\t0$' > /dev/null
 }
@@ -95,9 +54,9 @@ runs_repeat() {
   [ "$here" = "$newer" ]
 }
 
-# The checks without real deadlines. Most of them use one core, so they run in two series. The ranges of random seeds
-# are fixed, so a failure means that the commit broke something. `npm run explore` draws fresh ones.
-check_without_deadlines() {
+# The checks outside Vitest. Most of them use one core, so they run in two series. The ranges of random seeds
+# are fixed, so a failure means that the commit broke something. `.ci/search` draws fresh ones.
+check_sources_and_fixed_seeds() {
   {
     step site npm run -s site
     step swarm node lib/cli/main.js sim --swarm 30 --random-seed 1

@@ -16,13 +16,17 @@ permissions:
 jobs:
   linux:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ inputs.full && 360 || 45 }}
+    timeout-minutes: ${{ inputs.full && 120 || 45 }}
     steps:
       - uses: actions/checkout@v5
         # A test upgrades from the last release.
         with: { fetch-depth: 0 }
       - uses: actions/setup-node@v5
         with: { node-version: 24 }
+      - name: Install micromamba for .ci/deployment
+        if: ${{ inputs.full }}
+        uses: mamba-org/setup-micromamba@v2
+        with: { init-shell: none }
       - name: Run the checks
         # As root: some tests make machines of their own.
         run: sudo env "PATH=$PATH" CI=true bash ${{ inputs.full && '.ci/full' || '.ci/run' }}
@@ -42,7 +46,8 @@ jobs:
       - name: Install and build
         run: npm ci
       - run: npm run lint
-      - run: npm run test:fast
+      - name: Test the protocol, the API and the formats
+        run: npx vitest run --mode quick test/api/ test/classic/ test/core/ test/seed/ test/sim/ test/web/ test/wire/
       - name: Peers find each other on real sockets
         run: node lib/cli/main.js up --for 10s
       - run: npm pack --dry-run --ignore-scripts

@@ -21,6 +21,6 @@ test.each(["src", "src/core"])("its layout has every folder of %s", (parent) => 
 test("every script that it names is in package.json", () => {
   const { scripts } = JSON.parse(readFileSync("package.json", "utf8")) as { scripts: object };
   const named = [...page.matchAll(/npm run (?:-s )?([\w:]+)/g)].map(([, name]) => name!);
-  expect(named).toContain("test:fast");
+  expect(named).toContain("lint");
   expect(named.filter((name) => !(name in scripts))).toEqual([]);
 });

@@ -1,15 +1,10 @@
 /** The steps of `.ci/run` and `.ci/full`: no failure may get lost on the way to the last line. */
 import { spawnSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
 import { expect, test } from "vitest";
 import { tempFolder } from "../support/cleanup.js";
 
-function runScript(lines, options = {}) {
-  const { status, stdout } = spawnSync("bash", ["-c", `source .ci/steps.sh\n${lines}`], {
-    encoding: "utf8",
-    ...options,
-  });
+function runScript(lines) {
+  const { status, stdout } = spawnSync("bash", ["-c", `source .ci/steps.sh\n${lines}`], { encoding: "utf8" });
   return { status, stdout, lastLine: stdout.trimEnd().split("\n").at(-1) };
 }
 
@@ -38,28 +33,10 @@ test.each([
   expect([status, lastLine]).toEqual([1, summary]);
 });
 
-/** A repository with the scripts, and the options that run them there with a lasting folder of results. */
-function resumable() {
-  const cwd = tempFolder();
-  const git = (words) => spawnSync("bash", ["-c", `git -c user.name=a -c user.email=a@a ${words}`], { cwd });
-  spawnSync("cp", ["-r", resolve(".ci"), cwd]);
-  for (const words of ["init", "add .", "commit -m first"]) git(words);
-  return { git, options: { cwd, env: { ...process.env, HEARSAY_CI_RESULTS: join(tempFolder(), "results") } } };
-}
-
-test("a run that continues repeats only the interrupted step, and keeps earlier passes and failures", () => {
-  const { options } = resumable();
-  runScript(`${testStep("true", "passed")}\nstep lint false\nstep site kill -KILL $$`, options);
-  const again = ["test", "lint", "site"].map((name) => `step ${name} echo "ran ${name}"`).join("\n");
-  const { status, stdout, lastLine } = runScript(again, options);
-  expect([status, lastLine, stdout.match(/^ran .*/gm)]).toEqual([1, "1 passed, 1 failed", ["ran site"]]);
-});
-
-test("results are refused for a changed working tree, and for another commit", () => {
-  const { git, options } = resumable();
-  expect(runScript(testStep("true", "passed"), options).status).toBe(0);
-  writeFileSync(join(options.cwd, "new.ts"), "");
-  expect(runScript("true", options)).toMatchObject({ status: 2, stdout: "" });
-  for (const words of ["add .", "commit -m second"]) git(words);
-  expect(runScript("true", options)).toMatchObject({ status: 2, stdout: "" });
+test("the deployment check fails without micromamba", () => {
+  const { status, stderr } = spawnSync("/bin/bash", [".ci/deployment", "."], {
+    encoding: "utf8",
+    env: { PATH: tempFolder() },
+  });
+  expect([status, stderr]).toEqual([1, expect.stringContaining("Install micromamba")]);
 });

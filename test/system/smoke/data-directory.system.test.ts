@@ -4,13 +4,13 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { expect, test } from "vitest";
-import { createPeer } from "../../src/index.js";
-import { createSecret } from "../../src/net/security/secret.js";
-import { openQueue } from "../../src/queue/index.js";
-import { atEnd, closedAtEnd, killedAtEnd } from "../support/cleanup.js";
-import { until } from "../support/patience.js";
-import { freePorts } from "../support/ports.js";
-import { Application, memberProgram } from "./application.js";
+import { createPeer } from "../../../src/index.js";
+import { createSecret } from "../../../src/net/security/secret.js";
+import { openQueue } from "../../../src/queue/index.js";
+import { Application, memberProgram } from "../../data-directory/application.js";
+import { atEnd, closedAtEnd, killedAtEnd } from "../../support/cleanup.js";
+import { until } from "../../support/patience.js";
+import { freePorts } from "../../support/ports.js";
 
 test("the files move from a worker to the API, and both are deployed without a repeated job", async () => {
   const app = new Application();

@@ -3,14 +3,14 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { beforeEach, describe, expect, test } from "vitest";
-import { readScenario } from "../../src/cli/commands/sim/scenario-file.js";
-import type { Latest, PeerOptions } from "../../src/index.js";
-import { openQueue } from "../../src/queue/index.js";
-import { releases } from "../../tools/build/release.js";
-import { failedOf } from "../queue/world.js";
-import { startTestPeer } from "../support/api/loopback.js";
-import { tempFolder } from "../support/cleanup.js";
-import { everyByte, secret, values, writtenAt } from "./contents.js";
+import { readScenario } from "../../../src/cli/commands/sim/scenario-file.js";
+import type { Latest, PeerOptions } from "../../../src/index.js";
+import { openQueue } from "../../../src/queue/index.js";
+import { releases } from "../../../tools/build/release.js";
+import { failedOf } from "../../queue/world.js";
+import { everyByte, secret, values, writtenAt } from "../../released/contents.js";
+import { startTestPeer } from "../../support/api/loopback.js";
+import { tempFolder } from "../../support/cleanup.js";
 
 describe.each(Object.keys(releases))("files of release %s", (version) => {
   const stored = `test/released/${version}`;

@@ -1,10 +1,10 @@
-/** Compiles what users read and write against the built package: the pages' code, the examples, and `programs/`. */
+/** Compiles what users read and write against the built package: the pages' code, the examples, and `test/types/programs/`. */
 import { execFile } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { hasNoOthers, within } from "../environments/runtimes.js";
+import { hasNoOthers, within } from "../../environments/runtimes.js";
 
 /** All that the compiler says of a project; nothing, when all is well. */
 async function complaintsOf(project: string, compiler = "node_modules/.bin/tsc"): Promise<string> {

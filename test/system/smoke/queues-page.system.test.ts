@@ -1,12 +1,12 @@
 /** The Queues tab, on a peer that has opened no queue itself. */
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Peer } from "../../src/index.js";
-import type { Queue } from "../../src/queue/index.js";
-import { addCompletedJob, addFailedJobs } from "../support/api/queues.js";
-import { atEnd, closedAtEnd, tempFolder } from "../support/cleanup.js";
-import { expectAccessible } from "./accessibility.js";
-import { hasBrowser, launchBrowser, watchedPage } from "./browser.js";
+import type { Peer } from "../../../src/index.js";
+import type { Queue } from "../../../src/queue/index.js";
+import { addCompletedJob, addFailedJobs } from "../../support/api/queues.js";
+import { atEnd, closedAtEnd, tempFolder } from "../../support/cleanup.js";
+import { expectAccessible } from "../../web/accessibility.js";
+import { hasBrowser, launchBrowser, watchedPage } from "../../web/browser.js";
 
 const token = "correct-horse-battery-staple";
 const markup = "<img src=x>\u202e";

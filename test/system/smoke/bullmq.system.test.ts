@@ -4,9 +4,9 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, test } from "vitest";
-import { openQueue } from "../../src/queue/index.js";
-import { killedAtEnd, tempFolder } from "../support/cleanup.js";
-import { bullPeers } from "./world.js";
+import { openQueue } from "../../../src/queue/index.js";
+import { bullPeers } from "../../bullmq/world.js";
+import { killedAtEnd, tempFolder } from "../../support/cleanup.js";
 
 const program = fileURLToPath(new URL("service.mjs", import.meta.url));
 
